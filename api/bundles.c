@@ -4,6 +4,8 @@
  *   add -> [waits, while PENDING_MAX messages of its queue have no confirm] -> publish -> confirmed: accept all -> told
  *                                                                                  \-> not confirmed: told
  *
+ * Jobs with a key, a group or options get their records just before the publish, by one script for the bundle.
+ *
  * A job alone leaves at once. Bundles are in a queue that older workers do not read, so there are none while no living
  * worker takes them (they say so in their beats, and gateways look each second); nor while memory in Redis is short, as
  * these jobs have no record before their message. Then every job has a message of its own, as in submit.c.
@@ -25,6 +27,7 @@ struct rider {
     struct rider *next;
     struct msg   *msg; /* borrowed from who waits for fn */
     double        work_us;
+    store_fn     *left; /* NULL: no record is to be made before its message */
     bundled_fn   *fn;
     void         *ctx;
 };
@@ -43,7 +46,7 @@ struct bundle { /* one message under way */
     struct rider   *riders;
     struct msg    **jobs; /* owned: theirs */
     size_t          count;
-    int64_t         epoch;
+    struct buf      body; /* until it is published */
 };
 
 struct bundles {
@@ -113,6 +116,7 @@ static void bundle_end(struct bundle *load, enum broker_outcome outcome, const c
         free(each);
     }
     msg_free(load->msg);
+    buf_free(&load->body);
     free(load->jobs);
     free(load);
 }
@@ -125,21 +129,27 @@ static void on_accepted(void *ctx, const struct store_reply *reply)
                reply->answer == STORE_OK && reply->data_len == load->count ? reply->data : NULL);
 }
 
-static void on_published(void *ctx, enum broker_outcome outcome)
+static void accept_all(struct bundle *load)
 {
-    struct bundle     *load = ctx;
-    struct bundles    *b = load->bundles;
-    int                kind = load->kind, lane = load->lane;
     struct store_batch batch = {.epoch = load->msg->epoch,
                                 .sent_ms = load->msg->created_ms,
-                                .kind = kinds[kind]->name,
+                                .kind = kinds[load->kind]->name,
                                 .jobs = load->jobs,
                                 .count = load->count};
+
+    store_accept_all(load->bundles->gw->store, &batch, on_accepted, load);
+}
+
+static void on_published(void *ctx, enum broker_outcome outcome)
+{
+    struct bundle  *load = ctx;
+    struct bundles *b = load->bundles;
+    int             kind = load->kind, lane = load->lane;
 
     b->queues[kind][lane].pending--;
     FAULT_POINT("bundle-accept", 0);
     if (outcome == BROKER_CONFIRMED)
-        store_accept_all(b->gw->store, &batch, on_accepted, load);
+        accept_all(load);
     else
         bundle_end(load, outcome, NULL);
     send_next(b, kind, lane);
@@ -174,8 +184,6 @@ static void fill(struct queue *q, struct bundle *load, struct buf *body)
         p->next = NULL;
         *last = p;
         last = &p->next;
-        if (p->msg->epoch < load->epoch) /* of the oldest record: an earlier store may have lost it */
-            load->epoch = p->msg->epoch;
         load->jobs[load->count++] = p->msg;
         bundle_add(body, p->msg);
     }
@@ -183,32 +191,84 @@ static void fill(struct queue *q, struct bundle *load, struct buf *body)
         q->last = at;
 }
 
+static void publish(struct bundle *load)
+{
+    struct bundles *b = load->bundles;
+    struct msg     *m = load->msg = msg_new();
+
+    job_id_new(m->id);
+    job_copy_new(m->copy);
+    bundle_queue(kinds[load->kind]->name, m->kind);
+    strcpy(m->content_type, BUNDLE_TYPE);
+    m->lane = load->lane;
+    m->epoch = store_epoch(b->gw->store);
+    for (size_t i = 0; i < load->count; i++)
+        if (load->jobs[i]->epoch < m->epoch) /* of the oldest record: an earlier store may have lost it */
+            m->epoch = load->jobs[i]->epoch;
+    m->created_ms = mono_ms() + b->offset_ms;
+    m->body_len = load->body.len;
+    m->body = buf_detach(&load->body);
+    FAULT_POINT("bundle-publish", 0);
+    broker_publish(b->gw->broker, m, BROKER_TO_WORK, 0, b->gw->settings.confirm_ms, on_published, load);
+}
+
+/* Takes the jobs that needed a record and got none out of the bundle. */
+static void leave_unrecorded(struct bundle *load, const struct store_reply *reply)
+{
+    const char    *letters = reply->data;
+    struct rider **at = &load->riders, *p;
+    size_t         asked = 0, before = load->count;
+
+    for (load->count = 0; (p = *at);) {
+        if (p->left && (asked >= reply->data_len || letters[asked++] != 'a')) {
+            *at = p->next;
+            p->left(p->ctx, reply);
+            free(p);
+            continue;
+        }
+        if (p->left)
+            p->msg->epoch = reply->epoch;
+        load->jobs[load->count++] = p->msg;
+        at = &p->next;
+    }
+    if (load->count == before)
+        return;
+    load->body.len = 0;
+    for (size_t i = 0; i < load->count; i++)
+        bundle_add(&load->body, load->jobs[i]);
+}
+
+static void on_recorded(void *ctx, const struct store_reply *reply)
+{
+    struct bundle *load = ctx;
+
+    leave_unrecorded(load, reply);
+    if (load->count && !load->bundles->is_stopped)
+        publish(load);
+    else
+        on_published(load, BROKER_DOWN);
+}
+
 static void send_bundle(struct bundles *b, int kind, int lane)
 {
     struct queue  *q = &b->queues[kind][lane];
     struct bundle *load = xcalloc(1, sizeof *load);
-    struct buf     body = {0};
-    struct msg    *m = msg_new();
+    struct msg    *unrecorded[BUNDLE_JOBS_MAX];
+    size_t         count = 0;
 
     load->bundles = b;
     load->kind = kind;
     load->lane = lane;
-    load->epoch = store_epoch(b->gw->store);
     load->jobs = xcalloc(q->count < BUNDLE_JOBS_MAX ? q->count : BUNDLE_JOBS_MAX, sizeof(struct msg *));
-    fill(q, load, &body);
-    job_id_new(m->id);
-    job_copy_new(m->copy);
-    bundle_queue(kinds[kind]->name, m->kind);
-    strcpy(m->content_type, BUNDLE_TYPE);
-    m->lane = lane;
-    m->epoch = load->epoch;
-    m->created_ms = mono_ms() + b->offset_ms;
-    m->body_len = body.len;
-    m->body = buf_detach(&body);
-    load->msg = m;
+    fill(q, load, &load->body);
     q->pending++;
-    FAULT_POINT("bundle-publish", 0);
-    broker_publish(b->gw->broker, m, BROKER_TO_WORK, 0, b->gw->settings.confirm_ms, on_published, load);
+    for (const struct rider *p = load->riders; p; p = p->next)
+        if (p->left)
+            unrecorded[count++] = p->msg;
+    if (count)
+        store_create_all(b->gw->store, unrecorded, count, on_recorded, load);
+    else
+        publish(load);
 }
 
 /* Those that wait leave when there are few messages under way, or enough for a full one. */
@@ -222,12 +282,12 @@ static void send_next(struct bundles *b, int kind, int lane)
         send_bundle(b, kind, lane);
 }
 
-void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, bundled_fn *fn, void *ctx)
+void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
 {
     struct queue *q = &b->queues[kind][m->lane];
     struct rider *p = xcalloc(1, sizeof *p);
 
-    *p = (struct rider){.msg = m, .work_us = work_us, .fn = fn, .ctx = ctx};
+    *p = (struct rider){.msg = m, .work_us = work_us, .left = left, .fn = fn, .ctx = ctx};
     *q->last = p;
     q->last = &p->next;
     q->count++;

@@ -204,10 +204,11 @@ void bundles_pause(struct bundles *b, int kind);            /* from now on, not 
 bool bundles_are_unread(const struct bundles *b, int kind); /* no living worker takes them */
 /* Whether this job may travel with others: by what is known of it, and of the fleet now. */
 bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
-/* m is borrowed until fn is called. answer, of a message that was confirmed: OK when the job is accepted, GONE, DOWN.
- */
+/* answer, of a message that was confirmed: OK when the job is accepted, GONE, DOWN. */
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
-void         bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, bundled_fn *fn, void *ctx);
+/* m is borrowed until fn is called. With `left` the job gets its record before the bundle is published; if it gets none,
+ * `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
+void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
 
 /* stranded.c */
 struct stranded *stranded_new(struct gateway *gw);

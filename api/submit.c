@@ -6,7 +6,7 @@
  *   end:  checked as a whole -> struct msg           (end)
  *         seal the blobs -> create -> publish -> accept -> 202
  *                                        \-> not confirmed: outbox -> 202 held
- *         a small job: (create, for a key or a group ->) in a bundle (bundles.c) -> 202
+ *         a small job: in a bundle (bundles.c) -> 202
  *
  * A 202 is given only when the store accepted the job, and that happens only
  * after the broker confirmed its message or the outbox took it. A job that is
@@ -360,7 +360,7 @@ static void name_by_key(struct submit *s)
     m->idempotency[0] = 0;
 }
 
-/* A small job gets its record with those that travel with it, if nothing has to be looked up before. */
+/* A small job gets its record with those that travel with it. */
 static void create(struct submit *s)
 {
     struct msg *m = s->msg;
@@ -371,12 +371,13 @@ static void create(struct submit *s)
     if (is_named)
         name_by_key(s);
     m->epoch = store_epoch(s->gw->store);
-    if (!bundle_needs_record(m) && is_small(s) && find_lane(s, true) >= 0) {
-        m->digest[0] = 0;
+    if (is_small(s) && find_lane(s, true) >= 0) {
+        if (!*m->idempotency)
+            m->digest[0] = 0;
         publish(s, true);
         return;
     }
-    if (is_named) /* one that has a record is looked up as any other */
+    if (is_named) /* one that travels alone is looked up as any other */
         memcpy(m->idempotency, m->id, JOB_ID_BYTES);
     record_job(s);
 }
@@ -684,13 +685,25 @@ static void on_bundled(void *ctx, enum broker_outcome outcome, enum store_answer
         hold_back(s);
 }
 
+/* The bundle has left without this job, which got no record with the others. */
+static void on_left(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_OK)
+        record_job(ctx);
+    else
+        on_created(ctx, reply);
+}
+
 static void publish(struct submit *s, bool in_bundle)
 {
     s->published_us = mono_us();
     FAULT_POINT("submit-publish", 0);
     if (in_bundle) {
+        bool lacks_record = !s->has_record && bundle_needs_record(s->msg);
+
+        s->has_record = s->has_record || lacks_record;
         lanes_choose(s->gw->lanes, s->msg, true);
-        bundles_add(s->gw->bundles, s->kind_id, s->msg, s->work_us, on_bundled, s);
+        bundles_add(s->gw->bundles, s->kind_id, s->msg, s->work_us, lacks_record ? on_left : NULL, on_bundled, s);
     } else {
         room_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
     }

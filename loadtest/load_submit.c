@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* load_submit.c - a fixed number of tiny jobs, and when the last was done.
  *
- * Usage: load_submit PORT JOBS CONNECTIONS [nowait]. Submits 2x2 matrices over
+ * Usage: load_submit PORT JOBS CONNECTIONS [nowait|group=ID]. Submits 2x2 matrices over
  * keep-alive connections with one request under way on each. Unless nowait, it
  * then waits on the record of the last job accepted, and asks /stats until all
  * of these jobs are counted as completed. Prints "start" when connected, and
  * one JSON line; seconds: from the first submit to the last job completed.
+ * With a group each job joins it and has an Idempotency-Key of its own.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +29,7 @@ struct load {
     int            port, epoll_fd;
     long           jobs, sent, accepted, lane_count;
     struct lane   *lanes; /* owned */
+    const char    *group; /* "group=ID", or NULL */
     struct samples latency;
     char           last_id[CLIENT_ID_BYTES];
 };
@@ -49,13 +51,25 @@ static void lanes_open(struct load *l)
     }
 }
 
+static void submit_member(const struct load *l, struct lane *lane)
+{
+    char request[512];
+    int  len = snprintf(request, sizeof request, "POST /matrix_multiplication?%.42s HTTP/1.1\r\nIdempotency-Key: %.42s-%ld%s",
+                        l->group, l->group, l->sent, strchr(client_matrix_request, '\r'));
+
+    client_send(&lane->client, request, (size_t)len);
+}
+
 static void submit_next(struct load *l, struct lane *lane)
 {
     if (l->sent == l->jobs)
         return;
     l->sent++;
     lane->sent_us = tool_mono_us();
-    client_send(&lane->client, client_matrix_request, strlen(client_matrix_request));
+    if (l->group)
+        submit_member(l, lane);
+    else
+        client_send(&lane->client, client_matrix_request, strlen(client_matrix_request));
 }
 
 static void take_answer(struct load *l, struct lane *lane)
@@ -128,11 +142,13 @@ int main(int argc, char **argv)
     struct load l = {0};
     int64_t     start_us, accepted_us;
     long        completed_before;
-    bool        is_waiting = argc == 4;
+    bool        is_waiting = argc != 5 || strcmp(argv[4], "nowait") != 0;
     double      cpu;
 
-    if (argc != 4 && (argc != 5 || strcmp(argv[4], "nowait") != 0))
-        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait]");
+    if (argc == 5 && strncmp(argv[4], "group=", 6) == 0)
+        l.group = argv[4];
+    if (argc != 4 && is_waiting && !l.group)
+        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait|group=ID]");
     l.port = (int)tool_number("PORT", argv[1], 1, 65535);
     l.jobs = tool_number("JOBS", argv[2], 1, 100000000);
     l.lane_count = tool_number("CONNECTIONS", argv[3], 1, CONNECTIONS_MAX);

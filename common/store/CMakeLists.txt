@@ -2,6 +2,7 @@
 set(scripts boot create accept outbox outbox_take outbox_done get read cancel retry replay pull pulled overdue blobs_needed stats
     claim renew finish split fail drain beat leave set_make set_get set_ends set_close list audit lost
     discard spent work say hear said workers set_list set_states tile_states history_note history events act pause why
+    bundle_create
     bundle readers buried environments reuse callback_take callback_done schedule due lanes)
 set(texts ${CMAKE_CURRENT_SOURCE_DIR}/lua/lib.lua ${CMAKE_CURRENT_SOURCE_DIR}/lua/rare.lua
     ${CMAKE_CURRENT_SOURCE_DIR}/lua/group.lua ${CMAKE_CURRENT_SOURCE_DIR}/lua/set.lua

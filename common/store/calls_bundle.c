@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_bundle.c - what is asked of the store about all jobs of one message at once: bundle.lua, readers.lua,
- * buried.lua. */
+/* calls_bundle.c - what is asked of the store about all jobs of one message at once: bundle.lua,
+ * bundle_create.lua, readers.lua, buried.lua. */
 #include "common/bundle.h"
 #include "common/store/internal.h"
 
@@ -28,6 +28,30 @@ static void call_job(struct call *c, const struct msg *m)
         call_born(c, m, NULL);
     else
         call_text(c, "");
+}
+
+void store_create_all(struct store *s, struct msg *const *jobs, size_t count, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_bundle_create, fn, ctx);
+
+    snprintf(c->subject, sizeof c->subject, "%s", jobs[0]->id);
+    call_text(c, jobs[0]->kind);
+    call_text(c, sender_of(jobs[0]));
+    for (size_t i = 0; i < count; i++) {
+        const struct msg *m = jobs[i];
+        struct buf        options = {0};
+        bool              has_options = job_options_pack(&options, m->options);
+
+        call_text(c, m->id);
+        call_int(c, m->created_ms);
+        call_int(c, attempts_of(s, m));
+        call_text(c, m->idempotency);
+        call_text(c, m->digest);
+        call_text(c, m->group);
+        call_bytes(c, options.data, has_options ? options.len : 0);
+        buf_free(&options);
+    }
+    call_run(c);
 }
 
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx)

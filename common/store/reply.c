@@ -423,6 +423,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->last_id = text_at(r, 1);
         reply->has_more = integer_at(r, 2) == 1;
         return reply->last_id && read_text(r, 3, reply);
+    case SCRIPT_bundle_create:
+        return read_text(r, 1, reply);
     case SCRIPT_bundle:
     case SCRIPT_readers:
         reply->position = integer_at(r, 2);

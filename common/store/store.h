@@ -416,6 +416,10 @@ struct store_batch {
     size_t             count;
 };
 
+/* store_create for count > 0 small jobs of one kind and sender. OK with a letter for each in data (a made, g nothing was
+ * done: ask store_create); FULL, DOWN. */
+void store_create_all(struct store *s, struct msg *const *jobs, size_t count, store_fn *fn, void *ctx);
+
 /* The broker has confirmed it: counts its jobs as pending. OK with a letter for each in data (a accepted, g gone: as
  * store_accept has it); DOWN. */
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx);

@@ -2,8 +2,11 @@
 """10,000 tiny jobs through HTTP and two slots, from the first submit to the last completed.
 
 Floor, in turns with it: the same number of messages published with 64 confirms
-outstanding while two prefetch-1 consumers take and ack them.
+outstanding while two prefetch-1 consumers take and ack them. `grouped` is the same
+with a group and an Idempotency-Key on every job.
 """
+
+import json
 
 import drive
 import measure
@@ -11,7 +14,7 @@ from benches import floor
 from rig import QUEUE_TYPES, Rig
 
 JOBS = floor.FLOW_JOBS
-FLEET_US = 90  # CPU per job that all processes may take on top of the floor's broker
+FLEET_US = 100  # CPU per job of all processes, with the servers' files on a disk
 WORKER_US = 45  # of which worker and executors
 ROLES = ("gateway", "worker", "executors", "broker", "redis")
 
@@ -24,17 +27,24 @@ def run(report, options):
             drive.run("load_submit", rig.port, 1000, drive.CONNECTIONS)  # to warm up
             for _ in range(options.rounds):
                 report.measured(f"floor_{queue_type}", **drive.flat(floor.flow(rig, JOBS)))
-                fields = drive.flat(drive.run("load_submit", rig.port, JOBS, drive.CONNECTIONS,
-                                              meter=measure.CpuMeter(rig.cpu_roles())))
-                fields["fleet_us"] = sum(fields[f"{role}_us"] for role in ROLES)
-                fields["workers_us"] = fields["worker_us"] + fields["executors_us"]
-                report.measured(f"product_{queue_type}", **fields)
+                report.measured(f"product_{queue_type}", **_flow(rig))
+                group = json.loads(rig.call("POST", "/groups")[1])["id"]
+                report.measured(f"grouped_{queue_type}", **_flow(rig, f"group={group}"))
         _judge(report, f"floor_{queue_type}", f"product_{queue_type}", queue_type)
 
 
+def _flow(rig, *more):
+    fields = drive.flat(drive.run("load_submit", rig.port, JOBS, drive.CONNECTIONS, *more,
+                                  meter=measure.CpuMeter(rig.cpu_roles())))
+    fields["fleet_us"] = sum(fields[f"{role}_us"] for role in ROLES)
+    fields["workers_us"] = fields["worker_us"] + fields["executors_us"]
+    return fields
+
+
 def _judge(report, floor_series, product, queue_type):
-    report.paired_ratio(f"jobs_per_second_{queue_type}", product, floor_series, "per_second", at_least=0.6)
-    bare_us = report.median(floor_series, "broker_us")
-    report.bounded(f"fleet_us_per_job_{queue_type}", report.median(product, "fleet_us"), at_most=bare_us + FLEET_US,
-                   floor=bare_us)
+    report.paired_ratio(f"jobs_per_second_{queue_type}", product, floor_series, "per_second", at_least=3)
+    report.paired_ratio(f"grouped_per_second_{queue_type}", f"grouped_{queue_type}", floor_series, "per_second",
+                        at_least=2)
+    report.bounded(f"fleet_us_per_job_{queue_type}", report.median(product, "fleet_us"), at_most=FLEET_US,
+                   floor=report.median(floor_series, "broker_us"))
     report.bounded(f"workers_us_per_job_{queue_type}", report.median(product, "workers_us"), at_most=WORKER_US)

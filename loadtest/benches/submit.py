@@ -37,7 +37,8 @@ def _round(report, rig, options, name, what, size):
 
 def _judge(report, queue_type, name):
     floor_series, product = f"floor_{queue_type}_{name}", f"product_{queue_type}_{name}"
-    report.paired_ratio(f"accepted_per_second_{queue_type}_{name}", product, floor_series, "per_second", at_least=0.7)
+    report.paired_ratio(f"accepted_per_second_{queue_type}_{name}", product, floor_series, "per_second",
+                        at_least=0.95 if name == "tiny" else 0.7)
     report.paired_ratio(f"p99_ms_{queue_type}_{name}", product, floor_series, "p99_ms", at_most=2)
     if name == "tiny":
         report.bounded(f"gateway_us_per_job_{queue_type}", report.median(product, "gateway_us"), at_most=20)

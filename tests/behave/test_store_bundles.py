@@ -11,6 +11,10 @@ from store_scripts import (  # noqa: F401  (some are fixtures)
 YOUNG = 60_000
 
 
+def born(job):
+    return job.born() if job.idem or job.group else ""
+
+
 class Bundle:
     """Some jobs in one message, which was sent `age` ms ago."""
 
@@ -18,12 +22,17 @@ class Bundle:
         self.store, self.jobs, self.epoch, self.sent = store, jobs, store.epoch, store.now() - age
         self.sender = sender
 
+    def create(self, options=""):
+        jobs = [part for job in self.jobs
+                for part in (job.id, job.created, 3, job.idem, job.digest, job.group or "", options)]
+        return self.store.call("bundle_create", KIND, self.sender, *jobs)[1]
+
     def accept(self, *known):
-        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, "")]
+        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job))]
         return self._call("accept", *jobs, *known)
 
     def finish(self, *known, result="r" * 64):
-        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, "", result, "")]
+        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job), result, "")]
         return self._call("finish", DAY, "w1", 1, "text/plain", 1, *jobs, *known)
 
     def _call(self, what, *more):
@@ -68,6 +77,47 @@ def test_a_job_with_a_record_of_its_own_is_counted_once(store):
     answer = store.call("bundle", "accept", job.epoch, store.now(), KIND, "", job.id, job.created, 3, job.born())
     assert answer[1] == "a"
     assert states(store, job) == ["pending"] and store.stats()["jobs"]["accepted"] == 1
+
+
+@pytest.mark.parametrize("order", ["accept finish", "finish accept"])
+def test_members_of_groups_move_together_and_count_once(store, order):
+    one, other = store.make_set(), store.make_set()
+    jobs = [Job(store, group=one, idem="a", digest="d"), Job(store, group=other), Job(store, group=one)]
+    assert Bundle(store, *jobs).create() == "aaa"
+    assert store.close_set(one)["state"] == "closed", "it waits for the submits that have begun"
+    plain = Job(store)
+    for step in order.split():
+        assert getattr(Bundle(store, *jobs, plain, jobs[2], plain), step)()[0].startswith("aaaa")
+        assert (store.ttl("idem:a") == -1) == (store.state(jobs[0]) == "pending")
+        store.audit()
+    view = store.view(one)
+    assert (view["state"], view["accepted"], view["completed"]) == ("ended", 2, 2) and 0 < view["began"] <= view["finished"]
+    assert store.ends(one)[2] == [jobs[0].id, jobs[2].id] and store.ends(other)[2] == [jobs[1].id]
+    assert store.ttl("idem:a") > YOUNG and store.stats()["jobs"]["completed"] == 4
+
+
+def test_a_new_job_that_is_in_a_bundle_twice_counts_once(store):
+    job = Job(store)
+    assert Bundle(store, job, job).accept()[0] == "aa" and store.stats()["jobs"]["accepted"] == 1
+
+
+def test_records_are_made_together_only_where_nothing_is_to_be_decided(store, pending):
+    closed = store.make_set()
+    store.close_set(closed)
+    jobs = [Job(store, idem="a", digest="d"), Job(store, idem="a", digest="d"), Job(store, group=closed, idem="b"),
+            Job(store, group=str(uuid.uuid4())), pending]
+    assert Bundle(store, *jobs).create() == "agggg"
+    assert states(store, *jobs) == ["unconfirmed", None, None, None, "pending"] and not store.r.exists("idem:b")
+
+
+def test_a_member_keeps_its_callback_and_ends_with_its_cancelled_group(store):
+    calling, cancelled = Job(store, group=store.make_set()), Job(store, group=store.make_set())
+    assert Bundle(store, calling).create('{"callback":"http://127.0.0.1/"}') == Bundle(store, cancelled).create() == "a"
+    store.close_set(cancelled.group, 100)
+    bundle = Bundle(store, calling, cancelled)
+    assert (bundle.accept()[0], bundle.finish()[0]) == ("aa", "ag")
+    assert states(store, calling, cancelled) == ["completed", "cancelled"]
+    assert store.r.zscore("callbacks", f"job:{calling.id}")
 
 
 def test_a_bundle_that_comes_a_third_time_is_refused(store):

@@ -17,6 +17,11 @@
 -- born: '' of a job that has no record before it is accepted or finished; JSON, as `claim` has it, of one that has (for
 -- its Idempotency-Key, its group, its label). A job without a record that should have none is new, or its record has
 -- expired since: no record is kept for less than two minutes, and no message is accepted so late.
+--
+-- Every tiny job passes here twice. So the common ones (never claimed, tied to nothing but a group) get only their own keys
+-- written one by one; indexes, counts and groups are written once for all. Numbers are passed as text, because Redis
+-- formats a number anew for each command.
+local ARGV, unpack = ARGV, unpack
 local YOUNG_MS = 60000
 local BEGUN_MS = 300000
 local what, kind, sender = ARGV[2], ARGV[5], ARGV[6] ~= '' and ARGV[6] or nil
@@ -28,12 +33,26 @@ end
 
 local is_lost = ARGV[3] ~= ARGV[1] -- what Redis knew of them may be lost
 local is_young = now - ARGV[4] < YOUNG_MS
-local jobs, index, ended, listed, pulled, told = {}, {}, {}, {}, {}, {}
-local accepted = 0
+local jobs, ended, listed, pulled, told = {}, {}, {}, {}, {}
+local groups = {} -- id -> what is to be written for its members
 local sent_by = sender and {'sender', sender} or {}
 
 local function add(list, score, id)
-    list[#list + 1], list[#list + 2] = score, id
+    local n = #list
+    list[n + 1], list[n + 2] = score, id
+end
+
+local function members_of(group)
+    groups[group] = groups[group] or {counted = {}, placed = {}, ended = {}, is_cancelled = sets().is_cancelled(group)}
+    return groups[group]
+end
+
+-- The job counts from now on. members: of its group, if any.
+local function count(id, created, members)
+    add(jobs, created, id)
+    if members then
+        members.counted[#members.counted + 1] = id
+    end
 end
 
 -- What a lost record is made of again.
@@ -44,29 +63,47 @@ end
 
 -- ---- accept ----------------------------------------------------------------------
 
-local function accept(id, created, max, born)
-    local key = 'job:' .. id
-    local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'forgotten', 'sender')
-    if r[1] == 'unconfirmed' then
-        call('HSET', key, 'state', 'pending')
-        count_in(id, kind, r[2], r[3], r[4])
-        place(id, kind, r[2], r[4])
-    elseif r[1] or r[5] then
-        if r[1] and sender and not r[6] then -- it was finished first, by a worker that knows of no senders
-            call('HSET', key, 'sender', sender)
-        end
-    elseif is_lost then
-        if call('EXISTS', key) == 0 then -- else a mark says that it has ended
-            rare().recreate(id, read_born(created, max, born), 'pending', created)
-        end
-    elseif born ~= '' or not is_young then
-        return 'g'
-    else
-        call('HSET', key, 'state', 'pending', 'kind', kind, 'created', created, 'max', max, unpack(sent_by))
-        accepted = accepted + 1
-        add(jobs, created, id)
-        add(index, created, id)
+local function accept_new(key, id, created, max)
+    -- No new field: the job is in this bundle twice.
+    if call('HSET', key, 'state', 'pending', 'kind', kind, 'created', created, 'max', max, unpack(sent_by)) > 0 then
+        count(id, created)
         told[#told + 1] = id
+    end
+    return 'a'
+end
+
+local function accept_recorded(key, id, created, idem, tied, group)
+    call('HSET', key, 'state', 'pending')
+    if tied and tied ~= GROUP_ONLY then
+        count_in(id, kind, created, idem, tied)
+        place(id, kind, created, tied)
+        return
+    end
+    local members = group and members_of(group)
+    call('PERSIST', key)
+    if idem then
+        call('PERSIST', 'idem:' .. idem)
+    end
+    count(id, created, members)
+    if members then
+        add(members.placed, created, id)
+    end
+    told[#told + 1] = id
+end
+
+local function accept(key, id, created, max, born)
+    local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'group')
+    if r[1] == 'unconfirmed' then
+        accept_recorded(key, id, r[2], r[3], r[4], r[5])
+    elseif r[1] then
+        if sender then -- it may have been finished first, by a worker that knows of no senders
+            call('HSETNX', key, 'sender', sender)
+        end
+    elseif call('EXISTS', key) == 0 then -- else a mark says that it has ended
+        if not is_lost then
+            return born == '' and is_young and accept_new(key, id, created, max) or 'g'
+        end
+        rare().recreate(id, read_born(created, max, born), 'pending', created)
     end
     return 'a'
 end
@@ -74,80 +111,104 @@ end
 -- ---- finish ----------------------------------------------------------------------
 
 local retention, owner, started, media, with_pull
-local fence = string.format('%.0f', us - us % 16)
+local fence, finished = string.format('%d', us - us % 16), string.format('%d', now)
+local listed_at = {} -- created -> score in listed:
 
--- more: further fields, for a record that is made by this.
-local function complete(id, attempt, result, verified, more)
-    local fields = more or {}
-    for _, value in ipairs({'state', 'completed', 'finished', now, 'started', started, 'attempt', attempt, 'fence', fence,
-                            'owner', owner, 'type', media, 'bytes', #result}) do
-        fields[#fields + 1] = value
-    end
+-- ..: further fields.
+local function write_result(key, id, attempt, result, ...)
+    local where, value = 'out', result
     if #result > 64 then
         call('SET', 'out:' .. id, result, 'PX', retention)
-    else
-        fields[#fields + 1], fields[#fields + 2] = 'out', result
+        where, value = 'kind', kind -- nothing more
     end
-    if verified ~= '' then
-        fields[#fields + 1], fields[#fields + 2] = 'verified', verified
-    end
-    call('HSET', 'job:' .. id, unpack(fields))
+    call('HSET', key, 'state', 'completed', 'finished', finished, 'started', started, 'attempt', attempt, 'fence', fence,
+         'owner', owner, 'type', media, 'bytes', string.format('%d', #result), where, value, ...)
 end
 
--- Whatever is more than a job that waits for nothing but this.
-local function finish_tied(id, r, b, result, verified, wins)
+local function complete(key, id, attempt, result, verified, ...)
+    if verified == '' then
+        write_result(key, id, attempt, result, ...)
+    else
+        write_result(key, id, attempt, result, 'verified', verified, ...)
+    end
+end
+
+-- Any job, in any state.
+local function finish_alone(key, id, created, max, born, result, verified, wins)
+    local r = call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'forgotten')
     local state = r[1]
+    if r[8] or not state and not is_lost then
+        return 'g'
+    end
+    if is_end(state) and not (wins and state == 'failed') then
+        return state ~= 'completed' and 'g' or call('HGET', key, 'owner') == owner and 'o' or 'b'
+    end
     if not state or state == 'failed' then
-        b.attempt, b.errors, b.started, b.owner, b.copy = 1, 0, started, owner, ''
+        local b = read_born(created, max, born)
+        b.attempt, b.errors, b.started, b.owner, b.copy = 1, 0, tonumber(started), owner, ''
         r = hold(id, fence, '', cjson.encode(b), wins)
         if not r then
             return 'g'
         end
-        r = {r[1], r[4], r[5], r[7], r[6]}
         state = r[1]
     end
-    if r[4] and ties().is_over(id) then -- its group was cancelled
+    if r[7] and ties().is_over(id) then -- its group was cancelled
         ties().cancel(id, retention)
         return 'g'
     end
     if state == 'retrying' then
         rare().input_drop(id)
     end
-    complete(id, math.max(1, tonumber(call('HGET', 'job:' .. id, 'attempt')) or 1), result, verified)
-    close(id, kind, state, 'completed', retention, r[2], r[3], r[4])
-    if with_pull and not r[5] then
-        add(pulled, now, id)
+    complete(key, id, math.max(1, tonumber(call('HGET', key, 'attempt')) or 1), result, verified)
+    close(id, kind, state, 'completed', retention, r[4], r[5], r[7])
+    if with_pull and not r[6] then
+        add(pulled, finished, id)
     end
     return 'a'
 end
 
-local function finish(id, created, max, born, result, verified, wins)
-    local r = call('HMGET', 'job:' .. id, 'state', 'idem', 'watch', 'ties', 'pulled', 'forgotten')
-    local state = r[1]
-    if r[6] then
-        return 'g'
-    end
-    if is_end(state) and not (wins and state == 'failed') or not state and not is_lost and (born ~= '' or not is_young) then
-        return state ~= 'completed' and 'g' or call('HGET', 'job:' .. id, 'owner') == owner and 'o' or 'b'
-    end
-    if is_lost or state and state ~= 'pending' or r[2] or r[3] or r[4] then
-        return finish_tied(id, r, read_born(created, max, born), result, verified, wins)
-    end
-    if state then
-        ended[#ended + 1] = id
-        complete(id, 1, result, verified)
-    else
-        accepted = accepted + 1
-        add(jobs, created, id)
-        complete(id, 1, result, verified, {'kind', kind, 'created', created, 'max', max, unpack(sent_by)})
-    end
-    call('PEXPIRE', 'job:' .. id, retention)
-    add(listed, LISTED.completed + created, id)
+-- What `close` does for one job.
+local function close_with_others(key, id, created)
+    call('PEXPIRE', key, retention)
+    listed_at[created] = listed_at[created] or string.format('%d', LISTED.completed + created)
+    add(listed, listed_at[created], id)
     told[#told + 1] = id
     if with_pull then
-        add(pulled, now, id)
+        add(pulled, finished, id)
     end
     return 'a'
+end
+
+local function finish_new(key, id, created, max, result, verified)
+    count(id, created)
+    complete(key, id, '1', result, verified, 'kind', kind, 'created', created, 'max', max, unpack(sent_by))
+    return close_with_others(key, id, created)
+end
+
+-- Returns nil, and has done nothing, for a job that is not one of the common ones.
+local function finish_common(key, id, created, max, born, result, verified)
+    local r = born == '' and call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem') or
+        call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem', 'group', 'fence')
+    local state, idem, members = r[1], r[5], r[4] == GROUP_ONLY and r[6] and members_of(r[6])
+    if not state then
+        return born == '' and is_young and call('EXISTS', key) == 0 and finish_new(key, id, created, max, result, verified)
+    end
+    if state ~= 'pending' and state ~= 'unconfirmed' or r[3] or r[7] or r[4] and (not members or members.is_cancelled) then
+        return nil
+    end
+    if state == 'pending' then
+        ended[#ended + 1] = id
+    else
+        count(id, r[2], members)
+    end
+    if members then
+        members.ended[#members.ended + 1] = id
+    end
+    if idem and call('GET', 'idem:' .. idem) == id then
+        call('PEXPIRE', 'idem:' .. idem, retention)
+    end
+    complete(key, id, '1', result, verified)
+    return close_with_others(key, id, r[2])
 end
 
 -- ---- all -------------------------------------------------------------------------
@@ -163,31 +224,50 @@ local known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
 if known then
     fence = ARGV[#ARGV]
 end
-local function is_refused()
-    return known and string.sub(known, #letters + 1, #letters + 1) == 'g'
+local keys = {}
+for i = first, #ARGV - width + 1, width do
+    keys[#keys + 1] = 'job:' .. ARGV[i]
 end
-
-if what == 'accept' then
-    for i = first, #ARGV - width + 1, width do
-        letters[#letters + 1] = is_refused() and 'g' or accept(ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3])
-    end
-else
-    retention, owner, started, media, with_pull = ARGV[7], ARGV[8], now - ARGV[9], ARGV[10], ARGV[11] == '1'
-    for i = first, #ARGV - width + 1, width do
-        letters[#letters + 1] = is_refused() and 'g' or
-            finish(ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3], ARGV[i + 4], ARGV[i + 5], known)
+local are_new = what == 'accept' and is_young and not is_lost and #keys > 0 and call('EXISTS', unpack(keys)) == 0
+if what == 'finish' then
+    retention, owner, media, with_pull = ARGV[7], ARGV[8], ARGV[10], ARGV[11] == '1'
+    started = string.format('%d', now - ARGV[9])
+end
+for n = 1, #keys do
+    local key, i = keys[n], first + (n - 1) * width
+    local id, created, max, born = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
+    if known and string.sub(known, n, n) == 'g' then
+        letters[n] = 'g'
+    elseif what == 'accept' then
+        letters[n] = (are_new and born == '' and accept_new or accept)(key, id, created, max, born)
+    else
+        letters[n] = not is_lost and finish_common(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5]) or
+            finish_alone(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5], known)
     end
 end
 write('ZADD', 'jobs', jobs)
-write('ZADD', 'ix:' .. kind, index)
+if what == 'accept' then
+    write('ZADD', 'ix:' .. kind, jobs)
+end
 write('ZREM', 'ix:' .. kind, ended)
 write('ZADD', 'listed:' .. kind, listed)
 write('ZADD', 'done:' .. kind, pulled)
-if accepted > 0 then
-    call('HINCRBY', 'count', 'accepted:' .. kind, accepted)
+if #jobs > 0 then
+    call('HINCRBY', 'count', 'accepted:' .. kind, #jobs / 2)
 end
 if #listed > 0 then
     call('HINCRBY', 'count', 'completed:' .. kind, #listed / 2)
+end
+for group, members in pairs(groups) do
+    if #members.counted > 0 then
+        sets().count_all(group, members.counted)
+    end
+    if #members.placed > 0 then
+        sets().place_all(group, members.placed)
+    end
+    if #members.ended > 0 then
+        sets().end_all(group, members.ended, 'completed', retention, started, finished)
+    end
 end
 if #told > 0 and call('EXISTS', 'listeners') == 1 then
     for _, id in ipairs(told) do

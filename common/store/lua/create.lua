@@ -69,6 +69,8 @@ if options then
     rare().keep_options(key, options)
 end
 if group then
-    sets().expect(group, id, (clock()))
+    call('HSET', key, 'group', group)
+    call('HSETNX', key, 'ties', GROUP_ONLY)
+    sets().expect(group, {id})
 end
 return 'ok'

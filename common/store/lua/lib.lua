@@ -32,7 +32,8 @@
 --                   fetched   when somebody had the result and it was discarded: get has none any more
 --                   verified  JSON of the check that the result stood
 --                   ties      1: there is a blobs, parent, total, group, callback, delay, not_before, after or awaited:
---                             the job concerns group.lua, set.lua, or what rare.lua has of the waiting room
+--                             the job concerns group.lua, set.lua, or what rare.lua has of the waiting room;
+--                             GROUP_ONLY: of these it has a group and no more, so a bundle can move it with others
 --                   delay, not_before   seconds behind `created`, or ms, as its client said it; from when the job counts
 --                             on not_before has the time, whichever it was
 --                   after     ids of jobs and groups; after_any 1: however they end; result_of: whose results are its
@@ -101,6 +102,7 @@
 local call = redis.call
 local rare, ties, sets, finder -- of those files; made when asked for, so that most calls do not pay for them
 local RUNNING, WAITING = 1e13, 2e13
+local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- jobs that are pending and further ahead in ix: may not start yet
 local LISTED = {completed = 1e13, failed = 2e13, cancelled = 3e13}
 if call('GET', 'epoch') ~= ARGV[1] then

@@ -133,21 +133,30 @@ sets = function()
         return not s[1] and 'no-group' or s[2] and 'closed' or nil
     end
 
-    -- It has begun: the set has not ended before it is over.
-    function t.expect(set, id, now)
-        call('HSET', 'job:' .. id, 'ties', 1, 'group', set)
-        call('ZREMRANGEBYSCORE', 'set-coming:' .. set, '-inf', now) -- those that came to nothing
-        call('ZADD', 'set-coming:' .. set, now + COMING_MS, id)
-        call('PEXPIRE', 'set-coming:' .. set, COMING_MS)
+    -- The submits of these have begun: the set has not ended before they are over.
+    function t.expect(set, ids)
+        local key, now, entries = 'set-coming:' .. set, (clock()), {}
+        local till = string.format('%d', now + COMING_MS)
+        for i, id in ipairs(ids) do
+            entries[2 * i - 1], entries[2 * i] = till, id
+        end
+        call('ZREMRANGEBYSCORE', key, '-inf', now) -- those that came to nothing
+        call('ZADD', key, unpack(entries))
+        call('PEXPIRE', key, COMING_MS)
         keep(set, 2 * COMING_MS)
     end
 
-    -- A member counts from now on.
+    -- These members count from now on.
+    function t.count_all(set, ids)
+        call('HINCRBY', 'set:' .. set, 'accepted', #ids)
+        call('ZREM', 'set-coming:' .. set, unpack(ids))
+    end
+
+    -- The same of one job, if it is a member.
     function t.count_in(id)
         local set = call('HGET', 'job:' .. id, 'group')
         if set then
-            call('HINCRBY', 'set:' .. set, 'accepted', 1)
-            call('ZREM', 'set-coming:' .. set, id)
+            t.count_all(set, {id})
         end
     end
 
@@ -164,10 +173,9 @@ sets = function()
         return '1'
     end
 
-    -- A live member has this score in ix: from now on.
-    function t.place(id, score)
-        local set = call('HGET', 'job:' .. id, 'group')
-        if set and call('ZADD', 'set-live:' .. set, score, id) == 1 then
+    -- Live members have these scores in ix: from now on. entries: score, id, ..
+    function t.place_all(set, entries)
+        if call('ZADD', 'set-live:' .. set, unpack(entries)) > 0 then
             if call('EXISTS', 'set:' .. set) == 0 then
                 remake(set)
             end
@@ -176,15 +184,20 @@ sets = function()
         end
     end
 
+    -- The same of one job, if it is a member.
+    function t.place(id, score)
+        local set = call('HGET', 'job:' .. id, 'group')
+        if set then
+            t.place_all(set, {score, id})
+        end
+    end
+
     -- ---- the summary --------------------------------------------------------
 
-    -- A member has ended; began: what is known so far.
-    local function sum_up(key, id, state, began)
+    -- A member has ended. Returns when it started, if it did, and when it ended.
+    local function sum_up(key, id, state)
         local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code')
         local cpu = (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
-        if j[1] and (not began or tonumber(j[1]) < tonumber(began)) then
-            call('HSET', key, 'began', j[1])
-        end
         if cpu > 0 then
             call('HINCRBY', key, 'cpu', cpu)
         end
@@ -194,7 +207,7 @@ sets = function()
             call('HSETNX', key, 'example:' .. code, id)
             call('HSET', 'job:' .. id, 'failed-as', code)
         end
-        return j[2] or (clock())
+        return j[1], j[2] or (clock())
     end
 
     -- A failed member is to run again.
@@ -266,28 +279,35 @@ sets = function()
         call('ZADD', 'works', now, 'cancel:' .. set)
     end
 
-    -- A member has ended.
-    function t.ended(set, id, from, state, retention)
-        local key, live = 'set:' .. set, 'set-live:' .. set
-        if from == 'unconfirmed' then
-            t.count_in(id)
-        else
-            call('ZREM', live, id)
+    -- Appends these members to the stream of ends. Returns the position of the last one.
+    local function append_ends(set, ids, last)
+        local born_us = (tonumber(string.sub(set, 1, 8) .. string.sub(set, 10, 13), 16) + 1) * 1000
+        local key, before, format = 'set-ends:' .. set, math.max(tonumber(last) or 0, ARGV[1] - born_us), string.format
+        for i = 1, #ids - 1 do
+            call('XADD', key, format('%d-0', before + i), 'id', ids[i])
         end
+        call('XADD', key, 'MAXLEN', '~', ENDS_MAX, format('%d-0', before + #ids), 'id', ids[#ids])
+        return format('%d', before + #ids)
+    end
+
+    -- These members, which count, have ended in this state. started: false if they never ran.
+    function t.end_all(set, ids, state, retention, started, finished)
+        local key, live = 'set:' .. set, 'set-live:' .. set
+        call('ZREM', live, unpack(ids))
         local s = call('HMGET', key, 'last', 'watch', 'await', 'closed', 'remade', 'created', 'callback', 'began',
                        'on-fail', 'cancelled')
         if not s[6] then
             s[1] = remake(set)
         end
-        local born_us = (tonumber(string.sub(set, 1, 8) .. string.sub(set, 10, 13), 16) + 1) * 1000
-        local position = string.format('%.0f', math.max(tonumber(s[1]) or 0, ARGV[1] - born_us) + 1)
-        local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, 1)
-        call('HSET', key, 'last', position, 'finished', sum_up(key, id, state, s[8]))
+        local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
+        call('HSET', key, 'last', append_ends(set, ids, s[1]), 'finished', finished)
+        if started and (not s[8] or tonumber(started) < tonumber(s[8])) then
+            call('HSET', key, 'began', started)
+        end
         if state == 'failed' and s[9] and count >= tonumber(s[9]) and not s[10] then
             stop(set, key)
             s[4] = '1'
         end
-        call('XADD', 'set-ends:' .. set, 'MAXLEN', '~', ENDS_MAX, position .. '-0', 'id', id)
         local is_last = call('ZCARD', live) == 0
         if is_last then
             let_go(set, s[4], retention)
@@ -296,6 +316,14 @@ sets = function()
         if s[7] and s[4] and is_last then
             rare().call_back('set:' .. set)
         end
+    end
+
+    -- A member has ended.
+    function t.ended(set, id, from, state, retention)
+        if from == 'unconfirmed' then
+            t.count_all(set, {id})
+        end
+        t.end_all(set, {id}, state, retention, sum_up('set:' .. set, id, state))
     end
 
     -- ---- the set as a whole -------------------------------------------------------

@@ -1,0 +1,55 @@
+#!lua
+-- SPDX-License-Identifier: Apache-2.0
+-- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): what `create` does, for the jobs
+-- of a bundle that is about to be published. Only for the common case: a new id, a new key, an open group. Answers ok and
+-- a letter for each: a its unconfirmed record is made; g nothing was done, `create` has to decide.
+local UNCONFIRMED_MS = '60000'
+local FIRST, WIDTH = 4, 7
+local fields = {'state', 'unconfirmed', 'kind', ARGV[2], 'created', '', 'max', '', 'sender', ARGV[3]}
+local common = ARGV[3] ~= '' and 10 or 8
+local coming = {} -- group -> ids; false where it takes none
+local keys, letters = {}, {}
+
+local function create(key, id, created, max, idem, digest, group, options)
+    local n = common
+    if group ~= '' then
+        if coming[group] == nil then
+            coming[group] = not sets().refuses(group) and {}
+        end
+        if not coming[group] then
+            return false
+        end
+        fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'ties', GROUP_ONLY, 'group', group, n + 4
+    end
+    if idem ~= '' then
+        if not call('SET', 'idem:' .. idem, id, 'NX', 'PX', UNCONFIRMED_MS) then
+            return false
+        end
+        fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'idem', idem, 'digest', digest, n + 4
+    end
+    fields[6], fields[8] = created, max
+    call('HSET', key, unpack(fields, 1, n))
+    call('PEXPIRE', key, UNCONFIRMED_MS)
+    if options ~= '' then
+        rare().keep_options(key, cjson.decode(options))
+    end
+    if group ~= '' then
+        table.insert(coming[group], id)
+    end
+    return true
+end
+
+for i = FIRST, #ARGV, WIDTH do
+    keys[#keys + 1] = 'job:' .. ARGV[i]
+end
+local are_new = call('EXISTS', unpack(keys)) == 0
+for n, key in ipairs(keys) do
+    local i = FIRST + (n - 1) * WIDTH
+    letters[n] = (are_new or call('EXISTS', key) == 0) and create(key, unpack(ARGV, i, i + WIDTH - 1)) and 'a' or 'g'
+end
+for group, ids in pairs(coming) do
+    if ids and #ids > 0 then
+        sets().expect(group, ids)
+    end
+end
+return {'ok', table.concat(letters)}
