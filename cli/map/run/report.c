@@ -28,16 +28,27 @@ struct report {
     size_t                      samples[THUMBS_MAX], sample_count;
 };
 
+/* Colours, type and spaces are those of the gateway's page (api/page/style.css); a test compares the colours. */
 static const char style[] =
-    "body{font:15px/1.5 system-ui,sans-serif;margin:2em auto;max-width:60em;padding:0 1em;color:#1b2a22}"
-    "h1{font-size:1.5em}h2{font-size:1.15em;margin-top:2em}table{border-collapse:collapse}"
-    "td,th{text-align:left;padding:.2em 1em .2em 0;vertical-align:top;overflow-wrap:anywhere}th{font-weight:600}"
-    "svg{width:100%;height:auto;font-size:11px}svg .small,.small{font-size:10px;fill:#667;color:#667}"
-    ".band{fill:#3d8b5f}.pairs{display:grid;grid-template-columns:repeat(auto-fill,minmax(22em,1fr));gap:1em}"
-    "figure{margin:0}figure img{max-width:48%;max-height:10em;vertical-align:top}"
-    "figcaption{font-size:12px;overflow-wrap:anywhere}.bad{color:#a3261b}"
-    "@media(prefers-color-scheme:dark){body{background:#141a17;color:#dfe8e2}svg "
-    "text{fill:#dfe8e2}.bad{color:#ff8d80}}";
+    ":root{color-scheme:light dark;--ground:#f4f6f5;--surface:#ffffff;--line:#dde3e0;--text:#17211e;"
+    "--text-3:#5f6d68;--accent:#0b6878;--fail:#ae2f2a}"
+    "@media(prefers-color-scheme:dark){:root{--ground:#0d1312;--surface:#141c1a;--line:#24302d;--text:#e4ebe8;"
+    "--text-3:#8b9994;--accent:#67c3d2;--fail:#f0948b}}"
+    "*{box-sizing:border-box}"
+    "body{font:14px/20px Inter,-apple-system,'Segoe UI',Roboto,'Noto Sans','Liberation Sans',system-ui,sans-serif;"
+    "margin:24px auto 48px;max-width:1040px;padding:0 16px;background:var(--ground);color:var(--text)}"
+    "h1{font-size:15px;color:var(--accent)}h1+p{margin:0 0 24px;font-size:22px;line-height:30px;letter-spacing:-.015em}"
+    "h2{font-size:14px;margin:24px 0 8px}h1,h2,strong{font-weight:600}h2+p{margin:-8px 0 8px}"
+    "table,svg,.pairs{width:100%;padding:16px;border:1px solid var(--line);border-radius:10px;"
+    "background:var(--surface)}"
+    "table{padding:4px 16px;border-spacing:0;font-size:13px}tr+tr td,tr+tr th{border-top:1px solid var(--line)}"
+    "td,th{text-align:left;padding:8px 12px 8px 0;vertical-align:top;min-width:96px;overflow-wrap:anywhere}"
+    "th{width:120px;font-weight:400;color:var(--text-3)}"
+    "svg{height:auto;font-size:11px;fill:var(--text)}svg .small{font-size:10px;fill:var(--text-3)}"
+    ".band{fill:var(--accent)}.small,figcaption{font-size:12px;color:var(--text-3);overflow-wrap:anywhere}"
+    ".pairs{display:grid;grid-template-columns:repeat(auto-fill,minmax(250px,1fr));gap:16px}"
+    "figure{margin:0}figure img{max-width:48%;max-height:10em;border-radius:4px;vertical-align:top}"
+    ".bad{color:var(--fail)}";
 
 static bool ending_of(struct report *r, size_t index, struct ending *end)
 {
