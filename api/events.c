@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events.c - GET /events[?job=][&group=][&kind=]: what happens in the fleet, as server-sent events.
+/* events.c - GET /events[?job=][&group=][&kind=][&types=]: what happens in the fleet, as server-sent events.
  *
  *   Redis: new states of jobs --every tick--> ring --> the text of each follower --> his socket
  *
@@ -7,17 +7,22 @@
  * the text of each event. One whose socket takes nothing has no part in this: he finds what is still in the ring when
  * he reads on, and is told that he has missed some. One who comes back names the last event that he has seen
  * (Last-Event-ID), and gets what came after it out of Redis, at any gateway.
+ *
+ * A gateway whose followers want only snapshots (snapshots.h), as the page does, does not ask for states.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/caller.h"
 #include "api/gateway.h"
 #include "api/query.h"
+#include "api/snapshots.h"
 #include "common/clock.h"
+#include "common/textfile.h"
 
 #define TICK_MS 200
-#define FLEET_MS 1000
+#define KEY_MS 5000    /* how often the key of a follower is checked again */
 #define QUIET_MS 15000 /* then something is sent that means nothing: proxies, and we, notice who has gone */
 #define READ_MAX 2000  /* states in one call of the store: a few ms of Redis' time */
 #define RING 4096      /* events, a power of two */
@@ -25,6 +30,17 @@
 #define MOMENT_BYTES 48
 #define DIGITS_MAX 18
 #define MISSED "event: missed\ndata: {}\n\n"
+#define JOB_STATES (1U << SNAPSHOT_COUNT) /* in a set of types, beside the snapshots */
+
+static const struct {
+    const char *name;
+    unsigned    bit, own_bit; /* own_bit: for a key that sees only its own jobs */
+} types[] = {
+    {"job", JOB_STATES, JOB_STATES},
+    {"fleet", 1U << SNAPSHOT_FLEET, 1U << SNAPSHOT_FLEET},
+    {"status", 1U << SNAPSHOT_STATUS, 1U << SNAPSHOT_STATUS},
+    {"workers", 1U << SNAPSHOT_WORKERS, 1U << SNAPSHOT_BARE_WORKERS},
+};
 
 struct moment { /* an event's id */
     unsigned long long ms, sequence;
@@ -32,7 +48,7 @@ struct moment { /* an event's id */
 
 struct event {
     struct moment at;   /* of a job's state; else 0 */
-    int           kind; /* of the job; -1: this is about the fleet */
+    int           kind; /* of the job; -1: this says that some were missed */
     char          job[JOB_ID_BYTES], group[JOB_ID_BYTES], parent[JOB_ID_BYTES];
     char         *text;   /* owned */
     const char   *sender; /* of the job, "" for none; in text, behind what is sent */
@@ -52,20 +68,24 @@ struct follower {
     uint64_t      number;                /* of the next event that he has to see */
     struct buf    text;                  /* owned: for him, of which `given` bytes were sent */
     size_t        given;
-    int64_t       spoke_ms; /* mono: when he was last sent something */
-    bool          is_idle;  /* his source waits to be woken */
-    bool          is_gone;  /* while ASKING */
+    int64_t       spoke_ms;   /* mono: when he was last sent something */
+    unsigned      types;      /* that he wants */
+    uint64_t      snapshot;   /* the last one that he has seen */
+    int64_t       checked_ms; /* mono: when his key was last checked */
+    bool          is_over;    /* his key is no longer valid */
+    bool          is_idle;    /* his source waits to be woken */
+    bool          is_gone;    /* while ASKING */
 };
 
 struct followers {
-    struct gateway  *gw;
-    struct follower *first;
-    struct event    *ring;                  /* owned; NULL while nobody follows */
-    uint64_t         number;                /* events so far */
-    char             last_id[MOMENT_BYTES]; /* in Redis; "": not known yet */
-    uv_timer_t       timer;
-    int64_t          fleet_ms; /* mono: when the fleet's numbers are due */
-    bool             is_asking, is_stopped;
+    struct gateway   *gw;
+    struct follower  *first;
+    struct event     *ring;                  /* owned; NULL while nobody follows */
+    uint64_t          number;                /* events so far */
+    char              last_id[MOMENT_BYTES]; /* in Redis; "": not known yet */
+    uv_timer_t        timer;
+    struct snapshots *snapshots; /* owned */
+    bool              is_asking, is_stopped;
 };
 
 /* "MS-SEQUENCE", as Redis takes it. */
@@ -128,7 +148,7 @@ static bool read_event(const char *line, struct event *out)
 static bool is_wanted(const struct follower *f, const struct event *e)
 {
     if (e->kind < 0)
-        return !*f->job && !*f->group;
+        return true;
     if (f->only && strcmp(f->only, e->sender) != 0)
         return false;
     return is_later(&e->at, &f->after) && (f->kind < 0 || f->kind == e->kind) &&
@@ -147,16 +167,14 @@ static void push(struct followers *set, const struct event *event)
 
 /* ---- one follower ------------------------------------------------------------------------- */
 
-/* Puts what is new for him into his text: the last ones, if there are many. */
-static void collect(struct follower *f)
+/* Puts the states that are new for him into his text: the last ones, if there are many. */
+static void collect_states(struct follower *f)
 {
     const struct followers *set = f->set;
     uint64_t                oldest = set->number > RING ? set->number - RING : 0;
     bool                    has_missed = f->number < oldest;
     int                     count = 0, skip;
 
-    if (f->phase != READY)
-        return;
     f->number = has_missed ? oldest : f->number;
     for (uint64_t i = f->number; i < set->number; i++)
         count += is_wanted(f, &set->ring[i % RING]);
@@ -169,8 +187,37 @@ static void collect(struct follower *f)
         if (is_wanted(f, e) && skip-- <= 0)
             buf_append(&f->text, e->text, e->len);
     }
-    if (!f->text.len && mono_ms() - f->spoke_ms >= QUIET_MS)
-        buf_text(&f->text, ":\n\n");
+}
+
+static void collect(struct follower *f)
+{
+    if (f->phase != READY)
+        return;
+    if (f->types & JOB_STATES)
+        collect_states(f);
+    snapshots_put(f->set->snapshots, f->types, &f->snapshot, &f->text);
+    if (f->text.len || mono_ms() - f->spoke_ms < QUIET_MS)
+        return;
+    buf_text(&f->text, ":\n");
+    if (f->types & JOB_STATES) /* he need not go back over what his filter has left out */
+        buf_printf(&f->text, "id: %s\n", f->set->last_id);
+    buf_text(&f->text, "\n");
+}
+
+static bool is_ending(const struct follower *f) { return f->is_over || f->set->is_stopped; }
+
+/* An answer that never ends must not outlast the key that asked for it, nor its role. */
+static void check_key(struct follower *f)
+{
+    const struct gateway *gw = f->set->gw;
+    struct caller         now;
+
+    if (!gw->auth || !f->request || mono_ms() - f->checked_ms < KEY_MS)
+        return;
+    f->checked_ms = mono_ms();
+    caller_find(f->request, gw->auth, gw->senders, &now);
+    f->is_over = !now.name || now.role != request_caller(f->request)->role;
+    caller_free(&now);
 }
 
 /* He sees what comes from now on, and knows where to go on if his connection breaks. */
@@ -186,9 +233,9 @@ static void wake(struct follower *f)
 {
     if (!f->is_idle || !f->request)
         return;
-    if (!f->set->is_stopped && !f->text.len)
+    if (!is_ending(f) && !f->text.len)
         collect(f);
-    if (!f->set->is_stopped && !f->text.len)
+    if (!is_ending(f) && !f->text.len)
         return;
     f->is_idle = false;
     request_go_on(f->request);
@@ -201,7 +248,7 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
     (void)offset;
     if (f->given == f->text.len) {
         f->given = f->text.len = 0;
-        if (f->set->is_stopped)
+        if (is_ending(f))
             return 0;
         collect(f);
     }
@@ -248,8 +295,10 @@ static void on_missed(void *ctx, const struct store_reply *reply)
 
 /* ---- all of them ----------------------------------------------------------------------------- */
 
-static void wake_all(struct followers *set)
+static void wake_all(void *ctx)
 {
+    struct followers *set = ctx;
+
     for (struct follower *f = set->first; f; f = f->next)
         wake(f);
 }
@@ -281,37 +330,23 @@ static void on_events(void *ctx, const struct store_reply *reply)
     wake_all(set);
 }
 
-static void on_fleet(void *ctx, const struct store_reply *reply)
-{
-    struct followers *set = ctx;
-    struct buf        text = {0};
-    struct event      e = {.kind = -1};
-
-    if (reply->answer != STORE_OK || !set->ring)
-        return;
-    buf_text(&text, "event: fleet\ndata: ");
-    fleet_to_json(reply->data, &text);
-    buf_text(&text, "\n\n");
-    e.len = text.len;
-    e.text = buf_detach(&text);
-    push(set, &e);
-    wake_all(set);
-}
-
 static void on_tick(uv_timer_t *timer)
 {
     struct followers *set = timer->data;
     struct store     *store = set->gw->store;
-    int64_t           now = mono_ms();
+    unsigned          wanted = 0;
 
-    if (store_is_up(store) && !set->is_asking) {
+    for (struct follower *f = set->first; f; f = f->next) {
+        check_key(f);
+        wanted |= f->types;
+    }
+    if (!(wanted & JOB_STATES)) {
+        *set->last_id = 0;
+    } else if (store_is_up(store) && !set->is_asking) {
         set->is_asking = true;
         store_job_events(store, set->last_id, READ_MAX, on_events, set);
-        if (now >= set->fleet_ms) {
-            set->fleet_ms = now + FLEET_MS;
-            store_history_note(store, true, on_fleet, set);
-        }
     }
+    snapshots_refresh(set->snapshots, wanted);
     wake_all(set);
 }
 
@@ -320,6 +355,7 @@ struct followers *followers_new(struct gateway *gw)
     struct followers *set = xcalloc(1, sizeof *set);
 
     set->gw = gw;
+    set->snapshots = snapshots_new(gw, wake_all, set);
     uv_timer_init(gw->loop, &set->timer);
     set->timer.data = set;
     return set;
@@ -351,6 +387,7 @@ void followers_free(struct followers *set)
     if (!set)
         return;
     drop_ring(set);
+    snapshots_free(set->snapshots);
     uv_close((uv_handle_t *)&set->timer, on_closed);
 }
 
@@ -383,6 +420,7 @@ static void leave(void *ctx)
     if (!set->first) {
         uv_timer_stop(&set->timer);
         drop_ring(set);
+        snapshots_refresh(set->snapshots, 0);
     }
     f->is_gone = true;
     if (f->phase != ASKING)
@@ -407,6 +445,30 @@ static enum err read_id(struct request *r, const char *name, char out[JOB_ID_BYT
     return fault_set(why, ERR_PARAM, "%s is '%.60s'; an id is a UUID", name, text);
 }
 
+/* 0: there is no such type. */
+static unsigned type_bit(const char *name, bool is_own)
+{
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if (!strcmp(name, types[i].name))
+            return is_own ? types[i].own_bit : types[i].bit;
+    return 0;
+}
+
+static enum err read_types(struct request *r, struct follower *f, struct fault *why)
+{
+    const char *given = request_query(r, "types"), *usual = *f->job || *f->group ? "job" : "job,fleet", *word;
+    char       *list = xstrdup(given ? given : usual), *rest = list;
+    unsigned    bit = 0;
+
+    while ((word = text_next_word(&rest)) && (bit = type_bit(word, access_only(request_caller(r)))))
+        f->types |= bit;
+    free(list);
+    if (bit)
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM, "types is '%.60s'; it takes job, fleet, status and workers, with commas between",
+                     given);
+}
+
 static enum err read_filters(struct request *r, struct follower *f, struct fault *why)
 {
     const char *kind = request_query(r, "kind"), *last = request_header(r, "Last-Event-ID");
@@ -417,6 +479,8 @@ static enum err read_filters(struct request *r, struct follower *f, struct fault
         e = read_id(r, "job", f->job, why);
     if (!e)
         e = read_id(r, "group", f->group, why);
+    if (!e)
+        e = read_types(r, f, why);
     if (!e && kind && f->kind < 0)
         e = fault_set(why, ERR_PARAM, "there is no kind '%.60s'", kind);
     if (!e && last && *last && (strlen(last) >= sizeof f->last_id || !read_moment(last, &f->after)))
@@ -442,7 +506,8 @@ static void events_end(struct request *r)
     }
     f->request = r;
     f->only = access_only(request_caller(r)) ? xstrdup(access_only(request_caller(r))) : NULL;
-    f->spoke_ms = mono_ms();
+    f->spoke_ms = f->checked_ms = mono_ms();
+    f->phase = f->types & JOB_STATES ? NEW : READY;
     request_set_state(r, f);
     join(gw->followers, f);
     request_add_header(r, "Cache-Control", "no-store");

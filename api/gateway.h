@@ -107,6 +107,7 @@ extern const struct handler group_results_handler;                              
 extern const struct handler group_list_handler;                                                 /* group_list.c */
 extern const struct handler group_states_handler, job_states_handler;                           /* states.c */
 extern const struct handler job_list_handler;                                                   /* list.c */
+extern const struct handler job_counts_handler;                                                 /* counts.c */
 extern const struct handler result_handler, result_delete_handler;                              /* result.c */
 extern const struct handler output_handler;                                                     /* output.c */
 extern const struct handler pull_handler;                                                       /* pull.c */
@@ -164,6 +165,7 @@ typedef void   served_fn(void *ctx);
 struct served *served_new(struct gateway *gw);
 void           served_free(struct served *s); /* behind the store; accepts NULL */
 void           served_ask(struct served *s, served_fn *fn, void *ctx);
+void           served_note(struct served *s, const json_t *stats); /* an answer of store_stats that another has got */
 
 /* Whether all workers that take the kind (as the store lists them) have fewer slots than a job with these options
  * takes; why has the sentence. */
@@ -290,5 +292,14 @@ void          sweep_stop(struct sweep *s); /* accepts NULL */
 struct depths *depths_new(struct gateway *gw);
 void           depths_free(struct depths *d);
 void           depths_arrived(struct depths *d, const int64_t *ready);
+
+/* Asks the broker for the lengths of the queues; then, or if it does not answer in time, calls store_stats. */
+void depths_then_stats(struct depths *d, store_fn *fn, void *ctx);
+
+/* Appends the data of the event `status`, made of that reply. */
+void status_to_json(struct gateway *gw, const struct store_reply *reply, struct buf *out);
+
+/* workers.c: appends a reply of store_workers that is OK, as GET /workers has it. */
+void workers_to_json(const struct store_reply *reply, bool with_jobs, struct buf *out);
 
 #endif

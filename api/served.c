@@ -61,7 +61,7 @@ static bool takes(const json_t *worker, int kind)
     return false;
 }
 
-static void note(struct served *s, const json_t *stats)
+void served_note(struct served *s, const json_t *stats)
 {
     const json_t *workers = json_object_get(stats, "workers"), *worker, *name;
     size_t        i, k;
@@ -98,7 +98,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     struct curious *each = s->curious, *next;
 
     if (stats)
-        note(s, stats);
+        served_note(s, stats);
     else
         s->workers = -1;
     json_decref(stats);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stats.c - numbers about the fleet: /stats, /metrics, /healthz, /readyz.
+/* stats.c - numbers about the fleet: /stats, /metrics, /healthz, /readyz, and the event `status`.
  *
  * The store counts jobs; only the broker knows how many messages are ready.
  * It is asked at every call, and its answer waited for at most 50 ms.
@@ -14,12 +14,14 @@
 #include "common/clock.h"
 
 #define DEPTHS_WAIT_MS 50
+#define OUTBOX_FULL "the broker is away and the outbox is full"
 
 /* ---- queue depths ----------------------------------------------------------- */
 
 struct ask {
-    struct ask     *next;
-    struct request *request;
+    struct ask *next;
+    store_fn   *fn;
+    void       *ctx;
 };
 
 struct depths {
@@ -30,8 +32,6 @@ struct depths {
     uv_timer_t      timer;
 };
 
-static void stats_ask(struct request *r);
-
 static void serve_waiting(struct depths *d)
 {
     struct ask *each = d->waiting, *next;
@@ -40,7 +40,7 @@ static void serve_waiting(struct depths *d)
     uv_timer_stop(&d->timer);
     for (; each; each = next) {
         next = each->next;
-        stats_ask(each->request);
+        store_stats(d->gw->store, each->fn, each->ctx);
         free(each);
     }
 }
@@ -87,12 +87,12 @@ void depths_arrived(struct depths *d, const int64_t *ready)
     serve_waiting(d);
 }
 
-/* Asks the broker; goes on with the request when it has answered, or has not in time. */
-static void depths_then_stats(struct depths *d, struct request *r)
+void depths_then_stats(struct depths *d, store_fn *fn, void *ctx)
 {
     struct ask *ask = xcalloc(1, sizeof *ask);
 
-    ask->request = r;
+    ask->fn = fn;
+    ask->ctx = ctx;
     ask->next = d->waiting;
     d->waiting = ask;
     if (!broker_publisher_is_up(d->gw->broker) || d->gw->is_stopping) {
@@ -129,16 +129,23 @@ static json_t *queue_stats(const struct gateway *gw, int kind, json_t *counts)
     return queue;
 }
 
-static void answer_stats(struct request *r, json_t *store)
+static json_t *all_queue_stats(const struct gateway *gw, json_t *store)
 {
-    struct gateway *gw = request_gateway(r);
-    json_t         *queues = json_object(), *all;
-    struct buf      body = {0};
-    char           *text;
+    json_t *queues = json_object();
 
     for (int i = 0; i < KIND_COUNT; i++)
         json_object_set_new(queues, kinds[i]->name,
                             queue_stats(gw, i, json_object_get(json_object_get(store, "kinds"), kinds[i]->name)));
+    return queues;
+}
+
+static void answer_stats(struct request *r, json_t *store)
+{
+    struct gateway *gw = request_gateway(r);
+    json_t         *queues = all_queue_stats(gw, store), *all;
+    struct buf      body = {0};
+    char           *text;
+
     all = json_pack("{s:I, s:O, s:o, s:O, s:O, s:{s:b}}", "epoch", (json_int_t)number(store, "epoch"), "jobs",
                     json_object_get(store, "jobs"), "queues", queues, "outbox", json_object_get(store, "outbox"),
                     "workers", json_object_get(store, "workers"), "store", "durable", store_is_durable(gw->store));
@@ -271,19 +278,26 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
         buf_text(out, "]");
 }
 
-static void answer_ready(struct request *r, const char *how)
+static void put_ready(const struct gateway *gw, const char *how, struct buf *out)
 {
-    struct gateway *gw = request_gateway(r);
-    struct buf      body = {0}, unconfirmed = {0};
+    struct buf unconfirmed = {0};
 
     put_unconfirmed(gw, &unconfirmed);
-    buf_printf(&body, "{\"ready\":true,\"accepts_by\":\"%s\"", unconfirmed.len ? "outbox" : how);
+    buf_printf(out, "{\"ready\":true,\"accepts_by\":\"%s\"", unconfirmed.len ? "outbox" : how);
     if (unconfirmed.len)
-        buf_printf(&body, ",\"unconfirmed\":[%.*s]", (int)unconfirmed.len, unconfirmed.data);
-    served_put_missing(gw->served, &body);
-    put_warnings(gw, &body);
-    buf_text(&body, "}\n");
+        buf_printf(out, ",\"unconfirmed\":[%.*s]", (int)unconfirmed.len, unconfirmed.data);
+    served_put_missing(gw->served, out);
+    put_warnings(gw, out);
+    buf_text(out, "}");
     buf_free(&unconfirmed);
+}
+
+static void answer_ready(struct request *r, const char *how)
+{
+    struct buf body = {0};
+
+    put_ready(request_gateway(r), how, &body);
+    buf_text(&body, "\n");
     request_answer(r, 200, "application/json", &body);
 }
 
@@ -299,7 +313,71 @@ static void answer_outbox_room(struct request *r, json_t *store)
     else if (bytes < request_gateway(r)->settings.outbox_max)
         answer_ready(r, "outbox");
     else
-        request_fail(r, ERR_BROKER_DOWN, "the broker is away and the outbox is full");
+        request_fail(r, ERR_BROKER_DOWN, OUTBOX_FULL);
+}
+
+/* ---- both in short, as an event ------------------------------------------------------ */
+
+static json_t *worker_totals(json_t *workers)
+{
+    json_int_t busy = 0, slots = 0, busy_slots = 0;
+
+    for (size_t i = 0; i < json_array_size(workers); i++) {
+        json_t *worker = json_array_get(workers, i);
+
+        busy += number(worker, "busy") > 0;
+        slots += number(worker, "slots");
+        busy_slots += number(worker, "busy");
+    }
+    return json_pack("{s:I, s:I, s:I, s:I}", "count", (json_int_t)json_array_size(workers), "busy", busy, "slots",
+                     slots, "busy_slots", busy_slots);
+}
+
+/* With the jobs that wait: `ready` counts messages, also those of jobs that have ended. */
+static json_t *queues_with_pending(const struct gateway *gw, json_t *store)
+{
+    json_t     *queues = all_queue_stats(gw, store), *by_kind = json_object_get(store, "kinds"), *queue;
+    const char *kind;
+
+    json_object_foreach(queues, kind, queue)
+    {
+        json_object_set_new(queue, "pending", json_integer(number(json_object_get(by_kind, kind), "pending")));
+    }
+    return queues;
+}
+
+/* value is taken. */
+static void put_member(const char *name, json_t *value, struct buf *out)
+{
+    char *text = json_dumps(value, JSON_COMPACT | JSON_PRESERVE_ORDER);
+
+    buf_printf(out, ",\"%s\":%s", name, text ? text : "{}");
+    free(text);
+    json_decref(value);
+}
+
+void status_to_json(struct gateway *gw, const struct store_reply *reply, struct buf *out)
+{
+    json_t *store = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+
+    if (!store) {
+        buf_text(out, "{\"health\":{\"ready\":false,\"detail\":\"Redis does not answer\"}}");
+        return;
+    }
+    served_note(gw->served, store);
+    buf_text(out, "{\"health\":");
+    if (broker_publisher_is_up(gw->broker))
+        put_ready(gw, "broker", out);
+    else if (number(json_object_get(store, "outbox"), "bytes") < gw->settings.outbox_max)
+        put_ready(gw, "outbox", out);
+    else
+        buf_text(out, "{\"ready\":false,\"detail\":\"" OUTBOX_FULL "\"}");
+    put_member("jobs", json_incref(json_object_get(store, "jobs")), out);
+    put_member("queues", queues_with_pending(gw, store), out);
+    put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
+    put_member("workers", worker_totals(json_object_get(store, "workers")), out);
+    buf_text(out, "}");
+    json_decref(store);
 }
 
 /* ---- the calls --------------------------------------------------------------------- */
@@ -325,7 +403,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
 
 static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, on_stats, r); }
 
-static void stats_end(struct request *r) { depths_then_stats(request_gateway(r)->depths, r); }
+static void stats_end(struct request *r) { depths_then_stats(request_gateway(r)->depths, on_stats, r); }
 
 static void readyz_end(struct request *r)
 {

@@ -6,7 +6,7 @@
 #include "api/query.h"
 
 /* Both texts come from the worker and are JSON. Its jobs become the last member of its object. */
-static void put_worker(const struct store_item *worker, struct buf *out)
+static void put_worker(const struct store_item *worker, bool with_jobs, struct buf *out)
 {
     const char *end = strrchr(worker->id, '}');
 
@@ -14,11 +14,19 @@ static void put_worker(const struct store_item *worker, struct buf *out)
         return; /* somebody else's entry */
     buf_text(out, out->data[out->len - 1] == '[' ? "" : ",\n");
     buf_append(out, worker->id, (size_t)(end - worker->id));
-    if (worker->len) {
+    if (with_jobs && worker->len) {
         buf_text(out, ",\"jobs\":");
         buf_append(out, worker->data, worker->len);
     }
     buf_text(out, "}");
+}
+
+void workers_to_json(const struct store_reply *reply, bool with_jobs, struct buf *out)
+{
+    buf_text(out, "{\"workers\":[");
+    for (size_t i = 0; i < reply->item_count; i++)
+        put_worker(&reply->items[i], with_jobs, out);
+    buf_text(out, "]}\n");
 }
 
 static void on_workers(void *ctx, const struct store_reply *reply)
@@ -30,10 +38,7 @@ static void on_workers(void *ctx, const struct store_reply *reply)
         answer_store_trouble(r, reply->answer);
         return;
     }
-    buf_text(&body, "{\"workers\":[");
-    for (size_t i = 0; i < reply->item_count; i++)
-        put_worker(&reply->items[i], &body);
-    buf_text(&body, "]}\n");
+    workers_to_json(reply, true, &body);
     request_answer(r, 200, "application/json", &body);
 }
 

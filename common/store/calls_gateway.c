@@ -6,7 +6,8 @@
 
 #include "common/store/internal.h"
 
-#define LIST_CHUNK 1000 /* jobs that one script looks at: a millisecond of the server's time */
+#define LIST_CHUNK 1000  /* jobs that one script looks at: a millisecond of the server's time */
+#define PARAMS_KEPT 4096 /* bytes; longer parameters are in the message alone */
 
 static struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx)
 {
@@ -32,22 +33,17 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
     call_int(c, m->deadline_ms);
     call_int(c, attempts_of(s, m));
     call_text(c, sender_of(m));
-    if (*m->idempotency || *m->refs || *m->group || has_options) {
-        call_text(c, m->idempotency);
-        call_text(c, m->digest);
-    }
-    if (*m->refs || *m->group || has_options)
-        call_text(c, m->refs);
-    if (*m->group || is_kept(m) || *own || has_options)
-        call_text(c, m->group);
+    call_text(c, m->idempotency);
+    call_text(c, m->digest);
+    call_text(c, m->refs);
+    call_text(c, m->group);
     if (is_kept(m))
         msg_pack(m, &packed);
-    if (is_kept(m) || *own || has_options)
-        call_bytes(c, packed.data, packed.len);
-    if (*own || has_options)
-        call_text(c, own);
-    if (has_options)
-        call_bytes(c, options.data, options.len);
+    call_bytes(c, packed.data, packed.len);
+    call_text(c, own);
+    call_bytes(c, options.data, has_options ? options.len : 0);
+    if (strcmp(m->params, "{}") != 0 && strlen(m->params) <= PARAMS_KEPT)
+        call_text(c, m->params);
     buf_free(&packed);
     buf_free(&options);
     call_run(c);
@@ -264,6 +260,17 @@ void store_list(struct store *s, const char *filter, int64_t limit, int64_t afte
     struct call *c = call_new(s, SCRIPT_list, fn, ctx);
 
     call_int(c, limit);
+    call_int(c, LIST_CHUNK);
+    call_text(c, filter);
+    call_int(c, after);
+    call_text(c, after_id);
+    call_run(c);
+}
+
+void store_counts(struct store *s, const char *filter, int64_t after, const char *after_id, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_counts, fn, ctx);
+
     call_int(c, LIST_CHUNK);
     call_text(c, filter);
     call_int(c, after);

@@ -19,7 +19,7 @@ struct record {
     int64_t        attempt, max_attempts, errors, losses;
     int64_t        created_ms, queued_ms, started_ms, finished_ms;
     int64_t        next_attempt_ms, deadline_ms;
-    int64_t        resumed_ms;           /* when the checkpoint was made with which it last began to run; 0: without */
+    int64_t        resumed_ms;         /* when the checkpoint was made with which it last began to run; 0: without */
     int64_t        cpu_ms, peak_bytes; /* that the last run has used; 0: not known */
     int64_t        fetched_ms;         /* the result was discarded then, because somebody had it */
     double         progress;           /* 0 to 1 */
@@ -32,6 +32,7 @@ struct record {
     const char    *verified;    /* JSON of the check it stood; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job_options.def; NULL where it has none */
+    const char    *params;                    /* JSON object; NULL: they are not kept */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
     const char    *said;  /* where its output is kept: said.lua; "" when it is not in a blob */
     char           parent[JOB_ID_BYTES];        /* of a group's member, else "" */

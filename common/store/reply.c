@@ -48,6 +48,7 @@ static const struct {
     {"verified", TEXT, AT(verified)},
     {"called", TEXT, AT(called)},
     {"said", TEXT, AT(said)},
+    {"params", TEXT, AT(params)},
     {"waits", TEXT, AT(waits)},
     {"layout", TEXT, AT(layout)},
     {"member", INTEGER, AT(member)},
@@ -467,6 +468,11 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         return read_job(c->subject, r, out) && read_names(r, 3, out);
     case SCRIPT_list:
         return read_list(r, out);
+    case SCRIPT_counts:
+        reply->has_more = integer_at(r, 1) == 1;
+        reply->position = count_at(r, 2);
+        reply->last_id = text_at(r, 3);
+        return reply->last_id && read_text(r, 4, reply);
     case SCRIPT_work:
         reply->last_id = text_at(r, 2);
         reply->has_more = integer_at(r, 1) == 1;

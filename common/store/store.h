@@ -398,6 +398,10 @@ void store_reuse(struct store *s, const char *key, store_fn *fn, void *ctx);
  * wants_text, in data how the fleet is now, as it is written down; DOWN. */
 void store_history_note(struct store *s, bool wants_text, store_fn *fn, void *ctx);
 
+/* Counts some of the jobs that store_list would give. OK with data (JSON, as counts.lua describes it), and has_more,
+ * position and last_id for the next call; DOWN. */
+void store_counts(struct store *s, const char *filter, int64_t after, const char *after_id, store_fn *fn, void *ctx);
+
 /* New states of jobs behind the event `after` ("": from now on), the last count of them; as events.lua describes it. OK
  * with data, the id of the last event in last_id, and has_more where some may be missing; DOWN. */
 void store_job_events(struct store *s, const char *after, int count, store_fn *fn, void *ctx);

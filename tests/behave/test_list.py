@@ -124,3 +124,23 @@ def test_what_the_list_does_not_take_is_refused_by_name(gateway):
                          (f"after=-{uuid.uuid4()}", ("after",)), ("states=failed", ("'states'", "state, kind, group")),
                          ("state=failed&state=failed", ("state", "twice"))):
         refused(gateway.call("GET", f"/jobs?{query}"), 400, "bad-parameter", *words)
+
+
+def test_jobs_are_counted_by_state_and_error_under_a_filter(gateway):
+    def counts(**params):
+        found = gateway.call("GET", "/jobs/counts", params=params).json()
+        assert found["complete"] and len(found["states"]) == 6
+        return {name: count for name, count in found["states"].items() if count}, found["codes"]
+
+    assert counts() == ({}, {})
+    gateway.start_worker(MILLRACE_KINDS="image,spin")
+    code = gateway.wait_end(gateway.submit("image", b"none", ops="gray", label="a"))["error"]["code"]
+    gateway.wait_end(gateway.submit("spin", seconds=0))
+    gateway.call("DELETE", "/jobs/" + gateway.submit("hash", b"x", iterations=1))
+    more_than_a_step = {"kind": "hash", "params": {"iterations": 1, "label": "a"}, "input": "x", "array": "1-1100"}
+    gateway.call("POST", "/jobs", json=more_than_a_step)
+    everything = {"pending": 1100, "completed": 1, "failed": 1, "cancelled": 1}, {code: 1}
+    assert counts() == counts(since="2020-01-01T00:00:00Z") == everything  # by the indexes, and by the records
+    assert counts(label="a") == ({"pending": 1100, "failed": 1}, {code: 1})
+    assert counts(kind="spin") == counts(state="completed") == ({"completed": 1}, {})
+    refused(gateway.call("GET", "/jobs/counts?lable=a"), 400, "bad-parameter", "lable")

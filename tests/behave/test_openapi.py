@@ -211,6 +211,8 @@ def jobs(client):
     client("GET", "/jobs", 200, query=f"label=night&code=lost&error=x&{times}")
     for wrong in "limit=0", "code=no-such", "since=yesterday", "before=2026-13-01T00:00Z", "group=x":
         client("GET", "/jobs", 400, query=wrong)
+        client("GET", "/jobs/counts", 400, query=wrong)
+    client("GET", "/jobs/counts", 200)
     assert client("POST", "/pullCompleted", 200, query="top=1").json()
     client("POST", "/pullCompleted", 400)
 

@@ -27,6 +27,7 @@ CALLS = {  # (method, path): who may, what "{id}" is, query, body
     ("POST", "/pullCompleted"): (OPERATE, None, "top=1"),
     ("POST", "/jobs/{id}/retry"): (CHANGE, "job"),
     ("GET", "/jobs"): (LIST, None),
+    ("GET", "/jobs/counts"): (LIST, None),
     ("POST", "/jobs"): (SUBMIT, None, "", b""),
     ("POST", "/jobs/retry"): (SUBMIT, None, "kind=image"),
     ("DELETE", "/jobs"): (SUBMIT, None, "kind=image"),
@@ -193,6 +194,7 @@ def test_lists_have_the_own_jobs_and_groups(people, ann, bob):
     for name in "rita", "adam", "olaf":
         assert seen(name) == (set(jobs.values()), set(groups.values()))
     assert [job["id"] for job in ann("GET", "/jobs?label=listed&sender=ann").json()["jobs"]] == [jobs["ann"]]
+    assert sum(ann("GET", "/jobs/counts?label=listed").json()["states"].values()) == 1
     refused(ann("GET", "/jobs?sender=bob"), 403, "not-allowed", "ann")
     act = ann("POST", "/jobs/forget?label=listed").json()
     assert act["jobs"] == 1 and bob("GET", f"/jobs/{jobs['bob']}").status_code == 200

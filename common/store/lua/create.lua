@@ -1,13 +1,13 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options]]]]]]): the
--- unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
+-- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
+-- [, params]]]]]]]): the unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
 -- group is closed or there is none: `closed`, `no-group`; where it is to come after what is not there,
 -- or after an open group: `no-other`, `open-other`. A repeated
 -- request that finds it unconfirmed creates it again by its id: its message may be out
 -- beside the first one, so the blobs of both are tied. packed: the message, where all of the input
 -- is in blobs, or the job waits for others: should it be lost, it is published again.
--- own: those of its blobs that came with it. options: JSON. `exists` where it counts by then:
+-- own: those of its blobs that came with it. options, params: JSON. `exists` where it counts by then:
 -- no other message of it is to be published.
 local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
 local key = 'job:' .. id
@@ -32,13 +32,16 @@ local no = group and not state and sets().refuses(group)
 if no then
     return no
 end
-local options = ARGV[14] and cjson.decode(ARGV[14])
+local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
 local others = options and options.after
 no = others and rare().refuses_after(others)
 if no then
     return no
 end
 call('HSET', key, 'state', 'unconfirmed', 'kind', ARGV[3], 'created', ARGV[4], 'max', ARGV[6])
+if ARGV[15] then
+    call('HSET', key, 'params', ARGV[15])
+end
 if ARGV[7] ~= '' then
     call('HSET', key, 'sender', ARGV[7])
 end

@@ -1,0 +1,47 @@
+#!lua flags=allow-oom
+-- SPDX-License-Identifier: Apache-2.0
+-- counts(epoch, chunk, filter, score, id): goes through jobs as list.lua does, and counts those that the filter takes.
+-- Answers ok, whether there may be more (1 or 0), score and id of the last job that was looked at, and JSON of this step:
+-- {"states": {STATE: jobs}, "codes": {CODE: failed jobs}}.
+local chunk, filter, score, last = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
+local states, codes = {}, {}
+
+local function add(counts, name, count)
+    counts[name] = (counts[name] or 0) + count
+end
+
+local function is_by_kind_alone()
+    for name in pairs(filter) do
+        if name ~= 'kind' then
+            return false
+        end
+    end
+    return true
+end
+
+-- All states but `failed`: each is a range of an index.
+local function add_ranges(kind)
+    for state, from in pairs({pending = 0, ['in-progress'] = RUNNING, retrying = WAITING, completed = LISTED.completed,
+                              cancelled = LISTED.cancelled}) do
+        add(states, state, call('ZCOUNT', (is_end(state) and 'listed:' or 'ix:') .. kind, from, '(' .. from + 1e13))
+    end
+end
+
+if is_by_kind_alone() then -- then only the records of failed jobs are read, for their codes
+    filter.state = 'failed'
+    if last == '' then
+        for _, kind in ipairs(filter.kind and {filter.kind} or rare().kinds()) do
+            add_ranges(kind)
+        end
+    end
+end
+local page = finder()(filter, chunk, chunk, last == '' and 1e13 or score, last)
+for _, id in ipairs(page.ids) do
+    local r = call('HMGET', 'job:' .. id, 'state', 'code')
+    add(states, r[1], 1)
+    if r[1] == 'failed' and r[2] then
+        add(codes, r[2], 1)
+    end
+end
+return {'ok', page.has_more and 1 or 0, string.format('%.0f', page.score), page.last,
+        cjson.encode({states = states, codes = codes})}
