@@ -10,7 +10,7 @@ add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c pla
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 add_executable(millrace main.c line.c localkey.c interrupt.c http.c exchange.c fetch.c jobs.c views.c
     submit.c bulk.c status.c why.c wait.c result.c logs.c cancel.c retry.c ls.c filter.c many.c forget.c pause.c matmul.c hash.c stats.c workers.c top.c dead.c audit.c
-    place.c place/kubectl.c completion.c help.c version.c man.c
+    place.c place/kubectl.c completion.c help.c version.c man.c stream.c watch.c
     map.c map/run/options.c map/run/show.c map/run/run.c map/run/slot.c map/run/follow.c map/run/silence.c map/run/fetched.c
     map/run/summary.c map/run/report.c map/run/thumbs.c
     run.c program/send.c program/pack.c program/ignore.c)

@@ -268,6 +268,10 @@ static size_t on_write(char *bytes, size_t size, size_t count, void *ctx)
         return 0;
     }
     buf_append(&t->answer, bytes, len);
+    if (status / 100 == 2 && t->arrived) {
+        t->received += len;
+        t->arrived(t);
+    }
     return len;
 }
 
@@ -295,6 +299,8 @@ static void set_headers(struct exchange *x, const char *bearer)
         add_header(x, "Content-Type", t->content_type ? t->content_type : "");
     if (t->idempotency)
         add_header(x, "Idempotency-Key", t->idempotency);
+    if (t->last_event)
+        add_header(x, "Last-Event-ID", t->last_event);
     if (bearer)
         x->headers = curl_slist_append(x->headers, bearer);
     if (t->received && *x->etag) {

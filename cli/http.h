@@ -67,6 +67,10 @@ struct transfer {
     const char *into;    /* a file that is made (or emptied) for it, and removed when the transfer fails; NULL */
     int         into_fd; /* or a descriptor; -1: none */
 
+    /* ---- of an answer that does not end (stream.h) */
+    void (*arrived)(struct transfer *t); /* more of a 2xx is in answer; removes what it has used. NULL */
+    const char *last_event;              /* Last-Event-ID, read anew for each attempt; NULL */
+
     void (*done)(struct transfer *t); /* from http_run; may free t and start others. NULL for http_do */
     void *ctx;                        /* the caller's own */
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* top.c - millrace top: the fleet, live, on a terminal.
  *
- * Plain escape sequences on the alternate screen: each tick asks for /stats and
- * draws all of it again. Whatever ends it (q, a signal, a refusal), the terminal
+ * Plain escape sequences on the alternate screen: each tick draws what /events
+ * has sent last. Whatever ends it (q, a signal, a refusal), the terminal
  * is put back before anything else is said. Where stdout is no terminal, one
  * listing is printed.
  */
@@ -12,12 +12,15 @@
 #include <unistd.h>
 
 #include "cli/interrupt.h"
+#include "cli/stream.h"
 #include "cli/views.h"
 #include "common/clock.h"
+#include "common/text.h"
 
 #define SCREEN_ON "\033[?1049h\033[?25l"
 #define SCREEN_OFF "\033[?25h\033[?1049l"
 #define PER_SECOND_MS 1000.0
+#define FIRST_MS 50 /* between two ticks, until there is something to show */
 
 enum { EVERY_OPTION };
 
@@ -27,14 +30,15 @@ static const struct option options[] = {
 };
 
 struct top {
-    struct cli     *cli;
-    struct transfer call;
-    struct termios  before; /* valid while has_keys */
-    bool            has_keys;
-    char            trouble[REASON_BYTES]; /* of the last call that ended; "" */
-    json_t         *stats;                 /* the last answer; NULL before the first */
-    int64_t         stats_ms;              /* mono: when it came */
-    double          in_rate, out_rate;     /* jobs per second accepted and ended, between the last two answers */
+    struct cli    *cli;
+    struct stream  stream;
+    struct termios before; /* valid while has_keys */
+    bool           has_keys;
+    char           trouble[REASON_BYTES]; /* of the last call that ended; "" */
+    json_t        *stats;                 /* the last answer; NULL before the first */
+    json_t        *workers;               /* likewise: has the list of them */
+    int64_t        stats_ms;              /* mono: when it came */
+    double         in_rate, out_rate;     /* jobs per second accepted and ended, between the last two answers */
 };
 
 /* ---- the terminal ------------------------------------------------------------ */
@@ -88,7 +92,7 @@ static bool read_keys(struct top *top)
 
 static void view_head(const struct top *top, struct buf *out)
 {
-    const char *trouble = *top->call.reason ? top->call.reason : top->trouble;
+    const char *trouble = *top->stream.call.reason ? top->stream.call.reason : top->trouble;
     char        now[WALL_TEXT_BYTES];
 
     wall_format(wall_ms(), now);
@@ -135,7 +139,7 @@ static bool draw(const struct top *top)
         buf_text(&text, "\n");
         view_queues(top->stats, &text);
         buf_text(&text, "\n");
-        view_workers(top->stats, &text);
+        view_workers(top->workers, &text);
     }
     add_frame(&frame, &text, &size);
     fwrite(frame.data, 1, frame.len, stdout);
@@ -171,17 +175,46 @@ static void take_stats(struct top *top, json_t *fresh)
     top->stats_ms = now;
 }
 
-/* What has become of the call. A gateway that is away may come back; one that refuses will not change its mind. */
+static void take_workers(struct top *top, json_t *fresh)
+{
+    json_decref(top->workers);
+    top->workers = json_incref(fresh);
+}
+
+static void on_event(void *ctx, const char *type, json_t *data)
+{
+    struct top *top = ctx;
+
+    if (!strcmp(type, "workers")) {
+        take_workers(top, data);
+        return;
+    }
+    snprintf(top->trouble, sizeof top->trouble, "%s", text_of(json_object_get(data, "health"), "detail"));
+    text_tame(top->trouble, strlen(top->trouble));
+    if (json_object_get(data, "jobs"))
+        take_stats(top, json_incref(data));
+}
+
+/* What has become of the call. A gateway that is away may come back; one that refuses will not change its mind. One of
+ * an older release lacks these events, and is asked for /stats at each tick. */
 static enum outcome take_answer(struct top *top)
 {
-    json_t *fresh = NULL;
+    struct transfer *call = &top->stream.call;
+    json_t          *fresh = NULL;
 
-    memcpy(top->trouble, top->call.reason, sizeof top->trouble);
-    if (top->call.outcome == EXIT_OK)
-        fresh = json_loadb(top->call.answer.data, top->call.answer.len, 0, NULL);
-    if (fresh)
+    if (call->arrived && (call->status == 400 || call->status == 404)) {
+        transfer_free(call);
+        transfer_init(call, "GET", "/stats");
+        return EXIT_OK;
+    }
+    memcpy(top->trouble, call->reason, sizeof top->trouble);
+    if (call->outcome == EXIT_OK)
+        fresh = json_loadb(call->answer.data, call->answer.len, 0, NULL);
+    if (fresh) {
+        take_workers(top, fresh);
         take_stats(top, fresh);
-    return top->call.outcome == EXIT_REFUSED ? EXIT_REFUSED : EXIT_OK;
+    }
+    return call->outcome == EXIT_REFUSED ? EXIT_REFUSED : EXIT_OK;
 }
 
 static enum outcome watch(struct top *top, int64_t every_ms)
@@ -196,19 +229,22 @@ static enum outcome watch(struct top *top, int64_t every_ms)
         if (!is_asked && now >= next_ms) {
             next_ms = now + every_ms;
             is_asked = true;
-            http_start(top->cli->http, &top->call);
+            http_start(top->cli->http, &top->stream.call);
         }
-        http_run(top->cli->http, next_ms > now ? next_ms - now : every_ms);
+        if (is_asked && !(top->stats && top->workers) && !*top->trouble && !*top->stream.call.reason)
+            http_run(top->cli->http, FIRST_MS);
+        else
+            http_run(top->cli->http, next_ms > now ? next_ms - now : every_ms);
         if (interrupt_count() || !read_keys(top))
             break;
-        if (is_asked && !top->call.exchange) {
+        if (is_asked && !top->stream.call.exchange) {
             is_asked = false;
             o = take_answer(top);
         }
         if (!draw(top))
             break;
     }
-    http_abort(top->cli->http, &top->call);
+    http_abort(top->cli->http, &top->stream.call);
     return o == EXIT_OK && interrupt_count() ? EXIT_INTERRUPTED : o;
 }
 
@@ -243,14 +279,15 @@ static enum outcome run(struct cli *cli)
 
     if (cli->is_json || !isatty(STDOUT_FILENO))
         return list_once(cli);
-    transfer_init(&top.call, "GET", "/stats");
+    stream_init(&top.stream, "/events?types=status,workers", on_event, &top);
     terminal_open(&top);
     o = watch(&top, (int64_t)(line_real(&cli->line, EVERY_OPTION, 1) * PER_SECOND_MS));
     terminal_close(&top);
     if (o == EXIT_REFUSED)
-        complain("%s", top.call.reason);
-    transfer_free(&top.call);
+        complain("%s", top.stream.call.reason);
+    transfer_free(&top.stream.call);
     json_decref(top.stats);
+    json_decref(top.workers);
     return o;
 }
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """GET /events: what happens in a fleet, as it happens, for readers who come back, stand still or leave."""
 import contextlib
+import hashlib
 import json
 import os
 import socket
@@ -11,6 +12,7 @@ import uuid
 import pytest
 import requests
 
+from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import IS_SANITIZED, eventually, refused
 from store_scripts import KIND, make_pending, server, store  # noqa: F401  (some are fixtures)
 
@@ -18,10 +20,10 @@ from store_scripts import KIND, make_pending, server, store  # noqa: F401  (some
 class Reader:
     """A client of server-sent events: each is (id, event, data)."""
 
-    def __init__(self, fleet, gateway=None, last=None, **filters):
+    def __init__(self, fleet, gateway=None, last=None, key=None, **filters):
         url = (gateway or fleet.gateways[0]).url
         self.answer = requests.get(url + "/events", params=filters, stream=True, timeout=60,
-                                   headers={"Last-Event-ID": last} if last else {})
+                                   headers={"Last-Event-ID": last, "Authorization": key and f"Bearer {key}"})
         assert self.answer.status_code == 200, self.answer.text
         assert self.answer.headers["Content-Type"] == "text/event-stream"
         self.events, self.last, self.is_greeted, self.has_ended = [], None, False, False
@@ -40,7 +42,7 @@ class Reader:
                 self.last = fields.get("id", self.last)
                 if "data" in fields:
                     self.events.append((fields.get("id"), fields["event"], json.loads(fields["data"])))
-                self.is_greeted = self.is_greeted or "id" in fields
+                self.is_greeted = self.is_greeted or "id" in fields or fields.get("event") == "status"
                 fields = {}
             self.has_ended = True
         except (requests.RequestException, AttributeError):  # closed by the test
@@ -49,6 +51,9 @@ class Reader:
     def states(self, *jobs):
         return [(data["id"], data["state"]) for _, event, data in self.events
                 if event == "job" and (not jobs or data["id"] in jobs)]
+
+    def latest(self, name):
+        return eventually(lambda: [data for _, event, data in self.events if event == name])[-1]
 
     def kinds_of_events(self):
         return {event for _, event, _ in self.events}
@@ -91,6 +96,81 @@ def test_reader__sees_each_state_and_the_numbers_of_the_fleet(renewed_fleet, fol
     eventually(lambda: [data for _, event, data in reader.events if event == "fleet" and data["slots"] == 2
                         and data["kinds"]["hash"]["completed"] == 1 and data["kinds"]["hash"]["pending"] == 0])
     assert reader.kinds_of_events() == {"job", "fleet"}
+
+
+def test_snapshots__say_what_the_calls_say_and_have_no_state_written_down(renewed_fleet, follow):
+    fleet = renewed_fleet
+    fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
+    reader = follow(types="status,workers,fleet")
+    fleet.servers.store().delete("listeners", "events")  # of the test before
+    fleet.submit_hash(b"x")
+    eventually(lambda: reader.latest("status")["queues"]["hash"]["pending"] == 1)
+    eventually(lambda: reader.latest("status")["workers"] == {"count": 1, "busy": 0, "slots": 2, "busy_slots": 0})
+    eventually(lambda: reader.latest("status")["health"].get("no_worker_for") == ["hash"])
+    assert reader.latest("status")["jobs"] == fleet.stats()["jobs"]
+    eventually(lambda: [worker["jobs"] for worker in reader.latest("workers")["workers"]] == [[]])
+    assert reader.kinds_of_events() == {"status", "workers", "fleet"}
+    assert not fleet.servers.store().exists("listeners", "events")
+
+
+def test_stream__shows_what_its_key_may_see_and_ends_with_it(renewed_fleet, follow, tmp_path):
+    keys = tmp_path / "keys"
+    ann, bob = (f"{name}:{hashlib.sha256(name.encode()).hexdigest()}:submit\n" for name in ("ann", "bob"))
+    keys.write_text(ann + bob)
+    gateway = renewed_fleet.start_gateway(MILLRACE_API_KEY_FILE=keys)
+    renewed_fleet.start_worker()
+    stays, goes = (follow(gateway=gateway, key=name, types="status,workers") for name in ("bob", "ann"))
+    assert "jobs" not in eventually(lambda: goes.latest("workers")["workers"])[0]
+    keys.write_text(bob)
+    eventually(lambda: goes.has_ended, deadline=30)
+    assert not stays.has_ended
+
+
+def test_reader_of_one_job__is_told_when_its_state_may_be_among_the_missed(renewed_fleet, follow):
+    reader = follow(job=uuid.uuid4())
+    with renewed_fleet.servers.store().pipeline() as pipe:
+        for _ in range(2001):
+            pipe.xadd("events", {"job": f"{uuid.uuid4()} hash completed - -"})
+        pipe.execute()
+    eventually(lambda: reader.kinds_of_events() == {"missed"})
+
+
+def test_watch__ends_as_its_job_does(renewed_fleet):
+    fleet, client = renewed_fleet, Client(renewed_fleet.gateways[0].url)
+    job, cancelled = fleet.submit("spin", seconds=0.3), fleet.submit("spin", seconds=0)
+    fleet.call("DELETE", f"/jobs/{cancelled}")
+    watch = client.start("watch", job)
+    fleet.start_worker()
+    assert watch.communicate(timeout=30)[0].split()[-3:] == [job, "spin", "completed"] and watch.returncode == 0
+    assert client.json("watch", cancelled, status=JOB)["state"] == "cancelled"
+    client.run("watch", uuid.uuid4(), status=REFUSED)
+    client.run("watch", "--kind", "tea", status=REFUSED)
+    client.run("watch", job, "--kind", "spin", status=USAGE)
+
+
+def test_watch__misses_nothing_while_its_gateway_is_away(renewed_fleet):
+    fleet = renewed_fleet
+    other = fleet.start_gateway()
+    watch = Client(other.url).start("watch", "--kind", "hash", "--json")
+    seen = []
+
+    def read():
+        for line in watch.stdout:
+            seen.append(json.loads(line)["id"])
+
+    threading.Thread(target=read, daemon=True).start()
+    try:
+        eventually(lambda: fleet.submit_hash(b"x") and seen)
+        for stop in other.sigterm, other.kill9:
+            stop()
+            other.wait(8)
+            unwanted, job = fleet.submit("spin", seconds=0), fleet.submit_hash(b"x")
+            other.start()
+            eventually(lambda job=job: job in seen)
+            assert unwanted not in seen and len(seen) == len(set(seen))
+    finally:
+        watch.terminate()
+    assert watch.wait(20) == INTERRUPTED
 
 
 def test_filters__let_through_what_was_asked_for(renewed_fleet, follow):
@@ -144,7 +224,7 @@ def test_reader_who_comes_back__misses_nothing_at_another_gateway(renewed_fleet,
 
 
 def test_reader_who_was_away_for_too_long__is_told(renewed_fleet, follow):
-    reader = follow(last="1-0")
+    reader = follow(last="1-0", types="job")
     assert reader.kinds_of_events() == {"missed"}
 
 
@@ -225,6 +305,7 @@ def test_store_that_was_away__is_followed_again(private_servers, make_fleet):
 
 @pytest.mark.parametrize("query,headers,word", [
     ("job=x", {}, "job"), ("group=", {}, "group"), ("kind=tea", {}, "kind"), ("state=failed", {}, "state"),
+    ("types=", {}, "types"), ("types=status,tea", {}, "types"),
     *(("", {"Last-Event-ID": last}, "Last-Event-ID")
       for last in ("yesterday", "1", "1-", "-1", "1-2-3", "1--2", "9" * 20 + "-0")),
 ])
