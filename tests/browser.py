@@ -43,10 +43,7 @@ class Browser:
         port = eventually(lambda: _port(profile), deadline=60, what="the port of Chromium")
         self._socket = websocket.create_connection(f"ws://127.0.0.1:{port[0]}{port[1]}", timeout=60)
         self._session = None
-        target = self.call("Target.createTarget", url="about:blank")["targetId"]
-        self._session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
-        for domain in "Page", "Runtime", "Network", "Log":
-            self.call(f"{domain}.enable")
+        self.first_window = self.new_window()
         self.resize(width, height)
 
     def __enter__(self):
@@ -81,6 +78,20 @@ class Browser:
         elif event == "Runtime.exceptionThrown":
             details = params["exceptionDetails"]
             self.console.append(details.get("exception", {}).get("description", details["text"]))
+
+    # -- windows: all of them are seen, and calls go to one
+
+    def new_window(self):
+        """Returns what `turn_to` takes; calls go to it from now on."""
+        self._session = None
+        target = self.call("Target.createTarget", url="about:blank", newWindow=True)["targetId"]
+        self._session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
+        for domain in "Page", "Runtime", "Network", "Log":
+            self.call(f"{domain}.enable")
+        return self._session
+
+    def turn_to(self, window):
+        self._session = window
 
     # -- looking
 
@@ -151,6 +162,14 @@ class Browser:
             eventually(lambda: self.run(f"!!{field}"), what=f"the field {selector}")
             self.run(f"{field}.focus(), {field}.select()")
         self.call("Input.insertText", text=text)
+
+    def choose(self, selector, text):
+        """The option of a list that has this text."""
+        eventually(lambda: self.run(f"""(() => {{
+            const list = document.querySelector({json.dumps(selector)}),
+                found = [...(list?.options ?? [])].find((option) => option.text == {json.dumps(text)});
+            return found && (found.selected = true) && list.dispatchEvent(new Event("change"));
+        }})()"""), what=f"the option {text!r}")
 
     def press(self, key, code=0):
         """A key by its name: Enter, Tab, ArrowDown, or a letter."""

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* app.js - the frame: who may look, which view stands, keys, light and dark. */
 import { needKey } from "./acts.js";
-import { call, get, json } from "./api.js";
+import { call, json } from "./api.js";
 import { door, closed } from "./door.js";
-import { live, outage, rest } from "./live.js";
+import { deadCount } from "./health.js";
+import { live, on, outage, rest } from "./live.js";
 import { h, icon, renew, tip, tipOff, toasts, wheel } from "./parts.js";
 import { number } from "./words.js";
 import { dead } from "./dead.js";
@@ -14,6 +15,7 @@ import { overview } from "./overview.js";
 import { mayChange, maySeeAll, setRole } from "./rights.js";
 import { running } from "./running.js";
 import { schedules } from "./schedules.js";
+import { spread } from "./stream.js";
 import { tryIt } from "./try.js";
 import { workers } from "./workers.js";
 
@@ -70,26 +72,15 @@ function drawNav() {
     );
 }
 
-/* Reading the dead messages keeps others from replaying one meanwhile: once a minute is enough for a number. */
 function count() {
-    live(
-        async () => {
-            const { jobs: states, workers: all } = await get("/stats", 2000);
-            counts = { ...counts, running: states["in-progress"], workers: all.length };
-            drawNav();
-            title();
-        },
-        3000,
-        true,
-    );
-    if (!maySeeAll()) return;
-    live(
-        async () => {
-            counts = { ...counts, dead: (await get("/dead?limit=1", 50000)).count };
-        },
-        60000,
-        true,
-    );
+    const take = (more) => {
+        if (Object.keys(more).every((name) => counts[name] === more[name])) return;
+        counts = { ...counts, ...more };
+        drawNav();
+    };
+    on("status", (status) => take({ running: status.jobs["in-progress"], workers: status.workers.count }), true);
+    on("status", title, true);
+    live(async () => take({ dead: await deadCount() }), 60000, true);
 }
 
 /** Puts up the view that the address names. */
@@ -207,7 +198,7 @@ function help() {
 
 async function leave() {
     await call("DELETE", "/session");
-    location.reload();
+    spread("trouble", { status: 401 }); /* all tabs ask for a key again */
 }
 
 /** Light and dark, the keys, and who is signed in. On a phone it stands below the view, as its navigation has no room. */
@@ -215,6 +206,14 @@ const foot = (name, more) =>
     h(
         "div",
         { class: `foot ${more}` },
+        more === "phone-only" &&
+            h(
+                "nav",
+                { "aria-label": "More pages" },
+                views()
+                    .filter((v) => v.isLess)
+                    .map((v) => h("a", { class: "button", href: `#/${v.name}` }, icon(v.icon), v.word)),
+            ),
         h(
             "div",
             null,
@@ -285,6 +284,8 @@ function start() {
 paint();
 system.addEventListener("change", paint);
 const signIn = () => {
+    removeEventListener("hashchange", show);
+    removeEventListener("keydown", onKey);
     rest(true);
     door(() => location.reload());
 };

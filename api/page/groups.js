@@ -3,7 +3,7 @@
 import { once } from "./acts.js";
 import { get } from "./api.js";
 import { drawn, fit, paint } from "./canvas.js";
-import { live } from "./live.js";
+import { onMove } from "./live.js";
 import { code, empty, h, head, icon, panel, renew, state, table, tell, tipAt, tipOff } from "./parts.js";
 import { mayChange } from "./rights.js";
 import { STATES, ago, many, number, short } from "./words.js";
@@ -91,14 +91,14 @@ class Cells {
         this.says = h(
             "p",
             { class: "soft", "aria-live": "polite" },
-            open ? "Each cell is a job, in the order in which they were sent. Select one to open it." : "",
+            `Each cell is a job${columns ? "" : ", in the order in which they were sent"}. Select one to open it.`,
         );
         this.canvas = h("canvas", { class: "grid", tabindex: 0, role: "img", "aria-label": "Jobs, not loaded yet" });
         this.again = drawn(this.canvas, () => this.draw());
         this.canvas.addEventListener("pointermove", (e) => this.point(e));
         this.canvas.addEventListener("pointerleave", tipOff);
         this.canvas.addEventListener("click", (e) => {
-            if (this.under(e) >= 0) open?.(this.under(e));
+            if (this.under(e) >= 0) open(this.under(e));
         });
         this.canvas.addEventListener("keydown", (e) => this.onKey(e));
     }
@@ -107,7 +107,7 @@ class Cells {
         this.letters = letters;
         this.canvas.setAttribute(
             "aria-label",
-            `${many(letters.length, "job")} as cells. Arrow keys move${this.open ? ", Enter opens one" : ""}.`,
+            `${many(letters.length, "job")} as cells. Arrow keys move, Enter opens one.`,
         );
         this.again();
     }
@@ -168,7 +168,7 @@ class Cells {
     onKey(e) {
         const { columns } = this.shape(),
             by = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -columns, ArrowDown: columns }[e.key];
-        if (e.key === "Enter" && this.at >= 0) this.open?.(this.at);
+        if (e.key === "Enter" && this.at >= 0) this.open(this.at);
         if (!by) return;
         e.preventDefault();
         this.at = Math.max(0, Math.min(this.letters.length - 1, this.at + by));
@@ -209,17 +209,23 @@ const countOf = (letters) => {
     return jobs;
 };
 
+/** What opens the job of a cell. path: of its group or product. */
+const opener = (path) => async (i) => {
+    const { ids } = await get(`${path}/states?ids=${i}:${i + 1}`);
+    location.hash = `#/jobs/${ids[0]}`;
+};
+
 /** The tiles of a large product, as they lie in it. */
 export function tiles(job) {
     const box = h("div"),
         key = h("div", { class: "key" }),
         note = h("p");
     let cells;
-    live(async () => {
+    onMove(async () => {
         const { grid, states } = await get(`/jobs/${job.id}/states`);
         if (!states) return;
         if (!cells) {
-            cells = new Cells(null, grid[1]);
+            cells = new Cells(opener(`/jobs/${job.id}`), grid[1]);
             note.textContent = `${number(grid[0])} × ${number(grid[1])}, as they lie in the product`;
             box.replaceChildren(key, h("div", { class: "grid-wrap" }, cells.canvas), cells.says);
         }
@@ -242,16 +248,25 @@ function sentence({ state: name, jobs }) {
     return `${number(ended)} of ${many(jobs.accepted, "job")} ${ended === 1 ? "has" : "have"} ended${name === "open" ? ", and the group is still open" : ""}.`;
 }
 
+/** How its jobs failed: each code leads to them. */
+const causes = ({ id, errors }) =>
+    errors.map((error) =>
+        h(
+            "a",
+            { href: `#/jobs?group=${id}&state=failed&code=${encodeURIComponent(error.code)}` },
+            h("span", { class: "count" }, number(error.count)),
+            " ",
+            error.code,
+        ),
+    );
+
 function group(main, id) {
-    const open = async (i) => {
-        const { ids } = await get(`/groups/${id}/states?ids=${i}:${i + 1}`);
-        location.hash = `#/jobs/${ids[0]}`;
-    };
     const title = h("h1", { class: "wrap" }),
         says = h("p"),
         acts = h("div", { class: "acts" }),
         key = h("div", { class: "key" }),
-        cells = new Cells(open),
+        cells = new Cells(opener(`/groups/${id}`)),
+        codes = h("div", { class: "codes" }),
         left = h("p", { class: "soft" });
     const ask = (question) => async () => {
         await once(question);
@@ -276,7 +291,7 @@ function group(main, id) {
         isDanger: true,
         done: "The jobs of this group are cancelled.",
     });
-    const again = live(async () => {
+    const again = onMove(async () => {
         const [found, { states, left_out: hidden }] = await Promise.all([
             get(`/groups/${id}`),
             get(`/groups/${id}/states`),
@@ -297,6 +312,7 @@ function group(main, id) {
                 isLive(found.jobs) > 0 &&
                 h("button", { class: "button danger", onclick: cancel }, "Cancel…"),
         );
+        renew(codes, causes(found));
         renew(key, keyOf(cells, found.jobs));
         cells.set(states);
         tell(left, hidden ? `${many(hidden, "job")} more are not drawn.` : "");
@@ -304,6 +320,7 @@ function group(main, id) {
     main.append(
         h("nav", { class: "crumbs", "aria-label": "Where" }, h("a", { href: "#/groups" }, "Groups")),
         h("div", { class: "head" }, h("div", null, title, says), acts),
+        codes,
         h(
             "section",
             { class: "panel" },
@@ -352,7 +369,7 @@ function all(main, query) {
         pager = h("div", { class: "pager" });
     const listing = h("section", { class: "panel list" }, table(COLUMNS, rows), pager);
     main.append(head("Groups", "Many jobs that are followed, and cancelled, as one."), box);
-    live(async () => {
+    onMove(async () => {
         const { groups: found, next } = await get(
             `/groups?limit=50${after ? `&after=${encodeURIComponent(after)}` : ""}`,
         );

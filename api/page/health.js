@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.js - what needs somebody, each trouble with its remedy. */
-import { Problem, get } from "./api.js";
+import { get } from "./api.js";
 import { h, notice } from "./parts.js";
+import { maySeeAll } from "./rights.js";
 import { list, many } from "./words.js";
 
-/* /readyz refuses when no job can be accepted: that is an answer, too. */
-export const readiness = () =>
-    get("/readyz").catch((problem) => {
-        if (problem instanceof Problem && problem.status)
-            return { ready: false, code: problem.code, why: problem.message };
-        throw problem;
-    });
+/** How many messages are dead; 0 while RabbitMQ cannot say. Reading them keeps others from replaying one meanwhile, so
+ * once a minute is enough. */
+export const deadCount = async () =>
+    maySeeAll()
+        ? get("/dead?limit=1", 50000).then(
+              ({ count }) => count,
+              () => 0,
+          )
+        : 0;
 
 const WARNINGS = {
     "store-not-durable": ["Redis may lose jobs when it crashes.", "Switch its append-only file on: appendonly yes."],

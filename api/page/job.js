@@ -2,10 +2,11 @@
 /* job.js - where one job is, how it ended, and what came of it. */
 import { act, curl, verbsOf, wordOf } from "./acts.js";
 import { call, get } from "./api.js";
-import { live } from "./live.js";
+import { onMove } from "./live.js";
+import { output } from "./output.js";
 import { code, empty, h, head, kind, panel, record, renew, state, tell } from "./parts.js";
 import { result } from "./result.js";
-import { ago, bytes, capital, clock, host, isOver, many, seconds, short, span } from "./words.js";
+import { ago, bytes, capital, clock, host, isOver, many, parameters, seconds, short, span } from "./words.js";
 import { tiles } from "./groups.js";
 
 /** One sentence: where it is, or how it ended. */
@@ -55,6 +56,21 @@ function timeline(job) {
     ];
 }
 
+function progress(job) {
+    const percent = Math.round(job.progress * 100);
+    if (job.state !== "in-progress" || !job.progress) return null;
+    return h(
+        "div",
+        { class: "progress" },
+        h(
+            "div",
+            { class: "bar", role: "progressbar", "aria-label": "Progress", "aria-valuenow": percent },
+            h("i", { "--part": `${percent}%` }),
+        ),
+        `${percent} %`,
+    );
+}
+
 /* Names of workers end with process, start and slot. */
 function place(worker) {
     const [, pid, slot] = worker.match(/-(\d+)-\d+-(\d+)$/) ?? [];
@@ -100,7 +116,7 @@ const ENDS = {
     completed: ["completed", "Completed"],
     error: ["failed", "The job failed"],
     "time-limit": ["failed", "Ended by its time limit"],
-    memory: ["failed", "Ended by its need of memory"],
+    memory: ["failed", "Ran out of memory"],
     crash: ["failed", "Its process crashed, or was killed"],
     "worker-lost": ["retrying", "Its worker was lost"],
     drain: ["retrying", "Handed back by a worker that stopped"],
@@ -155,14 +171,16 @@ class Page {
         this.main = main;
         this.id = id;
         this.drawn = "";
+        this.tiles = null;
         this.title = h("h1");
         this.says = h("p");
         this.mark = h("span");
         this.acts = h("div", { class: "acts" });
+        this.progress = h("div");
         this.life = h("div", { class: "body" });
         this.record = h("div", { class: "body" });
         this.left = h("div", { class: "stack" });
-        this.again = live(() => this.load(), 1000);
+        this.again = onMove(() => this.load(), 700);
     }
 
     async load() {
@@ -172,11 +190,13 @@ class Page {
             ["pending", "retrying"].includes(job.state) && (await get(`/jobs/${this.id}/why`, 1500).catch(() => null));
         if (!this.drawn) this.frame(job);
         tell(this.says, sentence(job, why));
+        const stage = [job.state, job.finished, job.tiles?.total, job.result?.removed].join();
+        if (stage === this.drawn && isOver(job.state)) return;
+        renew(this.progress, progress(job));
         renew(this.life, timeline(job), attempts(job));
-        if (job.state !== this.drawn || !isOver(job.state)) renew(this.record, facts(job));
-        if (job.state === this.drawn && !job.result?.removed === !this.isRemoved) return;
-        this.drawn = job.state;
-        this.isRemoved = Boolean(job.result?.removed);
+        renew(this.record, facts(job));
+        if (stage === this.drawn) return;
+        this.drawn = stage;
         this.draw(job);
     }
 
@@ -196,7 +216,19 @@ class Page {
                 h("div", null, this.title, h("div", { class: "says" }, this.mark, this.says)),
                 this.acts,
             ),
-            h("div", { class: "two" }, this.left, h("aside", { class: "stack" }, panel("Record", null, this.record))),
+            this.progress,
+            h(
+                "div",
+                { class: "two" },
+                this.left,
+                h(
+                    "aside",
+                    { class: "stack" },
+                    panel("Record", null, this.record),
+                    job.params &&
+                        panel("Parameters", null, h("div", { class: "body" }, record(parameters(job), "params"))),
+                ),
+            ),
         );
     }
 
@@ -227,9 +259,10 @@ class Page {
         renew(
             this.left,
             error,
-            panel("Timeline", null, this.life),
-            job.tiles && tiles(job),
             job.state === "completed" && result(job),
+            job.attempt > 0 && output(job),
+            job.tiles && (this.tiles ??= tiles(job)),
+            panel("Timeline", null, this.life),
             panel("From a shell", null, h("div", { class: "body" }, code(line(job)))),
         );
     }

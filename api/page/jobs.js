@@ -2,10 +2,11 @@
 /* jobs.js - which jobs there are, and why some failed. */
 import { act, actOnAll, verbsOf, verbsOfAll, wordOf, wordOfAll } from "./acts.js";
 import { get } from "./api.js";
-import { live } from "./live.js";
+import { CONDITIONS, Filters, queryOf } from "./filters.js";
+import { onMove } from "./live.js";
 import { h, icon, kind, renew, state, toast } from "./parts.js";
 import { mayChange } from "./rights.js";
-import { STATES, bytes, clock, host, isOver, many, number, short, span } from "./words.js";
+import { bytes, clock, host, many, number, parameters, short, span } from "./words.js";
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -14,7 +15,7 @@ const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const newer = new Map();
 
 const address = (filter) => {
-    const query = new URLSearchParams(Object.entries(filter).filter(([, value]) => value)).toString();
+    const query = queryOf(filter);
     return `#/jobs${query && `?${query}`}`;
 };
 
@@ -32,6 +33,17 @@ function note(job) {
             ? "its result was removed"
             : `${bytes(job.result?.size ?? 0)}, ${job.result?.content_type}`;
     return job.tiles && `${number(job.tiles.done)} of ${number(job.tiles.total)} tiles`;
+}
+
+/** What tells it from its neighbours: its label, or else its parameters. An error needs the room of those. */
+function what(job) {
+    if (job.error && !job.label) return null;
+    const text =
+        job.label ??
+        parameters(job)
+            .map((pair) => pair.join("="))
+            .join(" ");
+    return text ? h("span", { class: "what", title: text }, text) : null;
 }
 
 const head = () =>
@@ -83,9 +95,10 @@ function row(job, { isHere, isPicked, pick }) {
         h(
             "td",
             {
-                class: `clip keep full soft${job.error || job.tiles || job.state === "in-progress" ? "" : " quiet"}`,
+                class: `clip keep full soft${job.label || job.error || job.tiles || job.state === "in-progress" ? "" : " quiet"}`,
                 title: job.error?.detail,
             },
+            what(job),
             note(job),
         ),
         h("td", { class: "right" }, job.wait_seconds !== undefined && span(job.wait_seconds)),
@@ -96,24 +109,13 @@ function row(job, { isHere, isPicked, pick }) {
 
 /* ---- the view ------------------------------------------------------------------------------ */
 
-/* Conditions beside state and kind. What has no field is set by links; a button takes it away. */
-const FIELDS = { label: "Label", error: "Text of the error" };
-const MARKS = {
-    group: (id) => `Group ${short(id)}`,
-    sender: (name) => `Sent by ${name}`,
-    code: (name) => name,
-    since: (time) => `Since ${clock(time)}`,
-    before: (time) => `Before ${clock(time)}`,
-};
-const CONDITIONS = ["state", "kind", ...Object.keys(FIELDS), ...Object.keys(MARKS)];
-
 class List {
     constructor(main, query) {
         this.filter = Object.fromEntries([...CONDITIONS, "after"].map((name) => [name, query.get(name) ?? ""]));
         this.page = { jobs: [], next: null };
         this.picked = new Set();
         this.at = -1;
-        this.tabs = h("div", { class: "tabs", role: "group", "aria-label": "State" });
+        this.filters = new Filters(this.filter, () => this.changed());
         this.batch = h("div", { class: "batch" });
         this.table = h("table", { class: "jobs" }, columns(), head(), (this.body = h("tbody")));
         this.pager = h("div", { class: "pager" });
@@ -126,74 +128,22 @@ class List {
                 mayChange() &&
                     h("div", { class: "acts" }, h("a", { class: "button", href: "#/try" }, icon("try"), "New job")),
             ),
-            h(
-                "div",
-                { class: "filters" },
-                search(),
-                (this.kinds = h("select", {
-                    class: "field",
-                    "aria-label": "Kind",
-                    onchange: (e) => this.set("kind", e.target.value),
-                })),
-                Object.entries(FIELDS).map(([name, word]) => this.field(name, word)),
-                (this.marks = h("div", { class: "chips" })),
-            ),
-            this.tabs,
+            h("div", { class: "filters" }, search(), this.filters.controls),
+            this.filters.tabs,
+            this.filters.codes,
             h("section", { class: "panel list" }, this.batch, this.table, this.none, this.pager),
         );
         main.keys = (key) => this.key(key);
-        this.again = live(() => this.load());
-    }
-
-    field(name, word) {
-        return h("input", {
-            class: "field",
-            type: "search",
-            placeholder: word,
-            "aria-label": word,
-            value: this.filter[name],
-            onchange: (e) => this.set(name, e.target.value),
-        });
+        this.again = onMove(() => this.load());
     }
 
     async load() {
-        const query = new URLSearchParams({
-            limit: String(SIZE),
-            ...Object.fromEntries(Object.entries(this.filter).filter(([, v]) => v)),
-        });
-        const [stats, page] = await Promise.all([get("/stats"), get(`/jobs?${query}`)]);
+        const asked = queryOf(this.filter),
+            page = await get(`/jobs?${queryOf({ limit: SIZE, ...this.filter })}`);
+        if (asked !== queryOf(this.filter)) return;
         this.page = page;
         if (page.next) newer.set(page.next, this.filter.after);
-        if (!this.kinds.options.length)
-            this.kinds.append(
-                ...["", ...Object.keys(stats.queues)].map((name) =>
-                    h("option", { value: name, selected: name === this.filter.kind }, name || "Any kind"),
-                ),
-            );
-        this.drawTabs(stats);
         this.draw();
-    }
-
-    /* Only the numbers of live jobs are those of the list: ended jobs leave it, and go on being counted. */
-    drawTabs(stats) {
-        const isAll = !CONDITIONS.some((name) => name !== "state" && this.filter[name]);
-        renew(
-            this.tabs,
-            ["", ...Object.keys(STATES)].map((name) =>
-                h(
-                    "button",
-                    {
-                        type: "button",
-                        "aria-pressed": String(this.filter.state === name),
-                        onclick: () => this.set("state", name),
-                    },
-                    STATES[name] ?? "All",
-                    isAll && name && !isOver(name) && h("span", { class: "count" }, number(stats.jobs[name])),
-                ),
-            ),
-        );
-        const on = this.tabs.querySelector("[aria-pressed=true]");
-        this.tabs.scrollLeft = Math.max(0, on.offsetLeft - this.tabs.offsetLeft - 60);
     }
 
     draw() {
@@ -207,19 +157,7 @@ class List {
             ),
         );
         this.none.replaceChildren(...(jobs.length ? [] : [this.nothing()]));
-        renew(
-            this.marks,
-            Object.entries(MARKS).map(
-                ([name, word]) =>
-                    this.filter[name] &&
-                    h(
-                        "button",
-                        { class: "button", title: this.filter[name], onclick: () => this.set(name, "") },
-                        word(this.filter[name]),
-                        icon("cross", 12),
-                    ),
-            ),
-        );
+        this.pager.hidden = !after && !next;
         renew(this.batch, this.verbs());
         renew(
             this.pager,
@@ -258,12 +196,12 @@ class List {
             verbs = ["cancel", "retry", "forget"];
         if (!picked.length)
             return [
-                ...this.verbsOfAll(),
                 h(
                     "span",
                     { class: "soft" },
                     `${this.page.jobs.length ? `${many(this.page.jobs.length, "job")}, the newest first. ` : ""}${mayChange() ? "Pick some to cancel or retry them." : ""}`,
                 ),
+                h("span", { class: "push" }, this.verbsOfAll()),
             ];
         return [
             h("span", null, h("b", null, String(picked.length)), " picked"),
@@ -298,8 +236,7 @@ class List {
 
     /* With all that fit, also those on other pages. */
     verbsOfAll() {
-        const conditions = Object.entries(this.filter).filter(([name, value]) => value && name !== "after"),
-            query = new URLSearchParams(conditions).toString();
+        const query = queryOf({ ...this.filter, after: "" });
         if (!query || !this.page.jobs.length) return [];
         return verbsOfAll(this.filter.state).map((verb) =>
             h(
@@ -307,7 +244,7 @@ class List {
                 {
                     class: "button small",
                     onclick: async () => {
-                        if (await actOnAll(verb, query)) this.again();
+                        if (await actOnAll(verb, query)) this.acted();
                     },
                 },
                 `${wordOfAll(verb)} all…`,
@@ -317,15 +254,19 @@ class List {
 
     async act(verb, ids) {
         if (await act(verb, ids)) this.picked.clear();
+        this.acted();
+    }
+
+    acted() {
         this.again();
+        this.filters.count();
     }
 
     to(after) {
         return address({ ...this.filter, after });
     }
 
-    set(name, value) {
-        this.filter = { ...this.filter, [name]: value, after: "" };
+    changed() {
         this.picked.clear();
         this.at = -1;
         history.replaceState(null, "", address(this.filter));

@@ -3,9 +3,9 @@
 import { curl, pause, resume } from "./acts.js";
 import { get } from "./api.js";
 import { drawn } from "./canvas.js";
-import { failures, readiness, troubles } from "./health.js";
-import { live } from "./live.js";
-import { choice, code, h, icon, kind, notice, panel, renew, tell } from "./parts.js";
+import { deadCount, failures, troubles } from "./health.js";
+import { live, on } from "./live.js";
+import { choice, code, colour, h, icon, kind, notice, panel, renew, tell } from "./parts.js";
 import { drawLine, drawPast, prepare, rate } from "./past.js";
 import { mayOperate, maySeeAll } from "./rights.js";
 import { times, within } from "./times.js";
@@ -16,13 +16,10 @@ import { bytes, capital, clock, many, number, span, sum } from "./words.js";
 function sentence(stats, ready) {
     const waiting = stats.jobs.pending,
         isRunning = stats.jobs["in-progress"] > 0,
-        busy = Math.max(
-            stats.workers.filter((w) => w.busy).length,
-            isRunning ? 1 : 0,
-        ); /* workers tell it once a second */
+        busy = Math.max(stats.workers.busy, isRunning ? 1 : 0); /* workers tell it once a second */
     if (!ready.ready) return "No new job is accepted.";
     if (ready.accepts_by === "outbox") return "RabbitMQ is away. Jobs are accepted and wait.";
-    if (!stats.workers.length)
+    if (!stats.workers.count)
         return waiting ? `${many(waiting, "job")} waiting, and no worker is running.` : "No worker is running.";
     if (!waiting && !busy) return "Nothing is waiting, nothing is running.";
     return `${waiting ? many(waiting, "job") : "No jobs"} waiting, ${many(busy, "worker")} busy.`;
@@ -31,7 +28,7 @@ function sentence(stats, ready) {
 function detail(stats, ready) {
     const oldest = Math.max(...Object.values(stats.queues).map((q) => q.oldest_seconds));
     const outbox = `${many(stats.outbox.count, "job")} (${bytes(stats.outbox.bytes)}) ${stats.outbox.count === 1 ? "is" : "are"} kept in Redis`;
-    if (!ready.ready) return `${ready.why}.`;
+    if (!ready.ready) return `${capital(ready.detail)}.`;
     if (ready.accepts_by === "outbox") return `${outbox} and will be sent when RabbitMQ is back. Running jobs go on.`;
     return `${oldest >= 1 ? `The oldest has waited ${span(oldest)}. ` : ""}RabbitMQ and Redis are healthy.`;
 }
@@ -117,11 +114,11 @@ class Past {
             };
         return {
             when: "now",
-            kinds: Object.entries(stats.queues).map(([name, q]) => [name, q.ready]),
+            kinds: Object.entries(stats.queues).map(([name, q]) => [name, q.pending]),
             waiting: stats.jobs.pending,
-            busy: sum(stats.workers.map((w) => w.busy)),
-            slots: sum(stats.workers.map((w) => w.slots)),
-            workers: stats.workers.length,
+            busy: stats.workers.busy_slots,
+            slots: stats.workers.slots,
+            workers: stats.workers.count,
         };
     }
 
@@ -200,10 +197,10 @@ function perTime(name, perSecond) {
 }
 
 function rates(past) {
-    const rows = RATES.map(([name, colour, query]) => {
+    const rows = RATES.map(([name, ink, query]) => {
         const canvas = h("canvas", { "aria-hidden": "true" }),
             big = h("a", { class: "big", href: `#/jobs${query}` }, "–");
-        const draw = drawn(canvas, () => past.data && drawLine(canvas, past.data[name], colour));
+        const draw = drawn(canvas, () => past.data && drawLine(canvas, past.data[name], ink));
         return {
             el: h("div", null, h("h3", null, capital(name)), big, canvas),
             tell: () => {
@@ -231,6 +228,15 @@ const bound = (buckets, part) => {
     return found === undefined ? h("span", { class: "soft" }, "–") : found === Infinity ? "over 1 h" : span(found);
 };
 
+/** A dot at 50 % and a line to 95 %, on one scale for all kinds: from 1 ms to 1 h, logarithmic. */
+function spread(buckets, ink) {
+    const at = (part) => `${Math.max(0, Math.min(1, Math.log(within(buckets, part) * 1000) / Math.log(3.6e6))) * 100}%`;
+    return (
+        within(buckets, 1) !== undefined &&
+        h("div", { class: "spread", "--from": at(0.5), "--to": at(0.95), "--c": ink })
+    );
+}
+
 const COLUMNS = [
     ["Kind", ""],
     ["Waiting", "right"],
@@ -238,30 +244,28 @@ const COLUMNS = [
     ["Oldest", "right narrow-off"],
     ["Wait 50 %", "right"],
     ["95 %", "right narrow-off"],
+    ["", "drawn"],
     ["Run 50 %", "right"],
     ["95 %", "right narrow-off"],
+    ["", "drawn"],
     ["", "right"],
 ];
 
-/** again: for after the act. */
-const pauseButton = (name, since, again) =>
+const pauseButton = (name, since) =>
     mayOperate() &&
     h(
         "button",
         {
             class: "button bare small",
             "aria-label": `${since ? "Resume" : "Pause"} ${name}`,
-            onclick: async () => {
-                await (since ? resume(name) : pause(name));
-                again();
-            },
+            onclick: () => (since ? resume(name) : pause(name)),
         },
         icon(since ? "resume" : "pause", 14),
         h("span", { class: "word" }, since ? "Resume" : "Pause"),
     );
 
 /** Kinds of which no job starts, and since when. */
-const pauses = (queues, again) =>
+const pauses = (queues) =>
     Object.entries(queues)
         .filter(([, queue]) => queue.paused)
         .map(([name, queue]) =>
@@ -269,23 +273,25 @@ const pauses = (queues, again) =>
                 "warn",
                 "pause",
                 `${capital(name)} is paused`,
-                `since ${clock(queue.paused)}. ${many(queue.ready, "job")} of it wait${queue.ready === 1 ? "s" : ""}.`,
-                pauseButton(name, queue.paused, again),
+                `since ${clock(queue.paused)}. ${many(queue.pending, "job")} of it wait${queue.pending === 1 ? "s" : ""}.`,
+                pauseButton(name, queue.paused),
             ),
         );
 
-function row([name, queue], took, again) {
+function row([name, queue], took) {
     const { wait, run } = took[name] ?? {},
         cells = [
             h("a", { href: `#/jobs?kind=${name}` }, kind(name)),
-            number(queue.ready),
+            number(queue.pending),
             number(queue.unacknowledged),
             queue.oldest_seconds >= 0.001 ? span(queue.oldest_seconds) : h("span", { class: "soft" }, "none"),
             bound(wait, 0.5),
             bound(wait, 0.95),
+            spread(wait, "var(--wait)"),
             bound(run, 0.5),
             bound(run, 0.95),
-            pauseButton(name, queue.paused, again),
+            spread(run, colour(name)),
+            pauseButton(name, queue.paused),
         ];
     return h(
         "tr",
@@ -295,7 +301,7 @@ function row([name, queue], took, again) {
 }
 
 /** The table, and what tells it how long the queues are. */
-function kinds(again) {
+function kinds() {
     const rows = h("tbody"),
         names = COLUMNS.map(([name, look]) => h("th", { class: look }, name));
     let took = {},
@@ -303,7 +309,7 @@ function kinds(again) {
     const draw = () =>
         renew(
             rows,
-            Object.entries(queues).map((queue) => row(queue, took, again)),
+            Object.entries(queues).map((queue) => row(queue, took)),
         );
     live(async () => {
         took = await times();
@@ -349,10 +355,7 @@ const first = () =>
 function wrong() {
     const box = h("div", { class: "notices" });
     live(async () => {
-        const [{ series }, { count }] = await Promise.all([
-            get("/history?hours=1", 5000),
-            maySeeAll() ? get("/dead?limit=1", 60000) : { count: 0 },
-        ]);
+        const [{ series }, count] = await Promise.all([get("/history?hours=1", 5000), deadCount()]);
         renew(
             box,
             failures(
@@ -368,10 +371,10 @@ export function overview(main) {
     const title = h("h1"),
         more = h("p"),
         notices = h("div", { class: "notices" }),
-        start = h("div");
+        start = h("div", { class: "notices", hidden: true }, first());
     const past = new Past(),
         speeds = rates(past),
-        table = kinds(() => again());
+        table = kinds();
     main.append(
         h("div", { class: "head" }, h("div", null, title, more)),
         notices,
@@ -379,12 +382,12 @@ export function overview(main) {
         start,
         h("div", { class: "wide" }, past.el, speeds.el, table.el),
     );
-    const again = live(async () => {
-        const [stats, ready] = await Promise.all([get("/stats"), readiness()]);
+    on("status", (stats) => {
+        const ready = stats.health;
         tell(title, sentence(stats, ready));
         tell(more, detail(stats, ready));
-        renew(notices, ...pauses(stats.queues, again), ...troubles(ready));
-        renew(start, !stats.jobs.accepted && first());
+        renew(notices, ...pauses(stats.queues), ...troubles(ready));
+        start.hidden = stats.jobs.accepted > 0;
         table.set(stats.queues);
         past.set(stats);
     });

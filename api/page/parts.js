@@ -224,9 +224,27 @@ export function choice(names, chosen, change, label) {
     return el;
 }
 
+/* A click is lost if its button is replaced between press and release: so the box under a press waits for the release. */
+let pressed = null;
+const postponed = new Map();
+
+function release() {
+    pressed = null;
+    setTimeout(() => [...postponed].forEach(([box, nodes]) => renew(box, ...nodes)));
+}
+addEventListener("pointerdown", (e) => {
+    pressed = e.button ? null : e.target;
+});
+for (const name of ["pointerup", "pointercancel", "blur"]) addEventListener(name, release);
+
 /** New content for a box; the focus stays where it was: on the same link, field or button. One whose text changes has
  * data-name. */
 export function renew(box, ...nodes) {
+    if (box.contains(pressed)) {
+        postponed.set(box, nodes);
+        return;
+    }
+    postponed.delete(box);
     const name = (el) => el.dataset.name ?? el.getAttribute("href") ?? el.getAttribute("aria-label") ?? el.textContent,
         had = document.activeElement;
     const key = had !== box && box.contains(had) ? name(had) : null;

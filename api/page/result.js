@@ -81,7 +81,11 @@ export function result(job) {
         return panel(
             "Result",
             null,
-            h("div", { class: "body" }, h("p", { class: "soft" }, "The result was removed, because somebody had it.")),
+            h(
+                "div",
+                { class: "body" },
+                h("p", { class: "soft" }, "The result was removed at the request of a client."),
+            ),
         );
     if (!job.result) return null;
     if (type === "application/x-npy") return matrix(job);

@@ -5,8 +5,8 @@
  * has seen, and asks once how a job ended. */
 import { get } from "./api.js";
 import { drawn, fit, paint, paintKind, write } from "./canvas.js";
-import { missing, readiness } from "./health.js";
-import { live } from "./live.js";
+import { missing } from "./health.js";
+import { on, onMove } from "./live.js";
 import { h, icon, kind, middle, panel, renew, state, tell, tipAt, tipOff } from "./parts.js";
 import { isOver, many, named, now, number, seconds, short, span, sum } from "./words.js";
 import { noWorker } from "./workers.js";
@@ -16,7 +16,6 @@ const ROW = 15; /* pixels of a lane, with the gap below it */
 const MOST_LANES = 24; /* workers: beyond it, all that take the same are one band */
 const BANDS =
     "Workers that take the same kinds share a band: it shows what their slots run, since you opened this page.";
-const BACKLOG = 200; /* jobs that wait: beyond it, ended ones are no longer asked for */
 const ASKED_MOST = 12; /* ended jobs whose end is asked for in one round */
 
 const still = matchMedia("(prefers-reduced-motion: reduce)");
@@ -226,7 +225,7 @@ class Band {
 function drawAxis(canvas) {
     const [c, width, tall] = fit(canvas, 28),
         { past, x } = scale(width),
-        step = past / (width < 480 ? 2 : 6);
+        step = 30;
     for (let ago = past - step; ago > 0; ago -= step)
         write(c, `${span(ago)} ago`, x(now() - ago * 1000), tall - 9, "text-3", "center");
     write(c, "now", width, tall - 9, "text", "right");
@@ -293,48 +292,43 @@ class Running {
             this.box,
         );
         drawn(this.axis, () => this.draw());
-        live(() => this.load(), 1000);
-        live(() => this.recall(), 5000);
-        live(async () => renew(this.notices, missing(await readiness())), 5000);
+        on("workers", ({ workers }) => this.set(named(workers)));
+        on("status", ({ health }) => renew(this.notices, missing(health)));
+        onMove(() => this.recall(), 4500);
         this.glide();
     }
 
-    /* The newest jobs come first. With a long backlog those that ended are far behind: then once is enough. */
+    /* Bands show no single jobs, so nothing is asked about those. */
     async recall() {
-        const { jobs } = await get("/stats", 2000),
-            isFirst = !this.isRecalled;
+        if (!this.isMany) await this.memory.recall(this.isRecalled ? 50 : 300);
         this.isRecalled = true;
-        if (isFirst || jobs.pending < BACKLOG) await this.memory.recall(isFirst ? 300 : 50);
     }
 
-    async load() {
-        const workers = named((await get("/workers")).workers);
+    set(workers) {
+        this.isMany = workers.length > MOST_LANES;
         const slots = sum(workers.map((w) => w.slots)),
             busy = sum(workers.map((w) => w.busy));
         tell(this.title, workers.length ? `${number(busy)} of ${many(slots, "slot")} busy` : "No worker is running");
-        tell(
-            this.more,
-            workers.length > MOST_LANES ? BANDS : workers.length ? "A lane for each slot, a bar for each job." : "",
-        );
+        tell(this.more, this.isMany ? BANDS : workers.length ? "A lane for each slot, a bar for each job." : "");
         if (!workers.length) {
             this.box.replaceChildren(noWorker());
             return;
         }
         if (!this.legend.isConnected) this.box.replaceChildren(...this.full);
-        this.memory.see(workers);
         this.setRows(workers);
         this.setLegend(workers);
         this.setLongest(workers);
         tell(this.note, many(workers.length, "worker"));
         this.draw();
-        await this.memory.settle();
+        this.memory.settle();
     }
 
     /* Workers come and go: their rows are kept, so that a pointer over one stays where it is. */
     setRows(workers) {
-        const isMany = workers.length > MOST_LANES,
+        const { isMany } = this,
             wanted = new Map();
-        const alone = workers.filter((w) => !isMany || w.draining);
+        const alone = workers.filter((w) => !isMany || w.draining).slice(0, MOST_LANES);
+        this.memory.see(alone);
         if (isMany)
             for (const [name, like] of Map.groupBy(workers, (w) => [...w.kinds].sort().join(" ")))
                 wanted.set(name, [like, () => new Band(like[0].kinds, this)]);

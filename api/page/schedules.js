@@ -78,17 +78,17 @@ function row(schedule, again) {
         null,
         h("td", { class: "clip keep w", title: nameOf(schedule) }, nameOf(schedule)),
         h("td", { class: "keep k" }, kind(schedule.job.kind)),
-        h("td", { class: "keep full soft" }, h("code", null, schedule.cron), ` ${schedule.zone ?? "UTC"}`),
+        h("td", { class: "keep s soft" }, h("code", null, schedule.cron), ` ${schedule.zone ?? "UTC"}`),
         h(
             "td",
-            { class: "right keep", title: schedule.next && clock(schedule.next) },
+            { class: "right keep t", title: schedule.next && clock(schedule.next) },
             isPaused ? "paused" : schedule.next && `in ${span(-seconds(schedule.next))}`,
         ),
         h("td", { class: "clip" }, last(schedule)),
         h("td", { class: "right soft" }, number(schedule.runs)),
         h(
             "td",
-            { class: "right keep t" },
+            { class: "right keep full" },
             mayChange() && [button("run"), " ", button(isPaused ? "resume" : "pause"), " ", button("remove")],
         ),
     );

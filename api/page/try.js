@@ -2,6 +2,7 @@
 /* try.js - a first job from the page, with the line that does the same from a shell. */
 import { curl } from "./acts.js";
 import { get, json } from "./api.js";
+import { live } from "./live.js";
 import { code, h, head, state } from "./parts.js";
 import { result } from "./result.js";
 import { isOver, now, seconds, short, span } from "./words.js";
@@ -107,11 +108,12 @@ function follow(id) {
         }));
         mark.replaceChildren(state(job.state));
         time.textContent = span(seconds(job.created ?? begun, job.finished ?? now()));
-        if (!isOver(job.state)) return setTimeout(look, 300);
+        if (!isOver(job.state)) return false;
         const made = job.state === "completed" && result(job);
         more.replaceChildren(made || h("p", { class: "is-failed" }, job.error?.detail ?? ""));
+        return true;
     };
-    look();
+    live(look, 300);
     return el;
 }
 

@@ -94,5 +94,9 @@ export function named(workers) {
         .sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
 
+/** The parameters of a job: [[name, text], ..] */
+export const parameters = ({ params = {} }) =>
+    Object.entries(params).map(([name, value]) => [name, typeof value === "string" ? value : JSON.stringify(value)]);
+
 /** Ids begin with their time, so neighbours differ at the end. */
 export const short = (id) => (id.length > 20 ? `…${id.slice(-8)}` : id);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* workers.js - who is here, for what, and since when. */
-import { get } from "./api.js";
-import { live } from "./live.js";
+import { on } from "./live.js";
 import { colour, empty, h, middle, renew, table, tell } from "./parts.js";
 import { list, many, named, number, seconds, span, sum } from "./words.js";
 
@@ -59,22 +58,29 @@ export function workers(main) {
         box = h("div");
     const listing = h("section", { class: "panel list still" }, table(COLUMNS, rows));
     main.append(h("div", { class: "head" }, h("div", null, title, more)), box);
-    live(async () => {
-        const [{ workers: all }, stats] = await Promise.all([get("/workers"), get("/stats", 2000)]),
-            kindCount = Object.keys(stats.queues).length;
+    let kinds = [];
+    on("status", ({ queues }) => {
+        kinds = Object.keys(queues);
+    });
+    on("workers", ({ workers: all }) => {
         const slots = sum(all.map((w) => w.slots)),
             busy = sum(all.map((w) => w.busy)),
-            idle = Object.keys(stats.queues).filter((name) => !all.some((w) => w.kinds.includes(name)));
+            idle = kinds.filter((name) => !all.some((w) => w.kinds.includes(name)));
         tell(
             title,
             all.length
                 ? `${many(all.length, "worker")}, ${number(busy)} of ${many(slots, "slot")} busy`
                 : "No worker is running",
         );
-        tell(more, all.length && idle.length ? `No worker takes ${list(idle)}.` : "");
+        tell(
+            more,
+            all.length && idle.length
+                ? `No worker takes jobs of the ${idle.length > 1 ? "kinds" : "kind"} ${list(idle)}.`
+                : "",
+        );
         renew(
             rows,
-            named(all).map((worker) => row(worker, kindCount)),
+            named(all).map((worker) => row(worker, kinds.length)),
         );
         if (!all.length) box.replaceChildren(noWorker());
         else if (!listing.isConnected) box.replaceChildren(listing);

@@ -129,6 +129,19 @@ def test_a_gateway_that_goes_and_comes_back(fleet, browser):
     browser.console[:] = [text for text in browser.console if "ERR_" not in text]  # the browser itself says that
 
 
+def test_servers_that_are_away_are_named(private_servers, make_fleet, browser):
+    browser.open(make_fleet(private_servers).start_gateway().url)
+    browser.sees("RabbitMQ and Redis are healthy.")
+    private_servers.rabbitmq.kill9()
+    browser.sees("RabbitMQ is away. Jobs are accepted and wait.")
+    private_servers.redis.kill9()
+    browser.sees("Redis does not answer, so no new job is accepted.")
+    private_servers.redis.start()
+    eventually(lambda: "does not answer" not in browser.text(), what="the notice is gone")
+    browser.open("about:blank")
+    browser.console[:] = [text for text in browser.console if "503" not in text]  # the browser itself says that
+
+
 # ---- jobs -------------------------------------------------------------------------------------------
 
 
@@ -143,6 +156,7 @@ def commands(fleet, tmp_path_factory):
     path = tmp_path_factory.mktemp("commands") / "commands.json"
     path.write_text(json.dumps({
         "fail": {"argv": ["/bin/sh", "-c", f"echo '{MARKUP}' >&2; exit 3"], "input": "none"},
+        "talk": {"argv": ["/bin/sh", "-c", TALK], "input": "none"},
         "html": {"argv": ["/bin/cat"], "type": "text/html"},
         "svg": {"argv": ["/bin/cat"], "type": "image/svg+xml"}}))
     gateway = fleet.start_gateway(MILLRACE_COMMANDS_FILE=path)
@@ -151,6 +165,55 @@ def commands(fleet, tmp_path_factory):
 
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
+TALK = (rf"printf '\033[31m{MARKUP}\033[0m\nold\rnew\a \303'; echo progress 0.4 >&3; sleep 1; printf '\251\n'; "
+        "while sleep 0.2; do echo more; done")
+
+
+def test_output_and_progress_are_seen_while_a_job_runs(fleet, browser, commands):
+    job = fleet.submit("command", gateway=commands, command="talk")
+    browser.open(f"{commands.url}/#/jobs/{job}")
+    browser.sees(f"{MARKUP}\nnew\u2407 é\n", ".output")
+    browser.sees("more\n" * (browser.text(".output").count("more") + 1), ".output")
+    browser.sees("40 %", ".progress")
+    browser.sees("talk", ".params")
+    assert not browser.has(".output *")
+    fleet.call("DELETE", f"/jobs/{job}")
+    browser.sees("It was cancelled")
+    browser.sees(MARKUP, ".output")
+
+
+def test_jobs_are_counted_and_filtered_by_group_time_and_error(fleet, browser, commands):
+    group = fleet.call("POST", "/groups?name=counted").json()["id"]
+    for job in (fleet.submit("command", gateway=commands, command="fail", group=group),
+                fleet.submit("image", b"none", ops="gray", group=group), fleet.submit("spin", seconds=0, group=group)):
+        fleet.wait_end(job)
+    browser.open(f"{commands.url}/#/jobs?since=2200-01-01T00:00:00Z")
+    browser.sees("No job fits")
+    browser.choose("[aria-label=time]", "Last hour")
+    browser.choose("[aria-label=group]", "counted")
+    browser.sees("3 jobs, the newest first")
+    browser.click(".tabs button", "Failed 2")
+    browser.click(".codes button", "1 command-failed")
+    browser.sees("1 job, the newest first")
+    browser.write("no such words", "[placeholder='Text of the error']")
+    browser.press("Enter")
+    browser.sees("No job fits")
+    browser.open(f"{commands.url}/#/jobs?kind=tea")
+    browser.sees("there is no kind 'tea'")
+    browser.open("about:blank")
+    browser.console.clear()  # the browser itself notes the refusal
+
+
+def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
+    operands = {name: {"random": {"rows": 40, "cols": 40, "seed": 1}} for name in "AB"}
+    job = fleet.call("POST", "/matrix_multiplication?tile_m=20&tile_n=20", json=operands).json()["id"]
+    browser.open(f"{home}/#/jobs/{job}")
+    browser.sees("It ran for")
+    browser.sees("2 × 2, as they lie in the product")
+    browser.run("document.querySelector('.grid').focus()")
+    browser.press("ArrowRight")
+    browser.press("Enter")
+    browser.sees("Tile of")
 
 
 def test_filters_and_pages_of_jobs(fleet, browser, home):
@@ -443,16 +506,17 @@ def axe(tmp_path_factory):
 
 @pytest.mark.parametrize("width", [390, 1280])
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_every_view_is_accessible(fleet, browser, home, axe, theme, width):
+def test_every_view_is_accessible(fleet, browser, home, commands, axe, theme, width):
     group = fleet.call("POST", "/groups?name=pages").json()["id"]
     jobs = [fleet.submit_hash(b"x"), fleet.submit("spin", seconds=0, group=group),
-            fleet.submit("image", b"none", ops="gray")]
+            fleet.submit("image", b"none", ops="gray"), fleet.submit("command", gateway=commands, command="fail")]
     for job in jobs:
         fleet.wait_end(job)
     browser.prefer(prefers_color_scheme=theme)
     browser.resize(width, 800)
     found = {}
-    for view in ("", "running", "jobs", *(f"jobs/{job}" for job in jobs), "groups", f"groups/{group}", "schedules",
+    for view in ("", "running", "jobs", "jobs?state=failed", *(f"jobs/{job}" for job in jobs), "groups",
+                 f"groups/{group}", "schedules",
                  "workers", "dead", "try"):
         browser.open(f"{home}/#/{view}")
         eventually(lambda: browser.run("!!document.querySelector('main h1')?.textContent"), what=view)
@@ -465,11 +529,44 @@ def test_every_view_is_accessible(fleet, browser, home, axe, theme, width):
     assert {view: faults for view, faults in found.items() if faults} == {}
 
 
-def test_ten_tabs_are_served(fleet, browser, home):
-    """A browser has six connections for a host: none may be kept."""
-    tabs = [browser.call("Target.createTarget", url=f"{home}/#/jobs")["targetId"] for _ in range(9)]
-    browser.call("Page.bringToFront")  # a tab that nobody sees asks for nothing
-    browser.open(f"{home}/#/workers")
-    browser.sees("slots busy")
-    for tab in tabs:
-        browser.call("Target.closeTarget", targetId=tab)
+def test_ten_windows_share_one_stream_and_another_takes_it_over(fleet, browser, home):
+    """A browser has six connections for a host."""
+    def all_see(text):
+        for window in windows:
+            browser.turn_to(window)
+            browser.sees(text)
+
+    browser.open("about:blank")
+    browser.open(f"{home}/#/")
+    browser.sees("healthy")
+    windows = []
+    try:
+        for _ in range(9):
+            windows.append(browser.new_window())
+            browser.open(f"{home}/#/")
+        all_see("healthy")
+        browser.open(f"{home}/#/workers")  # it needs an event that the first window does not
+        browser.sees("slots busy")
+        browser.open(f"{home}/#/")
+        browser.turn_to(browser.first_window)
+        browser.open("about:blank")
+        fleet.call("POST", "/kinds/hash/pause")
+        all_see("Hash is paused")
+    finally:
+        fleet.call("POST", "/kinds/hash/resume")
+        for window in windows:
+            browser.turn_to(window)
+            browser.call("Page.close")
+        browser.turn_to(browser.first_window)
+    assert not [url for url in browser.requests if url.endswith(("/stats", "/readyz"))]
+    assert not fleet.servers.store().exists("listeners")  # so Redis writes no state down
+
+
+def test_every_view_is_reached_on_a_phone(browser, home):
+    browser.resize(390, 844)
+    browser.open(f"{home}/#/")
+    browser.sees("healthy")
+    views = browser.run("[...document.querySelectorAll('.nav a')].map((a) => a.hash)")
+    hidden = [view for view in views if not browser.has(f"nav a[href='{view}']")]
+    browser.resize(1280, 800)
+    assert views and not hidden
