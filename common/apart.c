@@ -3,13 +3,19 @@
 #include "common/apart.h"
 
 #include <errno.h>
+#include <linux/landlock.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define VARIABLE "MILLRACE_APART"
+
+static const char *const variables[APART_WAYS] = {VARIABLE "=namespaces", VARIABLE "=landlock", VARIABLE "=not"};
 
 pid_t apart_fork(void)
 {
@@ -18,7 +24,7 @@ pid_t apart_fork(void)
     return (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, NULL);
 }
 
-bool apart_is_possible(struct fault *why)
+static bool has_namespaces(struct fault *why)
 {
     pid_t pid = apart_fork();
     int   status = 0;
@@ -34,4 +40,24 @@ bool apart_is_possible(struct fault *why)
     if (status)
         fault_set(why, ERR_IO, "this host allows no mounts in namespaces");
     return status == 0;
+}
+
+enum apart apart_find(struct fault *why)
+{
+    if (has_namespaces(why))
+        return APART_NAMESPACES;
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0 ? APART_LANDLOCK
+                                                                                              : APART_NOT;
+}
+
+const char *apart_variable(enum apart way) { return variables[way]; }
+
+enum apart apart_chosen(void)
+{
+    const char *value = getenv(VARIABLE);
+
+    for (int way = 0; value && way < APART_WAYS; way++)
+        if (strcmp(value, strchr(variables[way], '=') + 1) == 0)
+            return (enum apart)way;
+    return APART_NAMESPACES;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* apart.h - processes in user, mount, pid and ipc namespaces of their own, which need no privilege where the host
- * allows them. */
+/* apart.h - how this host keeps the programs that clients send apart, without any privilege. */
 #ifndef MILLRACE_APART_H
 #define MILLRACE_APART_H
 
@@ -9,10 +8,25 @@
 
 #include "common/err.h"
 
+/* The best first. */
+enum apart {
+    APART_NAMESPACES, /* user, mount, pid and ipc */
+    APART_LANDLOCK,
+    APART_NOT,
+    APART_WAYS
+};
+
 /* As fork does, but into new namespaces. -1: errno. */
 pid_t apart_fork(void);
 
-/* Whether this host lets us make them and mount something there; why not. */
-bool apart_is_possible(struct fault *why);
+/* Tries what this host allows. why: set unless it is namespaces. */
+enum apart apart_find(struct fault *why);
+
+/* The worker decides once, and passes it to its executors as this "NAME=VALUE": a failure of the moment must not
+ * weaken a jail. */
+const char *apart_variable(enum apart way);
+
+/* In an executor: what its worker has decided. */
+enum apart apart_chosen(void);
 
 #endif

@@ -7,7 +7,8 @@
  *
  * Another worker may have as many slots free all the while. So the message goes back now and then, to the head of its
  * queue, where whoever is idle takes it; and later each time, as each time costs a delivery, and as jobs that run here
- * for long have to end some time. A worker that has too few slots at all passes the message on by a delay queue.
+ * for long have to end some time. A worker that has too few slots at all passes the message on by a delay queue,
+ * and so does one that serves another owner alone (programs.h).
  */
 #include "worker/worker.h"
 
@@ -54,10 +55,27 @@ static int take_free(struct slot *s, int missing)
     return missing;
 }
 
-static enum step pass_on(struct slot *s, int64_t count)
+/* Whether this worker can ever run the job, which takes so many slots. Logs why not. */
+static bool fits_here(struct slot *s, int count)
 {
-    log_event(EVENT_JOB_TOO_LARGE_HERE, LOG_JOB(s->delivery->msg->id, attempt_kind(s)->name, 0),
-              LOG_TEXT("worker", s->worker->id), LOG_INT("slots", count));
+    const struct worker *w = s->worker;
+    const struct msg    *m = s->delivery->msg;
+    const char          *sender = m->options[JOB_OPTION_sender], *kind = attempt_kind(s)->name;
+
+    if (w->programs.apart == APART_NOT && attempt_kind(s) == kinds[KIND_ID_run] &&
+        (!sender || strcmp(sender, w->programs.sender) != 0)) {
+        log_event(EVENT_JOB_OF_OTHER_OWNER, LOG_JOB(m->id, kind, 0), LOG_TEXT("worker", w->id),
+                  LOG_TEXT("sender", sender));
+        return false;
+    }
+    if (count > w->slot_count)
+        log_event(EVENT_JOB_TOO_LARGE_HERE, LOG_JOB(m->id, kind, 0), LOG_TEXT("worker", w->id),
+                  LOG_INT("slots", w->slot_count));
+    return count <= w->slot_count;
+}
+
+static enum step pass_on(struct slot *s)
+{
     s->rung = retry_rung_within(PASS_ON_MS);
     s->lease_epoch = s->delivery->msg->epoch;
     return STEP_COPY;
@@ -83,10 +101,12 @@ enum step gather_slots(struct slot *s)
     int64_t        now_ms, age_ms;
     bool           has_begun = w->gatherer == s;
 
-    if (count == 1 || !attempt_kind(s)->runs_programs)
+    if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    if (count > w->slot_count)
-        return pass_on(s, w->slot_count);
+    if (!fits_here(s, count))
+        return pass_on(s);
+    if (count == 1)
+        return STEP_CLAIM;
     missing = count - count_held(s);
     if (missing > 0 && w->gatherer && !has_begun)
         return STEP_RETURN;

@@ -113,7 +113,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
             .path = w->programs.path[i],
-            .variable = "",
+            .variable = i == PROGRAM_command ? apart_variable(w->programs.apart) : "",
             .lists = i == PROGRAM_command ? w->list_copies : NULL,
             .has_kernel = i == PROGRAM_exec,
             .threads = cpus > w->slot_count ? cpus / w->slot_count : 1,

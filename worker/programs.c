@@ -8,10 +8,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/apart.h"
 #include "common/buf.h"
 #include "common/log.h"
 #include "common/textfile.h"
+#include "kinds/command/spec/list.h"
+
+#define NO_ROOMS "this host or its container allows neither namespaces nor Landlock"
+#define ONE_KEY "; to serve one trusted owner, name that key alone in \"keys\" of every environment"
 
 void programs_find(const struct settings *settings, struct programs *out)
 {
@@ -68,8 +71,41 @@ static const char *lacks(const struct settings *settings, int kind)
     return NULL;
 }
 
-enum err programs_choose_kinds(const struct settings *settings, const struct programs *programs,
-                               bool is_wanted[KIND_COUNT], struct fault *why)
+/* Whether all environments are for one key alone, and the same. */
+static bool find_sender(const char *path, char out[KEY_NAME_BYTES])
+{
+    struct commands      *list;
+    const struct command *c;
+    bool                  is_one = true;
+
+    if (commands_read(LIST_OF_ENVIRONMENTS, path, &list, &(struct fault){0}))
+        return false;
+    for (size_t at = 0; is_one && (c = commands_next(list, &at));) {
+        is_one = c->keys && c->keys[0] && !c->keys[1] && (!*out || strcmp(out, c->keys[0]) == 0);
+        snprintf(out, KEY_NAME_BYTES, "%s", is_one ? c->keys[0] : "");
+    }
+    commands_free(list);
+    return *out != '\0';
+}
+
+/* Decides how sent programs are kept apart. False: none can run here. */
+static bool choose_rooms(const struct settings *settings, struct programs *programs)
+{
+    struct fault why;
+
+    programs->apart = apart_find(&why);
+    if (programs->apart == APART_LANDLOCK)
+        log_event(EVENT_LANDLOCK, LOG_TEXT("reason", why.detail));
+    if (programs->apart != APART_NOT)
+        return true;
+    if (!find_sender(settings->environments_file, programs->sender))
+        return false;
+    log_event(EVENT_ONE_OWNER, LOG_TEXT("sender", programs->sender), LOG_TEXT("reason", NO_ROOMS));
+    return true;
+}
+
+enum err programs_choose_kinds(const struct settings *settings, struct programs *programs, bool is_wanted[KIND_COUNT],
+                               struct fault *why)
 {
     bool     is_all = settings->kinds[0] == '\0', is_any = false;
     enum err e = read_names(settings->kinds, is_wanted, why);
@@ -80,12 +116,10 @@ enum err programs_choose_kinds(const struct settings *settings, const struct pro
         is_wanted[i] |= is_all;
         if (is_all && lacks(settings, i))
             is_wanted[i] = false;
-        if (i == KIND_ID_run && is_wanted[i] && !lacks(settings, i) && !apart_is_possible(why)) {
+        if (i == KIND_ID_run && is_wanted[i] && !lacks(settings, i) && !choose_rooms(settings, programs)) {
             if (!is_all)
-                return fault_set(why, ERR_CONFIG,
-                                 "MILLRACE_KINDS names 'run', which needs namespaces of the kernel, and "
-                                 "this host or its container allows none");
-            log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", why->detail));
+                return fault_set(why, ERR_CONFIG, "MILLRACE_KINDS names 'run', but " NO_ROOMS ONE_KEY);
+            log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", NO_ROOMS ONE_KEY));
             is_wanted[i] = false;
         }
         if (!is_wanted[i] || (programs->is_there[program] && !lacks(settings, i))) {

@@ -172,17 +172,18 @@ def test_redis_comes_up_when_its_address_comes_late(fleet):
     eventually(lambda: show("ActiveState") == "active", what="redis-server is up")
 
 
-def test_a_program_of_a_client_runs_once_the_unit_allows_namespaces(fleet):
+def test_a_program_of_a_client_runs_with_landlock_or_in_namespaces(fleet):
     environments = json.dumps({"sh": {"interpreter": "/bin/sh"}})
     fleet.run("tee", "/etc/millrace/environments.json", input=environments)
     fleet.run("tee", "--append", "/etc/millrace/common.env",
               input="MILLRACE_ENVIRONMENTS_FILE=/etc/millrace/environments.json\n")
     fleet.run("systemctl", "restart", "millrace-api", "millrace-worker")
     eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
-    assert "no-rooms" in fleet.run("journalctl", "--unit=millrace-worker")
+    if LANDLOCK > 0:
+        assert millrace(fleet, "run", "--", "sh", "-c", "cat /etc/millrace/common.env || echo closed") == "closed"
     fleet.run("install", "-D", "--target-directory=/etc/systemd/system/millrace-worker.service.d",
               os.path.join(REPOSITORY, "deploy", "systemd", "programs.conf"))
     fleet.run("systemctl", "daemon-reload")
     fleet.run("systemctl", "restart", "millrace-worker")
     eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
-    assert millrace(fleet, "run", "--", "sh", "-c", "echo here; cat /etc/millrace/common.env || true") == "here"
+    assert millrace(fleet, "run", "--", "sh", "-c", "pwd; cat /etc/millrace/common.env || true") == "/job/work"

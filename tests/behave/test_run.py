@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The kind run: programs that clients send, from the upload to the result, and what they can reach: nothing else."""
 
+import gzip
 import io
 import json
 import hashlib
@@ -22,7 +23,12 @@ PYTHON = "/usr/bin/python3"
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("run")
+    fleet = start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("run"))
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2, MILLRACE_MEMORY_MAX="300M")
+    return fleet
+
+
+def start_gateway(standing_servers, make_standing_fleet, folder):
     scratch = folder / "scratch"
     scratch.mkdir()
     (folder / "shown").mkdir()
@@ -34,7 +40,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
         "small": {"interpreter": PYTHON, "memory_mib": 64},
         "open": {"interpreter": PYTHON, "network": True},
         "numpy": {"interpreter": PYTHON, "modules": ["numpy"]},
-        "large": {"interpreter": PYTHON},
+        "large": {"interpreter": PYTHON, "folders": [str(folder / "shown")]},
         "bob": {"interpreter": PYTHON, "keys": ["bob"], "modules": ["no_such"]}}))
     keys.write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments, TMPDIR=scratch,
@@ -42,7 +48,6 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet.runs = lambda: sorted(name for name in os.listdir(scratch) if name.startswith("millrace-run-"))
     fleet.folder, fleet.scratch = folder, scratch
     fleet.start_gateway()
-    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2, MILLRACE_MEMORY_MAX="300M")
     return fleet
 
 
@@ -230,16 +235,6 @@ def test_what_cannot_run_is_refused(fleet):
     refused(submit(fleet, "true", *["x" * 1000] * 5), 400, "bad-parameter", "4096 bytes")
 
 
-def test_a_host_without_namespaces_leaves_such_jobs_to_others(fleet):
-    without = ["unshare", "-Ur", "sh", "-c", 'echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"', "sh"]
-    worker = fleet.start_worker(within=without, MILLRACE_KINDS="")
-    assert "namespaces" in worker.events("no-rooms")[0]["reason"]
-    worker.stop()
-    named = fleet.start_worker(within=without, wait=False, MILLRACE_KINDS="run")
-    assert named.wait() != 0
-    assert "MILLRACE_KINDS names 'run'" in named.log()
-
-
 # ---- the warm interpreter -------------------------------------------------------------------
 
 
@@ -263,6 +258,17 @@ print(sys.stdin.read(), end='')
         forked, started = (run(fleet, "python3", *options, *call)["error"]["detail"].replace("/usr/bin/", "")
                            for options in ([], ["-E"]))
         assert forked == started, call
+
+
+def test_files_that_a_script_leaves_open_are_complete(fleet):
+    def made(text):
+        return output(fleet, "python3", "-c", f"import gzip, sys, zipfile; out = sys.argv[1]; {text}", "{out}").content
+    assert made("f = open(out, 'w'); f.write('pear')") == b"pear"
+    assert made("sys.kept = open(out, 'w'); sys.kept.write('pear')") == b"pear"
+    for holder in "f", "sys.kept":
+        assert gzip.decompress(made(f"{holder} = gzip.open(out, 'wt'); {holder}.write('pear')")) == b"pear"
+    assert b"PK\5\6" in made("f = open(out, 'wb'); z = zipfile.ZipFile(f, 'w'); z.writestr('a', 'pear')")  # its end
+    assert python(fleet, "import ctypes; ctypes.CDLL(None).printf(b'pear')") == "pear"
 
 
 def test_modules_are_there_and_nothing_else_of_an_earlier_job(fleet):

@@ -21,6 +21,7 @@ from collections.abc import Mapping
 from fleet.folder import Folder
 
 MODULES = ("numpy", "cloudpickle")  # what calls of functions need, if it is installed: loaded beforehand
+OWNER = "local"  # the only key: so programs also run on a host with neither namespaces nor Landlock
 PROBE_SECONDS = 20
 PROBE = ("import importlib.util, json, sys; "
          "print(json.dumps([sys.executable, [name for name in sys.argv[1:] if importlib.util.find_spec(name)]]))")
@@ -44,7 +45,7 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
     except OSError:
         return {}  # a home that cannot be written to: the fleet does without programs
     write_private(folder.file("environments.json"), json.dumps(found, indent=4) + "\n")
-    write_private(folder.file("program-keys"), f"local:{hashlib.sha256(key.encode()).hexdigest()}\n")
+    write_private(folder.file("program-keys"), f"{OWNER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
     return {"MILLRACE_ENVIRONMENTS_FILE": folder.file("environments.json"),
             "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
 
@@ -74,7 +75,7 @@ def environments() -> dict[str, dict[str, str | list[str]]]:
         real, modules = probe(program) if program else (None, [])
         if real and os.path.realpath(real) not in seen:
             seen.add(os.path.realpath(real))
-            found[name] = {"interpreter": real, "modules": modules}
+            found[name] = {"interpreter": real, "modules": modules, "keys": [OWNER]}
     return found
 
 

@@ -11,21 +11,32 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
-#include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/landlock.h"
 #include "kinds/command/run/progress.h"
 #include "kinds/command/run/tree.h"
 
 #define CHUNK_BYTES (256 * 1024)
+#define KILL_AGAIN_MS 5
 
 /* Ends of pipes that the guard has. */
 struct ends {
     int lifeline, report, out, errors, progress; /* out: -1 without is_stdout */
+};
+
+/* What the guard knows of the program. */
+struct program {
+    pid_t           guard;
+    pid_t           pid;   /* our child: the program, or the first process of its namespaces; 0: we have none */
+    int             input; /* its standard input */
+    int             ended; /* has its status, where it is not our child; else -1 */
+    struct landlock landlock;
 };
 
 static void close_end(int *fd)
@@ -62,32 +73,50 @@ static enum err set_process(pid_t guard, const struct guard_order *o, struct fau
     sigset_t none;
 
     setsid();
-    if (!o->room && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != guard))
+    if (!room_has_namespaces(o->room) && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != guard))
         return fault_set(why, ERR_IO, "the process that watches over the program is gone");
     for (int i = 1; i < NSIG; i++)
         signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     umask(S_IRWXG | S_IRWXO);
-    return !o->room && fchdir(o->folder->fd) ? refuse(why, "its folder") : ERR_OK;
+    if (!room_has_namespaces(o->room) && (fchdir(o->folder->fd) || (o->room && chdir(ROOM_WORK))))
+        return refuse(why, "its folder");
+    return ERR_OK;
+}
+
+/* The walls of the program that has this pid. Keepers need a rule only where nothing else protects them; in namespaces
+ * their pids are those of other processes. */
+static struct walls walls_of(const struct guard_order *o, const struct program *p, pid_t pid)
+{
+    struct walls walls = o->walls;
+
+    walls.keepers[WALLS_KEEPERS - 2] = o->warm ? o->warm->pid : 0;
+    walls.keepers[WALLS_KEEPERS - 1] = p->guard;
+    if (o->room && o->room->apart != APART_NOT)
+        memset(walls.keepers, 0, sizeof walls.keepers);
+    walls.has_landlock = p->landlock.ruleset >= 0;
+    walls.only_target = walls.has_landlock && !p->landlock.holds_signals ? pid : 0;
+    return walls;
 }
 
 /* failed: a pipe that the exec closes; what is written there says why there was none. */
-static _Noreturn void become_program(pid_t guard, const struct guard_order *o, const struct ends *ends, int input,
+static _Noreturn void become_program(const struct guard_order *o, const struct ends *ends, const struct program *p,
                                      int failed)
 {
-    struct walls walls = o->walls;
+    struct walls walls = walls_of(o, p, getpid());
     struct fault why;
-    enum err     e = set_process(guard, o, &why);
+    enum err     e = set_process(p->guard, o, &why);
 
     failed = fcntl(failed, F_DUPFD_CLOEXEC, PROGRESS_FD + 1); /* it may be where the program's own is to be */
+    if (!e && walls.has_landlock)
+        e = landlock_enter(&p->landlock, &why);
     if (!e)
-        e = set_descriptors(o, ends, input, &why);
-    walls.keepers[WALLS_KEEPERS - 1] = guard;
+        e = set_descriptors(o, ends, p->input, &why);
     if (!e)
         e = walls_enter(&walls, &why);
     if (!e && o->room)
-        e = room_settle(&why);
+        e = room_settle(o->room, &why);
     if (!e) {
         environ = (char **)o->envp; /* a name without a slash is looked for in the PATH that it gets */
         (void)(o->room ? execvp(o->argv[0], o->argv) : execve(o->argv[0], o->argv, o->envp));
@@ -235,8 +264,10 @@ static void write_order(const struct guard_order *o, struct buf *out)
     struct walls_limit limits[WALLS_LIMITS];
 
     walls_limits(&o->walls, limits);
-    buf_printf(out, "{\"io\":%d,\"fault\":%zu,\"work\":\"" ROOM_HOME "/" ROOM_WORK "\",\"limits\":[", ERR_IO,
-               sizeof(struct fault));
+    buf_printf(out, "{\"io\":%d,\"fault\":%zu,\"apart\":%d,\"work\":\"" ROOM_WORK "\",\"home\":", ERR_IO,
+               sizeof(struct fault), (int)o->room->apart);
+    buf_json(out, room_has_namespaces(o->room) ? ROOM_HOME : o->folder->path);
+    buf_text(out, ",\"limits\":[");
     for (int i = 0; i < WALLS_LIMITS; i++)
         buf_printf(out, "%s[%d,%llu]", i ? "," : "", limits[i].resource, (unsigned long long)limits[i].value);
     buf_text(out, "],\"argv\":[");
@@ -259,52 +290,67 @@ static enum err await_word(int pipe[2], struct fault *why)
     return read(pipe[0], why, sizeof *why) == (ssize_t)sizeof *why ? why->err : ERR_OK;
 }
 
-/* Sends the order to the interpreter. input, told, alive: the program's ends. */
-static enum err order_program(const struct guard_order *o, const struct ends *ends, pid_t room, int input, int told,
-                              int alive, struct fault *why)
+/* The fork sends its pid over this pair of sockets, and gets its filter. One that has failed before sends none. */
+static enum err send_filter(const struct guard_order *o, const struct program *p, int pair[2], struct fault *why)
+{
+    struct walls walls;
+    pid_t        pid;
+
+    close_end(&pair[1]);
+    if (read(pair[0], &pid, sizeof pid) != (ssize_t)sizeof pid)
+        return ERR_OK;
+    walls = walls_of(o, p, pid);
+    return walls_export(&walls, pair[0], why);
+}
+
+/* Sends the order to the interpreter. room: the descriptors that its fork enters the room with (warm.py); -1: none. */
+static enum err order_program(const struct guard_order *o, const struct ends *ends, struct program *p,
+                              const int room[2], struct fault *why)
 {
     struct buf text = {0};
-    int        failed[2] = {-1, -1}, rules = memfd_create("millrace-rules", MFD_CLOEXEC);
-    int        first = (int)syscall(SYS_pidfd_open, room, 0);
-    enum err   e = rules < 0 || first < 0 || pipe2(failed, O_CLOEXEC) ? refuse(why, "a warm interpreter") : ERR_OK;
+    int        failed[2] = {-1, -1}, told[2] = {-1, -1}, rules[2] = {-1, -1};
+    enum err   e = ERR_OK;
 
+    if (pipe2(failed, O_CLOEXEC) || pipe2(told, O_CLOEXEC) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rules))
+        e = refuse(why, "a warm interpreter");
     write_order(o, &text);
     if (!e)
-        e = walls_export(&o->walls, rules, why);
-    if (!e && lseek(rules, 0, SEEK_SET))
-        e = refuse(why, "a warm interpreter");
-    if (!e)
         e = warm_order(o->warm, text.data, text.len,
-                       (int[]){first, input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
-                               rules, failed[1], told, alive},
-                       WARM_FDS, why);
+                       (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
+                               rules[1], failed[1], told[1], room[0], room[1]},
+                       WARM_FDS - (room[0] < 0) - (room[1] < 0), why);
+    if (!e)
+        e = send_filter(o, p, rules, why);
+    close_end(&rules[0]);
     if (!e)
         e = await_word(failed, why);
+    p->ended = told[0];
+    close_end(&told[1]);
     close_end(&failed[0]);
     close_end(&failed[1]);
-    close_end(&rules);
-    close_end(&first);
+    close_end(&rules[1]);
     buf_free(&text);
     return e;
 }
 
 /* Makes the room, and has a fork of the interpreter join it. */
-static enum err start_warm(const struct guard_order *o, const struct ends *ends, int input, pid_t *program, int *ended,
-                           struct fault *why)
+static enum err start_warm(const struct guard_order *o, const struct ends *ends, struct program *p, struct fault *why)
 {
-    int      alive[2] = {-1, -1}, told[2] = {-1, -1}, failed[2] = {-1, -1};
+    int      alive[2] = {-1, -1}, failed[2] = {-1, -1}, first = -1;
     enum err e = ERR_OK;
 
-    if (pipe2(alive, O_CLOEXEC) || pipe2(told, O_CLOEXEC) || pipe2(failed, O_CLOEXEC))
+    if (!room_has_namespaces(o->room))
+        return order_program(o, ends, p, (int[]){p->landlock.ruleset, -1}, why);
+    if (pipe2(alive, O_CLOEXEC) || pipe2(failed, O_CLOEXEC))
         e = refuse(why, "a pipe");
-    if (!e && (*program = room_open(o->room, o->warm->pid, alive[0], failed[1])) < 0)
-        e = refuse(why, "a process for the program");
+    if (!e) {
+        p->pid = room_open(o->room, o->warm->pid, alive[0], failed[1]);
+        first = p->pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, p->pid, 0);
+        e = first < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
+    }
     if (!e)
-        e = await_word(failed, why);
-    if (!e)
-        e = order_program(o, ends, *program, input, told[1], alive[1], why);
-    *ended = told[0];
-    close_end(&told[1]);
+        e = order_program(o, ends, p, (int[]){first, alive[1]}, why);
+    close_end(&first);
     close_end(&alive[0]);
     close_end(&alive[1]);
     close_end(&failed[0]);
@@ -312,37 +358,36 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
     return e;
 }
 
-/* Starts the program; the pipe ends without a word when the exec has succeeded. In a room *program is its first
- * process, and *ended tells how the program ended. */
-static enum err start_program(const struct guard_order *o, const struct ends *ends, pid_t *program, int *ended,
+/* The pipe ends without a word when the exec has succeeded. */
+static enum err start_anew(const struct guard_order *o, const struct ends *ends, struct program *p, struct fault *why)
+{
+    int      failed[2];
+    enum err e;
+
+    if (pipe2(failed, O_CLOEXEC))
+        return refuse(why, "a pipe");
+    p->pid = room_has_namespaces(o->room) ? room_fork(o->room, &p->ended, failed[1]) : fork();
+    if (p->pid == 0)
+        become_program(o, ends, p, failed[1]);
+    e = p->pid < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
+    close_end(&failed[0]);
+    close_end(&failed[1]);
+    return e;
+}
+
+static enum err start_program(const struct guard_order *o, const struct ends *ends, struct program *p,
                               struct fault *why)
 {
-    int      input = -1, failed[2] = {-1, -1};
-    pid_t    guard = getpid();
-    enum err e = write_input(o, ends->lifeline, &input, why);
+    enum err e = write_input(o, ends->lifeline, &p->input, why);
 
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
-    if (!e && o->warm) {
-        e = start_warm(o, ends, input, program, ended, why);
-        goto out;
-    }
-    if (!e && pipe2(failed, O_CLOEXEC))
-        e = refuse(why, "a pipe");
-    if (e)
-        goto out;
-    *program = o->room ? room_fork(o->room, ended, failed[1]) : fork();
-    if (*program == 0)
-        become_program(guard, o, ends, input, failed[1]);
-    if (*program < 0) {
-        e = refuse(why, "a process for the program");
-        goto out;
-    }
-    e = await_word(failed, why);
-out:
-    close_end(&input);
-    close_end(&failed[0]);
-    close_end(&failed[1]);
+    if (!e && o->room && o->room->apart == APART_LANDLOCK)
+        e = landlock_make(o->room, &p->landlock, why);
+    if (!e)
+        e = o->warm ? start_warm(o, ends, p, why) : start_anew(o, ends, p, why);
+    close_end(&p->input);
+    close_end(&p->landlock.ruleset);
     return e;
 }
 
@@ -394,6 +439,22 @@ static bool await_program(pid_t program, int lifeline)
     return has_ended;
 }
 
+/* The same for a fork of the interpreter outside of namespaces, and then ends all that it has started. The interpreter
+ * adopts those, and closes `ended` when it has reaped the last. If it was killed they have fallen to the executor,
+ * which ends them when we fail. */
+static bool await_fork(pid_t interpreter, int ended, int lifeline, int *status)
+{
+    struct pollfd fds[2] = {{.fd = lifeline}, {.fd = ended, .events = POLLIN}}, closed = {.fd = ended};
+
+    while (poll(fds, 2, -1) < 1)
+        continue;
+    for (int wait_ms = 0; poll(&closed, 1, wait_ms) < 1; wait_ms = KILL_AGAIN_MS)
+        tree_kill_below(interpreter);
+    if (read(ended, status, sizeof *status) != (ssize_t)sizeof *status)
+        _exit(EXIT_FAILURE);
+    return !fds[0].revents;
+}
+
 static void await_end_of(int lifeline)
 {
     struct pollfd fd = {.fd = lifeline};
@@ -406,20 +467,21 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
 {
     struct guard_report report = {0};
     struct folder       folder = *o->folder;
-    pid_t               program = 0;
-    int                 ended = -1;
+    struct program      program = {.guard = getpid(), .input = -1, .ended = -1, .landlock = {.ruleset = -1}};
     bool                is_whole = true; /* the run, in one way or another */
 
     close_others(o, ends);
     set_guard();
-    if (!start_program(o, ends, &program, &ended, &report.fault))
+    if (!start_program(o, ends, &program, &report.fault))
         report.fault.err = ERR_OK;
     close_end(&ends->out);
     close_end(&ends->errors);
     close_end(&ends->progress);
-    if (!report.fault.err) {
-        is_whole = await_program(program, ends->lifeline);
-        report.status = end_group(program, ended);
+    if (!report.fault.err && o->warm && !program.pid) {
+        is_whole = await_fork(o->warm->pid, program.ended, ends->lifeline, &report.status);
+    } else if (!report.fault.err) {
+        is_whole = await_program(program.pid, ends->lifeline);
+        report.status = end_group(program.pid, program.ended);
     }
     tree_kill();
     if (is_whole && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)

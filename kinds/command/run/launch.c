@@ -135,7 +135,7 @@ static uint64_t process_memory(const struct run *r)
 static enum err start(struct run *r)
 {
     const struct command *c = r->command;
-    const char           *home = r->launch->room ? ROOM_HOME : r->folder.path;
+    const char           *home = room_has_namespaces(r->launch->room) ? ROOM_HOME : r->folder.path;
     char                **argv = make_argv(r, home), **environment = make_environment(r, home);
     struct room           room = r->launch->room ? *r->launch->room : (struct room){0};
     struct guard_order    order = {.folder = &r->folder,

@@ -19,13 +19,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/apart.h"
 #include "common/buf.h"
 
 #define PATH_BYTES 4096
 
-/* What every program may see. Of /etc no more than libraries and interpreters look for. */
-static const char *const shown[] = {
+/* Of /etc no more than libraries and interpreters look for. */
+const char *const room_system[] = {
     "/usr",
     "/bin",
     "/sbin",
@@ -58,9 +57,10 @@ static const char *const shown[] = {
     "/etc/ssl",
     "/etc/timezone",
     "/sys/devices/system/cpu",
+    NULL,
 };
 
-static const char *const devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"};
+const char *const room_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
 
 /* ---- parts of it ------------------------------------------------------------------- */
 
@@ -139,20 +139,28 @@ static void prefix_of(const char *interpreter, char out[PATH_BYTES])
         *slash = '/';
 }
 
+struct room_prefixes room_prefixes(const struct room *r)
+{
+    struct room_prefixes prefixes = {0};
+    char                *found = realpath(r->interpreter, NULL);
+
+    prefix_of(r->interpreter, prefixes.called);
+    if (found)
+        prefix_of(found, prefixes.real);
+    free(found);
+    return prefixes;
+}
+
 /* What this room shows beside what all of them do. The room's own /tmp hides what lies there: that comes behind it. */
 static enum err show_more(const struct room *r, const char *root, bool is_in_tmp, struct fault *why)
 {
-    struct mount_attr shut = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
-    char              called[PATH_BYTES], real[PATH_BYTES] = "", path[PATH_BYTES], *found;
-    enum err          e = ERR_OK;
+    struct mount_attr    shut = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    struct room_prefixes prefixes = room_prefixes(r);
+    char                 path[PATH_BYTES];
+    enum err             e = ERR_OK;
 
-    prefix_of(r->interpreter, called); /* where it is called; */
-    found = realpath(r->interpreter, NULL);
-    if (found)
-        prefix_of(found, real); /* a virtual environment has a link to another installation */
-    free(found);
     for (size_t i = 0; !e; i++) {
-        const char *from = i == 0 ? called : i == 1 ? real : r->folders ? r->folders[i - 2] : NULL;
+        const char *from = i == 0 ? prefixes.called : i == 1 ? prefixes.real : r->folders ? r->folders[i - 2] : NULL;
 
         if (!from)
             break;
@@ -173,8 +181,8 @@ static enum err show_devices(const char *root, struct fault *why)
     char     path[PATH_BYTES];
     enum err e = ERR_OK;
 
-    for (size_t i = 0; i < sizeof devices / sizeof *devices && !e; i++)
-        e = bind_at(root, devices[i], devices[i], why);
+    for (size_t i = 0; room_devices[i] && !e; i++)
+        e = bind_at(root, room_devices[i], room_devices[i], why);
     for (size_t i = 0; i < sizeof links / sizeof *links && !e; i++) {
         snprintf(path, sizeof path, "%s%s", root, links[i][1]);
         if (symlink(links[i][0], path))
@@ -187,8 +195,8 @@ static enum err show_all(const struct room *r, const char *root, struct fault *w
 {
     enum err e = ERR_OK;
 
-    for (size_t i = 0; i < sizeof shown / sizeof *shown && !e; i++)
-        e = show(root, shown[i], why);
+    for (size_t i = 0; room_system[i] && !e; i++)
+        e = show(root, room_system[i], why);
     if (!e)
         e = show_more(r, root, false, why);
     if (!e && r->program)
@@ -393,13 +401,15 @@ pid_t room_fork(const struct room *r, int *ended, int failed)
     return 0;
 }
 
-enum err room_settle(struct fault *why)
+enum err room_settle(const struct room *r, struct fault *why)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct   none[2] = {0};
 
-    /* Also for root, whom the exec would else give all of it again. */
-    if (prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED) || syscall(SYS_capset, &header, none))
+    /* Also for root, whom the exec would else give all of it again. Outside of namespaces we may not
+     * set this bit, and no_new_privs has the same effect. */
+    if ((room_has_namespaces(r) && prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED)) ||
+        syscall(SYS_capset, &header, none))
         return fault_set(why, ERR_IO, "giving up capabilities: %s", strerror(errno));
     return ERR_OK;
 }

@@ -9,13 +9,17 @@
  *   guard --room_fork--> first process of the room --fork--> the program (room_fork returns 0 there)
  *
  * The first process ends with the program, and then the kernel ends all that is in the room.
+ *
+ * Where the host allows no namespaces, landlock.h makes what it can of the same struct room.
  */
 #ifndef MILLRACE_COMMAND_ROOM_H
 #define MILLRACE_COMMAND_ROOM_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "common/apart.h"
 #include "common/err.h"
 #include "kinds/command/run/folder.h"
 
@@ -24,11 +28,24 @@
 #define ROOM_PROGRAM "/program"
 
 struct room {
+    enum apart           apart;
     const struct folder *folder;
     const char          *program;     /* folder of its files, shown read-only as ROOM_PROGRAM; NULL: none */
     const char          *interpreter; /* absolute path; it is shown with what it was installed with */
     char *const         *folders;     /* absolute paths that are shown, too, read-only; NULL behind the last, or NULL */
 };
+
+/* What every program may read, and the devices that it may write to as well; NULL after the last. */
+extern const char *const room_system[], *const room_devices[];
+
+/* Where the interpreter is installed; "": nowhere. A virtual environment has a link to another installation. */
+struct room_prefixes {
+    char called[PATH_MAX], real[PATH_MAX];
+};
+struct room_prefixes room_prefixes(const struct room *r);
+
+/* Accepts NULL: a listed command has no room. */
+static inline bool room_has_namespaces(const struct room *r) { return r && r->apart == APART_NAMESPACES; }
 
 /* For a process that is to bring programs into rooms: as fork does, but the child has a user namespace of its own, in
  * which it may join those that are made below it. It keeps that right over an exec. -1: errno; a child that cannot be
@@ -45,7 +62,7 @@ pid_t room_open(const struct room *r, pid_t owner, int alive, int failed);
  * a struct fault is written where the room cannot be made. -1: errno. */
 pid_t room_fork(const struct room *r, int *ended, int failed);
 
-/* In the program's process, last: it gives up what it was allowed for making the room. ERR_IO. */
-enum err room_settle(struct fault *why) MUST_CHECK;
+/* In the program's process, last: it gives up all capabilities. ERR_IO. */
+enum err room_settle(const struct room *r, struct fault *why) MUST_CHECK;
 
 #endif

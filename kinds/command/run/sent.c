@@ -40,17 +40,18 @@ static enum err refuse(struct fault *why, const char *what)
 }
 
 /* A link for each file and folder at the top of the program. */
-static enum err link_files(const char *program, int work, struct fault *why)
+static enum err link_files(const struct room *room, int work, struct fault *why)
 {
-    DIR           *stream = opendir(program);
+    DIR           *stream = opendir(room->program);
     struct dirent *entry;
-    char           target[300];
+    char           target[PATH_MAX];
     int            rc = stream ? 0 : -1;
 
     while (!rc && (entry = readdir(stream))) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        snprintf(target, sizeof target, ROOM_PROGRAM "/%s", entry->d_name);
+        snprintf(target, sizeof target, "%s/%s", room_has_namespaces(room) ? ROOM_PROGRAM : room->program,
+                 entry->d_name);
         rc = symlinkat(target, work, entry->d_name);
     }
     if (rc)
@@ -71,7 +72,7 @@ static enum err prepare(const struct launch *l, const struct folder *folder, str
         (j->makes_folder && mkdirat(folder->fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
         e = refuse(why, "making a folder");
     if (!e && j->program.lock >= 0)
-        e = link_files(j->program.path, work, why);
+        e = link_files(l->room, work, why);
     if (work >= 0)
         close(work);
     return e;
@@ -113,7 +114,8 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
 {
     struct command command =
         describe(task, environment, &j->sent, sent_says(task->args, SENT_IN), sent_says(task->args, SENT_OUT));
-    struct room   room = {.program = j->program.lock >= 0 ? j->program.path : NULL,
+    struct room   room = {.apart = apart_chosen(),
+                          .program = j->program.lock >= 0 ? j->program.path : NULL,
                           .interpreter = environment->argv[0],
                           .folders = environment->folders};
     struct launch launch = {.command = &command,

@@ -18,12 +18,12 @@
 
 void tree_adopt(void) { prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); }
 
-static void kill_all(void)
+void tree_kill_below(pid_t parent)
 {
     struct buf pids = {0};
     int        pid;
 
-    family_children(&pids, getpid());
+    family_children(&pids, parent);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
         memcpy(&pid, pids.data + at, sizeof pid);
         kill(pid, SIGKILL);
@@ -39,7 +39,7 @@ void tree_kill(void)
     for (;;) {
         pid_t pid;
 
-        kill_all();
+        tree_kill_below(getpid());
         do
             pid = waitpid(-1, NULL, WNOHANG);
         while (pid > 0);

@@ -3,10 +3,15 @@
 #ifndef MILLRACE_COMMAND_TREE_H
 #define MILLRACE_COMMAND_TREE_H
 
+#include <sys/types.h>
+
 /* Makes this process the one that orphaned descendants fall to (a child subreaper), in whatever session they are. */
 void tree_adopt(void);
 
 /* Kills all descendants and waits until the last one is reaped; only behind tree_adopt. */
 void tree_kill(void);
+
+/* One round of that for the descendants of any process, without waiting. It may miss one whose parent just ends. */
+void tree_kill_below(pid_t parent);
 
 #endif

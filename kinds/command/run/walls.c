@@ -4,7 +4,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <linux/sched.h>
+#include <linux/sockios.h>
 #include <seccomp.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -93,25 +95,38 @@ static int deny_keeper(scmp_filter_ctx filter, pid_t pid)
     return rc;
 }
 
-/* No signal to everybody, nor to those who end the run; no limits for others. */
-static int add_signal_rules(scmp_filter_ctx filter, const pid_t *keepers)
+static int deny_all_but(scmp_filter_ctx filter, pid_t pid)
 {
-    int rc = deny_pid(filter, SCMP_SYS(kill), 0, -1);
+    int rc = 0;
+
+    for (size_t i = 0; i < sizeof reaching / sizeof *reaching && !rc; i++)
+        if (reaching[i].argument == 0)
+            rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), reaching[i].call, 1,
+                                  SCMP_A0(SCMP_CMP_NE, (scmp_datum_t)pid));
+    return rc;
+}
+
+/* No signal to everybody, nor to those who end the run; no limits for others. */
+static int add_signal_rules(scmp_filter_ctx filter, const struct walls *w)
+{
+    int rc = w->only_target ? deny_all_but(filter, w->only_target) : deny_pid(filter, SCMP_SYS(kill), 0, -1);
 
     for (size_t i = 0; i < WALLS_KEEPERS && !rc; i++)
-        rc = deny_keeper(filter, keepers[i]);
+        rc = deny_keeper(filter, w->keepers[i]);
     if (!rc) /* or whoever is named as the owner of a pipe would get any signal that is chosen here */
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(fcntl), 1,
                               SCMP_A1(SCMP_CMP_MASKED_EQ, low_half, F_SETSIG));
     return rc ? rc : seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(prlimit64), 1, SCMP_A0(SCMP_CMP_NE, 0));
 }
 
-/* No socket, but connected pairs: one of datagrams could be connected anew, or send to a daemon's address. */
-static int add_network_rules(scmp_filter_ctx filter)
+/* No socket, but connected pairs: one of datagrams could be connected anew, or send to a daemon's address. With
+ * has_network only those are refused that have an address in the file system. */
+static int add_network_rules(scmp_filter_ctx filter, bool has_network)
 {
     static const scmp_datum_t kind = 0xf; /* the bits of a socket's type beside its flags */
     static const scmp_datum_t sending[] = {SOCK_DGRAM, SOCK_RAW};
-    int                       rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EACCES), SCMP_SYS(socket), 0);
+    int rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EACCES), SCMP_SYS(socket), has_network ? 1 : 0,
+                              SCMP_A0(SCMP_CMP_MASKED_EQ, low_half, AF_UNIX));
 
     if (!rc)
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EACCES), SCMP_SYS(socketpair), 1, SCMP_A0(SCMP_CMP_NE, AF_UNIX));
@@ -120,6 +135,111 @@ static int add_network_rules(scmp_filter_ctx filter)
                               SCMP_A1(SCMP_CMP_MASKED_EQ, kind, sending[i]));
     return rc;
 }
+
+/* ---- beside Landlock, which guards the contents and names of files alone ---------------- */
+
+/* Newer than the headers of Debian 12; the numbers are the same on all architectures. */
+enum { CALL_FCHMODAT2 = 452, CALL_SETXATTRAT = 463, CALL_REMOVEXATTRAT = 466, CALL_FILE_SETATTR = 469 };
+
+/* A filter cannot see whose file is meant, so these change none. They report success: copying a file or unpacking an
+ * archive would fail otherwise. */
+static const int ignored[] = {
+    SCMP_SYS(chmod),  SCMP_SYS(fchmod),   SCMP_SYS(fchmodat), CALL_FCHMODAT2,   SCMP_SYS(chown),     SCMP_SYS(fchown),
+    SCMP_SYS(lchown), SCMP_SYS(fchownat), SCMP_SYS(utime),    SCMP_SYS(utimes), SCMP_SYS(futimesat),
+};
+
+#define IS(argument, value)                                                                                            \
+    {                                                                                                                  \
+        argument, SCMP_CMP_MASKED_EQ, 0xffffffff, value                                                                \
+    }
+#define IS_NOT(argument, value)                                                                                        \
+    {                                                                                                                  \
+        argument, SCMP_CMP_NE, value, 0                                                                                \
+    }
+#define TRUNCATES(argument, mode)                                                                                      \
+    {                                                                                                                  \
+        argument, SCMP_CMP_MASKED_EQ, O_ACCMODE | O_TRUNC, (mode) | O_TRUNC                                            \
+    }
+
+static const struct refusal {
+    int                 call;
+    uint32_t            error;
+    struct scmp_arg_cmp when; /* {0}: always */
+} refusals[] = {
+    /* files, without opening them for writing */
+    {SCMP_SYS(truncate), EPERM, {0}},
+    {SCMP_SYS(open), EPERM, TRUNCATES(1, O_RDONLY)},
+    {SCMP_SYS(open), EPERM, TRUNCATES(1, O_ACCMODE)},
+    {SCMP_SYS(openat), EPERM, TRUNCATES(2, O_RDONLY)},
+    {SCMP_SYS(openat), EPERM, TRUNCATES(2, O_ACCMODE)},
+    {SCMP_SYS(openat2), ENOSYS, {0}}, /* its flags lie in memory */
+    {SCMP_SYS(setxattr), ENOTSUP, {0}},
+    {SCMP_SYS(lsetxattr), ENOTSUP, {0}},
+    {SCMP_SYS(fsetxattr), ENOTSUP, {0}},
+    {SCMP_SYS(removexattr), ENOTSUP, {0}},
+    {SCMP_SYS(lremovexattr), ENOTSUP, {0}},
+    {SCMP_SYS(fremovexattr), ENOTSUP, {0}},
+    {CALL_SETXATTRAT, ENOSYS, {0}},
+    {CALL_REMOVEXATTRAT, ENOSYS, {0}},
+    {CALL_FILE_SETATTR, ENOSYS, {0}},
+    {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_SETFLAGS)},
+    {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_FSSETXATTR)},
+    /* names in the folders of others */
+    {SCMP_SYS(inotify_add_watch), EPERM, {0}},
+    {SCMP_SYS(fanotify_init), EPERM, {0}},
+    /* what an ipc namespace would keep apart */
+    {SCMP_SYS(shmget), EPERM, {0}},
+    {SCMP_SYS(shmat), EPERM, {0}},
+    {SCMP_SYS(shmctl), EPERM, {0}},
+    {SCMP_SYS(semget), EPERM, {0}},
+    {SCMP_SYS(semop), EPERM, {0}},
+    {SCMP_SYS(semtimedop), EPERM, {0}},
+    {SCMP_SYS(semctl), EPERM, {0}},
+    {SCMP_SYS(msgget), EPERM, {0}},
+    {SCMP_SYS(msgsnd), EPERM, {0}},
+    {SCMP_SYS(msgrcv), EPERM, {0}},
+    {SCMP_SYS(msgctl), EPERM, {0}},
+    {SCMP_SYS(mq_open), EPERM, {0}},
+    {SCMP_SYS(mq_unlink), EPERM, {0}},
+    /* other processes: their share of the machine, and SIGIO */
+    {SCMP_SYS(sched_setaffinity), EPERM, IS_NOT(0, 0)},
+    {SCMP_SYS(sched_setattr), EPERM, IS_NOT(0, 0)},
+    {SCMP_SYS(sched_setparam), EPERM, IS_NOT(0, 0)},
+    {SCMP_SYS(sched_setscheduler), EPERM, IS_NOT(0, 0)},
+    {SCMP_SYS(setpriority), EPERM, IS_NOT(0, PRIO_PROCESS)},
+    {SCMP_SYS(setpriority), EPERM, IS_NOT(1, 0)},
+    {SCMP_SYS(ioprio_set), EPERM, {0}},
+    {SCMP_SYS(fcntl), EPERM, IS(1, F_SETOWN)},
+    {SCMP_SYS(fcntl), EPERM, IS(1, F_SETOWN_EX)},
+    {SCMP_SYS(ioctl), EPERM, IS(1, FIOSETOWN)},
+    {SCMP_SYS(ioctl), EPERM, IS(1, SIOCSPGRP)},
+};
+
+/* Ignored, too, except for "this path, now": Python's Path.touch() makes a missing file only if that fails. */
+static int add_time_rules(scmp_filter_ctx filter)
+{
+    const struct scmp_arg_cmp by_path = IS_NOT(1, 0), with_times = IS_NOT(2, 0);
+    int rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(utimensat), 1, SCMP_A1(SCMP_CMP_EQ, 0));
+
+    if (!rc)
+        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(utimensat), 2, by_path, with_times);
+    return rc ? rc
+              : seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(utimensat), 2, by_path,
+                                 SCMP_A2(SCMP_CMP_EQ, 0));
+}
+
+static int add_landlock_rules(scmp_filter_ctx filter)
+{
+    int rc = add_time_rules(filter);
+
+    for (size_t i = 0; i < sizeof ignored / sizeof *ignored && !rc; i++)
+        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), ignored[i], 0);
+    for (const struct refusal *r = refusals; r < refusals + sizeof refusals / sizeof *refusals && !rc; r++)
+        rc = seccomp_rule_add_array(filter, SCMP_ACT_ERRNO(r->error), r->call, r->when.op ? 1 : 0, &r->when);
+    return rc;
+}
+
+/* ---- the whole ------------------------------------------------------------------------- */
 
 static int add_rules(scmp_filter_ctx filter, const struct walls *w)
 {
@@ -134,8 +254,10 @@ static int add_rules(scmp_filter_ctx filter, const struct walls *w)
     if (!rc)
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(clone3), 0);
     if (!rc)
-        rc = add_signal_rules(filter, w->keepers);
-    return rc || w->has_network ? rc : add_network_rules(filter);
+        rc = add_signal_rules(filter, w);
+    if (!rc && w->has_landlock)
+        rc = add_landlock_rules(filter);
+    return rc || (w->has_network && !w->has_landlock) ? rc : add_network_rules(filter, w->has_network);
 }
 
 /* Loads the filter, or writes it to fd. */

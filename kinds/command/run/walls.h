@@ -20,13 +20,15 @@
 
 #include "common/err.h"
 
-#define WALLS_KEEPERS 3
+#define WALLS_KEEPERS 4 /* worker, executor, warm interpreter, guard */
 
 struct walls {
     bool     has_network;
     uint64_t memory_max;             /* bytes of data of each process */
     uint64_t file_max;               /* bytes of each file that it writes */
     pid_t    keepers[WALLS_KEEPERS]; /* who sees to its end: it may not signal them, nor their groups; 0: none */
+    bool     has_landlock;           /* also closes what Landlock leaves open between processes of one user */
+    pid_t    only_target;            /* signals go to this process alone; 0: no such rule */
 };
 
 /* For the calling process and its children, for good. To be called just before the exec. ERR_IO. */

@@ -127,7 +127,7 @@ static bool start(const struct command *environment, const struct language *lang
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return false;
-    kept.warm = (struct warm){room_fork_owner(), pair[0]};
+    kept.warm = (struct warm){apart_chosen() == APART_NAMESPACES ? room_fork_owner() : fork(), pair[0]};
     if (kept.warm.pid == 0)
         become_interpreter(environment, language, pair[1], executor);
     close(pair[1]);

@@ -3,30 +3,50 @@
 
     millrace-exec-command --fd 3--> this process --fork--> the job's program, in its room
 
-An order is JSON with descriptors. The room exists already (room.h), and the program joins its namespaces. This process
-waits for it and tells how it ended. Nothing of a job comes back here, and it reads nothing of one but the order.
+An order is JSON with descriptors. The room exists already: the program joins its namespaces (room.h), or enters its
+ruleset (landlock.h). This process waits for it and tells how it ended. Nothing of a job comes back here, and it reads
+nothing of one but the order.
 """
 
 import atexit
+import contextlib
 import ctypes
 import gc
 import importlib
+import io
 import json
 import os
 import resource
 import runpy
+import signal
 import socket
 import struct
 import sys
 import threading
 import types
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 ORDERS = 3
 NAMESPACES, PROCESSES = 0x10000000 | 0x00020000 | 0x08000000, 0x20000000  # user, mount and ipc; pid
-DUMPABLE, SECCOMP, SECUREBITS, NO_NEW_PRIVS = 4, 22, 28, 38  # of prctl
+PDEATHSIG, DUMPABLE, SECCOMP, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 22, 28, 36, 38  # of prctl
+BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum apart
+LANDLOCK_RESTRICT_SELF = 446
 FILTER, NO_ROOT = 2, 3
 LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+class Descriptors(NamedTuple):
+    """Of an order."""
+
+    stdin: int
+    stdout: int
+    stderr: int
+    progress: int
+    rules: int  # takes the pid of the program, and answers with its filter
+    failed: int
+    ended: int
+    room: int = -1  # the first process of the namespaces, or the ruleset
+    alive: int = -1  # the namespaces end when it is closed
 
 
 def serve() -> None:
@@ -35,6 +55,7 @@ def serve() -> None:
             importlib.import_module(name)
         except Exception:  # the program that needs it says so
             pass
+    call("prctl", SUBREAPER, 1, 0, 0, 0)
     gc.collect()
     gc.freeze()  # what is here now stays shared with the children
     orders = socket.socket(fileno=ORDERS)
@@ -43,27 +64,43 @@ def serve() -> None:
         order, fds, _, _ = socket.recv_fds(orders, 1 << 17, 16)
         if not order:
             return
-        serve_one(json.loads(order), orders, *fds)
+        serve_one(json.loads(order), orders, Descriptors(*fds))
 
 
-def serve_one(order: dict[str, Any], orders: socket.socket, room: int, stdin: int, stdout: int, stderr: int,
-              progress: int, rules: int, failed: int, ended: int, alive: int) -> None:
-    """Where `alive` is closed the room ends."""
+def serve_one(order: dict[str, Any], orders: socket.socket, fds: Descriptors) -> None:
     try:
-        call("setns", room, PROCESSES)  # holds for children, until the next order
+        if order["apart"] == BY_NAMESPACES:
+            call("setns", fds.room, PROCESSES)  # holds for children, until the next order
+        else:
+            call("prctl", PDEATHSIG, signal.SIGTERM, 0, 0, 0)
         program = os.fork()
         if program == 0:
-            for fd in orders.detach(), alive, ended:
-                os.close(fd)
-            become(order, (stdin, stdout, stderr, progress), room, rules, failed)
-        for fd in room, stdin, stdout, stderr, progress, rules, failed:
-            os.close(fd)
-        os.write(ended, struct.pack("i", os.waitpid(program, 0)[1]))
+            os.close(orders.detach())
+            become(order, fds)
     except OSError as error:
-        tell(order, failed, error)
+        tell(order, fds.failed, error)
         sys.exit(1)  # another one starts with the next job
-    os.close(ended)
-    os.close(alive)
+    # Without namespaces we outlive a killed executor until the guard has ended all that the program started.
+    signal.signal(signal.SIGTERM, lambda *_: LIBC.kill(-program, signal.SIGKILL))
+    for fd in set(fds) - {fds.ended, fds.alive, -1}:
+        os.close(fd)
+    reap(program, fds)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+def reap(program: int, fds: Descriptors) -> None:
+    """The program; without namespaces also its orphans, until none is left."""
+    with contextlib.suppress(ChildProcessError):
+        while True:
+            pid, status = os.wait()
+            if pid != program:
+                continue
+            program = 0  # an orphan may get its number
+            os.write(fds.ended, struct.pack("i", status))
+            if fds.alive >= 0:
+                os.close(fds.alive)
+                break
+    os.close(fds.ended)
 
 
 def tell(order: dict[str, Any], failed: int, error: BaseException) -> None:
@@ -77,26 +114,30 @@ def call(name: str, *arguments: Any) -> None:
         raise OSError(code, f"{name}: {os.strerror(code)}")
 
 
-def become(order: dict[str, Any], descriptors: tuple[int, ...], room: int, rules: int, failed: int) -> NoReturn:
+def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
     try:
-        call("setns", room, NAMESPACES)
-        settle(order, descriptors, rules, failed)
+        os.write(fds.rules, struct.pack("i", os.getpid()))
+        call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
+        if order["apart"] == BY_NAMESPACES:
+            call("setns", fds.room, NAMESPACES)
+            call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
+        elif order["apart"] == BY_LANDLOCK:
+            call("syscall", LANDLOCK_RESTRICT_SELF, fds.room, 0)
+        settle(order, fds[:4], fds.rules)
     except BaseException as error:
-        tell(order, failed, error)
+        tell(order, fds.failed, error)
         os._exit(1)
     os._exit(run(order["argv"]))
 
 
-def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: int, failed: int) -> None:
+def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: int) -> None:
     """What walls.h and room.h have for any program: limits, rules, no capabilities."""
     os.setsid()
     os.umask(0o077)
     program = b"".join(iter(lambda: os.read(rules, 1 << 16), b""))
     for target, source in enumerate(descriptors):
         os.dup2(source, target)
-    os.dup2(failed, len(descriptors), inheritable=False)
-    os.closerange(len(descriptors) + 1, 1 << 16)
-    os.chdir(order["work"])
+    os.chdir(os.path.join(order["home"], order["work"]))
     for number, value in order["limits"]:
         hard = resource.getrlimit(number)[1]
         value = value if hard == resource.RLIM_INFINITY else min(value, hard)
@@ -106,12 +147,10 @@ def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: int, fail
     renew()
     text = ctypes.create_string_buffer(program, len(program))
     rule = struct.pack("HxxxxxxP", len(program) // 8, ctypes.addressof(text))
-    call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
     call("prctl", SECCOMP, FILTER, rule, 0, 0)
-    call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
     call("capset", struct.pack("Ii", 0x20080522, 0), bytes(24))
     call("prctl", DUMPABLE, 1, 0, 0, 0)
-    os.close(len(descriptors))
+    os.closerange(len(descriptors), 1 << 16)
 
 
 def renew() -> None:
@@ -141,11 +180,30 @@ def run(argv: list[str]) -> int:
     try:
         threading._shutdown()  # type: ignore[attr-defined]  # as the interpreter does at its end
         atexit._run_exitfuncs()
-        sys.stdout.flush()
-        sys.stderr.flush()
+        finish_files()
     except BaseException:
         status = status or 120
     return status
+
+
+def finish_files() -> None:
+    """An interpreter that ends closes the files that the program has left open. Its own way would touch, and so copy,
+    all memory that we share with the parent."""
+    threading.excepthook = lambda _: None  # daemon threads miss their variables now
+    variables = vars(sys.modules["__main__"])
+    for name in reversed(list(variables)):  # the last first: it may write to an earlier one
+        if not callable(variables[name]) and not isinstance(variables[name], types.ModuleType):
+            del variables[name]
+    left: list[Any] = [one for one in gc.get_objects() if issubclass(type(one), io.IOBase.__bases__)]
+    packed = [one for one in left if type(one).__module__ in ("gzip", "bz2", "lzma")]  # not whole without their end
+    for finish in [*(one.flush for one in left), *(one.close for one in packed)]:
+        with contextlib.suppress(Exception):  # as the interpreter does
+            finish()
+    for stream in sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__:
+        with contextlib.suppress(ValueError):  # closed
+            if stream:
+                stream.flush()
+    LIBC.fflush(None)
 
 
 def status_of(code: object) -> int:
@@ -156,6 +214,7 @@ def status_of(code: object) -> int:
 
 
 def execute(argv: list[str]) -> int:
+    main = start_main()
     sys.argv = argv[1:]
     if argv[1] == "-m":
         sys.argv = argv[1:2] + argv[3:]
@@ -165,7 +224,6 @@ def execute(argv: list[str]) -> int:
     if argv[1] == "-c":
         sys.argv = argv[1:2] + argv[3:]
         sys.path[0] = ""
-        main = start_main()
         code = compile(argv[2], "<string>", "exec", dont_inherit=True)
     else:
         sys.path[0] = os.path.dirname(os.path.realpath(argv[1]))
@@ -177,15 +235,15 @@ def execute(argv: list[str]) -> int:
                   file=sys.stderr)
             return 2
         path = os.path.abspath(argv[1])
-        main = start_main(__file__=path)
+        main["__file__"] = path
         code = compile(text, path, "exec", dont_inherit=True)
     exec(code, main)
     return 0
 
 
-def start_main(**names: str) -> dict[str, Any]:
+def start_main() -> dict[str, Any]:
     main = types.ModuleType("__main__")
-    main.__dict__.update(names, __builtins__=__builtins__)
+    main.__dict__.update(__builtins__=__builtins__)
     sys.modules["__main__"] = main
     return main.__dict__
 

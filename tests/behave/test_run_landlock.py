@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sent programs on hosts that allow no namespaces: with Landlock, and without."""
+
+import json
+import socket
+
+import psutil
+import pytest
+import test_run
+from test_run import PYTHON, output, python, send, submit
+
+from harness import eventually
+from lacking import LANDLOCK, lacking
+
+warm_and_new = pytest.mark.parametrize("options", [[], ["-E"]], ids=["warm", "new"])
+
+ALLOWED = """
+import ctypes, os, socket, sys
+def libc(name, *arguments):
+    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) < 0:
+        raise OSError(ctypes.get_errno(), name)
+for line in sys.stdin:
+    try:
+        eval(line)
+        print(line.strip())
+    except PermissionError:
+        pass
+"""
+
+
+def allowed(fleet, options, *expressions, **more):
+    """Those that a program is not refused."""
+    return output(fleet, "python3", *options, "-c", ALLOWED, data="\n".join(expressions), **more).text.splitlines()
+
+
+@pytest.fixture(scope="module")
+def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
+    return test_run.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("landlock"))
+
+
+@pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
+class TestLandlock:
+    @pytest.fixture(scope="class", params=["namespaces", "namespaces,scopes"])
+    def fleet(self, no_workers, request):
+        worker = no_workers.start_worker(within=lacking(request.param), MILLRACE_KINDS="run", MILLRACE_SLOTS=2,
+                                         MILLRACE_MEMORY_MAX="300M")
+        assert "namespaces" in worker.events("landlock")[0]["reason"]
+        no_workers.worker = psutil.Process(worker.pid)
+        no_workers.has_scopes = LANDLOCK >= 6 and "scopes" not in request.param
+        yield no_workers
+        worker.stop()
+
+    @pytest.mark.parametrize("test", [
+        test_run.test_a_script_runs_on_a_file,
+        test_run.test_without_placeholders_it_reads_and_prints,
+        test_run.test_a_program_goes_on_from_its_state,
+        test_run.test_a_fork_that_is_killed_costs_its_job_alone,
+        test_run.test_it_has_a_network_only_where_the_environment_says_so])
+    def test_as_in_namespaces(self, fleet, test):
+        test(fleet)
+
+    def test_common_work_with_files_succeeds(self, fleet):
+        assert python(fleet, "import numpy, os, pathlib, shutil, tempfile\n"
+                             "pathlib.Path('a').touch(); shutil.copy2('a', 'b'); os.rename(tempfile.mkstemp()[1], 'c')\n"
+                             "print(*sorted(os.listdir()), numpy.ones(2).sum())") == "a b c 2.0\n"
+        script = f"touch a; cp -p {fleet.folder}/shown/model b; sed -i s/w/h/ b; tar cf c b; tar xf c; cat b >/dev/stdout"
+        assert output(fleet, "sh", "-ec", script, env="sh").text == "heights"
+
+    @warm_and_new
+    def test_files_of_its_user_are_closed(self, fleet, options):
+        secret, model = fleet.folder / "keys", fleet.folder / "shown" / "model"
+        before = [path.stat().st_ctime_ns for path in (secret, model)]
+        ignored = [f"os.chmod('{secret}', 0o777)", f"os.utime('{secret}', (1, 1))",
+                   f"os.fchmod(os.open('{model}', 0), 0o777)", f"os.utime(os.open('{model}', 0))"]
+        assert ignored == allowed(
+            fleet, options, *ignored, f"open('{secret}')", f"os.remove('{secret}')", f"os.truncate('{secret}', 0)",
+            f"os.utime('{secret}')", f"os.open('{model}', os.O_TRUNC)", "open('fit.py', 'a')",
+            f"os.listdir('{fleet.scratch}')", f"open('{fleet.scratch}/x', 'w')", "os.listdir('/dev/shm')",
+            f"open('/proc/{fleet.worker.pid}/environ')", "libc('shmget', 0, 0, 0)",
+            program=send(fleet, fit_py="x = 1"), env="large")
+        assert before == [path.stat().st_ctime_ns for path in (secret, model)]
+
+    @warm_and_new
+    def test_other_jobs_are_out_of_reach(self, fleet, options):
+        job = submit(fleet, "sleep", "60").json()["id"]
+        other = eventually(lambda: below(fleet, "sleep"))[0]
+        own = "os.kill(os.getpid(), 0)"
+        assert [own] == allowed(
+            fleet, options, own, f"os.kill({other.pid}, 15)", f"os.killpg({other.pid}, 15)", "os.kill(os.getppid(), 0)",
+            f"os.setpriority(os.PRIO_PROCESS, {other.pid}, 19)", f"os.sched_setaffinity({other.pid}, [0])",
+            f"open('/proc/{other.pid}/cmdline')", f"os.listdir('{other.cwd()}')")
+        fleet.call("DELETE", f"/jobs/{job}")
+        eventually(lambda: not other.is_running())
+
+    def test_it_signals_its_children_where_the_kernel_can_tell_them_from_others(self, fleet):
+        assert bool(allowed(fleet, [], "__import__('subprocess').Popen(['sleep', '9']).kill()")) == fleet.has_scopes
+
+    def test_a_network_does_not_open_sockets_in_the_file_system(self, fleet):
+        path = str(fleet.folder / str(fleet.worker.pid))
+        with socket.create_server(path, family=socket.AF_UNIX):
+            assert not allowed(fleet, [], f"socket.socket(socket.AF_UNIX).connect('{path}')", env="open")
+
+    @pytest.mark.parametrize("victim", ["program", "interpreter", "executor", "guard"])
+    def test_no_daemon_of_a_fork_is_left_whoever_is_killed(self, fleet, victim):
+        code = "import os; os.system('setsid sleep 60 &'); os.execlp('tail', 'tail', '-f', '/dev/null')"
+        job = submit(fleet, "python3", "-c", code + " if not os.path.exists(input()) else 0", attempts=1,
+                     data=str(again := fleet.folder / f"{victim}-{fleet.worker.pid}")).json()["id"]
+        daemon, program, guard = (eventually(lambda name=name: below(fleet, name))[0]
+                                  for name in ("sleep", "tail", "millrace-guard"))
+        again.touch()
+        {"program": program, "interpreter": program.parent(), "executor": guard.parent(), "guard": guard}[victim].kill()
+        eventually(lambda: not daemon.is_running() and not program.is_running())
+        fleet.wait_end(job)
+        assert python(fleet, "print(1)") == "1\n"
+        eventually(lambda: fleet.runs() == [])
+
+
+def below(fleet, name):
+    """The worker's processes of this name."""
+    try:
+        return [one for one in fleet.worker.children(recursive=True) if one.name() == name]
+    except psutil.NoSuchProcess:
+        return []
+
+
+NEITHER = lacking("namespaces,landlock")
+
+
+def test_without_landlock_a_worker_does_not_serve_several_owners(no_workers):
+    worker = no_workers.start_worker(within=NEITHER, MILLRACE_KINDS="")
+    assert '"keys"' in worker.events("no-rooms")[0]["reason"]
+    worker.stop()
+    named = no_workers.start_worker(within=NEITHER, wait=False, MILLRACE_KINDS="run")
+    assert named.wait() != 0
+    assert "MILLRACE_KINDS names 'run'" in named.log() and "of every environment" in named.log()
+
+
+def test_without_landlock_a_worker_serves_one_owner_and_says_so(no_workers):
+    def start(owner):
+        path = fleet.folder / f"{owner}.json"
+        path.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": [owner]}}))
+        worker = fleet.start_worker(within=NEITHER, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=path)
+        assert worker.events("one-owner")[0]["sender"] == owner
+        return worker
+
+    fleet = no_workers
+    of_bob = start("bob")
+    job = submit(fleet, "true").json()["id"]
+    assert eventually(lambda: of_bob.events("job-of-other-owner"))[0]["sender"] == "ann"
+    assert fleet.job(job)["state"] == "pending"
+    of_bob.stop()
+    of_ann = start("ann")
+    assert fleet.wait_end(job)["state"] == "completed"
+    test_run.test_a_script_runs_on_a_file(fleet)
+    assert not allowed(fleet, [], "socket.socket()", "os.kill(os.getppid(), 0)")
+    of_ann.stop()
