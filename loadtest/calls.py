@@ -2,6 +2,8 @@
 """calls.py fleet|pool CALLS: seconds for so many calls of a function of 10 ms, by a fleet or by a local process pool.
 
 The fleet is that of MILLRACE_URL. The pool has two processes.
+
+calls.py jobs JOBS: the same for so many jobs that import NumPy and do nothing.
 """
 
 import concurrent.futures
@@ -25,7 +27,17 @@ def compute(number: int) -> int:
     return number
 
 
+def run_jobs(count: int) -> None:
+    client, began = millrace.Client(), time.monotonic()
+    for job in [client.submit("run", b"", arg=["python3", "-c", "import numpy"]) for _ in range(count)]:
+        job.result()
+    print(time.monotonic() - began)
+
+
 def main(side: str, calls: int) -> None:
+    if side == "jobs":
+        run_jobs(calls)
+        return
     pool = millrace.Executor() if side == "fleet" else concurrent.futures.ProcessPoolExecutor(PROCESSES)
     with pool:
         list(pool.map(compute, range(PROCESSES)))  # both have started

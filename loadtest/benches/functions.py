@@ -14,6 +14,7 @@ from report import Report
 from rig import QUEUE_TYPES, REPOSITORY, Failed, Rig, clean_environment
 
 CALLS, CALLS_QUICK = 1000, 300
+JOBS = 200
 KEY = "bench"
 
 
@@ -34,6 +35,11 @@ def run(report: Report, options: Options) -> None:
                 seconds = _seconds(rig, side, CALLS if options.rounds > 1 else CALLS_QUICK)
                 servers = sum(meter.since(start).values()) if side == "fleet" else 0
                 report.measured(side, seconds=seconds, cpu_seconds=_cpu_of_children() - own + servers)
+            start = meter.start()
+            _seconds(rig, "jobs", JOBS)
+            used = {role: 1000 * seconds / JOBS for role, seconds in meter.since(start).items()}
+            report.measured("job", cpu_ms=sum(used.values()), **{f"{role}_ms": ms for role, ms in used.items()})
+    report.bounded("cpu_ms_of_a_job_with_numpy", report.median("job", "cpu_ms"), at_most=20)
     report.paired_ratio("fleet_to_pool", "fleet", "pool", "seconds", at_most=1.3)
     report.paired_ratio("cpu_of_fleet_to_pool", "fleet", "pool", "cpu_seconds", at_most=1.3)  # also on a busy machine
 

@@ -119,6 +119,27 @@ def test_up__takes_programs_from_its_user_alone(steady):
         pika.BlockingConnection(pika.URLParameters(f"amqp://guest:guest@127.0.0.1:{ports['amqp']}/%2F"))
 
 
+def test_up__its_exports_are_all_that_a_script_a_folder_and_a_function_need(steady, tmp_path):
+    script = "import sys\nout = open(sys.argv[2], 'w')\nout.write(open(sys.argv[1]).read().upper())\n"
+    (tmp_path / "photos").mkdir()
+    for name, text in {"fit.py": script, "process.py": script, "one.csv": "one\n", "photos/a.txt": "a\n", "sum.py": f"""
+from millrace import Executor
+def simulate(number):
+    return number
+with Executor("{steady.url}") as fleet:
+    print(sum(fleet.map(simulate, range(10_000))))
+"""}.items():
+        (tmp_path / name).write_text(text)
+    lines = eventually(lambda: re.search(r"for this shell: (export .*)", steady.output()))[1] + """
+millrace run --with fit.py -- python3 fit.py {in} {out} < one.csv > fitted.csv
+millrace map --with . photos/ out/ -- python3 process.py {in} {out}
+python3 sum.py
+cat fitted.csv out/a.txt"""
+    env = {"PATH": "/usr/bin:/bin", "XDG_CONFIG_HOME": f"{steady.data}.config"}
+    printed = subprocess.check_output(["sh", "-ec", lines], cwd=tmp_path, env=env, text=True)
+    assert printed.endswith("49995000\nONE\nA\n")
+
+
 def test_up__with_tls_shows_how_to_trust_it(make_local, servers):
     local = make_local("--tls", "--workers", "1", **servers_of(servers)).up()
     exports = re.search(r"for this shell: (export .*)", local.output())[1]

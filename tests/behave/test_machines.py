@@ -4,11 +4,13 @@
 The three are network namespaces on one bridge. Where those may not be made the tests are skipped.
 """
 
+import contextlib
 import hashlib
 import os
 import secrets
 import subprocess
 
+import psutil
 import pytest
 from PIL import Image
 
@@ -41,8 +43,10 @@ def start_fleet(network, tmp_path, request):
     servers = Servers(network.head.address, secrets.token_hex(16))
     folder = tmp_path / "fleet"
     folder.mkdir()
+    environments = tmp_path / "environments.json"
+    environments.write_text('{"python3": {"interpreter": "/usr/bin/python3"}}')
     fleet = Fleet(servers, folder, MILLRACE_INLINE_MAX=INLINE_MAX, MILLRACE_HEARTBEAT_SECONDS=2,
-                  MILLRACE_LEASE_SECONDS=3)
+                  MILLRACE_LEASE_SECONDS=3, MILLRACE_ENVIRONMENTS_FILE=environments)
     request.node.fleets = [fleet]
     try:
         start_programs(fleet, network, tmp_path)
@@ -60,7 +64,8 @@ def start_programs(fleet, network, tmp_path):
     for machine in network.machines[1:]:
         machine.hide(fleet.blob_dir)
         fleet.start_worker(within=machine.within, wait=False, MILLRACE_SLOTS=2, MILLRACE_BLOB_URL=gateway.url,
-                           MILLRACE_BLOB_KEY_FILE=key, MILLRACE_BLOB_DIR=os.path.join(machine.folder, "cache"))
+                           MILLRACE_BLOB_KEY_FILE=key, MILLRACE_BLOB_DIR=os.path.join(machine.folder, "cache"),
+                           TMPDIR=machine.folder)
     for worker in fleet.workers:
         worker.wait_ready()
 
@@ -199,6 +204,40 @@ def test_a_host_that_is_cut_off_costs_time_and_nothing_else(machines, tmp_path):
     ends = caller.ends(group_of(tmp_path / "later"))
     assert {host_of(end) for end in ends} == {"mill-a", "mill-b"}
     assert worker.is_alive()
+
+
+def test_a_sent_program_gives_every_output_once_though_a_host_dies(machines, tmp_path):
+    fleet, network = machines
+    mill_b, caller, here = network.machines[2], Caller(fleet), tmp_path / "here"
+    here.mkdir()
+    pictures = make_dataset(here / "photos", 18)
+    (here / "process.py").write_text("""
+import os, signal, sys
+from PIL import Image
+picture = Image.open(sys.argv[1])
+picture.rotate(180).save(sys.argv[2] + ".png", compress_level=0)
+if os.uname().nodename == "mill-b":
+    print("written", flush=True)
+    signal.pause()  # until its host dies
+""")
+    mapping = caller.client.start(*"map --with . photos/ out/ -- python3 process.py {in} {out}".split(), cwd=here)
+    eventually(lambda: has_done(mapping, here / "out", 3), deadline=60, what="some outputs")
+    group = group_of(here / "out")
+    held = eventually(lambda: caller.running_on(group, mill_b), what="mill-b at work")
+    path, key = f"/jobs/{min(held)}/output", {"Authorization": f"Bearer {KEY}"}
+    eventually(lambda: "written" in fleet.call("GET", path, headers=key).text, what="mill-b runs the program")
+
+    network.cut(mill_b)  # a dead host closes no connection
+    worker = psutil.Process(fleet.workers[1].pid)
+    for process in [worker, *worker.children(recursive=True)]:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            process.kill()
+
+    assert "18 of 18 files done, 0 failed" in finish(mapping)
+    assert_right(here / "out", pictures)
+    ends = caller.ends(group)
+    assert len(ends) == len({end["id"] for end in ends}) == len(pictures)
+    assert held <= {end["id"] for end in ends if end["losses"] and host_of(end) == "mill-a"}
 
 
 def test_the_servers_are_closed_to_who_has_no_password(machines):

@@ -71,12 +71,18 @@ with Executor() as fleet:
 """) == "True\n(3, 1) [32, 9]\n"
 
 
-def test_many_calls_travel_in_one_job(run, fleet):
+@pytest.mark.parametrize("calls", [
+    "fleet.map(draw, range(2_000))",
+    "future.result() for future in [fleet.submit(draw, i) for i in range(2_000)]",
+    "joblib.Parallel(-1, 'millrace')(joblib.delayed(draw)(i) for i in range(2_000))"], ids=["map", "submit", "joblib"])
+def test_many_calls_travel_in_one_job_and_draw_different_numbers(run, fleet, calls):
     before = fleet.stats()["jobs"]["accepted"]
-    run("""
-from millrace import Executor
-with Executor() as fleet:
-    assert len(list(fleet.map(abs, range(5_000)))) == 5_000
+    run(f"""
+import joblib, millrace.joblib, numpy
+def draw(_):
+    return numpy.random.random()
+with millrace.Executor() as fleet:
+    assert len(set({calls})) == 2_000
 """)
     assert fleet.stats()["jobs"]["accepted"] - before < 200
 

@@ -130,9 +130,10 @@ def _tell_names(options, url):
     names = [("PATH", os.path.join(REPOSITORY, "build", "release")),
              ("PYTHONPATH", os.path.join(REPOSITORY, "clients", "python"))]
     lines = [f'{name}="{path}${{{name}:+:${name}}}"' for name, path in names if os.path.isdir(path)]
+    lines.append(f"MILLRACE_URL={url}")
     if options.tls:
         authority = Folder(options.data).file("tls", "authority.pem")
-        lines += [f"MILLRACE_URL={url}", f'MILLRACE_TLS_CA_FILE="{authority}"']
+        lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
     print("the clients, for this shell: export " + " ".join(lines), file=sys.stderr, flush=True)
 
