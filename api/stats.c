@@ -198,6 +198,8 @@ static void set_kind_metrics(struct metrics *m, const char *kind, json_t *counts
     snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
     set_gauge(m, METRIC_OLDEST, labels, (double)number(counts, "oldest_ms") / 1000);
     set_gauge(m, METRIC_PAUSED, labels, number(counts, "paused") > 0);
+    if (kinds[kind_find(kind)]->runs_programs)
+        set_gauge(m, METRIC_SLOTS_WANTED, labels, (double)number(counts, "slots"));
     snprintf(name, sizeof name, "retries:%s", kind);
     set_gauge(m, METRIC_RETRIES, labels, count_of(histograms, name));
     snprintf(name, sizeof name, "losses:%s", kind);

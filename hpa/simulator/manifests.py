@@ -103,7 +103,8 @@ def _heeds_pauses(name, spec):
     """Whether its formula is that of the component; any other is refused."""
     formula = spec.get("advanced", {}).get("scalingModifiers", {}).get("formula")
     names = sorted(trigger.get("name", "") for trigger in spec["triggers"])
-    if formula is not None and (formula != PAUSES or names != ["jobs", "paused", "running"]):
+    known = (PAUSES, ["jobs", "paused", "running"]), ("slots", ["jobs", "slots"])
+    if formula is not None and (formula, names) not in known:
         raise SettingsError(f"ScaledObject {name}: the simulator knows no formula but '{PAUSES}', of just these triggers")
     return formula is not None
 
@@ -119,7 +120,8 @@ def scale_of(document):
     triggers = {kind: [trigger["metadata"] for trigger in spec["triggers"] if trigger["type"] == kind]
                 for kind in ("rabbitmq", "cron")}
     heeds_pauses = _heeds_pauses(name, spec)
-    asked = 2 if heeds_pauses else 0  # of the gateway
+    has_slots = any(trigger.get("name") == "slots" for trigger in spec["triggers"])  # here each job takes one
+    asked = 1 if has_slots else 2 if heeds_pauses else 0  # of the gateway
     if len(triggers["rabbitmq"]) != 1 or sum(map(len, triggers.values())) + asked != len(spec["triggers"]):
         raise SettingsError(f"ScaledObject {name}: the simulator knows one trigger of type rabbitmq, and cron beside "
                             "it")

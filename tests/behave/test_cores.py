@@ -64,6 +64,26 @@ def test_a_job_of_several_cores_takes_as_many_slots(fleet, gate):
     fleet.assert_adds_up()
 
 
+def test_the_scaler_is_told_slots_rather_than_jobs(fleet):
+    def wanted():
+        return int(fleet.call("GET", "/metrics").text.split('millrace_slots_wanted{kind="command"} ')[1].split()[0])
+    assert wanted() == 0
+    first = submit(fleet, "wait", cores=4)
+    for needs in {}, {"memory": "300M"}, {"cores": 4, "delay": 3600}:
+        submit(fleet, "wait", **needs)
+    assert wanted() == 4 + 1 + 1
+    fleet.call("POST", "/kinds/command/pause")
+    assert wanted() == 0
+    fleet.call("POST", "/kinds/command/resume")
+    start_worker(fleet, 8, MILLRACE_MEMORY_MAX="128M", MILLRACE_GRACE_SECONDS=0)
+    fleet.wait_state(first, "in-progress")
+    eventually(lambda: fleet.stats()["jobs"]["in-progress"] == 3)
+    assert wanted() == 4 + 1 + 3
+    for _ in range(150):  # more than are looked at
+        submit(fleet, "wait", cores=2)
+    assert wanted() == 8 + 300
+
+
 def test_small_jobs_do_not_keep_a_large_one_from_running(fleet):
     start_worker(fleet, 2)
     before = [submit(fleet, "short") for _ in range(4)]

@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-# Kind `run` has no workers here: it needs namespaces, which pods of the restricted profile cannot make.
+# Kind `run` has workers only with the component `programs`.
 KINDS = [
     kind
     for kind in re.findall(
@@ -38,6 +38,8 @@ RENDERINGS = {
     "eks-scaledjob": ("eks", ("scaledjob",)),
     "eks-calendar": ("eks", ("calendar", "tolerance")),
     "eks-pause": ("eks", ("pause",)),
+    "local-programs": ("local", (ROOT / "k8s/components/programs",)),
+    "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }
 
 
@@ -113,6 +115,7 @@ class Cluster:
         self.name = name
         self.objects = [one for one in yaml.safe_load_all(text) if one]
         self.namespace = "default" if name.startswith("local") else "millrace"
+        self.kinds = KINDS + [("run", "command")] * name.endswith("programs")
 
     def all(self, kind):
         return [one for one in self.objects if one["kind"] == kind]
@@ -162,8 +165,8 @@ def selects(selector, labels):
         if labels.get(key) != value:
             return False
     for one in selector.get("matchExpressions", ()):
-        assert one["operator"] == "In"
-        if labels.get(one["key"]) not in one["values"]:
+        assert one["operator"] in ("In", "NotIn")
+        if (labels.get(one["key"]) in one["values"]) != (one["operator"] == "In"):
             return False
     return True
 

@@ -6,7 +6,7 @@ import urllib.parse
 import pytest
 import yaml
 
-from manifests import KINDS, ROOT, Cluster, build, each_rendering, rendered, settings
+from manifests import ROOT, Cluster, build, each_rendering, rendered, settings
 
 VERSION = re.search(r"^project\(.*VERSION ([0-9.]+)", (ROOT / "CMakeLists.txt").read_text(), re.MULTILINE)[1]
 OF_NODES = ("cluster-autoscaler", "cloud-controller-manager")  # programs of kube-system that overlays bring along
@@ -123,7 +123,7 @@ def test_the_urls_in_the_secrets_name_servers_and_ports_that_are_there(cluster, 
 
 @each_rendering()
 def test_every_variable_is_a_setting_of_its_program_within_bounds(cluster):
-    assert len(ours(cluster)) == 1 + len(KINDS)
+    assert len(ours(cluster)) == 1 + len(cluster.kinds)
     for pod in ours(cluster):
         for name, value in pod.env(cluster).items():
             who, kind, least, most, words = settings()[name]
@@ -186,14 +186,15 @@ def test_a_worker_is_not_called_unready_or_dead_for_want_of_cpu(cluster):
 
 @each_rendering()
 def test_images_are_those_that_are_built(cluster):
-    programs = dict(KINDS)
+    programs = dict(cluster.kinds)
     for pod in ours(cluster):
         name, tag = pod.container["image"].split(":")
         assert tag == VERSION
         if pod.app == "millrace-api":
             assert name == "millrace-api"
         else:
-            assert name == ("millrace-worker-image" if programs[pod.kind] == "image" else "millrace-worker")
+            plain = "millrace-worker-python" if pod.kind == "run" else "millrace-worker"
+            assert name == ("millrace-worker-image" if programs[pod.kind] == "image" else plain)
     everywhere = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
     assert cluster.pod("millrace-redis").container["image"] == everywhere["store"]["image"]
     assert cluster.pod("millrace-rabbitmq").container["image"] == everywhere["broker"]["image"]
@@ -213,7 +214,7 @@ def test_every_image_has_its_dockerfile():
 
 @each_rendering()
 def test_each_kind_has_its_worker_and_the_folder_that_all_share(cluster):
-    assert sorted(pod.kind for pod in cluster.workers) == sorted(kind for kind, _ in KINDS)
+    assert sorted(pod.kind for pod in cluster.workers) == sorted(kind for kind, _ in cluster.kinds)
     claims = set()
     for pod in ours(cluster):
         env = pod.env(cluster)
@@ -263,12 +264,12 @@ def test_a_token_of_the_cluster_is_where_it_is_used_and_nowhere_else(cluster):
             continue
         uses = "MILLRACE_POD_NAME" in pod.env(cluster)
         assert pod.spec["automountServiceAccountToken"] is uses, pod.name
-        assert uses == (pod.app == "millrace-worker" and pod.owner["kind"] == "Deployment")
+        assert uses == (pod.app == "millrace-worker" and pod.owner["kind"] == "Deployment" and pod.kind != "run")
 
 
 @each_rendering()
 def test_a_worker_may_change_pods_and_the_policy_says_which_and_what(cluster):
-    account, = {pod.spec["serviceAccountName"] for pod in cluster.workers}
+    account, = {pod.spec["serviceAccountName"] for pod in cluster.workers if pod.kind != "run"}
     role = cluster.get("Role", account)
     assert role["rules"] == [{"apiGroups": [""], "resources": ["pods"], "verbs": ["patch"]}]
     binding = cluster.get("RoleBinding", account)

@@ -45,7 +45,7 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
     queues = set()
     for one in cluster.all("ScaledObject") + cluster.all("ScaledJob"):
         pod = cluster.pod(target(one))
-        trigger, = one["spec"]["triggers"]
+        trigger = one["spec"]["triggers"][0]
         queue = queue_of(pod.kind)
         assert trigger["metadata"]["useRegex"] == "true"
         firsts = [queue_of(kind) for kind, _ in KINDS] + BUNDLES
@@ -62,12 +62,26 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
     assert queues == {queue_of(kind) for kind, _ in KINDS}
 
 
+@each_rendering("eks", "local-programs", "eks-programs")
+def test_programs_scale_by_their_slots(cluster):
+    port, = cluster.get("Service", "millrace-api-scaling")["spec"]["ports"]
+    for kind in ["command"] + ["run"] * cluster.name.endswith("programs"):
+        name = f"millrace-worker-{kind}"
+        queue, slots = cluster.get("ScaledObject", name)["spec"]["triggers"]
+        assert re.search(queue["metadata"]["queueName"], queue_of(kind))
+        assert slots["metadata"] == {
+            "url": f"http://millrace-api-scaling.{cluster.namespace}:{port['port']}/metrics", "format": "prometheus",
+            "valueLocation": f'millrace_slots_wanted{{kind="{kind}"}}',
+            "targetValue": cluster.pod(name).env(cluster)["MILLRACE_SLOTS"]}
+
+
 def test_working_hours_stand_beside_the_queue_and_within_its_maximum():
     plain, cluster = rendered("eks"), rendered("eks-calendar")
     kept = {}
     for one in cluster.all("ScaledObject"):
-        queue, *hours = one["spec"]["triggers"]
-        assert [queue] == plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
+        before = plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
+        hours = one["spec"]["triggers"][len(before):]
+        assert one["spec"]["triggers"] == before + hours
         for trigger in hours:
             assert trigger["type"] == "cron" and "authenticationRef" not in trigger
             kept[target(one)] = int(trigger["metadata"]["desiredReplicas"])
@@ -81,11 +95,11 @@ def test_a_pause_is_heeded_by_what_a_gateway_says():
     service, = [one for one in cluster.all("Service") if one["metadata"]["name"] == "millrace-api-scaling"]
     for one in cluster.all("ScaledObject"):
         queue, *asked = one["spec"]["triggers"]
-        before, = plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
+        before, *_ = plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
         assert queue == {**before, "name": "jobs"}
         modifiers = one["spec"]["advanced"]["scalingModifiers"]
         assert modifiers["target"] == queue["metadata"]["value"]
-        assert set(re.findall(r"[a-z]+", modifiers["formula"])) == {"jobs", *(trigger["name"] for trigger in asked)}
+        assert set(re.findall(r"[a-z]+", modifiers["formula"])) | {"jobs"} == {"jobs", *(trigger["name"] for trigger in asked)}
         for trigger in asked:
             name, kind = re.match(r'([a-z_]+)\{kind="([a-z]+)"', trigger["metadata"]["valueLocation"]).groups()
             assert f'"{name}"' in metrics and kind == cluster.pod(target(one)).kind

@@ -39,6 +39,39 @@ end
 for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     workers[#workers + 1] = call('GET', 'worker:' .. name) or nil
 end
+
+-- Slots that the jobs between two scores take, as job_options_slots counts them. Of more than SAMPLE jobs the first
+-- stand for all: so no job pays for this number.
+local SAMPLE = 128
+local function slots_of(kind, from, to, slot_bytes)
+    local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. kind, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
+    for _, id in ipairs(ids) do
+        local r = call('HMGET', 'job:' .. id, 'cores', 'memory')
+        sum = sum + math.max(tonumber(r[1] or 1), r[2] and slot_bytes > 0 and math.ceil(r[2] / slot_bytes) or 1)
+    end
+    return math.ceil(sum * call('ZCOUNT', 'ix:' .. kind, from, '(' .. to) / math.max(#ids, 1))
+end
+
+-- The memory of a slot of some worker of this kind; 0: there is none.
+local function slot_bytes_of(kind)
+    for _, text in ipairs(workers) do
+        local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}
+        for _, served in ipairs(worker.kinds or {}) do
+            if served == kind then
+                return worker.slot_memory or 0
+            end
+        end
+    end
+    return 0
+end
+
+for _, kind in ipairs({'command', 'run'}) do
+    local k = kinds[kind]
+    if k and k.pending + k['in-progress'] > 0 then
+        local bytes = slot_bytes_of(kind)
+        k.slots = slots_of(kind, RUNNING, WAITING, bytes) + (k.paused and 0 or slots_of(kind, 0, now + SOON_MS, bytes))
+    end
+end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
     '},"workers":[' .. table.concat(workers, ',') .. '],"histograms":' .. cjson.encode(hist) .. '}'}
