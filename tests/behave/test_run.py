@@ -285,6 +285,13 @@ def test_forks_do_not_draw_the_same_numbers(fleet):
     assert {line[2] for line in lines} == {"/job/tmp"}
 
 
+def test_a_fork_has_a_thread_for_each_core(fleet):
+    code = ("import os, sys; a = sys.modules['numpy'].ones((500, 500)); "
+            "print((a @ a).min(), len(os.listdir('/proc/self/task')))")
+    for cores in 2, 1:
+        assert python(fleet, code, env="numpy", cores=cores) == f"500.0 {cores}\n"
+
+
 def test_a_fork_that_is_killed_costs_its_job_alone(fleet):
     failed(fleet, "command-failed", "signal 9", arguments=["python3", "-c", "import os; os.kill(os.getpid(), 9)"])
     code = "import os, time; os.fork(); os.fork(); x = b'x' * (120 << 20); time.sleep(60)"  # each is within its limit

@@ -258,14 +258,13 @@ static enum err write_input(const struct guard_order *o, int lifeline, int *inpu
     return e;
 }
 
-/* What a warm interpreter is to know of the program, as JSON; the rest comes as descriptors. */
-static void write_order(const struct guard_order *o, struct buf *out)
+/* What the fork of a warm interpreter is to know of the program, as a line of JSON. */
+static void write_job(const struct guard_order *o, struct buf *out)
 {
     struct walls_limit limits[WALLS_LIMITS];
 
     walls_limits(&o->walls, limits);
-    buf_printf(out, "{\"io\":%d,\"fault\":%zu,\"apart\":%d,\"work\":\"" ROOM_WORK "\",\"home\":", ERR_IO,
-               sizeof(struct fault), (int)o->room->apart);
+    buf_text(out, "{\"work\":\"" ROOM_WORK "\",\"home\":");
     buf_json(out, room_has_namespaces(o->room) ? ROOM_HOME : o->folder->path);
     buf_text(out, ",\"limits\":[");
     for (int i = 0; i < WALLS_LIMITS; i++)
@@ -280,7 +279,7 @@ static void write_order(const struct guard_order *o, struct buf *out)
         buf_text(out, variable > o->envp ? "," : "");
         buf_json(out, *variable);
     }
-    buf_text(out, "]}");
+    buf_text(out, "]}\n");
 }
 
 /* Reads what was written to the pipe until its last other end was closed. */
@@ -290,17 +289,23 @@ static enum err await_word(int pipe[2], struct fault *why)
     return read(pipe[0], why, sizeof *why) == (ssize_t)sizeof *why ? why->err : ERR_OK;
 }
 
-/* The fork sends its pid over this pair of sockets, and gets its filter. One that has failed before sends none. */
-static enum err send_filter(const struct guard_order *o, const struct program *p, int pair[2], struct fault *why)
+/* The fork sends its pid over this pair of sockets, and gets its job and its filter; one that has failed before sends
+ * none. The interpreter itself must not see the arguments: later forks would find them in its memory. */
+static enum err send_job(const struct guard_order *o, const struct program *p, int pair[2], struct fault *why)
 {
     struct walls walls;
+    struct buf   line = {0};
     pid_t        pid;
+    bool         is_sent;
 
     close_end(&pair[1]);
     if (read(pair[0], &pid, sizeof pid) != (ssize_t)sizeof pid)
         return ERR_OK;
     walls = walls_of(o, p, pid);
-    return walls_export(&walls, pair[0], why);
+    write_job(o, &line);
+    is_sent = send(pair[0], line.data, line.len, MSG_NOSIGNAL) == (ssize_t)line.len;
+    buf_free(&line);
+    return is_sent ? walls_export(&walls, pair[0], why) : refuse(why, "a warm interpreter");
 }
 
 /* Sends the order to the interpreter. room: the descriptors that its fork enters the room with (warm.py); -1: none. */
@@ -313,14 +318,14 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
 
     if (pipe2(failed, O_CLOEXEC) || pipe2(told, O_CLOEXEC) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rules))
         e = refuse(why, "a warm interpreter");
-    write_order(o, &text);
+    buf_printf(&text, "{\"io\":%d,\"fault\":%zu,\"apart\":%d}", ERR_IO, sizeof(struct fault), (int)o->room->apart);
     if (!e)
         e = warm_order(o->warm, text.data, text.len,
                        (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
                                rules[1], failed[1], told[1], room[0], room[1]},
                        WARM_FDS - (room[0] < 0) - (room[1] < 0), why);
     if (!e)
-        e = send_filter(o, p, rules, why);
+        e = send_job(o, p, rules, why);
     close_end(&rules[0]);
     if (!e)
         e = await_word(failed, why);

@@ -153,7 +153,7 @@ static enum err start(struct run *r)
     enum err              e = ERR_OK;
 
     room.folder = &r->folder;
-    if (r->launch->environment && r->task->cores <= 1) /* libraries that are loaded have one thread for good */
+    if (r->launch->environment)
         order.warm = r->warm = warm_find(r->launch->environment, argv);
     if (r->launch->prepare)
         e = r->launch->prepare(r->launch, &r->folder, &r->task->why);

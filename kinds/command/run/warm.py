@@ -4,8 +4,8 @@
     millrace-exec-command --fd 3--> this process --fork--> the job's program, in its room
 
 An order is JSON with descriptors. The room exists already: the program joins its namespaces (room.h), or enters its
-ruleset (landlock.h). This process waits for it and tells how it ended. Nothing of a job comes back here, and it reads
-nothing of one but the order.
+ruleset (landlock.h). This process waits for it and tells how it ended. It sees nothing else of a job, not even its
+arguments.
 """
 
 import atexit
@@ -33,6 +33,14 @@ BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum apart
 LANDLOCK_RESTRICT_SELF = 446
 FILTER, NO_ROOT = 2, 3
 LIBC = ctypes.CDLL(None, use_errno=True)
+# Libraries read their variable when they are loaded. A fork tells them by these functions.
+THREAD_SETTERS = {
+    "OPENBLAS_NUM_THREADS": ("openblas_set_num_threads", "openblas_set_num_threads64_",
+                             "scipy_openblas_set_num_threads", "scipy_openblas_set_num_threads64_"),
+    "OMP_NUM_THREADS": ("omp_set_num_threads", "bli_thread_set_num_threads"),
+    "MKL_NUM_THREADS": ("MKL_Set_Num_Threads",),
+}
+loaded_setters: list[tuple[str, Any]] = []  # the variable, and the function
 
 
 class Descriptors(NamedTuple):
@@ -42,7 +50,7 @@ class Descriptors(NamedTuple):
     stdout: int
     stderr: int
     progress: int
-    rules: int  # takes the pid of the program, and answers with its filter
+    rules: int  # takes the pid of the program, and answers with a line of JSON, the job, and its filter
     failed: int
     ended: int
     room: int = -1  # the first process of the namespaces, or the ruleset
@@ -55,16 +63,35 @@ def serve() -> None:
             importlib.import_module(name)
         except Exception:  # the program that needs it says so
             pass
+    find_thread_setters()
     call("prctl", SUBREAPER, 1, 0, 0, 0)
     gc.collect()
     gc.freeze()  # what is here now stays shared with the children
     orders = socket.socket(fileno=ORDERS)
     orders.send(b"ready")
     while True:
-        order, fds, _, _ = socket.recv_fds(orders, 1 << 17, 16)
+        order, fds, _, _ = socket.recv_fds(orders, 1 << 10, 16)
         if not order:
             return
         serve_one(json.loads(order), orders, Descriptors(*fds))
+
+
+def find_thread_setters() -> None:
+    with open("/proc/self/maps", "rb") as maps:
+        paths = {os.fsdecode(line.split(maxsplit=5)[-1].strip()) for line in maps}
+    for path in paths:
+        if any(part in os.path.basename(path) for part in ("openblas", "omp", "blis", "mkl_rt")):
+            with contextlib.suppress(OSError):  # no library
+                library = ctypes.CDLL(path, os.RTLD_NOLOAD)
+                loaded_setters.extend((variable, getattr(library, name)) for variable, names in THREAD_SETTERS.items()
+                                      for name in names if hasattr(library, name))
+
+
+def set_threads() -> None:
+    for variable, setter in loaded_setters:
+        count = os.environ.get(variable, "")
+        if count.isdecimal() and int(count) > 1:
+            setter(int(count))
 
 
 def serve_one(order: dict[str, Any], orders: socket.socket, fds: Descriptors) -> None:
@@ -117,24 +144,26 @@ def call(name: str, *arguments: Any) -> None:
 def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
     try:
         os.write(fds.rules, struct.pack("i", os.getpid()))
+        line, _, rules = b"".join(iter(lambda: os.read(fds.rules, 1 << 16), b"")).partition(b"\n")
+        order.update(json.loads(line))
         call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
         if order["apart"] == BY_NAMESPACES:
             call("setns", fds.room, NAMESPACES)
             call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
         elif order["apart"] == BY_LANDLOCK:
             call("syscall", LANDLOCK_RESTRICT_SELF, fds.room, 0)
-        settle(order, fds[:4], fds.rules)
+        settle(order, fds[:4], rules)
     except BaseException as error:
         tell(order, fds.failed, error)
         os._exit(1)
+    set_threads()  # last: a thread that is older than the walls would be outside of them
     os._exit(run(order["argv"]))
 
 
-def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: int) -> None:
+def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: bytes) -> None:
     """What walls.h and room.h have for any program: limits, rules, no capabilities."""
     os.setsid()
     os.umask(0o077)
-    program = b"".join(iter(lambda: os.read(rules, 1 << 16), b""))
     for target, source in enumerate(descriptors):
         os.dup2(source, target)
     os.chdir(os.path.join(order["home"], order["work"]))
@@ -145,8 +174,8 @@ def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: int) -> N
     os.environ.clear()
     os.environ.update(variable.split("=", 1) for variable in order["environment"])
     renew()
-    text = ctypes.create_string_buffer(program, len(program))
-    rule = struct.pack("HxxxxxxP", len(program) // 8, ctypes.addressof(text))
+    text = ctypes.create_string_buffer(rules, len(rules))
+    rule = struct.pack("HxxxxxxP", len(rules) // 8, ctypes.addressof(text))
     call("prctl", SECCOMP, FILTER, rule, 0, 0)
     call("capset", struct.pack("Ii", 0x20080522, 0), bytes(24))
     call("prctl", DUMPABLE, 1, 0, 0, 0)
