@@ -9,7 +9,7 @@ metadata:
 spec:
   selector: {app.kubernetes.io/name: millrace-api, app.kubernetes.io/component: gateway}
   ports:
-    - {name: metrics, port: 9090, targetPort: metrics}
+    - {name: scaling, port: 9090, targetPort: metrics} # not "metrics": Prometheus would scrape each gateway twice
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

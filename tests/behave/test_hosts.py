@@ -173,14 +173,15 @@ def test_redis_comes_up_when_its_address_comes_late(fleet):
 
 
 def test_a_program_of_a_client_runs_with_landlock_or_in_namespaces(fleet):
-    environments = json.dumps({"sh": {"interpreter": "/bin/sh"}})
+    environments = json.dumps({"python3": {"interpreter": "/usr/bin/python3"}})
     fleet.run("tee", "/etc/millrace/environments.json", input=environments)
     fleet.run("tee", "--append", "/etc/millrace/common.env",
               input="MILLRACE_ENVIRONMENTS_FILE=/etc/millrace/environments.json\n")
     fleet.run("systemctl", "restart", "millrace-api", "millrace-worker")
     eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
     if LANDLOCK > 0:
-        assert millrace(fleet, "run", "--", "sh", "-c", "cat /etc/millrace/common.env || echo closed") == "closed"
+        code = "import os; os.system('ls /var/lib/millrace || echo closed')"
+        assert millrace(fleet, "run", "--", "python3", "-c", code) == "closed"
     fleet.run("install", "-D", "--target-directory=/etc/systemd/system/millrace-worker.service.d",
               os.path.join(REPOSITORY, "deploy", "systemd", "programs.conf"))
     fleet.run("systemctl", "daemon-reload")

@@ -61,9 +61,10 @@ class TestLandlock:
 
     def test_common_work_with_files_succeeds(self, fleet):
         assert python(fleet, "import numpy, os, pathlib, shutil, tempfile\n"
-                             "pathlib.Path('a').touch(); shutil.copy2('a', 'b'); os.rename(tempfile.mkstemp()[1], 'c')\n"
+                             "pathlib.Path('a').touch(); shutil.copy2('a', 'b')\n"
+                             "os.rename(tempfile.mkstemp()[1], 'c')\n"
                              "print(*sorted(os.listdir()), numpy.ones(2).sum())") == "a b c 2.0\n"
-        script = f"touch a; cp -p {fleet.folder}/shown/model b; sed -i s/w/h/ b; tar cf c b; tar xf c; cat b >/dev/stdout"
+        script = f"touch a; cp -p {fleet.folder}/shown/model b; sed -i s/w/h/ b; tar cf c b; tar xf c; cat b"
         assert output(fleet, "sh", "-ec", script, env="sh").text == "heights"
 
     @warm_and_new
