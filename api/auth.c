@@ -138,11 +138,20 @@ const struct key *auth_named(const struct auth *a, const char *name)
     return NULL;
 }
 
-int64_t auth_weight(const struct auth *a, const char *name)
+void auth_put_slots(const struct auth *a, struct buf *out)
 {
-    const struct key *key = auth_named(a, name);
+    const char *before = "";
 
-    return key ? key->weight : 1;
+    buf_text(out, "{");
+    for (int i = a->count - 1; i >= 0; i--) { /* of two keys with one name the first counts */
+        if (!a->keys[i].slots)
+            continue;
+        buf_text(out, before);
+        buf_json(out, a->keys[i].name);
+        buf_printf(out, ":%lld", (long long)a->keys[i].slots);
+        before = ",";
+    }
+    buf_printf(out, "}");
 }
 
 /* What follows "Bearer ", or NULL. */

@@ -30,8 +30,8 @@ const struct key *auth_find(const struct auth *a, const char *authorization);
 /* The first key of this name; borrowed until auth_look, NULL: there is none. */
 const struct key *auth_named(const struct auth *a, const char *name);
 
-/* What `weight=` says of this owner; 1 where nothing does. */
-int64_t auth_weight(const struct auth *a, const char *name);
+/* Appends a JSON object, with a NUL after it: what `slots=` says, by owner. */
+void auth_put_slots(const struct auth *a, struct buf *out);
 
 /* A session is a text that holds its key, encrypted with what the key file has of it. So every gateway with that key
  * accepts it, none with it removed does, and nobody makes one who only has read the key file.

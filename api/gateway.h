@@ -26,7 +26,8 @@ struct history;   /* history.c: how the fleet was */
 struct followers; /* events.c: who reads /events */
 struct bundles;   /* bundles.c: small jobs that travel together */
 struct stranded;  /* stranded.c: messages in queues that nobody reads */
-struct lanes;     /* lanes.h: whose jobs go to which queue */
+struct lanes;     /* lanes.h: the queues of each kind */
+struct usher;     /* usher.h: whose jobs go to which of them */
 struct room;      /* room.c: jobs that may not start yet */
 struct sweep;     /* sweep.c: removes blobs that nobody needs */
 struct callbacks; /* callbacks.c: tells URLs that a job has ended */
@@ -62,6 +63,7 @@ struct gateway {
     struct bundles    *bundles;
     struct stranded   *stranded;
     struct lanes      *lanes;
+    struct usher      *usher;
     int                queue_count; /* in each lane: of the kinds, and of their bundles */
     struct room       *room;
     int                bundle_queues[KIND_COUNT]; /* as the broker numbers them; of kinds that have bundles */
@@ -208,8 +210,8 @@ bool bundles_are_unread(const struct bundles *b, int kind); /* no living worker 
 bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
 /* answer, of a message that was confirmed: OK when the job is accepted, GONE, DOWN. */
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
-/* m is borrowed until fn is called. With `left` the job gets its record before the bundle is published; if it gets none,
- * `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
+/* m is borrowed until fn is called. With `left` the job gets its record before the bundle is published; if it gets
+ * none, `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
 void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
 
 /* stranded.c */

@@ -14,6 +14,7 @@
 #define FILE_BYTES_MAX (16u << 20)
 #define DAY_MS INT64_C(86400000)
 #define WEIGHT_MAX 1000
+#define SLOTS_MAX 10000
 
 static const char *const roles[ROLE_COUNT] = {
     [ROLE_SUBMIT] = "submit", [ROLE_READ] = "read", [ROLE_ADMIN] = "admin", [ROLE_WORKER] = "worker"};
@@ -41,6 +42,12 @@ static bool read_weight(struct key *key, const char *value)
     return key->weight >= 1 && key->weight <= WEIGHT_MAX;
 }
 
+static bool read_slots(struct key *key, const char *value)
+{
+    key->slots = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
+    return key->slots >= 1 && key->slots <= SLOTS_MAX;
+}
+
 static const struct {
     const char *name;
     bool (*read)(struct key *key, const char *value);
@@ -48,6 +55,7 @@ static const struct {
 } options[] = {
     {"expires", read_expires, "the key's last day, such as 2027-12-31"},
     {"weight", read_weight, "a whole number from 1 to 1000"},
+    {"slots", read_slots, "a whole number from 1 to 10000"},
 };
 
 static enum err read_option(struct key *key, char *text, struct fault *why)
@@ -63,7 +71,8 @@ static enum err read_option(struct key *key, char *text, struct fault *why)
                    ? ERR_OK
                    : fault_set(why, ERR_CONFIG, "%s= takes %s", text, options[i].wants);
     }
-    return fault_set(why, ERR_CONFIG, "there is no option '%.40s': a role is followed by expires= or weight=", text);
+    return fault_set(why, ERR_CONFIG,
+                     "there is no option '%.40s': a role is followed by expires=, weight= or slots=", text);
 }
 
 /* ---- lines ----------------------------------------------------------------------- */

@@ -27,6 +27,7 @@ struct key {
     bool          is_plain;   /* its line has no role: it may do all, and shares Idempotency-Keys with others like it */
     int64_t       expires_ms; /* wall; 0: never */
     int64_t       weight;     /* of its owner, where slots are shared out */
+    int64_t       slots;      /* that the jobs of its owner may have at a time; 0: any */
 };
 
 /* "submit", ..; static. */

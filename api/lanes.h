@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lanes.h - the queue of its kind that a job goes to, so that no owner waits behind all jobs of another one.
+/* lanes.h - the queues of each kind: which there are, which may be used, and whether workers read them.
  *
- * The store decides (common/store/lua/lanes.lua); here is what it said last. It matters for fairness alone: any lane
- * takes any job, and is read by every worker that the store counts.
+ * RabbitMQ confirms messages of a new quorum queue before the queue's name is on its disk. Killed in between, it comes
+ * back with a queue that has lost them (tests/faults/test_lanes_fail.py). So a lane is used only when it stands: when
+ * the broker has answered for it during some seconds without a break, to this gateway or to another.
  */
 #ifndef MILLRACE_LANES_H
 #define MILLRACE_LANES_H
@@ -12,23 +13,19 @@
 
 struct gateway;
 struct lanes;
-struct msg;
 
 struct lanes *lanes_new(struct gateway *gw);
 void          lanes_stop(struct lanes *l); /* when the store calls nobody back any more; accepts NULL */
 
-/* The lane for this job, by its kind and sender; -1: the store has been asked, and answers before what it is asked from
- * now on. in_bundle: it travels with others. */
-int lanes_find(struct lanes *l, const struct msg *m, bool in_bundle);
-
-/* Puts the job there; in the first lane while that is not known. */
-void lanes_choose(struct lanes *l, struct msg *m, bool in_bundle);
+/* Makes this lane if it is not there yet, and some more for those who come next. */
+void lanes_want(struct lanes *l, int kind, int lane);
+bool lanes_stands(const struct lanes *l, int kind, int lane);
 
 /* The broker has told how much waits where. */
 void lanes_on_depths(struct lanes *l, const int64_t *ready);
 
-/* The gateway can publish again: the broker may have come back without queues that it had just made. */
-void lanes_on_up(struct lanes *l);
+void lanes_on_broker(struct lanes *l); /* it has gone, or is back */
+void lanes_on_store(struct lanes *l);  /* it is up, and may have lost what it was told */
 
 /* No living worker reads more than lane 0 of this kind. */
 bool lanes_are_unread(const struct lanes *l, int kind);

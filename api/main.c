@@ -17,6 +17,7 @@
 #include "api/auth.h"
 #include "api/gateway.h"
 #include "api/lanes.h"
+#include "api/usher.h"
 #include "api/pieces.h"
 #include "api/spill.h"
 #include "common/bundle.h"
@@ -48,8 +49,8 @@ static void on_publisher(void *ctx, bool is_up)
     struct gateway *gw = ctx;
 
     log_event(is_up ? EVENT_BROKER_UP : EVENT_BROKER_DOWN);
-    if (is_up && gw->lanes)
-        lanes_on_up(gw->lanes);
+    if (gw->lanes)
+        lanes_on_broker(gw->lanes);
     if (is_up && gw->relay)
         relay_kick(gw->relay);
 }
@@ -76,6 +77,14 @@ static void on_ended(void *ctx, const char *id, const struct store_reply *reply)
 
 static void on_set(void *ctx, const char *id) { longpolls_ended(((struct gateway *)ctx)->longpolls, id, NULL); }
 static void on_missed(void *ctx) { longpolls_ended(((struct gateway *)ctx)->longpolls, NULL, NULL); }
+
+static void on_store(void *ctx, bool is_up)
+{
+    struct gateway *gw = ctx;
+
+    if (is_up && gw->lanes)
+        lanes_on_store(gw->lanes);
+}
 
 static void on_outbox(void *ctx)
 {
@@ -130,7 +139,7 @@ static const struct broker_events broker_events = {.publisher = on_publisher,
                                                    .idle = on_idle,
                                                    .delivery = on_delivery};
 static const struct store_events  store_events = {
-     .ended = on_ended, .set = on_set, .missed = on_missed, .outbox = on_outbox};
+     .state = on_store, .ended = on_ended, .set = on_set, .missed = on_missed, .outbox = on_outbox};
 
 /* ---- start ------------------------------------------------------------------------ */
 
@@ -371,6 +380,7 @@ static enum err gateway_start(struct gateway *gw, struct fault *why)
         return e;
     gw->bundles = bundles_new(gw);
     gw->lanes = lanes_new(gw);
+    gw->usher = usher_new(gw);
     gw->relay = relay_new(gw);
     gw->losses = losses_new(gw);
     gw->works = works_new(gw);
@@ -393,6 +403,7 @@ static void gateway_stop(struct gateway *gw)
         http_refuse(gw->metrics_http);
     relay_stop(gw->relay);
     bundles_stop(gw->bundles);
+    usher_stop(gw->usher);
     broker_stop(gw->broker); /* publishes under way are answered: a client hears that the outcome is unknown */
     longpolls_finish(gw->longpolls);
     outputs_finish(gw->outputs);
@@ -406,6 +417,7 @@ static void gateway_stop(struct gateway *gw)
     served_free(gw->served);
     stranded_stop(gw->stranded);
     lanes_stop(gw->lanes);
+    usher_free(gw->usher);
     room_free(gw->room);
     audits_stop(gw->audits);
     losses_stop(gw->losses);

@@ -90,8 +90,21 @@ static void add_kind_params(json_t *all, const struct call *call)
     }
 }
 
+static json_t *describe_words(const char *words)
+{
+    json_t *all = json_array();
+
+    for (size_t len; *words; words += len + (words[len] == '|')) {
+        len = strcspn(words, "|");
+        json_array_append_new(all, json_stringn(words, len));
+    }
+    return json_pack("{s:s, s:o}", "type", "string", "enum", all);
+}
+
 static json_t *describe_option(const struct job_option_row *row)
 {
+    if (row->words)
+        return describe_words(row->words);
     if (row->is_time)
         return openapi_type("time");
     if (row->is_number)

@@ -18,7 +18,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/lanes.h"
+#include "api/usher.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/retry.h"
@@ -56,12 +56,10 @@ void room_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_
 {
     int64_t wait_ms = wait_of(m);
 
-    if (wait_ms <= 0)
-        lanes_choose(gw->lanes, m, false);
     if (wait_ms > 0)
         broker_publish(gw->broker, m, BROKER_TO_ROOM, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
     else
-        broker_publish(gw->broker, m, to, 0, gw->settings.confirm_ms, done, ctx);
+        usher_send(gw->usher, m, to, done, ctx);
 }
 
 /* Ids with commas between; their letters become small ones. */
@@ -202,7 +200,7 @@ static void look(struct guest *g)
     else if (g->taken->bad.err)
         broker_bury(gw->broker, g->taken, g->taken->bad.detail, gw->settings.confirm_ms, on_sent, g);
     else {
-        (void)lanes_find(gw->lanes, g->taken->msg, false); /* known when the store has answered this */
+        usher_expect(gw->usher, g->taken->msg, false);
         store_due(gw->store, g->taken->msg, on_looked, g);
     }
 }

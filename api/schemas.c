@@ -42,9 +42,11 @@ static const struct schema_field job_fields[] = {
 #define NUMBER(name, least, most, help) {#name "?", "integer", help},
 #define TIME(name, help) {#name "?", "time", help},
 #define NEED NUMBER
+#define WORD TEXT
 #define OURS(name, most, help) {#name "?", "text", help},
 #include "common/job_options.def"
 #undef OURS
+#undef WORD
 #undef NEED
 #undef TIME
 #undef NUMBER
@@ -127,9 +129,10 @@ const struct schema gateway_schemas[] = {
      FIELDS({"id", "id", ""}, {"state", "State", ""},
             {"reason", "text",
              "`queued`, `no-worker`, `too-large`, `paused`, `delayed`, `after`, `outbox`, `retrying`, `tiles`, "
-             "`running` or `ended`."},
+             "`limited`, `running` or `ended`."},
             {"says", "text", "A sentence for people."}, {"ahead?", "integer", "Jobs of its kind that come first."},
-            {"slots?", "integer", "That take its kind."}, {"starts_in?", "Seconds", ""}, {"tiles?", "Tiles", ""},
+            {"slots?", "integer", "That take its kind; `limited`: that its sender may have."},
+            {"starts_in?", "Seconds", ""}, {"tiles?", "Tiles", ""},
             {"since?", "time", "It runs, has ended, or its kind is paused."},
             {"until?", "time", "It may run again then, or may start."},
             {"after?", "text", "Ids of jobs and groups that have to end first."})},

@@ -24,10 +24,10 @@
 #include "api/gateway.h"
 #include "api/options.h"
 #include "api/query.h"
-#include "api/lanes.h"
 #include "api/sender.h"
 #include "api/spill.h"
 #include "api/submit.h"
+#include "api/usher.h"
 #include "common/bundle.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
@@ -256,6 +256,8 @@ static enum err make_message(struct submit *s, struct fault *why)
         m->refs = buf_detach(&s->input.refs);
     }
     e = room_check(m, why);
+    if (!e)
+        e = usher_check(s->gw->usher, m, why);
     if (!e && s->request)
         e = submit_copy_header(s->request, "traceparent", m->traceparent, sizeof m->traceparent, why);
     if (s->order)
@@ -321,9 +323,6 @@ static bool is_small(const struct submit *s)
     return !spill_count(s->spill) && bundles_take(s->gw->bundles, s->kind_id, s->msg, s->work_us, s->result_bytes);
 }
 
-/* -1: it will be known when the store has answered what it is asked next. */
-static int find_lane(const struct submit *s, bool in_bundle) { return lanes_find(s->gw->lanes, s->msg, in_bundle); }
-
 static void record_job(struct submit *s)
 {
     struct buf  own = {0};
@@ -335,14 +334,14 @@ static void record_job(struct submit *s)
     }
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
-    (void)find_lane(s, is_small(s));
+    usher_expect(s->gw->usher, s->msg, is_small(s));
     store_create(s->gw->store, s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
 
-/* One of many is called by its key and what it is. So nothing has to be looked up for a small one: when it is sent again
- * its message is, too, under the same id, and whoever meets both makes one job of them. The number at the end of its key
- * stands in front of what only it has: so the ids of a call are in the order of its jobs. */
+/* One of many is called by its key and what it is. So nothing has to be looked up for a small one: when it is sent
+ * again its message is, too, under the same id, and whoever meets both makes one job of them. The number at the end of
+ * its key stands in front of what only it has: so the ids of a call are in the order of its jobs. */
 static void name_by_key(struct submit *s)
 {
     struct msg *m = s->msg;
@@ -371,7 +370,7 @@ static void create(struct submit *s)
     if (is_named)
         name_by_key(s);
     m->epoch = store_epoch(s->gw->store);
-    if (is_small(s) && find_lane(s, true) >= 0) {
+    if (is_small(s) && usher_seat_small(s->gw->usher, m)) {
         if (!*m->idempotency)
             m->digest[0] = 0;
         publish(s, true);
@@ -702,7 +701,6 @@ static void publish(struct submit *s, bool in_bundle)
         bool lacks_record = !s->has_record && bundle_needs_record(s->msg);
 
         s->has_record = s->has_record || lacks_record;
-        lanes_choose(s->gw->lanes, s->msg, true);
         bundles_add(s->gw->bundles, s->kind_id, s->msg, s->work_us, lacks_record ? on_left : NULL, on_bundled, s);
     } else {
         room_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
@@ -741,7 +739,7 @@ static void on_created(void *ctx, const struct store_reply *reply)
     switch (reply->answer) {
     case STORE_OK:
         s->msg->epoch = reply->epoch;
-        publish(s, is_small(s));
+        publish(s, is_small(s) && usher_seat_small(s->gw->usher, s->msg));
         return;
     case STORE_EXISTS:
         answer_existing(s, reply);

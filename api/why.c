@@ -197,6 +197,18 @@ static bool is_too_large(struct question *q)
     return true;
 }
 
+static bool is_limited(struct question *q)
+{
+    int64_t limit = number(q->fleet, "limit"), taken = number(q->fleet, "taken");
+
+    if (!taken || taken + job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0) <= limit)
+        return false;
+    buf_printf(q->says, "The jobs of %s may have %lld slot%s at a time, and have %lld now",
+               q->job->options[JOB_OPTION_sender], (long long)limit, limit == 1 ? "" : "s", (long long)taken);
+    buf_printf(q->more, ",\"slots\":%lld", (long long)limit);
+    return true;
+}
+
 static void read_queues(const struct question *q, int kind, struct forecast *f)
 {
     for (int k = 0; k < KIND_COUNT; k++) {
@@ -232,6 +244,8 @@ static bool is_queued(struct question *q)
     int64_t         taken = job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0);
     double          seconds;
 
+    if (q->job->options[JOB_OPTION_priority])
+        buf_printf(q->says, "Its priority is %s. ", q->job->options[JOB_OPTION_priority]);
     if (taken > 1)
         buf_printf(q->says, "It takes %lld slots of one worker at the same time. ", (long long)taken);
     if (ahead)
@@ -253,7 +267,7 @@ static const struct {
 } reasons[] = {
     {"ended", has_ended},         {"tiles", has_tiles},        {"running", is_running},      {"after", comes_after},
     {"delayed", is_delayed},      {"paused", is_paused},       {"retrying", is_backing_off}, {"outbox", is_held},
-    {"no-worker", has_no_worker}, {"too-large", is_too_large}, {"queued", is_queued},
+    {"no-worker", has_no_worker}, {"too-large", is_too_large}, {"limited", is_limited},      {"queued", is_queued},
 };
 
 /* ---- the call ------------------------------------------------------------------------------- */

@@ -313,6 +313,7 @@ void print_record(const json_t *record)
     print_row("goes on", text_of(record, "resumed_from"));
     print_row("finished", text_of(record, "finished"));
     print_row("deadline", text_of(record, "deadline"));
+    print_row("priority", text_of(record, "priority"));
     print_row("label", text_of(record, "label"));
     print_row("sender", text_of(record, "sender"));
     print_row("next run", text_of(record, "next_attempt_at"));

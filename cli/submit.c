@@ -236,9 +236,9 @@ const struct verb verb_submit = {
     .text = "The parameters are those of the kind, and those that every kind takes: timeout=SECONDS of one\n"
             "attempt, deadline=SECONDS until it must have started, attempts=N on errors of its own, group=ID\n"
             "that it joins, label=TEXT by which it is found, delay=SECONDS or not_before=TIME for a later start,\n"
-            "after=ID,ID for one after other jobs, result_of=ID,ID with their results as its input. The id alone\n"
-            "is printed, on a line. While the gateway is away the request is repeated, and makes one job however\n"
-            "often it arrived.\n"
+            "after=ID,ID for one after other jobs, result_of=ID,ID with their results as its input, priority=high\n"
+            "or low. The id alone is printed, on a line. While the gateway is away the request is repeated, and\n"
+            "makes one job however often it arrived.\n"
             "\n"
             "With --array or --jobs some thousand jobs travel in each call. An id is printed for each, in order.\n"
             "What is refused is complained of, and the others go on.\n",

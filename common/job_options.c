@@ -19,9 +19,11 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #define TIME(row, text) {.name = #row, .is_number = true, .is_time = true, .most = WALL_MAX_MS, .help = text},
 #define NEED(row, at_least, at_most, text)                                                                             \
     {.name = #row, .is_number = true, .is_need = true, .least = at_least, .most = at_most, .help = text},
+#define WORD(row, list, text) {.name = #row, .words = (list), .help = text},
 #define OURS(row, at_most, text) {.name = #row, .is_ours = true, .least = 1, .most = at_most, .help = text},
 #include "common/job_options.def"
 #undef OURS
+#undef WORD
 #undef NEED
 #undef TIME
 #undef NUMBER
@@ -58,6 +60,18 @@ static enum err check_number(const struct job_option_row *row, const char *value
                      (long long)row->least, (long long)row->most, SHOWN_MAX, value);
 }
 
+static enum err check_word(const struct job_option_row *row, const char *value, struct fault *why)
+{
+    size_t len;
+
+    for (const char *at = row->words; *at; at += len + (at[len] == '|')) {
+        len = strcspn(at, "|");
+        if (len == strlen(value) && memcmp(at, value, len) == 0)
+            return ERR_OK;
+    }
+    return fault_set(why, ERR_PARAM, "%s must be one of %s, not '%.*s'", row->name, row->words, SHOWN_MAX, value);
+}
+
 enum err job_option_check(enum job_option option, const char *value, struct fault *why)
 {
     const struct job_option_row *row = &job_options[option];
@@ -65,6 +79,8 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
 
     if (row->is_number)
         return check_number(row, value, why);
+    if (row->words)
+        return check_word(row, value, why);
     if (len >= (size_t)row->least && len <= (size_t)row->most && is_plain_text(value))
         return ERR_OK;
     return fault_set(why, ERR_PARAM, "%s must be text of %lld to %lld bytes without control characters, not '%.*s'",

@@ -19,9 +19,11 @@ enum job_option {
 #define NUMBER(name, least, most, help) JOB_OPTION_##name,
 #define TIME(name, help) JOB_OPTION_##name,
 #define NEED(name, least, most, help) JOB_OPTION_##name,
+#define WORD(name, words, help) JOB_OPTION_##name,
 #define OURS(name, most, help) JOB_OPTION_##name,
 #include "common/job_options.def"
 #undef OURS
+#undef WORD
 #undef NEED
 #undef TIME
 #undef NUMBER
@@ -35,6 +37,7 @@ struct job_option_row {
     bool        is_ours;            /* the gateway sets it: no parameter of a request */
     bool        is_need;            /* for kinds that run programs */
     int64_t     least, most;        /* of a text: bytes */
+    const char *words;              /* that it takes, with | between; NULL: any text */
     const char *help;
 };
 extern const struct job_option_row job_options[JOB_OPTION_COUNT];
@@ -42,8 +45,8 @@ extern const struct job_option_row job_options[JOB_OPTION_COUNT];
 /* The option of this name, or JOB_OPTION_COUNT. Also finds ours. */
 enum job_option job_option_find(const char *name);
 
-/* Whether value is one that the option takes: a number within its bounds, or well-formed UTF-8 of one byte at least,
- * without control characters. ERR_PARAM. */
+/* Whether value is one that the option takes: a number within its bounds, one of its words, or well-formed UTF-8 of one
+ * byte at least, without control characters. ERR_PARAM. */
 enum err job_option_check(enum job_option option, const char *value, struct fault *why) MUST_CHECK;
 
 /* The same for a value of a request, which may write a need as 512M or 2G, and a time as RFC 3339 has it: *value,

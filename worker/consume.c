@@ -178,8 +178,9 @@ void consumers_after(struct slot *s)
     int             next;
     int64_t         now_ms = mono_ms();
 
-    if (!has_choice(w) || c->state != CHANNEL_CONSUMING)
+    if ((!has_choice(w) && c->queue == c->kind) || c->state != CHANNEL_CONSUMING)
         return;
+    lanes_charge_slot(s, now_ms);
     next = consume_pick_after(look(s, &outlook), c->kind, now_ms - c->since_ms);
     if (next != c->kind || lanes_next(s, next, now_ms - c->since_ms) != c->queue)
         leave(w, c, next);

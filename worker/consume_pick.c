@@ -63,6 +63,11 @@ int consume_pick_after(const struct consume_view *view, int kind, int64_t served
     return next_uncovered(view, kind);
 }
 
+static bool is_less(const struct lane_spent *a, const struct lane_spent *b)
+{
+    return a->share < b->share || (a->share <= b->share && a->inner < b->inner);
+}
+
 int consume_pick_place(const struct lanes_view *view, int place, int64_t served_ms)
 {
     int best = -1;
@@ -73,7 +78,7 @@ int consume_pick_place(const struct lanes_view *view, int place, int64_t served_
         int other = (place + i) % CONSUME_PLACES;
 
         if (view->ready[other] > view->waiting[other] &&
-            (best < 0 || view->spent_ms[other / 2] < view->spent_ms[best / 2]))
+            (best < 0 || is_less(&view->spent[other / 2], &view->spent[best / 2])))
             best = other;
     }
     return best < 0 ? 0 : best;

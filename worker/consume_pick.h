@@ -39,10 +39,16 @@ int consume_pick_after(const struct consume_view *view, int kind, int64_t served
 /* Within a kind: its lanes, each with a queue of single jobs (place lane x 2) and one of bundles (lane x 2 + 1). */
 #define CONSUME_PLACES (2 * BROKER_LANES)
 
+/* What a lane has had of the slots, in ms by weight and priority. */
+struct lane_spent {
+    double share; /* together with the other lanes of its owner */
+    double inner; /* alone: it decides between those */
+};
+
 struct lanes_view {
-    const int64_t *ready;    /* by place, as above */
-    const int     *waiting;  /* by place */
-    const double  *spent_ms; /* by lane: what it has had of the slots */
+    const int64_t           *ready;   /* by place, as above */
+    const int               *waiting; /* by place */
+    const struct lane_spent *spent;   /* by lane */
 };
 
 /* For a slot that has served place for served_ms: place itself to stay, or where to go: to the lane that has had the

@@ -186,6 +186,7 @@ enum err parts_connect_store(struct worker *w, const struct store_events *events
            .attempts_max = settings->attempts_max,
            .losses_max = settings->losses_max,
            .kept_max = settings->kept_max,
+           .slot_bytes = settings->memory_max,
            .tls = tls_files_of(settings),
     };
 

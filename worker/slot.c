@@ -133,6 +133,10 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         slot_go(s, STEP_RETURN);
         return;
     }
+    if (reply->is_limited) {
+        slot_go(s, lanes_refused(s, reply->epoch));
+        return;
+    }
     while (move < moves + MOVE_COUNT && (move->at != s->step || move->answer != reply->answer))
         move++;
     if (move == moves + MOVE_COUNT) {
@@ -176,7 +180,7 @@ static enum step enter_free(struct slot *s)
     lanes_charge_slot(s, mono_ms());
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_ackable = s->is_detached = s->is_second = s->is_dead = s->is_split = s->is_paused = false;
+    s->is_ackable = s->is_detached = s->is_second = s->is_dead = s->is_split = s->is_paused = s->is_astray = false;
     s->claimed_ms = 0;
     keep_end(s);
     order_free(&s->order);
@@ -329,7 +333,8 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
 
 static enum step enter_copy(struct slot *s)
 {
-    struct msg *copy;
+    enum broker_target later = s->is_astray ? BROKER_TO_ROOM : BROKER_TO_DELAY;
+    struct msg        *copy;
 
     if (!s->claimed_ms && !s->is_ackable)
         return STEP_FREE; /* not ours, and the broker delivers it again anyway */
@@ -337,8 +342,7 @@ static enum step enter_copy(struct slot *s)
     if (s->is_split)
         tell_cut(s, copy);
     s->is_asked = true;
-    broker_publish(s->worker->broker, copy, s->is_paused ? BROKER_TO_WORK : BROKER_TO_DELAY, s->rung, CONFIRM_MS,
-                   on_copied, s);
+    broker_publish(s->worker->broker, copy, s->is_paused ? BROKER_TO_WORK : later, s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);
     return STEP_COPY;
 }

@@ -150,6 +150,7 @@ struct slot {
     bool              is_dead;     /* a copy is owed to the dead queue */
     bool              is_split;    /* COPY: by the parent of a group, and this is its cut: the successor says it */
     bool              is_paused;   /* COPY: by a program that wants to be continued: the successor is due at once */
+    bool              is_astray;   /* COPY: to the waiting room, from where a gateway sends it to its owner's lane */
     struct lease      lease;
     int64_t           lease_epoch; /* of the store that last knew the record: for the successor */
     int               rung;        /* of the successor */
@@ -380,6 +381,8 @@ bool lanes_is_bundle(const struct worker *w, const struct delivery *d);
 int  lanes_next(const struct slot *s, int kind, int64_t served_ms);
 void lanes_on_depths(struct worker *w, const int64_t *ready);
 void lanes_taken(struct worker *w, int queue); /* a message came from there */
+/* Where a message leads whose sender is at his limit of slots: back to his own lane, or out of the way of others. */
+enum step lanes_refused(struct slot *s, int64_t epoch);
 /* A slot was busy for so long with what came by this lane; or with its delivery, until now. */
 void lanes_charge(struct worker *w, int kind, int lane, int64_t ms);
 void lanes_charge_slot(struct slot *s, int64_t now_ms);

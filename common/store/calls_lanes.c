@@ -10,28 +10,39 @@ static struct call *call_about(struct store *s, const char *what, store_fn *fn, 
     return c;
 }
 
-void store_lane_pick(struct store *s, const char *kind, const char *owner, int64_t weight, bool is_small, store_fn *fn,
-                     void *ctx)
+void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, "pick", fn, ctx);
 
-    call_text(c, kind);
-    call_text(c, owner);
-    call_int(c, weight);
-    call_int(c, is_small);
+    call_text(c, pick->kind);
+    call_text(c, pick->owner);
+    call_text(c, pick->priority);
+    call_int(c, pick->weight);
+    call_int(c, pick->is_admin);
+    call_int(c, pick->is_small);
+    call_int(c, pick->coming);
+    call_int(c, pick->mute);
     call_run(c);
 }
 
-void store_lanes_look(struct store *s, const char *const *kinds, const int *known, const uint32_t *waiting, int count,
+void store_lanes_look(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, "look", fn, ctx);
 
     for (int i = 0; i < count; i++) {
         call_text(c, kinds[i]);
-        call_int(c, known[i]);
+        call_int(c, stands[i]);
         call_int(c, waiting[i]);
     }
+    call_run(c);
+}
+
+void store_slot_limits(struct store *s, const char *limits)
+{
+    struct call *c = call_about(s, "limits", NULL, NULL);
+
+    call_text(c, limits);
     call_run(c);
 }
 

@@ -86,6 +86,10 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"losses_max\":", config->losses_max);
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);
+        if (m->options[JOB_OPTION_cores] || m->options[JOB_OPTION_memory])
+            put_number(
+                &b, ",\"slots\":",
+                job_options_slots(m->options[JOB_OPTION_cores], m->options[JOB_OPTION_memory], config->slot_bytes));
     }
     buf_text(&b, "}");
     call_bytes(c, b.data, b.len);

@@ -387,7 +387,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case STORE_RETRYING:
         reply->wait_ms = integer_at(r, 1);
         reply->is_other_cut = r->elements > 2;
-        reply->is_paused = reply->answer == STORE_LATER && r->elements > 2;
+        reply->is_paused = reply->answer == STORE_LATER && integer_at(r, 2) == 1;
+        reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
         return reply->wait_ms >= 0;
     case STORE_EXISTS:
         reply->record = &out->record;

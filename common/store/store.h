@@ -65,6 +65,7 @@ struct store_reply {
     int64_t                 wait_ms;       /* LATER, HELD; split's RETRYING */
     bool                    is_other_cut;  /* split's RETRYING: the group is cut in another way than the caller says */
     bool                    is_paused;     /* claim's LATER: only because its kind is paused */
+    bool                    is_limited;    /* claim's LATER: its sender has all slots that he may have */
     int64_t                 workers;       /* beat: how many there are; in data the kinds that are paused */
     struct store_act       *act;           /* act_begin, act_get */
     const struct record    *record;        /* get, result, cancel, retry, EXISTS, REFUSED; else NULL */
@@ -129,7 +130,8 @@ struct store_config {
     int64_t     lease_ms;
     int64_t     attempts_max; /* of records that are made here */
     int64_t     losses_max;
-    int64_t     kept_max; /* bytes of all inputs that are kept for failed jobs */
+    int64_t     kept_max;   /* bytes of all inputs that are kept for failed jobs */
+    int64_t     slot_bytes; /* memory that one slot of this worker gives */
 
     /* The url is that of a replica, for store_read alone. It is up while it follows its primary; it makes no epoch,
      * it tells the one that it has from there. */
@@ -420,8 +422,8 @@ struct store_batch {
     size_t             count;
 };
 
-/* store_create for count > 0 small jobs of one kind and sender. OK with a letter for each in data (a made, g nothing was
- * done: ask store_create); FULL, DOWN. */
+/* store_create for count > 0 small jobs of one kind and sender. OK with a letter for each in data (a made, g nothing
+ * was done: ask store_create); FULL, DOWN. */
 void store_create_all(struct store *s, struct msg *const *jobs, size_t count, store_fn *fn, void *ctx);
 
 /* The broker has confirmed it: counts its jobs as pending. OK with a letter for each in data (a accepted, g gone: as
@@ -457,15 +459,26 @@ void store_readers(struct store *s, const char *const *kinds, int count, store_f
 
 /* ---- lanes: the queues of a kind, and whose jobs travel where (lua/lanes.lua) ------ */
 
-/* The lane for the next jobs of this owner, in data as a number. is_small: they travel in bundles. OK, DOWN. */
-void store_lane_pick(struct store *s, const char *kind, const char *owner, int64_t weight, bool is_small, store_fn *fn,
-                     void *ctx);
+struct store_pick {
+    const char *kind, *owner, *priority;
+    int64_t     weight;
+    bool        is_admin;
+    bool        is_small; /* the jobs travel in bundles */
+    int64_t     coming;   /* earlier jobs of his that the store has not counted yet */
+    uint32_t    mute;     /* a bit for each lane that confirms nothing */
+};
 
-/* By kind: known, the highest lane that the caller has heard of; waiting, a bit for each lane that has messages. OK
- * with two numbers for each kind in data: the highest lane ever used, and 1 if a living worker serves more than lane 0.
- * DOWN. */
-void store_lanes_look(struct store *s, const char *const *kinds, const int *known, const uint32_t *waiting, int count,
+/* The lane for the next jobs of this owner. OK with its number and a word in data: own, guest or limited. DOWN. */
+void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx);
+
+/* By kind: stands, the highest lane that the broker surely has on its disk; waiting, a bit for each lane that has
+ * messages. OK with three numbers for each kind in data: the highest lane ever used, the highest that stands, and 1 if
+ * a living worker serves more than lane 0. DOWN. */
+void store_lanes_look(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx);
+
+/* limits: a JSON object with the slots of each owner who has a limit. They replace all earlier ones. */
+void store_slot_limits(struct store *s, const char *limits);
 
 struct store_lane {
     const char *kind;
@@ -474,8 +487,7 @@ struct store_lane {
     int64_t     waiting; /* messages; -1: nobody looked */
 };
 
-/* A worker serves these. OK with the lanes in use in data, three words each: kind, lane, and the ms of slots by weight
- * that it has had. DOWN. */
+/* A worker serves these. OK with a line for each lane in use in data, as lanes.lua describes it. DOWN. */
 void store_lanes_told(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                       store_fn *fn, void *ctx);
 

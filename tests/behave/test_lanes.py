@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several owners, one fleet: nobody waits behind all jobs of another one."""
 
-import hashlib
 import time
 import uuid
 
@@ -9,24 +8,12 @@ import pika
 import pytest
 
 from harness import eventually
+from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
 
 
 @pytest.fixture
-def owners(servers, make_fleet, tmp_path):
-    """A fleet whose key file has the owners ann, bob and carl: their keys are their names."""
-    keys = tmp_path / "keys"
-    keys.write_text("".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}{more}\n" for name, more in (
-        ("ann", ""), ("bob", ""), ("carl", ":submit:weight=3"))))
-    fleet = make_fleet(servers)
-    fleet.start_gateway()
-    fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys)
-    eventually(lambda: submit(fleet, "ann", "spin", seconds=0), what="a gateway that accepts")
-    return fleet
-
-
-def submit(fleet, owner, kind, data=b"", **params):
-    """By the second gateway; the first one wants no keys, and answers everybody."""
-    return fleet.submit(kind, data, gateway=fleet.gateways[1], headers={"Authorization": f"Bearer {owner}"}, **params)
+def owners(fleet, tmp_path):
+    return with_owners(fleet, tmp_path)
 
 
 def ended_before(fleet, job, others):
@@ -49,8 +36,8 @@ def lane_messages(servers, queue):
 
 
 def test_a_short_job_does_not_wait_for_those_of_another_owner(owners):
-    owners.start_worker(MILLRACE_SLOTS=2)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 2)
+    wait_for_lanes(owners)
     many = [submit(owners, "ann", "spin", seconds=1) for _ in range(60)]
     one = submit(owners, "bob", "spin", seconds=0.1)
     why = owners.call("GET", f"/jobs/{one}/why").json()
@@ -59,14 +46,9 @@ def test_a_short_job_does_not_wait_for_those_of_another_owner(owners):
     assert owners.job(many[-1])["state"] == "pending"
 
 
-def has_lanes(fleet):
-    store = fleet.servers.store()
-    return store.exists("lane-readers:spin") and store.hget("lanes:spin", "top") and store.hget("lanes:hash", "top")
-
-
 def test_an_owner_alone_uses_the_one_queue(owners, servers):
-    owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 1)
+    wait_for_lanes(owners)
     jobs = [submit(owners, "ann", "spin", seconds=0.01) for _ in range(100)]
     owners.wait_end(jobs[-1])
     used = servers.store().hgetall("lanes:spin")
@@ -75,8 +57,8 @@ def test_an_owner_alone_uses_the_one_queue(owners, servers):
 
 def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
     """Ten seconds of them, in both directions."""
-    owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 1)
+    wait_for_lanes(owners)
     owners.call("POST", "/kinds/hash/pause")
     small = [submit(owners, "ann", "hash", b"x", iterations=4000) for _ in range(1500)]
     large = [submit(owners, "bob", "hash", b"x", iterations=500_000) for _ in range(20)]
@@ -88,32 +70,34 @@ def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
     owners.assert_adds_up()
 
 
-def test_a_worker_that_is_killed_costs_no_owner_a_job(owners):
-    worker = owners.start_worker(MILLRACE_SLOTS=2)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
-    jobs = [submit(owners, owner, "hash", b"x", iterations=iterations)  # together with others, and alone
-            for _ in range(60) for owner in ("ann", "bob", "carl") for iterations in (3, 50_000)]
-    worker.kill9()
-    owners.start_worker(MILLRACE_SLOTS=2)
-    for job in jobs:
-        assert owners.wait_end(job, 60)["state"] == "completed"
-    owners.assert_adds_up()
+def test_jobs_that_came_before_any_worker_keep_no_later_owner_waiting(owners):
+    many = submit_many(owners, "ann", 300, seconds=0.2)
+    start_reader(owners)
+    completed(owners, [submit(owners, "bob", "spin", seconds=0)])
+    assert owners.job(many[-1])["state"] == "pending"
 
 
-def test_a_gateway_that_is_killed_costs_no_owner_a_job(owners):
-    owners.start_worker(MILLRACE_SLOTS=2)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
-    jobs = [submit(owners, owner, "spin", seconds=0.05) for _ in range(30) for owner in ("ann", "bob", "carl")]
-    owners.gateways[1].kill9()
-    for job in jobs:
-        assert owners.wait_end(job, 60)["state"] == "completed"
-    owners.assert_adds_up()
+def test_more_owners_than_lanes_were_made_for_have_their_own(owners, servers):
+    names = [f"owner-{number}" for number in range(11)]
+    write_keys(owners, **dict.fromkeys(names, ":submit"))
+    start_reader(owners)
+    owners.call("POST", "/kinds/spin/pause")
+    for name in names:
+        eventually(lambda name=name: submit(owners, name, "spin", seconds=0), what="a key that is known")
+    assert [count for count in lane_messages(servers, "millrace.spin") if count] == [1] * 10
+
+
+def test_a_worker_of_one_kind_comes_back_from_a_lane_that_is_given_up(owners, servers):
+    start_reader(owners, MILLRACE_KINDS="spin")
+    completed(owners, [submit(owners, "bob", "spin", seconds=0.5, priority="low")])
+    eventually(lambda: lanes_in_use(servers) == 0, deadline=20, what="lanes that nobody uses")
+    completed(owners, [submit(owners, "ann", "spin", seconds=0)])
 
 
 def test_what_no_worker_reads_any_more_goes_where_all_look(owners, servers):
     """As after a change back to older workers, or when an older ScaledObject has to see that jobs wait."""
-    worker = owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    worker = start_reader(owners, 1)
+    wait_for_lanes(owners)
     jobs = [submit(owners, owner, "spin", seconds=1) for _ in range(10) for owner in ("ann", "bob", "carl")]
     assert sum(lane_messages(servers, "millrace.spin")) > 10
     worker.kill9()
@@ -128,8 +112,8 @@ def test_what_no_worker_reads_any_more_goes_where_all_look(owners, servers):
 
 def test_a_job_that_comes_back_when_its_lane_is_not_used_any_more_runs(owners, servers):
     """As one that was tried before does, after its delay."""
-    owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 1)
+    wait_for_lanes(owners)
     jobs = [submit(owners, owner, "spin", seconds=0.3) for _ in range(4) for owner in ("ann", "bob")]
     for job in jobs:
         owners.wait_end(job)
@@ -149,8 +133,8 @@ def lanes_in_use(servers):
 
 
 def test_the_key_file_says_whose_jobs_weigh_how_much(owners, servers):
-    owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 1)
+    wait_for_lanes(owners)
     for owner in ("ann", "bob", "carl") * 2:
         submit(owners, owner, "spin", seconds=1)
     lanes = servers.store().hgetall("lanes:spin")
@@ -159,8 +143,8 @@ def test_the_key_file_says_whose_jobs_weigh_how_much(owners, servers):
 
 
 def test_the_books_count_all_lanes(owners):
-    owners.start_worker(MILLRACE_SLOTS=1)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, 1)
+    wait_for_lanes(owners)
     for owner in ("ann", "bob", "carl") * 4:
         submit(owners, owner, "spin", seconds=3)
     queue = eventually(lambda: (q := owners.stats()["queues"]["spin"])["ready"] == 11 and q, what="11 that wait")

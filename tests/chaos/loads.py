@@ -24,6 +24,7 @@ from client import OWNERS, Unanswered
 from ledger import LIVE, Job
 
 LARGE_BYTES = 300_000  # an input that travels as a blob
+PRIORITIES = [{}] * 8 + [{"priority": "high"}, {"priority": "low"}]
 LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which takes Python 20 s
         "a4fd399b3c72b8b77f9a0eae307de578a627aef94fee0337801a2cd589a70a58"
         "22d5b5907535c780b4c888368c26a875dd81d9a11ae5b20d28923b63e1190562")
@@ -37,6 +38,7 @@ class User:
 
     def submit(self, kind, body, value, ends=("completed",), path=None, **params):
         """The promised job. None: it asked for a group that Redis has lost."""
+        params |= self.dice.choice(PRIORITIES)
         path = (path or f"/jobs/{kind}") + "?" + "&".join(f"{name}={text}" for name, text in params.items())
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         answer = self.client.ask("POST", path, body, idempotency_key=self.name(), content_type=media)

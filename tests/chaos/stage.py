@@ -94,7 +94,8 @@ class Stage:
         self.fleet.build = os.path.join(BUILD, "chaos")
         keys = os.path.join(folder, "keys")
         with open(keys, "w", encoding="utf-8") as file:
-            file.writelines(f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}\n" for owner in OWNERS)
+            file.writelines(f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}{rights}\n"
+                            for owner, rights in zip(OWNERS, ("", ":admin:weight=2", ":admin:slots=3")))
         self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys) for number in range(2)]
         self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2)
                         for number, grace in enumerate(GRACES)]

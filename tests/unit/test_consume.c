@@ -112,12 +112,13 @@ static int next_place(const int64_t ready[6], const int waiting[6], const double
 {
     int64_t           all_ready[CONSUME_PLACES] = {0};
     int               all_waiting[CONSUME_PLACES] = {0};
-    double            all_spent_ms[BROKER_LANES] = {0};
-    struct lanes_view view = {all_ready, all_waiting, all_spent_ms};
+    struct lane_spent spent[BROKER_LANES] = {{0}};
+    struct lanes_view view = {all_ready, all_waiting, spent};
 
     memcpy(all_ready, ready, 6 * sizeof *ready);
     memcpy(all_waiting, waiting, 6 * sizeof *waiting);
-    memcpy(all_spent_ms, spent_ms, 3 * sizeof *spent_ms);
+    for (int lane = 0; lane < 3; lane++)
+        spent[lane].share = spent_ms[lane];
     return consume_pick_place(&view, place, served_ms);
 }
 

@@ -55,7 +55,7 @@ class Client:
         """A new job. However often the request has to be sent, there will be one.
 
         data         bytes, a path, an open file; or a dict: of files (sent as a form), or of anything that JSON has
-        parameters   of the kind, and `timeout`, `deadline`, `attempts`, `group`, `delay`, `not_before`
+        parameters   of the kind, and `timeout`, `deadline`, `attempts`, `group`, `delay`, `not_before`, `priority`
                      (a datetime), `after` (jobs and groups); a list of anything else stands for several of a name
         """
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}

@@ -16,12 +16,14 @@
 -- the checkpoint with which the job goes on. An owner that had made a new one does not count as lost.
 -- dice: 0 to 15, low bits of the fence; Redis starts its own dice anew in each script.
 -- `later` as an array (ms, 1): the kind is paused; the message may as well stay in its queue.
+-- `later` as an array (ms, 2): its sender has all slots that he may have. `born` has `slots` if the job takes several.
 local PAUSED_MS = 8000 -- for a worker that does not know that
+local LIMITED_MS = 1000
 local id, copy, owner = ARGV[2], ARGV[3], ARGV[4]
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties')
+local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
-local is_tied = r[8]
+local is_tied, sender = r[8], r[9]
 if is_end(state) then
     return 'terminal'
 end
@@ -33,6 +35,7 @@ if not state then
     local b = cjson.decode(ARGV[9])
     is_tied = rare().recreate(id, b, 'pending', b.created)
     state, kind, attempt, deadline = 'pending', b.kind, b.attempt, b.deadline > 0 and b.deadline
+    sender = b.sender
 end
 
 local parent, is_split
@@ -72,6 +75,19 @@ local function given(word, with, started, losses, is_visit)
     return {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
             is_visit and 1 or 0, tonumber(from[1]), from[2] or nil}
 end
+-- A job that takes more slots than the limit runs alone: else it would wait for ever.
+local limit = sender and not is_split and call('HGET', 'slot-limits', sender)
+local function take_slots()
+    local running, taken, slots = 'running:' .. sender, slots_taken(sender, now), cjson.decode(ARGV[9]).slots or 1
+    local others = taken.all - (taken.by_id[id] or 0)
+    local fits = others == 0 or others + slots <= tonumber(limit)
+    call('HDEL', running, 'wanted')
+    for _, over in ipairs(taken.over) do
+        call('HDEL', running, over)
+    end
+    call('HSET', running, fits and id or 'wanted', slots)
+    return fits
+end
 local lost = -1
 local held = state == 'in-progress' and call('HMGET', key, 'copy', 'owner', 'lease', 'away', 'losses', 'started', 'marker')
 if held and held[2] then -- without an owner it is a parent between two visits
@@ -88,6 +104,9 @@ if held and held[2] then -- without an owner it is a parent between two visits
         if ARGV[8] ~= '1' then
             return 'ask'
         end
+    end
+    if limit and not take_slots() then
+        return {'later', LIMITED_MS, 2}
     end
     local losses, is_further = tonumber(held[5]) or 0, held[7] == r[3]
     losses = is_further and losses or losses + 1
@@ -114,6 +133,9 @@ elseif not held then
     end
     if call('HEXISTS', 'paused', kind) == 1 then
         return {'later', PAUSED_MS, 1}
+    end
+    if limit and not take_slots() then
+        return {'later', LIMITED_MS, 2}
     end
 end
 

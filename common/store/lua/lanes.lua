@@ -3,24 +3,38 @@
 -- Which of a kind's queues the jobs of an owner travel in, and how much of the slots each of them has had. It decides what
 -- is fair, never what is right: all of it may be lost at any time.
 --
--- lanes(epoch, 'pick', kind, owner, weight, is_small): the lane for the next jobs of this owner.
+-- A lane has the jobs of one owner and one priority. The lanes of an owner make one share; each lane of an admin is a share
+-- of its own, so that his priorities count against everybody. Next is the share that has spent the least, and in it the lane
+-- that has.
+--
+-- lanes(epoch, 'pick', kind, owner, priority, weight, is_admin, is_small, coming, mute): the lane for the next jobs of this
+-- owner, and a word: own, guest (of lane 0, as few jobs wait), limited (he has `slots=`). coming: his jobs that are not counted
+-- yet. mute: the sum of 2^lane of those that confirm nothing.
 -- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a living worker serves these lanes of these kinds, and
 -- gave them so much of its slots since it last told. waiting: messages that it has seen there, -1: it did not look. Answers
--- the lanes in use, with blanks between: KIND LANE SPENT ..; spent: ms of slots by weight.
--- lanes(epoch, 'look', kind, known, waiting, ..): for each kind the highest lane that was ever used, and 1 if a living worker
--- serves more than lane 0. known: the highest one that the caller knows of. waiting: the sum of 2^lane of those that have
--- messages: one may come late, or back from a delay, to a lane that nobody uses any more, and workers look at no such lane.
+-- a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED OWNER. share: the first lane of it. cost:
+-- what a ms adds. allowed: slots of this worker that the owner may have, -1: all.
+-- lanes(epoch, 'look', kind, stands, waiting, ..): for each kind `top`, `stands`, and 1 if a living worker serves more than
+-- lane 0. waiting: the sum of 2^lane of those that have messages: one may come late, or back from a delay, to a lane that
+-- nobody uses any more, and workers look at no such lane.
+-- lanes(epoch, 'limits', json): the slots of all owners who have a limit, by name.
 --
--- lanes:KIND      top      the highest lane ever used
+-- lanes:KIND      top      the highest lane ever used; stands: the highest that the broker surely has on its disk
 --                 slots    of all workers that serve lanes
---                 owner:L  who has the lane, weight:L his weight; until:L since when it is free
---                 spent:L  what it has had. Only the differences count: who comes back starts level with the others, so that
---                          nobody saves up a claim while he is away
+--                 owner:L  who has the lane; priority:L, weight:L, admin:L as he picked it; until:L since when it is free
+--                 spent:L  ms of slots that its share has had, by weight; inner:L those of the lane, by priority. Only the
+--                          differences count
 local LANES = 32
 local HELD_MS = 3000 -- a lane is its owner's for so long after he has sent a job, or a worker has seen one wait
+local YOUNG_MS = 5000 -- and so much longer while gateways wait until it stands
 local BEAT_MS = 5000
+local LIMITS_MS = 86400000 -- they outlast gateways that are away, but not a key file that is given up
 local SOON_MS = 100 -- small jobs that begin within this time need no lane: they travel together, whosever they are
+-- cost: of a ms. start: where it begins beside a normal one, so that the higher of two has the first five seconds.
+local PRIORITIES = {high = {cost = 0.1, start = -500}, normal = {cost = 1, start = 0}, low = {cost = 10, start = 5000}}
 local what, now = ARGV[2], (clock())
+
+-- ---- the lanes of a kind -----------------------------------------------------------
 
 local function read(kind)
     local lanes, fields = {kind = kind}, call('HGETALL', 'lanes:' .. kind)
@@ -32,86 +46,180 @@ local function read(kind)
 end
 
 local function write(lanes, field, value)
-    lanes[field] = value
-    call('HSET', 'lanes:' .. lanes.kind, field, value)
+    if lanes[field] ~= value then
+        lanes[field] = value
+        call('HSET', 'lanes:' .. lanes.kind, field, value)
+    end
+end
+
+local function number(lanes, field)
+    return tonumber(lanes[field]) or 0
+end
+
+local function has_bit(sum, lane)
+    return math.floor(sum / 2 ^ lane) % 2 == 1
 end
 
 local function is_held(lanes, lane)
-    return (tonumber(lanes['until:' .. lane]) or 0) > now
+    return number(lanes, 'until:' .. lane) > now
 end
 
--- The least that a lane in use has had.
-local function least_spent(lanes)
-    local least
+local function count_pending(kind)
+    return call('ZCOUNT', 'ix:' .. kind, 0, now + 1000)
+end
+
+-- share: a name. spent, inner: the priority by which each of the two is counted.
+local function describe(lanes, lane)
+    local owner, priority = lanes['owner:' .. lane] or '', lanes['priority:' .. lane] or 'normal'
+    local is_admin = lanes['admin:' .. lane] == '1'
+    local across = is_admin and priority or 'normal'
+    return {lane = lane, owner = owner, share = across .. ' ' .. owner, spent = PRIORITIES[across],
+            inner = PRIORITIES[priority], cost = PRIORITIES[across].cost / (tonumber(lanes['weight:' .. lane]) or 1)}
+end
+
+-- The lanes in use, and the same by share.
+local function list_held(lanes)
+    local all, shares = {}, {}
     for lane = 0, lanes.highest do
-        local spent = tonumber(lanes['spent:' .. lane]) or 0
-        if is_held(lanes, lane) and spent < (least or spent + 1) then
-            least = spent
+        if is_held(lanes, lane) then
+            local each = describe(lanes, lane)
+            shares[each.share] = shares[each.share] or {}
+            table.insert(all, each)
+            table.insert(shares[each.share], each)
         end
     end
-    return least
+    return all, shares
+end
+
+-- ---- nobody saves up a claim -------------------------------------------------------
+
+-- Where a normal lane begins beside these: level with the one that has had the least of those that want slots, or, if none
+-- does, with the one that has had the most. Low ones count only if they are alone, or newcomers would pass them for ever.
+local function level_of(lanes, list, count)
+    local least, least_low, most
+    for _, each in ipairs(list) do
+        local had = number(lanes, count .. ':' .. each.lane) - each[count].start
+        if each.is_content then
+            most = math.max(had, most or had)
+        elseif each[count] == PRIORITIES.low then
+            least_low = math.min(had, least_low or had)
+        else
+            least = math.min(had, least or had)
+        end
+    end
+    return least or least_low or most or 0
+end
+
+local function raise(lanes, each, count, level)
+    local field = count .. ':' .. each.lane
+    if level + each[count].start > number(lanes, field) then
+        write(lanes, field, level + each[count].start)
+    end
+end
+
+-- Who wants no more slots than he has keeps up with those who do.
+local function keep_level(lanes, all, shares)
+    local level = level_of(lanes, all, 'spent')
+    for _, share in pairs(shares) do
+        local inner, is_content = level_of(lanes, share, 'inner'), true
+        for _, each in ipairs(share) do
+            is_content = is_content and each.is_content
+            if each.is_empty then
+                raise(lanes, each, 'inner', inner)
+            end
+        end
+        for _, each in ipairs(is_content and share or {}) do
+            raise(lanes, each, 'spent', level)
+        end
+    end
 end
 
 local function use(lanes, lane)
     if not is_held(lanes, lane) then
-        local least = least_spent(lanes)
-        if least and least > (tonumber(lanes['spent:' .. lane]) or 0) then
-            write(lanes, 'spent:' .. lane, least)
-        end
+        local new, all, shares = describe(lanes, lane), list_held(lanes)
+        local share = shares[new.share]
+        write(lanes, 'spent:' .. lane,
+              share and number(lanes, 'spent:' .. share[1].lane) or level_of(lanes, all, 'spent') + new.spent.start)
+        write(lanes, 'inner:' .. lane, level_of(lanes, share or {}, 'inner') + new.inner.start)
     end
-    write(lanes, 'until:' .. lane, now + HELD_MS)
+    write(lanes, 'until:' .. lane, now + HELD_MS + (lane > number(lanes, 'stands') and YOUNG_MS or 0))
 end
 
 -- ---- pick ------------------------------------------------------------------------
 
-local function take(lanes, lane, owner, weight)
-    if lanes['owner:' .. lane] ~= owner then
-        write(lanes, 'spent:' .. lane, least_spent(lanes) or 0) -- what another one has had is not his
-        write(lanes, 'owner:' .. lane, owner)
+local function is_his(lanes, lane, who)
+    return lanes['owner:' .. lane] == who.owner and (lanes['priority:' .. lane] or 'normal') == who.priority
+end
+
+local function take(lanes, lane, who)
+    for _, field in ipairs({'owner', 'priority', 'weight', 'admin'}) do
+        write(lanes, field .. ':' .. lane, who[field])
     end
     use(lanes, lane)
-    write(lanes, 'weight:' .. lane, weight)
     if lane > lanes.highest then
         write(lanes, 'top', lane)
     end
     return lane
 end
 
-local function is_quiet(kind, slots, is_small)
-    local pending = call('ZCOUNT', 'ix:' .. kind, 0, '(' .. RUNNING)
-    if pending < slots or not is_small then
+local function is_quiet(lanes, who)
+    local pending, slots = count_pending(lanes.kind) + who.coming, number(lanes, 'slots')
+    if pending < slots or not who.is_small then
         return pending < slots
     end
-    local pace = call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
+    local pace = call('HMGET', 'pace', lanes.kind .. '|jobs', lanes.kind .. '|seconds')
     return pace[2] and pending * pace[2] / pace[1] / slots * 1000 < SOON_MS
 end
 
-local function pick(kind, owner, weight, is_small)
-    local lanes = read(kind)
-    if call('EXISTS', 'lane-readers:' .. kind) == 0 then
-        return 0
-    end
-    if not is_held(lanes, 0) or (lanes['owner:0'] or owner) == owner then
-        return take(lanes, 0, owner, weight)
-    end
-    if is_quiet(kind, tonumber(lanes.slots), is_small) then
-        return 0
-    end
-    local free
+-- Behind the first: the lane that he had last, and the first that is free.
+local function search(lanes, who)
+    local his, free
     for lane = LANES - 1, 1, -1 do
-        if lanes['owner:' .. lane] == owner then
-            return take(lanes, lane, owner, weight)
-        elseif not is_held(lanes, lane) then
-            free = lane
+        if not has_bit(who.mute, lane) then
+            his = is_his(lanes, lane, who) and not (his and is_held(lanes, his)) and lane or his
+            free = not is_held(lanes, lane) and lane or free
         end
     end
-    -- All are taken: he shares one, always the same.
-    return free and take(lanes, free, owner, weight) or
-        1 + tonumber(string.sub(redis.sha1hex(owner), 1, 6), 16) % (LANES - 1)
+    return his, free
+end
+
+-- All are taken: he shares one, always the same; if possible none that is slow on purpose.
+local function choose_shared(lanes, who)
+    local first = tonumber(string.sub(redis.sha1hex(who.owner), 1, 6), 16)
+    for step = 0, LANES - 2 do
+        local lane = 1 + (first + step) % (LANES - 1)
+        if lanes['priority:' .. lane] ~= 'low' and call('HEXISTS', 'slot-limits', lanes['owner:' .. lane] or '') == 0 then
+            return lane
+        end
+    end
+    return 0
+end
+
+-- Lane 0 gets whatever has no other place, so it is never one that is low or that workers leave alone at a limit.
+local function pick(lanes, who)
+    local is_plain = who.priority == 'normal' and not who.is_limited
+    if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then -- it stays with whose jobs began to wait there
+        return is_plain and count_pending(lanes.kind) == 0 and take(lanes, 0, who) or 0
+    end
+    if is_plain and is_his(lanes, 0, who) then
+        return take(lanes, 0, who)
+    end
+    local his, free = search(lanes, who)
+    local may_join = who.priority ~= 'low' and not who.is_limited and is_quiet(lanes, who)
+    local stays = his and is_held(lanes, his) and not may_join and not who.is_small -- behind his earlier jobs
+    if is_plain and not is_held(lanes, 0) and not stays then
+        return take(lanes, 0, who)
+    elseif may_join then
+        return 0, 'guest'
+    end
+    return (his or free) and take(lanes, his or free, who) or choose_shared(lanes, who)
 end
 
 if what == 'pick' then
-    return {'ok', tostring(pick(ARGV[3], ARGV[4], ARGV[5], ARGV[6] == '1'))}
+    local who = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] == '1',
+                 coming = ARGV[9], mute = ARGV[10], is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
+    local lane, word = pick(read(ARGV[3]), who)
+    return {'ok', lane .. ' ' .. (who.is_limited and 'limited' or word or 'own')}
 end
 
 -- ---- told ------------------------------------------------------------------------
@@ -124,50 +232,91 @@ local function count_worker(kind)
     call('HSET', 'lanes:' .. kind, 'slots', call('ZCARD', readers) * ARGV[4])
 end
 
-local function note(lanes, lane, ms, waiting)
-    if waiting < 0 then -- it serves lane 0 alone, so that is where all wait
-        waiting = call('ZCOUNT', 'ix:' .. lanes.kind, 0, '(' .. RUNNING)
+-- Slots of this worker that the owner of a lane may have, and whether no other job of his can start.
+local function count_allowed(each)
+    local limit = each.lane > 0 and tonumber(call('HGET', 'slot-limits', each.owner) or nil)
+    if not limit then
+        return -1, false
     end
-    if waiting > 0 then
-        use(lanes, lane)
+    local taken = slots_taken(each.owner, now, ARGV[3] .. '-')
+    local is_full = taken.all > 0 and taken.all + taken.wanted > limit
+    return math.max(0, taken.here + math.min(limit - taken.all, is_full and 0 or limit)), is_full
+end
+
+local function charge(lanes, each, share, ms)
+    local spent = number(lanes, 'spent:' .. each.lane) + ms * each.cost
+    for _, other in ipairs(share) do
+        write(lanes, 'spent:' .. other.lane, spent)
     end
-    if ms > 0 then
-        local weight = tonumber(lanes['weight:' .. lane]) or 1
-        write(lanes, 'spent:' .. lane, (tonumber(lanes['spent:' .. lane]) or 0) + ms / weight)
+    write(lanes, 'inner:' .. each.lane, number(lanes, 'inner:' .. each.lane) + ms * each.inner.cost)
+end
+
+-- seen: ms and waiting by lane.
+local function note(lanes, seen, lines)
+    for lane, row in pairs(seen) do
+        if row.waiting > 0 or lane > 0 and row.ms > 0 then
+            use(lanes, lane)
+        end
+    end
+    local all, shares = list_held(lanes)
+    for _, each in ipairs(all) do
+        local row, allowed, is_full = seen[each.lane], count_allowed(each)
+        each.allowed, each.is_empty = allowed, row and row.waiting == 0
+        each.is_content = each.is_empty or is_full
+        if row and row.ms > 0 then
+            charge(lanes, each, shares[each.share], row.ms)
+        end
+    end
+    keep_level(lanes, all, shares)
+    for _, each in ipairs(all) do
+        lines[#lines + 1] = string.format('%s %d %d %.3f %g %.3f %g %d %s\n', lanes.kind, each.lane,
+            shares[each.share][1].lane, number(lanes, 'spent:' .. each.lane), each.cost,
+            number(lanes, 'inner:' .. each.lane), each.inner.cost, each.allowed, each.owner)
     end
 end
 
-local answer = {}
 if what == 'told' then
-    local kinds = {}
+    local kinds, lines = {}, {}
     for i = 5, #ARGV, 4 do
-        local kind = ARGV[i]
-        if not kinds[kind] then
-            count_worker(kind)
-            kinds[kind] = read(kind)
-        end
-        note(kinds[kind], ARGV[i + 1], tonumber(ARGV[i + 2]), tonumber(ARGV[i + 3]))
+        local kind, waiting = ARGV[i], tonumber(ARGV[i + 3])
+        kinds[kind] = kinds[kind] or {}
+        -- One that did not look serves lane 0 alone, so that is where all wait.
+        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting < 0 and count_pending(kind) or waiting}
     end
-    for kind, lanes in pairs(kinds) do
-        for lane = 0, lanes.highest do
-            if is_held(lanes, lane) then
-                answer[#answer + 1] = string.format('%s %d %.0f', kind, lane, tonumber(lanes['spent:' .. lane]) or 0)
-            end
+    for kind, seen in pairs(kinds) do
+        count_worker(kind)
+        note(read(kind), seen, lines)
+    end
+    return {'ok', table.concat(lines)}
+end
+
+-- ---- limits, look ------------------------------------------------------------------
+
+if what == 'limits' then
+    local sum = redis.sha1hex(ARGV[3])
+    if call('HGET', 'slot-limits', ':') ~= sum then -- no name has a colon
+        call('DEL', 'slot-limits')
+        for owner, slots in pairs(cjson.decode(ARGV[3])) do
+            call('HSET', 'slot-limits', owner, slots, ':', sum)
         end
     end
-else
-    for i = 3, #ARGV, 3 do
-        local lanes, known, waiting = read(ARGV[i]), tonumber(ARGV[i + 1]), tonumber(ARGV[i + 2])
-        if known > lanes.highest then -- Redis has lost it
-            lanes.highest = known
-            write(lanes, 'top', known)
-        end
-        for lane = 1, lanes.highest do
-            if math.floor(waiting / 2 ^ lane) % 2 == 1 then
-                use(lanes, lane)
-            end
-        end
-        answer[#answer + 1] = lanes.highest .. ' ' .. call('EXISTS', 'lane-readers:' .. ARGV[i])
+    call('PEXPIRE', 'slot-limits', LIMITS_MS)
+    return {'ok', ''}
+end
+
+local answer = {}
+for i = 3, #ARGV, 3 do
+    local lanes, stands = read(ARGV[i]), tonumber(ARGV[i + 1])
+    if stands > number(lanes, 'stands') then
+        lanes.highest = math.max(lanes.highest, stands)
+        write(lanes, 'top', lanes.highest)
+        write(lanes, 'stands', stands)
     end
+    for lane = 0, lanes.highest do
+        if has_bit(ARGV[i + 2], lane) then
+            use(lanes, lane)
+        end
+    end
+    answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. call('EXISTS', 'lane-readers:' .. ARGV[i])
 end
 return {'ok', table.concat(answer, ' ')}

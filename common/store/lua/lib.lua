@@ -79,6 +79,9 @@
 --   workers         zset of names by last beat; worker:NAME JSON, 5 s; slots:NAME JSON, what its slots run, 5 s
 --   readers:KIND    a living worker takes the bundles of this kind, 5 s
 --   lane-readers:KIND   zset of the workers that serve lanes by last word, 5 s; lanes:KIND hash, both of lanes.lua
+--   slot-limits     hash SENDER -> slots that his jobs may have at a time, as the gateways' key file says
+--   running:SENDER  hash of one who has a limit: ID -> slots of each job claimed, until a later claim finds that it is over;
+--                   wanted: slots of the job that was refused last
 --   begun:ID        the bundle ID was delivered again, and then begun, 5 min
 --   hist            hash NAME|BUCKET -> samples; NAME|count of a plain counter
 --   after:ID        zset of the jobs that wait for the end of this job or group, an hour
@@ -117,6 +120,24 @@ end
 
 local function is_end(state)
     return state == 'completed' or state == 'failed' or state == 'cancelled'
+end
+
+-- The slots of a sender who has a limit: all, here (of claims whose owner begins with `worker`), wanted, by_id; over: ids that
+-- run no more. The records say it, so that no way in which an attempt ends can leave a slot taken.
+local function slots_taken(sender, now, worker)
+    local taken, fields = {all = 0, here = 0, wanted = 1, by_id = {}, over = {}}, call('HGETALL', 'running:' .. sender)
+    for i = 1, #fields, 2 do
+        local r, slots = call('HMGET', 'job:' .. fields[i], 'state', 'owner', 'lease'), tonumber(fields[i + 1])
+        if fields[i] == 'wanted' then
+            taken.wanted = slots
+        elseif r[1] ~= 'in-progress' or not r[2] then
+            table.insert(taken.over, fields[i])
+        elseif (tonumber(r[3]) or 0) > now then
+            taken.all, taken.by_id[fields[i]] = taken.all + slots, slots
+            taken.here = taken.here + (worker and string.sub(r[2], 1, #worker) == worker and slots or 0)
+        end
+    end
+    return taken
 end
 
 -- Tells whoever listens. Of what a script does this may be refused at any time: a right to a channel is taken away, not

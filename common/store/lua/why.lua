@@ -3,11 +3,12 @@
 -- why(epoch, id): what the present state of a job hangs on. Answers ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its kind that start before it, if it is pending
+--   limit     slots that its sender may have at a time, 0: any; taken: those that he has
 --   is_held   1: its message is in the outbox
 --   kinds     KIND -> pending, running, paused (since when); jobs and seconds of its last runs, as beat.lua counts them
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
-local r = call('HMGET', key, 'state', 'kind')
+local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority')
 if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
@@ -43,19 +44,26 @@ for _, field in ipairs(call('HKEYS', 'count')) do
     end
 end
 
--- Senders with lanes of their own take turns (lanes.lua): before a job come those that its sender has sent earlier, and of
--- each other one as many. Of a long queue its end says how many are whose.
+-- Lanes take turns (lanes.lua): before a job come the earlier ones of its lane, and of each other lane as many, or what
+-- the priorities make of that. Of a long queue its end says how many are whose.
+local TURNS = {high = 100, normal = 10, low = 1}
 local function jobs_ahead(kind, lanes)
-    local rank, own = call('ZRANK', 'ix:' .. kind, id) or 0, 0
+    local rank, counts, turns = call('ZRANK', 'ix:' .. kind, id) or 0, {}, {}
     if lanes < 2 or rank == 0 then
         return rank
     end
-    local sender = call('HGET', key, 'sender')
     local seen = call('ZRANGE', 'ix:' .. kind, math.max(0, rank - SEEN_MAX), rank - 1)
     for _, other in ipairs(seen) do
-        own = own + (call('HGET', 'job:' .. other, 'sender') == sender and 1 or 0)
+        local o = call('HMGET', 'job:' .. other, 'sender', 'priority')
+        local lane = o[1] == r[3] and (o[2] or 'normal') or ':' .. (o[1] or '')
+        counts[lane] = (counts[lane] or 0) + rank / #seen
+        turns[lane] = TURNS[lane] and TURNS[lane] / TURNS[r[4] or 'normal'] or 1
     end
-    return math.min(rank, math.floor(own * rank / #seen * lanes))
+    local own, ahead = counts[r[4] or 'normal'] or 0, 0
+    for lane, count in pairs(counts) do
+        ahead = ahead + math.min(count, (turns[lane] > 1 and own + 1 or own) * turns[lane])
+    end
+    return math.floor(ahead + 0.5)
 end
 
 local function lanes_of(kind)
@@ -70,5 +78,8 @@ for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     workers[#workers + 1] = call('GET', 'worker:' .. name) or nil
 end
 local ahead = r[1] == 'pending' and jobs_ahead(r[2], lanes_of(r[2])) or 0
-return {'ok', call('HGETALL', key), string.format('{"now":%.0f,"ahead":%d,"is_held":%d,"kinds":%s,"workers":[%s]}', now, ahead,
+local limit = r[3] and call('HGET', 'slot-limits', r[3])
+return {'ok', call('HGETALL', key),
+        string.format('{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"workers":[%s]}', now, ahead,
+        limit or 0, limit and slots_taken(r[3], now).all or 0,
         call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', table.concat(workers, ','))}

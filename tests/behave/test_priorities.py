@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""priority=high|normal|low: among the jobs of an owner, and among all for admins."""
+
+import contextlib
+
+from cli import Client
+from harness import refused
+from owners import completed, start_reader, submit, submit_many, with_owners
+from python_client import millrace
+
+
+@contextlib.contextmanager
+def gathered(fleet):
+    """The one slot is taken until all jobs are there."""
+    start_reader(fleet)
+    plug = fleet.submit("hash", b"x", iterations=1_000_000_000)
+    fleet.wait_state(plug, "in-progress")
+    yield
+    fleet.call("DELETE", f"/jobs/{plug}")
+
+
+def begun_during(fleet, jobs, others):
+    """How many of the others began between the first and the last of these."""
+    starts = [record["started"] for record in completed(fleet, jobs)]
+    return sum(min(starts) < (fleet.job(other).get("started") or "") < max(starts) for other in others)
+
+
+def test_every_client_can_say_it_and_the_record_has_it(fleet):
+    url = fleet.start_gateway().url
+    jobs = [fleet.submit("spin", seconds=0, priority="low"), *submit_many(fleet, None, 1, seconds=0, priority="low"),
+            Client(url).out("submit", "spin", "seconds=0", "priority=low").strip(),
+            millrace.Client(url).submit("spin", seconds=0, priority="low").id]
+    assert [fleet.job(job)["priority"] for job in jobs] == ["low"] * 4
+    assert "low" in Client(url).out("status", jobs[0])
+    assert "priority" not in fleet.job(fleet.submit("spin", seconds=0))
+    for wrong in ("", "1", "hig", "HIGH", "high|normal"):
+        refused(fleet.call("POST", f"/jobs/spin?seconds=0&priority={wrong}"), 400, "bad-parameter", "high|normal|low")
+
+
+def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
+    fleet.start_gateway()
+    with gathered(fleet):
+        low = submit_many(fleet, None, 100, seconds=0.1, priority="low")
+        normal = submit_many(fleet, None, 200, seconds=0.1)
+        high = submit_many(fleet, None, 5, seconds=0.1, priority="high")
+        why = fleet.call("GET", f"/jobs/{high[0]}/why").json()
+        assert why["ahead"] < 10 and "Its priority is high" in why["says"]
+    assert begun_during(fleet, high, low + normal) == 0
+    assert begun_during(fleet, normal[:4], low) == 0
+    completed(fleet, low[:2])
+    assert fleet.job(normal[-1])["state"] == "pending"
+
+
+def test_an_owner_passes_his_own_jobs_and_an_admin_everybodys(fleet, tmp_path):
+    with gathered(with_owners(fleet, tmp_path)):
+        bobs = submit_many(fleet, "bob", 100, seconds=0.1)
+        eves = submit_many(fleet, "eve", 100, seconds=0.1)
+        urgent = submit_many(fleet, "eve", 10, seconds=0.1, priority="high")
+    assert begun_during(fleet, urgent, eves) == 0
+    assert begun_during(fleet, urgent, bobs) >= 3
+    assert begun_during(fleet, submit_many(fleet, "ann", 10, seconds=0.1, priority="high"), bobs + eves) <= 1
+
+
+def test_small_and_delayed_jobs_keep_their_priority(fleet):
+    fleet.start_gateway()
+    start_reader(fleet)
+    normal = submit_many(fleet, None, 600, "hash", iterations=500_000)
+    completed(fleet, [submit(fleet, None, "hash", iterations=1, priority="high", **more) for more in ({}, {}, {"delay": 1})])
+    assert fleet.job(normal[-1])["state"] == "pending"

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Programs and servers fail while the jobs of several owners wait in lanes: nothing is lost, nothing is done twice."""
+
+import collections
+
+import pytest
+
+from harness import eventually
+from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners
+
+HURRY = {"MILLRACE_CONFIRM_DEADLINE_MS": 1000, "MILLRACE_HEARTBEAT_SECONDS": 2, "MILLRACE_LEASE_SECONDS": 3}
+
+
+def test_a_broker_killed_right_after_the_first_job_of_a_new_lane_has_it(private_servers, make_fleet):
+    """RabbitMQ 3.10 confirms a message of a queue whose name is not on its disk yet, and loses both."""
+    fleet, broker = make_fleet(private_servers), private_servers.rabbitmq
+    fleet.start_gateway()
+    start_reader(fleet)
+    fleet.call("POST", "/kinds/spin/pause")
+    job = submit(fleet, None, "spin", seconds=0, priority="low")
+    broker.process.kill()  # kill9() would wait until that is safe
+    assert private_servers.store().hget("lanes:spin", "priority:1") == "low"
+    broker.start()
+    broker.wait_ready()
+    fleet.call("POST", "/kinds/spin/resume")
+    completed(fleet, [job])
+
+
+def kill_worker(fleet):
+    fleet.workers[0].kill9()
+    start_reader(fleet, 2)
+
+
+def stop_worker(fleet):
+    start_reader(fleet, 2)
+    fleet.workers[0].stop()
+
+
+def kill_gateway(fleet):
+    fleet.gateways[1].kill9()
+
+
+def kill_broker(fleet):
+    fleet.servers.rabbitmq.restart()
+
+
+def freeze_broker(fleet):
+    fleet.servers.rabbitmq.sigstop()
+    eventually(lambda: fleet.call("GET", "/readyz").json()["accepts_by"] == "outbox", deadline=20)
+    held = [submit(fleet, owner, "spin", seconds=0, priority="high") for owner in ("bob", "dave")]
+    fleet.servers.rabbitmq.sigcont()
+    return held
+
+
+def kill_redis(fleet):
+    fleet.servers.redis.restart()
+
+
+def load(fleet):
+    """Alone and in bundles; ann is an admin, carl has a weight, dave a limit."""
+    start_reader(fleet, 2)
+    wait_for_lanes(fleet)
+    fleet.call("POST", "/kinds/spin/pause")
+    each = (("ann", "normal"), ("ann", "low"), ("carl", "high"), ("dave", "normal"))
+    jobs = [job for kind, params in (("spin", {"seconds": 0.1}), ("hash", {"iterations": 3000})) for owner, priority in each
+            for job in submit_many(fleet, owner, 8, kind, priority=priority, **params)]
+    assert fleet.servers.store().hexists("lanes:spin", "owner:3")
+    return jobs
+
+
+@pytest.mark.parametrize("fault", [kill_worker, stop_worker, kill_gateway, kill_broker, freeze_broker, kill_redis])
+def test_each_job_of_each_owner_completes_once(servers, make_fleet, tmp_path, fault):
+    fleet = with_owners(make_fleet(servers, **HURRY), tmp_path)
+    jobs = load(fleet)
+    fleet.call("POST", "/kinds/spin/resume")
+    eventually(lambda: fleet.events("job-completed", kind="spin"))
+    jobs += fault(fleet) or []
+    completed(fleet, jobs)
+    counts = fleet.assert_adds_up()
+    assert counts["accepted"] == counts["completed"] == len(jobs)
+    assert max(collections.Counter(line["job_id"] for line in fleet.events("job-completed")).values()) == 1
+
+
+def test_redis_forgets_whose_the_lanes_are(servers, make_fleet, tmp_path):
+    fleet = with_owners(make_fleet(servers, **HURRY), tmp_path)
+    waiting = [job for job in load(fleet) if fleet.job(job)["kind"] == "spin"]
+    servers.store().flushall()
+    eventually(lambda: fleet.call("POST", "/kinds/spin/resume").ok)
+    records = [fleet.wait_state(job, "completed") for job in waiting]
+    assert collections.Counter((record["sender"], record["priority"]) for record in records)["carl", "high"] == 8
+    assert servers.store().hget("slot-limits", "dave") == "2"

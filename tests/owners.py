@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A fleet with several owners, whose keys are their names. Its first gateway wants no keys and answers everybody."""
+
+import hashlib
+import json
+
+from harness import eventually
+
+RIGHTS = {"ann": "", "bob": "", "carl": ":submit:weight=3", "dave": ":submit:slots=2", "eve": ":submit"}
+
+
+def write_keys(fleet, **rights):
+    draft = fleet.keys.with_suffix(".new")
+    draft.write_text("".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}{more}\n"
+                             for name, more in (RIGHTS | rights).items()))
+    draft.replace(fleet.keys)
+
+
+def with_owners(fleet, folder):
+    fleet.keys = folder / "keys"
+    write_keys(fleet)
+    fleet.start_gateway()
+    fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=fleet.keys)
+    eventually(lambda: fleet.call("GET", "/readyz", **as_owner(fleet, "ann")).json().get("accepts_by") == "broker",
+               what="a gateway that accepts")
+    return fleet
+
+
+def as_owner(fleet, owner):
+    return {"gateway": fleet.gateways[1], "headers": {"Authorization": f"Bearer {owner}"}} if owner else {}
+
+
+def submit(fleet, owner, kind, data=b"", **params):
+    return fleet.submit(kind, data, **as_owner(fleet, owner), **params)
+
+
+def submit_many(fleet, owner, count, kind="spin", **params):
+    """In one call."""
+    line = json.dumps({"kind": kind, "params": params, "array": f"1-{count}"})
+    answer = fleet.call("POST", "/jobs", data=line + "\n", **as_owner(fleet, owner))
+    return [json.loads(each)["id"] for each in answer.text.splitlines()]
+
+
+def start_reader(fleet, slots=1, **env):
+    """A worker of which the store knows that it serves lanes."""
+    worker, store = fleet.start_worker(MILLRACE_SLOTS=slots, **env), fleet.servers.store()
+    eventually(lambda: any(f"-{worker.pid}-" in name for name in store.zrange("lane-readers:spin", 0, -1)),
+               what="a worker that serves lanes")
+    return worker
+
+
+def wait_for_lanes(fleet):
+    eventually(lambda: fleet.servers.store().hget("lanes:spin", "stands"), deadline=20, what="lanes that stand")
+
+
+def completed(fleet, jobs):
+    """Their records."""
+    records = [fleet.wait_end(job, 60) for job in jobs]
+    assert [record for record in records if record["state"] != "completed"] == []
+    return records
