@@ -10,13 +10,14 @@
 #include "cli/bulk.h"
 #include "cli/fetch.h"
 #include "cli/jobs.h"
+#include "cli/program/send.h"
 #include "cli/query.h"
 #include "common/base64.h"
 #include "common/textfile.h"
 
 #define ARRAY_INPUT_MAX (256 << 10) /* bytes: it travels with each job */
 
-enum { FILE_OPTION, TYPE_OPTION, IDEMPOTENCY_OPTION, ARRAY_OPTION, JOBS_OPTION, GROUP_OPTION };
+enum { FILE_OPTION, TYPE_OPTION, IDEMPOTENCY_OPTION, ARRAY_OPTION, JOBS_OPTION, GROUP_OPTION, WITH_OPTION };
 
 static const struct option options[] = {
     [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the job's input; - for stdin", 0, 0, NULL},
@@ -31,6 +32,8 @@ static const struct option options[] = {
     [JOBS_OPTION] = {"jobs", 'j', OPTION_FILE, "FILE",
                      "the jobs of a file, a JSON object on each line; - for stdin. There is no KIND then", 0, 0, NULL},
     [GROUP_OPTION] = {"group", 0, OPTION_TEXT, "ID", "the group that the jobs join", 0, 0, NULL},
+    [WITH_OPTION] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0,
+                     NULL},
     {0},
 };
 
@@ -220,18 +223,92 @@ static enum outcome run_one(struct cli *cli)
     return EXIT_OK;
 }
 
+static enum outcome run_kind(struct cli *cli)
+{
+    return line_has(&cli->line, ARRAY_OPTION) ? run_many(cli) : run_one(cli);
+}
+
+/* ---- a program ------------------------------------------------------------------- */
+
+static char *pair_of(const char *name, const char *value)
+{
+    struct buf text = {0};
+
+    buf_printf(&text, "%s=%s", name, value);
+    return buf_detach(&text);
+}
+
+/* id: "" if it has no files. */
+static enum outcome send_files(struct cli *cli, char id[SHA256_HEX_BYTES])
+{
+    const char **with = xcalloc((size_t)cli->line.given_count + 1, sizeof *with), *value;
+    size_t       count = 0;
+    enum outcome o;
+
+    for (int at = 0; (value = line_next(&cli->line, WITH_OPTION, &at));)
+        with[count++] = value;
+    *id = 0;
+    o = count ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+    free(with);
+    return o;
+}
+
+/* "NAME=VALUE.. -- PROGRAM ARGUMENT.." is short for "run NAME=VALUE.. arg=PROGRAM arg=ARGUMENT.. program=ID". */
+static enum outcome run_program(struct cli *cli)
+{
+    const struct line given = cli->line;
+    char              id[SHA256_HEX_BYTES], **words;
+    int               count = 0;
+    enum outcome      o = send_files(cli, id);
+
+    if (o)
+        return o;
+    words = xcalloc((size_t)given.operand_count + 3, sizeof *words);
+    words[count++] = xstrdup("run");
+    for (int i = 0; i < given.operand_count; i++)
+        words[count++] =
+            given.operands + i < given.program ? xstrdup(given.operands[i]) : pair_of("arg", given.operands[i]);
+    if (*id)
+        words[count++] = pair_of("program", id);
+    cli->line.operands = (const char **)words;
+    cli->line.operand_count = count;
+    o = run_kind(cli);
+    cli->line = given;
+    while (count)
+        free(words[--count]);
+    free(words);
+    return o;
+}
+
+/* "--" may also just end the options: after a KIND, or before what reads as KIND NAME=VALUE... */
+static bool has_program(const struct line *line)
+{
+    if (!line->program || !*line->program)
+        return false;
+    if (line->program != line->operands)
+        return strchr(line->operands[0], '=');
+    for (int i = 1; i < line->operand_count; i++)
+        if (!strchr(line->operands[i], '=') || *line->operands[i] == '-')
+            return true;
+    return line_has(line, WITH_OPTION) || strchr(line->operands[0], '/');
+}
+
 static enum outcome run(struct cli *cli)
 {
+    for (int i = 0; cli->line.program && cli->line.program[i]; i++) /* they follow the operands in one array */
+        cli->line.operand_count++;
+    if (line_has(&cli->line, WITH_OPTION) && !has_program(&cli->line))
+        return give_up(EXIT_USAGE, "--with needs a program and no KIND, as in: -- python3 fit.py {index}");
     if (line_has(&cli->line, JOBS_OPTION))
         return run_many(cli);
     if (!cli->line.operand_count)
         return give_up(EXIT_USAGE, "submit takes a KIND, or --jobs FILE; `millrace help submit` shows how");
-    return line_has(&cli->line, ARRAY_OPTION) ? run_many(cli) : run_one(cli);
+    return has_program(&cli->line) ? run_program(cli) : run_kind(cli);
 }
 
 const struct verb verb_submit = {
     .name = "submit",
-    .operands = "[KIND [NAME=VALUE...]]",
+    .operands = "[KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]",
     .summary = "Submit a job of any kind, or many, and print the ids",
     .text = "The parameters are those of the kind, and those that every kind takes: timeout=SECONDS of one\n"
             "attempt, deadline=SECONDS until it must have started, attempts=N on errors of its own, group=ID\n"
@@ -241,7 +318,11 @@ const struct verb verb_submit = {
             "makes one job however often it arrived.\n"
             "\n"
             "With --array or --jobs some thousand jobs travel in each call. An id is printed for each, in order.\n"
-            "What is refused is complained of, and the others go on.\n",
+            "What is refused is complained of, and the others go on.\n"
+            "\n"
+            "In place of a KIND, a program may follow \"--\", as for `millrace run`; env=NAME is its environment:\n"
+            "millrace submit --array 1-1000 --with fit.py -- python3 fit.py {index}\n",
+    .takes_program = true,
     .options = options,
     .operands_min = 0,
     .operands_max = -1,

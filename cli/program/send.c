@@ -44,7 +44,7 @@ static enum outcome upload(struct cli *cli, const struct buf *tar)
     return o;
 }
 
-static enum outcome send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES])
+enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES])
 {
     struct buf     tar = {0};
     struct fault   why;
@@ -71,7 +71,7 @@ enum outcome program_send(struct cli *cli, const struct sent_program *program, s
 {
     char         id[SHA256_HEX_BYTES];
     bool         has_files = program->with && *program->with;
-    enum outcome o = has_files ? send_files(cli, program, id) : EXIT_OK;
+    enum outcome o = has_files ? program_send_files(cli, program, id) : EXIT_OK;
 
     if (o)
         return o;

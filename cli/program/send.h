@@ -5,6 +5,7 @@
 
 #include "cli/cli.h"
 #include "common/buf.h"
+#include "common/sha256.h"
 
 /* What the command line says of it. Borrowed. */
 struct sent_program {
@@ -14,6 +15,9 @@ struct sent_program {
     const char *const *arguments;   /* what is run, and its arguments; NULL behind the last */
     bool               is_dry;      /* nothing is sent */
 };
+
+/* Sends its files, at least one, if the fleet lacks them. id: what jobs call them by. Complains where that fails. */
+enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES]);
 
 /* Sends the program if the fleet lacks it, and appends what a job of it is posted to, below /jobs/: "run?program=..".
  * Complains where it cannot be had. */
