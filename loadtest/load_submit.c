@@ -54,8 +54,9 @@ static void lanes_open(struct load *l)
 static void submit_member(const struct load *l, struct lane *lane)
 {
     char request[512];
-    int  len = snprintf(request, sizeof request, "POST /matrix_multiplication?%.42s HTTP/1.1\r\nIdempotency-Key: %.42s-%ld%s",
-                        l->group, l->group, l->sent, strchr(client_matrix_request, '\r'));
+    int  len =
+        snprintf(request, sizeof request, "POST /matrix_multiplication?%.42s HTTP/1.1\r\nIdempotency-Key: %.42s-%ld%s",
+                 l->group, l->group, l->sent, strchr(client_matrix_request, '\r'));
 
     client_send(&lane->client, request, (size_t)len);
 }

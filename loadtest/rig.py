@@ -137,6 +137,11 @@ class Rig:
         self.gateway = self._start(self.daemon("millrace-api", port=self.port, **settings))
         self._wait_daemon(self.gateway, lambda: is_ready(settings.get("metrics_port", self.port)))
 
+    def start_gateway_again(self):
+        """One that ended, on its port."""
+        self.gateway = self._start(self.gateway.program)
+        self._wait_daemon(self.gateway, lambda: is_ready(self.port))
+
     def start_worker(self, slots, cpus=None, **settings):
         """cpus: those it may run on ("0" or "0,1"), None: all."""
         ready = self._folder.file("ready", f"worker-{self._count}")

@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""100,000 tiny jobs from one `millrace submit --array`: until each has its id, and until each is completed."""
+"""100,000 tiny jobs from one `millrace submit --array`: until each has its id, and until each is completed.
 
+Then the same with the gateway killed and started again half way.
+"""
+
+import contextlib
 import json
 import subprocess
 import time
@@ -21,24 +25,26 @@ def run(report: Report, options: Any) -> None:
         with Rig(queue_type) as rig:
             rig.start_gateway()
             rig.start_worker(2)
-            _submit(rig, WARM_JOBS)
+            submit(rig, WARM_JOBS)
             _wait_completed(rig, WARM_JOBS)
             for _ in range(options.rounds):
-                _measure(report, rig)
+                _measure(report, rig, "array")
+                _measure(report, rig, "killed", kill_after=JOBS // 2 - 500)  # the last ids of a call may be buffered
     report.bounded("accept_seconds", report.median("array", "accept_seconds"), at_most=ACCEPT_SECONDS)
+    report.bounded("accept_seconds_killed", report.median("killed", "accept_seconds"), at_most=ACCEPT_SECONDS)
 
 
-def _measure(report: Report, rig: Rig) -> None:
+def _measure(report: Report, rig: Rig, name: str, kill_after: int = 0) -> None:
     before, meter = _jobs(rig)["completed"], measure.CpuMeter(rig.cpu_roles())
     start, cpu = time.monotonic(), meter.start()
-    _submit(rig, JOBS)
+    submit(rig, JOBS, kill_after=kill_after)
     accepted = time.monotonic() - start
     _wait_completed(rig, before + JOBS)
-    done, used = time.monotonic() - start, meter.since(cpu)
+    done, used = time.monotonic() - start, {} if kill_after else meter.since(cpu)
     jobs = _jobs(rig)
     if jobs["accepted"] != before + JOBS or jobs["completed"] != jobs["accepted"]:
         raise Failed(f"{JOBS} jobs were counted as {jobs}")
-    report.measured("array", jobs=JOBS, accept_seconds=accepted, done_seconds=done,
+    report.measured(name, jobs=JOBS, accept_seconds=accepted, done_seconds=done,
                     gateway_rss_mb=measure.memory_mb(rig.gateway.pid)["peak_rss_mb"],
                     **{f"{role}_us": seconds / JOBS * 1e6 for role, seconds in used.items()})
 
@@ -52,11 +58,30 @@ def _jobs(rig: Rig) -> dict[str, int]:
     return counts
 
 
-def _submit(rig: Rig, count: int) -> None:
-    """Every job gets its id."""
-    ended = subprocess.run([built("millrace"), "submit", "hash", "iterations=1", "--array", f"1-{count}", "-f", "-"],
-                           input="{index}", env={**clean_environment(), "MILLRACE_URL": f"http://127.0.0.1:{rig.port}"},
-                           capture_output=True, text=True, check=False)
-    ids = len(set(ended.stdout.split()))
-    if ended.returncode or ids != count:
-        raise Failed(f"{ids} of {count} jobs have an id: {ended.stderr[-300:]}")
+def _kill_gateway(rig: Rig) -> None:
+    """In the middle of the client's next call."""
+    before = _jobs(rig)["accepted"]
+    wait_for(lambda: _jobs(rig)["accepted"] > before + WARM_JOBS, DONE_SECONDS, "more jobs accepted")
+    rig.gateway.kill()
+    rig.start_gateway_again()
+
+
+def submit(rig: Rig, count: int, *more: str, kill_after: int = 0) -> float:
+    """Every job gets its id. kill_after: so many ids, the gateway is killed. Returns the client's peak of MB."""
+    line = [built("millrace"), "submit", "hash", "iterations=1", "--array", f"1-{count}", "-f", "-", *more]
+    ids, peak_mb = set(), 0.0
+    with subprocess.Popen(line, env={**clean_environment(), "MILLRACE_URL": f"http://127.0.0.1:{rig.port}"},
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
+        assert client.stdin and client.stdout
+        client.stdin.write(b"{index}")
+        client.stdin.close()
+        for job in client.stdout:
+            ids.add(job)
+            if len(ids) % 5000 == 1:
+                with contextlib.suppress(OSError, KeyError):  # it may have ended
+                    peak_mb = measure.memory_mb(client.pid)["peak_rss_mb"]
+            if len(ids) == kill_after:
+                _kill_gateway(rig)
+    if client.returncode or len(ids) != count:
+        raise Failed(f"{len(ids)} of {count} jobs have an id; the client ended with {client.returncode}")
+    return peak_mb

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A group of 1,000,000 tiny jobs (quick: 30,000) against groups of 1,000.
+
+Each is submitted by `millrace submit --array`, computed and downloaded in both orders: CPU of gateway and Redis for each
+job. Then single calls are timed. Memory is compared with that for a third of the jobs, as 1,000 fill no buffer.
+"""
+
+import contextlib
+import json
+import statistics
+import time
+import urllib.request
+from collections.abc import Iterator
+from typing import Any
+
+import measure
+from benches import array
+from report import Report
+from rig import Failed, Rig
+
+JOBS, JOBS_QUICK, FEW = 1_000_000, 30_000, 1000
+SMALL_GROUPS = 20  # together, as CPU time is counted in steps of 10 ms
+CALLS = {"view": ("GET", "/groups/{}"), "ends": ("GET", "/groups/{}/ends"), "close": ("POST", "/groups/{}/close"),
+         "list_failed": ("GET", "/jobs?group={}&state=failed"), "retry": ("POST", "/jobs/retry?group={}&state=failed")}
+CALL_REPEATS = 21
+ORDERS = ("ended", "submitted")
+COST, MEMORY = 1.5, 1.2
+
+
+def run(report: Report, options: Any) -> None:
+    jobs = JOBS if options.rounds > 1 else JOBS_QUICK
+    with Rig("quorum") as rig:
+        rig.start_gateway()
+        rig.start_worker(2)
+        _fill(rig, FEW)  # to warm up
+        report.measured("small", **_measure(rig, SMALL_GROUPS, FEW))
+        report.measured("third", client_mb=_fill(rig, jobs // 3)[1], gateway_mb=_gateway_mb(rig))
+        report.measured("large", **_measure(rig, 1, jobs))
+    for field in ("job_us", *(f"results_{order}_us" for order in ORDERS), *(f"{name}_ms" for name in CALLS)):
+        report.paired_ratio(field, "large", "small", field, at_most=COST)
+    for field in "client_mb", "gateway_mb":
+        report.paired_ratio(field, "large", "third", field, at_most=MEMORY)
+
+
+def _gateway_mb(rig: Rig) -> float:
+    return float(measure.memory_mb(rig.gateway.pid)["peak_rss_mb"])
+
+
+def _measure(rig: Rig, count: int, jobs: int) -> dict[str, float]:
+    fields: dict[str, float] = {"jobs": jobs}
+
+    @contextlib.contextmanager
+    def cpu(name: str) -> Iterator[None]:
+        meter = measure.CpuMeter(rig.cpu_roles())
+        start = meter.start()
+        yield
+        used = meter.since(start)
+        fields[name] = (used["gateway"] + used["redis"]) / (count * jobs) * 1e6
+
+    with cpu("job_us"):
+        peaks = dict(_fill(rig, jobs) for _ in range(count))
+    for order in ORDERS:
+        with cpu(f"results_{order}_us"):
+            for group in peaks:
+                _download(rig, group, order, jobs)
+    for name, (method, path) in CALLS.items():
+        fields[f"{name}_ms"] = statistics.median(_call_ms(rig, method, path.format(group)) for _ in range(CALL_REPEATS))
+    return {**fields, "client_mb": max(peaks.values()), "gateway_mb": _gateway_mb(rig)}
+
+
+def _fill(rig: Rig, jobs: int) -> tuple[str, float]:
+    """A group that has ended, and the client's peak of MB."""
+    group = json.loads(rig.call("POST", "/groups")[1])["id"]
+    peak_mb = array.submit(rig, jobs, "--group", group)
+    rig.call("POST", f"/groups/{group}/close")
+    completed = -1
+    while completed < jobs:
+        counts = json.loads(rig.call("GET", f"/groups/{group}?wait=50")[1])["jobs"]
+        if counts["accepted"] != jobs or counts["completed"] == completed:
+            raise Failed(f"a group of {jobs} jobs has {counts}")
+        completed = counts["completed"]
+    return group, peak_mb
+
+
+def _download(rig: Rig, group: str, order: str, jobs: int) -> None:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://127.0.0.1:{rig.port}/groups/{group}/results?order={order}", timeout=60) as answer:
+        lines = sum(piece.count(b"\n") for piece in iter(lambda: answer.read(1 << 16), b""))
+    if lines != jobs:
+        raise Failed(f"{jobs} jobs gave {lines} results")
+
+
+def _call_ms(rig: Rig, method: str, path: str) -> float:
+    start = time.monotonic()
+    status, answer = rig.call(method, path)
+    if status >= 300:
+        raise Failed(f"{method} {path} was answered by {status}: {answer[:300]}")
+    return (time.monotonic() - start) * 1000
