@@ -55,6 +55,10 @@ struct gateway {
     struct losses     *losses;
     struct works      *works;
     struct timetable  *timetable;
+    struct joiner     *joiner;
+
+    struct schedule_copy *schedule_copy;
+
     struct callbacks  *callbacks; /* NULL without MILLRACE_CALLBACK_HOSTS */
     struct outputs    *outputs;
     struct keeper     *keeper;
@@ -251,6 +255,19 @@ void           losses_stop(struct losses *l); /* when broker and store call nobo
 struct works *works_new(struct gateway *gw);
 void          works_kick(struct works *w); /* there may be something to do */
 void          works_stop(struct works *w); /* when the store calls nobody back any more; accepts NULL */
+
+/* join.c */
+struct joiner *joiner_new(struct gateway *gw);
+void           joiner_kick(struct joiner *j); /* there may be results to join */
+void           joiner_stop(struct joiner *j); /* after the store has closed, before the blobs stop; accepts NULL */
+
+/* schedule_copy.c */
+struct schedule_copy *schedule_copy_new(struct gateway *gw);
+/* Reads what has changed in the store, which is up; in a new epoch it writes the copy back first. */
+void schedule_copy_update(struct schedule_copy *c);
+/* fields: as the store has answered them; "" of a schedule that was deleted. */
+void schedule_copy_note(struct schedule_copy *c, const char *id, const char *fields);
+void schedule_copy_free(struct schedule_copy *c); /* after the store has closed; accepts NULL */
 
 /* timetable.c */
 struct timetable *timetable_new(struct gateway *gw);

@@ -388,6 +388,8 @@ static enum err gateway_start(struct gateway *gw, struct fault *why)
     gw->history = history_new(gw);
     gw->followers = followers_new(gw);
     gw->sweep = gw->blobs ? sweep_new(gw) : NULL;
+    gw->joiner = joiner_new(gw);
+    gw->schedule_copy = schedule_copy_new(gw);
     gw->timetable = timetable_new(gw);
     if (*gw->settings.callback_hosts)
         e = callbacks_new(gw, &gw->callbacks, why);
@@ -424,6 +426,8 @@ static void gateway_stop(struct gateway *gw)
     works_stop(gw->works);
     callbacks_stop(gw->callbacks);
     timetable_stop(gw->timetable);
+    schedule_copy_free(gw->schedule_copy);
+    joiner_stop(gw->joiner);
     history_stop(gw->history);
     blob_store_stop(gw->blobs); /* likewise; every request has its answer now */
     http_stop(gw->http);

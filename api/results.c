@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* results.c - GET /groups/ID/results: what the jobs of a group gave, one after the other in the order in which they
- * ended, as lines of JSON or as a tar.
+ * ended or were submitted, as lines of JSON or as a tar.
  *
  *   ends of the group, PAGE at a time -> record and result of each -> entries -> client
  *
@@ -41,6 +41,8 @@ struct results {
     uv_timer_t      timer;
     int             holders; /* the request, its answer, and what was asked of the store; the timer is closed last */
     bool            is_tar, is_following;
+    bool            is_ordered; /* by their submits; then cursor stands for after */
+    char            cursor[STORE_CURSOR_BYTES];
     int64_t         after; /* the end up to which all was asked for */
     struct part     page[PAGE];
     int             count, asked, at; /* of the page: entries, those without an answer, the one that is sent */
@@ -124,7 +126,7 @@ static bool was_told(struct results *s, const struct record *record)
     char  *id;
     void **found;
 
-    if (record->attempt < 2 && record->queued_ms == record->created_ms)
+    if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))
         return false;
     id = xstrdup(record->id);
     found = tsearch(id, &s->told, compare);
@@ -167,30 +169,24 @@ static void on_time(uv_timer_t *timer)
     let_go(s);
 }
 
-static void on_page(void *ctx, const struct store_reply *reply)
+static void ask_result(struct results *s, const char *id)
 {
-    struct results *s = ctx;
+    struct part *e = &s->page[s->count++];
 
-    s->asked = 0;
-    s->is_last =
-        reply->answer == STORE_OK && !reply->record_count && (!s->is_following || reply->set->state == SET_ENDED);
-    if (reply->answer != STORE_OK || (!reply->record_count && !s->is_last && s->gw->is_stopping)) {
+    *e = (struct part){.results = s};
+    snprintf(e->id, sizeof e->id, "%s", id);
+    s->asked++;
+    s->holders++;
+    store_result(s->gw->store, e->id, false, on_result, e);
+}
+
+/* The store has said which jobs come next. must_wait: none for now. */
+static void end_page(struct results *s, const struct store_reply *reply, bool must_wait)
+{
+    s->asked--;
+    if (reply->answer != STORE_OK || (must_wait && s->gw->is_stopping)) {
         s->is_broken = true;
-    } else if (reply->record_count) {
-        s->after = reply->position;
-        for (size_t i = 0; i < reply->record_count; i++) {
-            struct part *e = &s->page[s->count];
-
-            if (reply->records[i].state == JOB_STATE_COUNT)
-                continue;
-            *e = (struct part){.results = s};
-            memcpy(e->id, reply->records[i].id, sizeof e->id);
-            s->count++;
-            s->asked++;
-            s->holders++;
-            store_result(s->gw->store, e->id, false, on_result, e);
-        }
-    } else if (!s->is_last && s->request) {
+    } else if (must_wait && s->request) {
         s->asked = 1;
         s->holders++;
         uv_timer_start(&s->timer, on_time, AGAIN_MS, 0);
@@ -200,11 +196,41 @@ static void on_page(void *ctx, const struct store_reply *reply)
     let_go(s);
 }
 
+static void on_ends(void *ctx, const struct store_reply *reply)
+{
+    struct results *s = ctx;
+
+    s->is_last =
+        reply->answer == STORE_OK && !reply->record_count && (!s->is_following || reply->set->state == SET_ENDED);
+    if (reply->record_count)
+        s->after = reply->position;
+    for (size_t i = 0; i < reply->record_count; i++)
+        if (reply->records[i].state != JOB_STATE_COUNT)
+            ask_result(s, reply->records[i].id);
+    end_page(s, reply, !reply->record_count && !s->is_last);
+}
+
+static void on_ordered(void *ctx, const struct store_reply *reply)
+{
+    struct results *s = ctx;
+
+    if (reply->item_count) {
+        s->is_last = !strcmp(reply->items->id, "over");
+        snprintf(s->cursor, sizeof s->cursor, "%s", (const char *)reply->items->data);
+    }
+    for (size_t i = 1; i < reply->item_count; i++)
+        ask_result(s, reply->items[i].id);
+    end_page(s, reply, reply->item_count == 1 && !strcmp(reply->items->id, "wait"));
+}
+
 static void ask_page(struct results *s)
 {
     s->asked = 1;
     s->holders++;
-    store_set_ends(s->gw->store, s->id, s->after, PAGE, false, on_page, s);
+    if (s->is_ordered)
+        store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
+    else
+        store_set_ends(s->gw->store, s->id, s->after, PAGE, false, on_ends, s);
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
@@ -348,7 +374,7 @@ static int64_t read_out(void *ctx, uint64_t offset, char *out, size_t len)
     (void)offset;
     if (s->sent == s->out.len) {
         s->sent = s->out.len = 0;
-        while (!s->out.len && go_on(s))
+        while (s->out.len < len && go_on(s))
             ;
     }
     if (!s->out.len)
@@ -371,6 +397,8 @@ static void on_group(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_GONE) {
         answer_no_group(r, s->id);
+    } else if (reply->answer == STORE_REFUSED) {
+        request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired");
     } else if (reply->answer != STORE_OK) {
         answer_store_trouble(r, reply->answer);
     } else {
@@ -391,6 +419,18 @@ static void results_start(struct request *r)
     request_set_state(r, s);
 }
 
+static enum err read_order(struct request *r, struct results *s, struct fault *why)
+{
+    const char *order = request_query(r, "order"), *after = request_query(r, "after");
+
+    s->is_ordered = order && !strcmp(order, "submitted");
+    if (order && !s->is_ordered && strcmp(order, "ended") != 0)
+        return fault_set(why, ERR_PARAM, "order is '%.40s'; it can be ended or submitted", order);
+    if (after && !(s->is_ordered && query_id(after, s->cursor)))
+        return fault_set(why, ERR_PARAM, "after takes the id of a job, and needs order=submitted");
+    return ERR_OK;
+}
+
 static void results_end(struct request *r)
 {
     struct results *s = request_state(r);
@@ -403,13 +443,18 @@ static void results_end(struct request *r)
         e = fault_set(&why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
     if (!e)
         e = query_number(r, "follow", &follow, &why);
+    if (!e)
+        e = read_order(r, s, &why);
     if (e) {
         request_fail_why(r, &why);
         return;
     }
     s->is_following = follow;
     s->is_tar = accept && strstr(accept, "application/x-tar");
-    store_set_get(s->gw->store, s->id, false, on_group, r);
+    if (*s->cursor)
+        store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
+    else
+        store_set_get(s->gw->store, s->id, false, on_group, r);
 }
 
 static void results_gone(struct request *r)

@@ -36,6 +36,8 @@ static bool check_reply(struct request *r, const struct store_reply *reply)
 {
     if (reply->answer == STORE_GONE)
         answer_no_schedule(r, request_segment(r));
+    else if (reply->answer == STORE_MISMATCH)
+        request_fail(r, ERR_KEY_REUSED, "the first request with this key had another schedule");
     else if (reply->answer == STORE_FULL)
         request_fail(
             r, ERR_STORE_FULL,
@@ -59,6 +61,25 @@ static void on_schedule(void *ctx, const struct store_reply *reply)
 {
     if (check_reply(ctx, reply))
         answer_schedule(ctx, 200, reply);
+}
+
+/* What a client is told was changed is in this gateway's copy already. */
+static void note_change(struct request *r, const struct store_reply *reply, bool is_deleted)
+{
+    if (reply->answer == STORE_OK)
+        schedule_copy_note(request_gateway(r)->schedule_copy, reply->items->id, is_deleted ? "" : reply->items->data);
+}
+
+static void on_changed(void *ctx, const struct store_reply *reply)
+{
+    note_change(ctx, reply, false);
+    on_schedule(ctx, reply);
+}
+
+static void on_deleted(void *ctx, const struct store_reply *reply)
+{
+    note_change(ctx, reply, true);
+    on_schedule(ctx, reply);
 }
 
 /* ---- POST /schedules ---------------------------------------------------------------------- */
@@ -96,12 +117,13 @@ static void on_made(void *ctx, const struct store_reply *reply)
 
     if (!check_reply(ctx, reply))
         return;
+    note_change(ctx, reply, false);
     snprintf(path, sizeof path, "/schedules/%s", reply->items->id);
     request_add_header(ctx, "Location", path);
     answer_schedule(ctx, 201, reply);
 }
 
-static void make(struct request *r, const struct schedule *s, int64_t due_ms)
+static void make(struct request *r, const struct schedule *s, int64_t due_ms, const char *key)
 {
     char        id[JOB_ID_BYTES], due[MS_BYTES];
     const char *sender = request_caller(r)->name;
@@ -111,7 +133,7 @@ static void make(struct request *r, const struct schedule *s, int64_t due_ms)
     snprintf(due, sizeof due, "%lld", (long long)due_ms);
     schedule_put_text(s, &text);
     store_schedule(request_gateway(r)->store,
-                   (const char *const[]){"make", id, text.data, sender ? sender : "", due, NULL}, on_made, r);
+                   (const char *const[]){"make", id, text.data, sender ? sender : "", due, key, NULL}, on_made, r);
     buf_free(&text);
 }
 
@@ -120,9 +142,12 @@ static void post_end(struct request *r)
     const struct buf *body = request_state(r);
     struct schedule  *s = NULL;
     int64_t           due_ms = 0;
+    char              key[IDEMPOTENCY_BYTES] = "";
     struct fault      why;
     enum err          e = query_only(r, &why);
 
+    if (!e)
+        e = submit_copy_header(r, "Idempotency-Key", key, sizeof key, &why);
     if (!e)
         e = schedule_read(body->len ? body->data : "", body->len, &s, &why);
     if (!e)
@@ -134,7 +159,7 @@ static void post_end(struct request *r)
     if (e)
         request_fail_why(r, &why);
     else
-        make(r, s, due_ms);
+        make(r, s, due_ms, key);
     schedule_free(s);
 }
 
@@ -190,8 +215,8 @@ static void ask(struct request *r, const char *verb, store_fn *fn)
 }
 
 static void get_end(struct request *r) { ask(r, "get", on_schedule); }
-static void pause_end(struct request *r) { ask(r, "pause", on_schedule); }
-static void delete_end(struct request *r) { ask(r, "forget", on_schedule); }
+static void pause_end(struct request *r) { ask(r, "pause", on_changed); }
+static void delete_end(struct request *r) { ask(r, "forget", on_deleted); }
 
 /* The schedule of a reply, and its fields; NULL after an answer. */
 static struct schedule *read_reply(struct request *r, const struct store_reply *reply, json_t **fields)
@@ -222,7 +247,7 @@ static void on_paused(void *ctx, const struct store_reply *reply)
         return;
     snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
     store_schedule(request_gateway(r)->store, (const char *const[]){"resume", request_segment(r), due, NULL},
-                   on_schedule, r);
+                   on_changed, r);
     json_decref(fields);
     schedule_free(s);
 }

@@ -144,6 +144,7 @@ static void on_timer(uv_timer_t *timer)
 
     if (all->is_asking || all->gw->is_stopping || !store_is_up(all->gw->store))
         return;
+    schedule_copy_update(all->gw->schedule_copy);
     all->is_asking = true;
     store_schedule(all->gw->store, (const char *const[]){"take", BATCH, NULL}, on_taken, all);
 }

@@ -39,6 +39,8 @@ static void on_step(void *ctx, const struct store_reply *reply)
     struct works *w = ctx;
 
     w->is_asking = false;
+    if (reply->answer == STORE_OK && !strcmp(reply->last_id, "look"))
+        joiner_kick(w->gw->joiner);
     if (reply->answer == STORE_OK && *reply->last_id)
         wait(w, reply->has_more ? reply->last_id : "", work_rest_ms(w->asked_ms));
     else

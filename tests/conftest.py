@@ -9,6 +9,7 @@
                      the same for tests that share one fleet, which saves the
                      start of its programs and the making of its queues
     renewed_fleet    such a one with a gateway, as new: without jobs and blobs
+    working_fleet    the same with a worker
     start_fleet      makes one more beside it, with a gateway: for other settings,
                      and for programs that a test stops
     small_disk       a folder that is full soon
@@ -126,6 +127,12 @@ def renewed_fleet(standing_fleet):
             if running not in standing:
                 running.stop()
         group[:] = [running for running in group if running in standing]
+
+
+@pytest.fixture
+def working_fleet(renewed_fleet):
+    renewed_fleet.start_worker()
+    return renewed_fleet
 
 
 @pytest.fixture

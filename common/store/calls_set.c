@@ -48,6 +48,17 @@ void store_set_ends(struct store *s, const char *id, int64_t after, int64_t coun
     call_run(c);
 }
 
+void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
+                       void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_group_order, id, fn, ctx);
+
+    call_text(c, cursor);
+    call_int(c, count);
+    call_int(c, follow);
+    call_run(c);
+}
+
 static void close_set(struct store *s, const char *id, int cancel_count, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_close, id, fn, ctx);

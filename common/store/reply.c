@@ -402,6 +402,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_environments:
     case SCRIPT_callback_take:
     case SCRIPT_schedule:
+    case SCRIPT_group_order:
+    case SCRIPT_join:
         return read_items(r, 1, out);
     case SCRIPT_replay:
         if (reply->answer != STORE_OK)

@@ -231,6 +231,16 @@ void store_set_make(struct store *s, const char *id, const char *name, const cha
 /* watch: asks for the event when it has ended. OK with the set, GONE, DOWN. */
 void store_set_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx);
 
+#define STORE_CURSOR_BYTES 96 /* with the NUL, of the next two calls */
+
+/* Up to count ended members in the order of their submits; lua/group_order.lua explains cursor and follow. OK with
+ * items: how it goes on and the next cursor, then the members; GONE, REFUSED (the cursor is no member), DOWN. */
+void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
+                       void *ctx);
+
+/* words: a verb of lua/join.lua and its arguments, NULL after the last. OK with items, GONE, DOWN. */
+void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
+
 /* Up to count members that ended behind this position (0: the beginning), in the order in which they did. watch: where
  * there is none, asks for the event when there is one, or the set has ended. OK with records, position and the set's
  * state; GONE, DOWN. */
@@ -253,7 +263,7 @@ void store_callback_take(struct store *s, int64_t count, store_fn *fn, void *ctx
 void store_callback_done(struct store *s, const char *key, const char *mark, int64_t wait_ms, const char *called,
                          store_fn *fn, void *ctx);
 
-/* ---- gateway: schedules (calls_schedule.c) -------------------------------------- */
+/* ---- gateway: schedules (calls_verbs.c) -------------------------------------- */
 
 /* words: a verb of schedule.lua and its arguments, up to NULL. OK with items: of each schedule its id, and a JSON
  * object of its fields; GONE, FULL, DOWN. */

@@ -3,6 +3,8 @@
 
 import hashlib
 import io
+import json
+import pathlib
 
 from PIL import Image
 import pytest
@@ -150,6 +152,28 @@ def test_a_large_result_is_passed_on_as_it_lies(fleet):
     assert fleet.call("DELETE", f"/jobs/{turned}/result").status_code == 204
     late = fleet.wait_end(fleet.submit("image", ops="rotate:270", result_of=turned))
     assert late["error"]["code"] == "after-failed" and "no result" in late["error"]["detail"]
+
+
+def test_results_of_any_number_and_size_are_joined(fleet):
+    picture = io.BytesIO()
+    Image.effect_noise((1200, 1200), 90).save(picture, "PNG")
+    large = fleet.submit("image", picture.getvalue(), ops="rotate:90")
+    group = fleet.call("POST", "/groups").json()["id"]
+    line = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "1-1200"}
+    first = json.loads(fleet.call("POST", f"/groups/{group}/jobs", json=line).text.splitlines()[0])["id"]
+    fleet.call("POST", f"/groups/{group}/close")
+    total = fleet.submit("hash", iterations=1, result_of=f"{large},{group},{large}")
+    assert fleet.wait_end(total)["state"] == "completed", fleet.job(total)
+    edge, parts = fleet.result(large).content, b"".join(hashlib.sha512(b"%d" % i).digest() for i in range(1, 1201))
+    assert len(edge) > 1 << 20 and fleet.result(total).json()["value"] == hashlib.sha512(edge + parts + edge).hexdigest()
+
+    fleet.call("DELETE", f"/jobs/{first}/result")
+    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), first)
+    fleet.servers.store().delete(f"job:{first}")  # as when it expires
+    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), group)
+    for path in pathlib.Path(fleet.blob_dir).rglob(f"{large}*"):
+        path.unlink()
+    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{large}"), "cannot be joined")
 
 
 def test_a_deadline_goes_on_while_it_waits(fleet, first):

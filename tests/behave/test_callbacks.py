@@ -92,6 +92,13 @@ def test_a_receiver_that_fails_is_told_again(fleet: Any) -> None:
         assert [event["again_s"] for event in failed] == [2, 4]
 
 
+def test_a_receiver_that_fails_half_of_the_time_hears_of_each_end(fleet: Any) -> None:
+    with Receiver(*[500, 204] * 15) as receiver:
+        jobs = [fleet.submit("hash", b"x", iterations=1, callback=receiver.url) for _ in range(20)]
+        eventually(lambda: all("error" not in called(fleet, job)["called"] for job in jobs), deadline=30)
+        assert sorted(body["id"] for body in receiver.bodies()) == sorted(jobs) and len(receiver.got) == 20 + 15
+
+
 def test_a_host_that_does_not_answer_keeps_no_other_waiting(fleet: Any) -> None:
     """It takes connections, and then is silent."""
     with socket.create_server(("127.0.0.1", 0)) as silent, Receiver() as receiver:

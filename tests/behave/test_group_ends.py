@@ -8,20 +8,9 @@ import json
 import tarfile
 
 import pytest
+import requests
 
 from harness import eventually, refused
-
-
-@pytest.fixture
-def gateway(renewed_fleet):
-    """A fleet without a worker."""
-    return renewed_fleet
-
-
-@pytest.fixture
-def fleet(gateway):
-    gateway.start_worker()
-    return gateway
 
 
 def make(fleet, **params):
@@ -61,8 +50,8 @@ def results(fleet, group, **more):
     return [json.loads(line) for line in answer.text.splitlines()]
 
 
-def test_one_failed_job_cancels_the_others(gateway):
-    fleet = gateway
+def test_one_failed_job_cancels_the_others(renewed_fleet):
+    fleet = renewed_fleet
     fleet.start_worker(MILLRACE_KINDS="image")  # else one of the others may keep the slot
     group = make(fleet, on_fail="stop")
     assert view(fleet, group)["on_fail"] == "stop"
@@ -74,8 +63,8 @@ def test_one_failed_job_cancels_the_others(gateway):
     refused(fleet.call("POST", "/jobs/spin", params={"seconds": 0, "group": group}), 409, "wrong-state")
 
 
-def test_a_group_takes_as_many_failures_as_it_was_told(gateway):
-    fleet = gateway
+def test_a_group_takes_as_many_failures_as_it_was_told(renewed_fleet):
+    fleet = renewed_fleet
     fleet.start_worker(MILLRACE_KINDS="image,hash")
     group = make(fleet, on_fail="3")
     submit(fleet, group, BAD_IMAGE, BAD_IMAGE, hashes(1, 1))
@@ -85,15 +74,17 @@ def test_a_group_takes_as_many_failures_as_it_was_told(gateway):
     assert ended(fleet, group)["jobs"]["cancelled"] == 1
 
 
-def test_on_fail_is_checked(gateway):
+def test_on_fail_is_checked(renewed_fleet):
+    fleet = renewed_fleet
     for wrong in "0", "never", "-1", "":
-        refused(gateway.call("POST", "/groups", params={"on_fail": wrong}), 400, "bad-parameter", "on_fail")
-    assert gateway.call("POST", "/groups", json={"on_fail": "stop"}).json()["on_fail"] == "stop"
-    assert gateway.call("POST", "/groups").json()["on_fail"] == "continue"
+        refused(fleet.call("POST", "/groups", params={"on_fail": wrong}), 400, "bad-parameter", "on_fail")
+    assert fleet.call("POST", "/groups", json={"on_fail": "stop"}).json()["on_fail"] == "stop"
+    assert fleet.call("POST", "/groups").json()["on_fail"] == "continue"
 
 
-def test_all_that_failed_run_again(fleet):
+def test_all_that_failed_run_again(working_fleet):
     """What the group says of errors is about those that are failed now."""
+    fleet = working_fleet
     group = make(fleet)
     submit(fleet, group, BAD_IMAGE, BAD_IMAGE, hashes(1, 3))
     close(fleet, group)
@@ -106,7 +97,8 @@ def test_all_that_failed_run_again(fleet):
     assert len(results(fleet, group)) == 5
 
 
-def test_results_come_as_lines(fleet):
+def test_results_come_as_lines(working_fleet):
+    fleet = working_fleet
     group = make(fleet)
     ids = submit(fleet, group, hashes(1, 100), BAD_IMAGE, {"kind": "matrix", "input": {"A": [[1, 2]], "B": [[3], [4]]}})
     close(fleet, group)
@@ -119,8 +111,9 @@ def test_results_come_as_lines(fleet):
     assert found[ids[101]]["result"] == {"C": [[11]]}
 
 
-def test_results_come_as_they_end(fleet):
+def test_results_come_as_they_end(working_fleet):
     """Until the group has ended, if that is asked for."""
+    fleet = working_fleet
     group = make(fleet)
     first, = submit(fleet, group, hashes(1, 1))
     eventually(lambda: len(results(fleet, group)) == 1)
@@ -133,7 +126,8 @@ def test_results_come_as_they_end(fleet):
         assert list(lines) == []
 
 
-def test_a_job_that_runs_again_comes_when_it_has_ended_again(fleet):
+def test_a_job_that_runs_again_comes_when_it_has_ended_again(working_fleet):
+    fleet = working_fleet
     group = make(fleet)
     again, last = submit(fleet, group, BAD_IMAGE, hashes(1, 1))
     assert [fleet.wait_end(job)["state"] for job in (again, last)] == ["failed", "completed"]
@@ -147,8 +141,42 @@ def test_a_job_that_runs_again_comes_when_it_has_ended_again(fleet):
         assert [json.loads(line)["id"] for line in lines] == [again]
 
 
-def test_results_come_as_a_tar(fleet):
+def test_results_come_in_the_order_of_the_submits(working_fleet):
+    fleet = working_fleet
+    group = make(fleet)
+    late, = submit(fleet, group, {"kind": "spin", "params": {"seconds": 0, "delay": 600}})
+    submit(fleet, make(fleet), hashes(1, 1100))  # whole steps without a member
+    others = submit(fleet, group, hashes(1, 100))
+    eventually(lambda: [line["id"] for line in results(fleet, group, params={"order": "submitted"})] == others)
+    with fleet.call("GET", f"/groups/{group}/results?order=submitted&follow=1", stream=True) as answer:
+        close(fleet, group)
+        fleet.call("DELETE", f"/jobs/{late}")
+        assert [json.loads(line)["id"] for line in answer.iter_lines()] == [late, *others]
+    path = f"/groups/{group}/results"
+    refused(fleet.call("GET", f"{path}?order=size"), 400, "bad-parameter", "submitted")
+    refused(fleet.call("GET", f"{path}?after={late}"), 400, "bad-parameter", "order=submitted")
+    refused(fleet.call("GET", f"{path}?order=submitted&after={group}"), 404, "not-found", "no job of this group")
+
+
+def test_a_download_whose_gateway_dies_is_an_error_and_can_be_continued(working_fleet):
+    fleet = working_fleet
+    group, dying = make(fleet), fleet.start_gateway()
+    jobs = submit(fleet, group, hashes(1, 50), {"kind": "spin", "params": {"seconds": 0, "delay": 600}}, hashes(51, 99))
+    close(fleet, group)
+    params = {"order": "submitted", "follow": 1}
+    with fleet.call("GET", f"/groups/{group}/results", dying, params=params, stream=True) as answer:
+        lines = answer.iter_lines(chunk_size=1)
+        got = [json.loads(next(lines))["id"] for _ in range(50)]
+        dying.kill9()
+        with pytest.raises(requests.exceptions.ChunkedEncodingError):
+            next(lines)
+    fleet.call("DELETE", f"/jobs/{jobs[50]}")
+    assert got + [line["id"] for line in results(fleet, group, params={**params, "after": got[-1]})] == jobs
+
+
+def test_results_come_as_a_tar(working_fleet):
     """Small ones from the records, and one from a blob."""
+    fleet = working_fleet
     group = make(fleet)
     product = {"kind": "matrix", "input": {"A": {"random": {"rows": 100, "cols": 3, "seed": 1}},
                                            "B": {"random": {"rows": 3, "cols": 100, "seed": 2}}}}
@@ -163,7 +191,8 @@ def test_results_come_as_a_tar(fleet):
     assert files[ids[71]] == fleet.result(ids[71], headers={"Accept": "application/x-npy"}).content
 
 
-def test_other_results_are_base64(fleet, tmp_path):
+def test_other_results_are_base64(working_fleet, tmp_path):
+    fleet = working_fleet
     group = make(fleet)
     spun, = submit(fleet, group, {"kind": "spin", "params": {"seconds": 0}})
     picture = fleet.submit("image", PNG, group=group)
@@ -177,9 +206,10 @@ def test_other_results_are_base64(fleet, tmp_path):
 PNG = base64.b64decode("iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNgAAAAAgABSK+kcQAAAABJRU5ErkJggg==")
 
 
-def test_a_group_that_is_not_there_has_no_results(gateway):
-    refused(gateway.call("GET", "/groups/none/results"), 404, "not-found")
-    refused(gateway.call("GET", "/groups/019b0000-0000-7000-8000-000000000000/results"), 404, "not-found")
-    group = make(gateway)
-    assert results(gateway, group) == []
-    refused(gateway.call("GET", f"/groups/{group}/results?follow=2"), 400, "bad-parameter", "follow")
+def test_a_group_that_is_not_there_has_no_results(renewed_fleet):
+    fleet = renewed_fleet
+    refused(fleet.call("GET", "/groups/none/results"), 404, "not-found")
+    refused(fleet.call("GET", "/groups/019b0000-0000-7000-8000-000000000000/results"), 404, "not-found")
+    group = make(fleet)
+    assert results(fleet, group) == []
+    refused(fleet.call("GET", f"/groups/{group}/results?follow=2"), 400, "bad-parameter", "follow")

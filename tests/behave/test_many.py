@@ -20,18 +20,6 @@ def digest(data, iterations=1):
     return data.hex()
 
 
-@pytest.fixture
-def gateway(renewed_fleet):
-    """A fleet without a worker."""
-    return renewed_fleet
-
-
-@pytest.fixture
-def fleet(gateway):
-    gateway.start_worker()
-    return gateway
-
-
 def send(fleet, lines, path="/jobs", gateway=None, **more):
     """The answers as dicts; a line may be a dict or a text."""
     body = "".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines)
@@ -49,7 +37,8 @@ def value(fleet, answer):
     return fleet.result(answer["id"], params={"wait": 30}).json()["value"]
 
 
-def test_each_line_is_a_job_and_gets_its_answer_in_order(fleet):
+def test_each_line_is_a_job_and_gets_its_answer_in_order(working_fleet):
+    fleet = working_fleet
     answers = send(fleet, [hash_of(f"text {i}") for i in range(3000)])
     assert [answer["number"] for answer in answers] == list(range(1, 3001))
     assert len({answer["id"] for answer in answers}) == 3000
@@ -58,8 +47,9 @@ def test_each_line_is_a_job_and_gets_its_answer_in_order(fleet):
     eventually(lambda: fleet.assert_adds_up()["completed"] == 3000)
 
 
-def test_a_wrong_line_spoils_no_other(gateway):
-    answers = send(gateway, [
+def test_a_wrong_line_spoils_no_other(renewed_fleet):
+    fleet = renewed_fleet
+    answers = send(fleet, [
         hash_of("a"), "{no json", "", "[]", {"kind": "none"}, {"params": {}}, hash_of("b", more=1),
         {"kind": "hash", "params": {"iterations": 0}, "input": "c"}, hash_of("d", base64="ZA=="),
         hash_of("e", array="2-1"),
@@ -70,10 +60,11 @@ def test_a_wrong_line_spoils_no_other(gateway):
     assert errors == [None, "bad-json", "bad-json", "not-found", "bad-parameter", "bad-parameter", "bad-parameter",
                       "bad-parameter", "bad-parameter", "bad-json", "bad-body", "too-large", None], answers
     assert "iterations" in answers[6]["error"]["detail"] and answers[6]["error"]["status"] == 400
-    assert gateway.stats()["jobs"]["accepted"] == 2
+    assert fleet.stats()["jobs"]["accepted"] == 2
 
 
-def test_inputs_come_as_text_bytes_json_or_a_blob(fleet):
+def test_inputs_come_as_text_bytes_json_or_a_blob(working_fleet):
+    fleet = working_fleet
     blob = fleet.call("PUT", "/blobs", data=b"a file").json()["id"]
     one = {"kind": "hash", "params": {"iterations": "2"}}
     answers = send(fleet, [{**one, "input": "a text"}, {**one, "base64": base64.b64encode(b"\0\xff").decode()},
@@ -86,7 +77,8 @@ def test_inputs_come_as_text_bytes_json_or_a_blob(fleet):
     assert answers[5]["error"]["code"] == "no-blob"
 
 
-def test_an_array_is_a_job_for_each_number(fleet):
+def test_an_array_is_a_job_for_each_number(working_fleet):
+    fleet = working_fleet
     answers = send(fleet, [hash_of("{index}"), hash_of("no. {index} of {index}", array="8-1007"),
                            {"kind": "hash", "params": {"iterations": "{index}"}, "array": "2-3"}])
     assert len(answers) == 1003
@@ -96,18 +88,20 @@ def test_an_array_is_a_job_for_each_number(fleet):
     assert value(fleet, answers[1002]) == digest(b"", 3)
 
 
-def test_lines_that_are_sent_again_are_the_same_jobs(gateway):
+def test_lines_that_are_sent_again_are_the_same_jobs(renewed_fleet):
+    fleet = renewed_fleet
     lines, key = [hash_of(f"{i}") for i in range(100)], {"Idempotency-Key": "monday"}
-    first = send(gateway, lines, headers=key)
-    other = gateway.start_gateway()
-    assert send(gateway, lines, headers=key, gateway=other) == first
-    assert send(gateway, lines[60:], headers=key, path="/jobs?first=61") == first[60:]
-    assert gateway.stats()["jobs"]["accepted"] == 100
-    assert send(gateway, [hash_of("other")], headers=key)[0]["id"] not in {answer["id"] for answer in first}
-    assert gateway.stats()["jobs"]["accepted"] == 101
+    first = send(fleet, lines, headers=key)
+    other = fleet.start_gateway()
+    assert send(fleet, lines, headers=key, gateway=other) == first
+    assert send(fleet, lines[60:], headers=key, path="/jobs?first=61") == first[60:]
+    assert fleet.stats()["jobs"]["accepted"] == 100
+    assert send(fleet, [hash_of("other")], headers=key)[0]["id"] not in {answer["id"] for answer in first}
+    assert fleet.stats()["jobs"]["accepted"] == 101
 
 
-def test_jobs_that_ran_do_not_run_again_when_they_are_sent_again(fleet):
+def test_jobs_that_ran_do_not_run_again_when_they_are_sent_again(working_fleet):
+    fleet = working_fleet
     lines = [hash_of("{index}", array="1-500"), {"kind": "spin", "params": {"seconds": 0}}]  # with a record or without
     key = {"Idempotency-Key": "k"}
     first = send(fleet, lines, headers=key)
@@ -120,25 +114,28 @@ def test_jobs_that_ran_do_not_run_again_when_they_are_sent_again(fleet):
     assert fleet.assert_adds_up()["completed"] == 502
 
 
-def test_all_join_a_group(gateway):
-    group = gateway.call("POST", "/groups").json()["id"]
-    answers = send(gateway, [hash_of("x", array="1-300")], path=f"/groups/{group}/jobs")
-    assert gateway.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 300 == len(answers)
-    gateway.call("POST", f"/groups/{group}/close")
-    assert send(gateway, [hash_of("x")], path=f"/groups/{group}/jobs")[0]["error"]["code"] == "wrong-state"
-    refused(gateway.call("POST", "/groups/none/jobs", data="{}"), 404, "not-found")
+def test_all_join_a_group(renewed_fleet):
+    fleet = renewed_fleet
+    group = fleet.call("POST", "/groups").json()["id"]
+    answers = send(fleet, [hash_of("x", array="1-300")], path=f"/groups/{group}/jobs")
+    assert fleet.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 300 == len(answers)
+    fleet.call("POST", f"/groups/{group}/close")
+    assert send(fleet, [hash_of("x")], path=f"/groups/{group}/jobs")[0]["error"]["code"] == "wrong-state"
+    refused(fleet.call("POST", "/groups/none/jobs", data="{}"), 404, "not-found")
 
 
-def test_the_call_itself_is_checked(gateway):
-    refused(gateway.call("POST", "/jobs?first=0", data="{}"), 400, "bad-parameter", "first")
-    refused(gateway.call("POST", "/jobs?frist=1", data="{}"), 400, "bad-parameter", "frist")
-    refused(gateway.call("POST", "/jobs", data="{}", headers={"Idempotency-Key": "x" * 240}), 400, "bad-request")
-    assert send(gateway, []) == []
+def test_the_call_itself_is_checked(renewed_fleet):
+    fleet = renewed_fleet
+    refused(fleet.call("POST", "/jobs?first=0", data="{}"), 400, "bad-parameter", "first")
+    refused(fleet.call("POST", "/jobs?frist=1", data="{}"), 400, "bad-parameter", "frist")
+    refused(fleet.call("POST", "/jobs", data="{}", headers={"Idempotency-Key": "x" * 240}), 400, "bad-request")
+    assert send(fleet, []) == []
 
 
-def test_answers_come_while_lines_are_still_being_sent(gateway):
+def test_answers_come_while_lines_are_still_being_sent(renewed_fleet):
     """More than any buffer between the two holds; who does not read cannot send for ever."""
-    url = urllib.parse.urlsplit(gateway.gateways[0].url)
+    fleet = renewed_fleet
+    url = urllib.parse.urlsplit(fleet.gateways[0].url)
     line = json.dumps(hash_of("x" * 40)).encode() + b"\n"
     with socket.create_connection((url.hostname, url.port), timeout=30) as client:
         client.sendall(b"POST /jobs HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n")
@@ -150,7 +147,7 @@ def test_answers_come_while_lines_are_still_being_sent(gateway):
         rest = b"".join(iter(lambda: client.recv(65536), b""))
     lines = unchunked(head.partition(b"\r\n\r\n")[2] + rest).splitlines()
     assert [json.loads(answer)["number"] for answer in lines] == list(range(1, 2002))
-    assert gateway.stats()["jobs"]["accepted"] == 2001
+    assert fleet.stats()["jobs"]["accepted"] == 2001
 
 
 def unchunked(data):
@@ -164,7 +161,8 @@ def unchunked(data):
         text, data = text + data[:int(size, 16)], data[int(size, 16) + 2:]
 
 
-def test_the_client_sends_a_range_in_some_calls(fleet):
+def test_the_client_sends_a_range_in_some_calls(working_fleet):
+    fleet = working_fleet
     client = Client(fleet.gateways[0].url)
     group = fleet.call("POST", "/groups").json()["id"]
     ids = client.out("submit", "hash", "iterations=1", "--array", "1-10001", "--group", group, "-f", "-",
@@ -175,10 +173,11 @@ def test_the_client_sends_a_range_in_some_calls(fleet):
     assert fleet.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 10001
 
 
-def test_the_client_sends_the_lines_of_a_file(gateway, tmp_path):
+def test_the_client_sends_the_lines_of_a_file(renewed_fleet, tmp_path):
+    fleet = renewed_fleet
     (tmp_path / "jobs").write_text("\n".join(json.dumps(line) for line in (
         hash_of("a"), {"kind": "none"}, hash_of("b", array="1-3"), hash_of("c"))))
-    client = Client(gateway.gateways[0].url)
+    client = Client(fleet.gateways[0].url)
     ended = client.run("submit", "--jobs", tmp_path / "jobs", "--idempotency-key", "k", status=REFUSED)
     assert len(ended.stdout.splitlines()) == 5 and "job 2: 404 not-found" in ended.stderr
     again = client.run("submit", "--jobs", tmp_path / "jobs", "--idempotency-key", "k", status=REFUSED)
@@ -191,8 +190,9 @@ def test_the_client_sends_the_lines_of_a_file(gateway, tmp_path):
     client.run("submit", status=USAGE)
 
 
-def test_jobs_keep_their_order(fleet):
+def test_jobs_keep_their_order(working_fleet):
     """In what a group tells of them, and in the input that they make together: also where calls have keys."""
+    fleet = working_fleet
     group = fleet.call("POST", "/groups").json()["id"]
     ids = [answer["id"] for key in ("one", "two", "three")
            for answer in send(fleet, [hash_of(key + " {index}", array="1-70")], f"/groups/{group}/jobs",
@@ -205,7 +205,8 @@ def test_jobs_keep_their_order(fleet):
     assert value(fleet, {"id": total}) == digest(joined)
 
 
-def test_python_sends_many(fleet):
+def test_python_sends_many(working_fleet):
+    fleet = working_fleet
     with millrace.Client(fleet.gateways[0].url) as client, client.group() as group:
         jobs = group.submit_many([hash_of("a"), hash_of("{index}", array="1-200")])
         assert [job.json()["value"] for job in (jobs[0], jobs[200])] == [digest(b"a"), digest(b"200")]
@@ -214,8 +215,9 @@ def test_python_sends_many(fleet):
         assert group.refresh().record["jobs"]["accepted"] == 201
 
 
-def test_a_client_goes_on_at_another_gateway(fleet):
+def test_a_client_goes_on_at_another_gateway(working_fleet):
     """The first one is killed while it takes jobs. Each is there once, and computed."""
+    fleet = working_fleet
     other = fleet.start_gateway()
     urls = f"{fleet.gateways[0].url},{other.url}"
     client = Client(urls).start("submit", "hash", "iterations=1", "--array", "1-40000")
@@ -229,8 +231,9 @@ def test_a_client_goes_on_at_another_gateway(fleet):
     fleet.gateways[0].wait_ready()
 
 
-def test_jobs_that_wait_are_sent_again_without_harm(fleet):
+def test_jobs_that_wait_are_sent_again_without_harm(working_fleet):
     """They have a record, and one message."""
+    fleet = working_fleet
     first = fleet.submit("spin", seconds=1)
     line, key = {**hash_of("x", array="1-20"), "params": {"iterations": 1, "after": first}}, {"Idempotency-Key": "k"}
     answers = send(fleet, [line], headers=key)

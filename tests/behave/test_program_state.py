@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 
 import pytest
 
@@ -38,7 +39,11 @@ time.sleep(3600)
 # The same, but it ends with an exit code that asks for another run.
 BROKEN = STUCK.replace("time.sleep(3600)", "sys.exit(75)")
 
+# Each run adds a megabyte.
+GROW = 'cd "$MILLRACE_STATE"; n=$(ls | wc -l); [ $n = 2 ] && exec echo grown; head -c 1000000 /dev/zero > $n; exit 85'
+
 COMMANDS = {
+    "grow": {"argv": ["/bin/sh", "-c", GROW], "input": "none"},
     "count": {"argv": ["/usr/bin/python3", "-c", COUNT, "{state}", "{end}"], "input": "none",
               "parameters": {"end": {"pattern": "[0-9]+"}}},
     "stuck": {"argv": ["/usr/bin/python3", "-c", STUCK], "input": "none"},
@@ -126,6 +131,20 @@ def test_a_worker_that_stops_keeps_it_before(fleet):
     fleet.start_worker()
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "found this\n"
     assert ends(fleet, job) == ["drain", "completed"]
+
+
+def test_on_a_full_disk_the_last_state_stays(fleet, small_disk):
+    ballast = pathlib.Path(small_disk, "ballast")
+    ballast.write_bytes(bytes(2_000_000))
+    fleet.blobs = pathlib.Path(small_disk, "blobs")
+    fleet.start_worker(MILLRACE_BLOB_DIR=fleet.blobs)
+    job = fleet.submit("command", command="grow", attempts=1)
+    assert fleet.wait_end(job)["error"]["code"] == "disk-full" and ends(fleet, job) == ["pause", "error"]
+    assert len(kept(fleet, job)) == 1
+    ballast.unlink()
+    fleet.call("POST", f"/jobs/{job}/retry")
+    assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "grown\n"
+    assert ends(fleet, job) == ["pause", "error", "pause", "completed"]
 
 
 def test_a_time_limit_costs_what_came_behind_it(fleet):

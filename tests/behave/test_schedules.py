@@ -180,3 +180,41 @@ def test_a_path_without_a_schedule_is_not_found(fleet: Any) -> None:
             refused(fleet.call(method, f"/schedules/{name}{path}"), 404, "not-found")
     refused(fleet.call("POST", "/schedules", data=b"["), 400, "bad-json")
     refused(fleet.call("POST", "/schedules", data=b"[]"), 400, "bad-json")
+
+
+def test_a_request_that_is_repeated_makes_one_schedule(fleet: Any) -> None:
+    def post(gateway: int, cron: str = NEVER_SOON) -> Any:
+        return fleet.call("POST", "/schedules", fleet.gateways[gateway], json={"cron": cron, "job": HASH},
+                          headers={"Idempotency-Key": "leap"})
+    first, again = post(0), post(1)
+    assert first.status_code == again.status_code == 201 and first.json() == again.json()
+    assert "another schedule" in post(1, "@yearly").text
+    fleet.call("DELETE", first.headers["Location"])
+    assert post(0).json()["id"] != first.json()["id"]
+
+
+def test_of_several_copies_the_latest_is_restored_and_a_deletion_is_final(store: Any) -> None:  # noqa: F811
+    old = store.call("schedule", "make", "a", "{}", "", 1, "")[2]
+    since = store.call("schedule", "changes", 0)[1]
+    assert store.call("schedule", "changes", since) == ["ok", since, ""]
+    store.call("schedule", "pause", "a")
+    new = store.call("schedule", "changes", since)[4]
+    for copies in (old, new), (new, old), ("", new), (new, ""):
+        store.lose_all()
+        for copy in copies:
+            store.call("schedule", "restore", "a", copy)
+            assert store.call("schedule", "take", 1) == ["ok"]
+        assert list(map(json.loads, store.call("schedule", "list")[2:])) == ([] if "" in copies else [json.loads(new)])
+
+
+def test_schedules_come_back_when_redis_has_lost_its_data(fleet: Any) -> None:
+    active, paused, deleted = made(fleet, name="zwölf"), made(fleet), made(fleet)
+    paused = fleet.call("POST", f"/schedules/{paused['id']}/pause").json()
+    fleet.call("DELETE", f"/schedules/{deleted['id']}", fleet.gateways[1])
+    fleet.servers.store().flushall()
+
+    def is_restored() -> bool:
+        listed = fleet.call("GET", "/schedules").json()["schedules"]
+        return active in listed and paused in listed and deleted not in listed
+    eventually(is_restored)
+    assert fleet.servers.store().zscore("schedules", active["id"]) < float("inf")

@@ -7,14 +7,14 @@ local UNCONFIRMED_MS = '60000'
 local FIRST, WIDTH = 4, 7
 local fields = {'state', 'unconfirmed', 'kind', ARGV[2], 'created', '', 'max', '', 'sender', ARGV[3]}
 local common = ARGV[3] ~= '' and 10 or 8
-local coming = {} -- group -> ids; false where it takes none
+local coming = {} -- group -> ids, and `created` of the first; false where it takes none
 local keys, letters = {}, {}
 
 local function create(key, id, created, max, idem, digest, group, options)
     local n = common
     if group ~= '' then
         if coming[group] == nil then
-            coming[group] = not sets().refuses(group) and {}
+            coming[group] = not sets().refuses(group) and {created = tonumber(created)}
         end
         if not coming[group] then
             return false
@@ -49,7 +49,7 @@ for n, key in ipairs(keys) do
 end
 for group, ids in pairs(coming) do
     if ids and #ids > 0 then
-        sets().expect(group, ids)
+        sets().expect(group, ids, ids.created)
     end
 end
 return {'ok', table.concat(letters)}

@@ -74,6 +74,6 @@ end
 if group then
     call('HSET', key, 'group', group)
     call('HSETNX', key, 'ties', GROUP_ONLY)
-    sets().expect(group, {id})
+    sets().expect(group, {id}, tonumber(ARGV[4]))
 end
 return 'ok'

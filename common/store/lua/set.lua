@@ -19,6 +19,7 @@
 --                  callback and its fields, as a job has them;
 --                  on-fail, after so many failed members it is cancelled; stopped: 1: it was, for that;
 --                  began, finished, when the first member began to run and the last one ended; cpu, ms;
+--                  oldest: `created` of its first member, if a gateway's clock put that before the group's id;
 --                  error:CODE, how many failed so, and example:CODE, one of them
 --   set-live:ID    zset of the members that have not ended, with the scores of ix:KIND
 --   set-coming:ID  zset of those whose submit is under way, by when it must be over
@@ -34,6 +35,7 @@
 -- last came for it.
 sets = function()
     local ENDS_MAX, OPEN_MS, COMING_MS = 1000000, 86400000, 60000
+    local WALK_STEP = 500
     local t = {}
     sets = function()
         return t
@@ -46,10 +48,18 @@ sets = function()
             string.find(text, '^' .. string.rep(digit, 8) .. '%-' .. string.rep(digit, 4) .. '%-[0-9a-f-]+$') == 1
     end
 
+    -- The time in its id, ms.
+    local function time_of(set)
+        return tonumber(string.sub(set, 1, 8) .. string.sub(set, 10, 13), 16)
+    end
+
+    local function has_submits(set)
+        return call('ZCOUNT', 'set-coming:' .. set, '(' .. string.format('%.0f', (clock())), '+inf') > 0
+    end
+
     -- Whether no member is live, or may be soon. Of a set that is closed: whether it has ended.
     local function is_empty(set)
-        return call('ZCARD', 'set-live:' .. set) == 0 and
-            call('ZCOUNT', 'set-coming:' .. set, '(' .. string.format('%.0f', (clock())), '+inf') == 0
+        return call('ZCARD', 'set-live:' .. set) == 0 and not has_submits(set)
     end
 
     -- Lists it; again is the same. Sets of older programs are listed when something is done for them.
@@ -133,8 +143,11 @@ sets = function()
         return not s[1] and 'no-group' or s[2] and 'closed' or nil
     end
 
-    -- The submits of these have begun: the set has not ended before they are over.
-    function t.expect(set, ids)
+    -- The submits of these have begun: the set has not ended before they are over. created: of the oldest.
+    function t.expect(set, ids, created)
+        if created < time_of(set) then
+            call('HSET', 'set:' .. set, 'oldest', math.min(created, call('HGET', 'set:' .. set, 'oldest') or created))
+        end
         local key, now, entries = 'set-coming:' .. set, (clock()), {}
         local till = string.format('%d', now + COMING_MS)
         for i, id in ipairs(ids) do
@@ -190,6 +203,41 @@ sets = function()
         if set then
             t.place_all(set, {score, id})
         end
+    end
+
+    -- ---- members in the order of their submits --------------------------------
+    -- No index has that order but the list of all jobs, so that only those pay for it who ask. A cursor is the score and
+    -- id of the last job that was looked at, and how many members were seen.
+
+    function t.can_grow(set)
+        return t.state(set) == 'open' or has_submits(set)
+    end
+
+    -- nil: the job is not a member.
+    function t.cursor_after(set, id)
+        local score = call('HGET', 'job:' .. id, 'group') == set and call('ZSCORE', 'jobs', id)
+        return score and score .. ' ' .. id .. ' 0' or nil
+    end
+
+    -- One step from the cursor on ('' at first). Calls take(id, state) for each member, and stops before one for which
+    -- that returns false. Returns the next cursor, whether that was all, and how many members were seen so far.
+    function t.walk(set, cursor, take)
+        local s = call('HMGET', 'set:' .. set, 'accepted', 'oldest')
+        local score, last, seen = string.match(cursor, '^(%S+) (%S+) (%d+)$')
+        local rank = rare().rank_after('jobs', score or s[2] or time_of(set), last or '')
+        local ids = call('ZRANGE', 'jobs', rank, rank + WALK_STEP - 1)
+        local is_over, passed = #ids < WALK_STEP, nil
+        seen = tonumber(seen or 0)
+        for _, id in ipairs(ids) do
+            local r = call('HMGET', 'job:' .. id, 'group', 'state')
+            if r[1] == set and not take(id, r[2]) then
+                is_over = false
+                break
+            end
+            seen, passed = seen + (r[1] == set and 1 or 0), id
+        end
+        cursor = passed and string.format('%s %s %d', call('ZSCORE', 'jobs', passed), passed, seen) or cursor
+        return cursor, is_over or seen >= tonumber(s[1] or 0), seen
     end
 
     -- ---- the summary --------------------------------------------------------
@@ -281,7 +329,7 @@ sets = function()
 
     -- Appends these members to the stream of ends. Returns the position of the last one.
     local function append_ends(set, ids, last)
-        local born_us = (tonumber(string.sub(set, 1, 8) .. string.sub(set, 10, 13), 16) + 1) * 1000
+        local born_us = (time_of(set) + 1) * 1000
         local key, before, format = 'set-ends:' .. set, math.max(tonumber(last) or 0, ARGV[1] - born_us), string.format
         for i = 1, #ids - 1 do
             call('XADD', key, format('%d-0', before + i), 'id', ids[i])

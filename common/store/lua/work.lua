@@ -17,7 +17,7 @@
 local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, ACT_STEP, ACT_LOOK = 500, 100, 100, 100, 1000
 local LOOK_STEP = 50
-local JOINED_JOBS, JOINED_BYTES = 1000, 262144 -- whose results make one input
+local JOINED_JOBS, JOINED_BYTES = 1000, 262144 -- whose results are joined here; more are left to join.lua
 local JOINED_FOR_LOOK = 20 -- results take as long as a look
 local KNOWN_US = 3600000000 -- after a loss of data, jobs are known again by then, or not at all
 local SETTLED_US = 60000000 -- in a younger epoch a job may run whose claim was lost: its worker will say so
@@ -260,26 +260,33 @@ local function jobs_of(ids)
     return jobs
 end
 
--- The message with the results of these as its input: the blob of a single one, else all in one text. nil, which one and
--- why: that cannot be.
+-- The message with the results of these as its input: the blob of a single one, all in one text, or the blob in which a
+-- gateway has joined them. nil: a gateway has to do that first. nil, which one and why: that cannot be.
 local function with_results(id, packed, ids)
-    local jobs, texts, bytes = jobs_of(ids), {}, 0
-    looked = looked + #jobs / JOINED_FOR_LOOK
     local head = string.sub(packed, 1, -1 - #'"body":0}\n')
+    local refs, wrong = unpack(call('HMGET', 'job:' .. id, 'joined', 'join-error'))
+    call('HDEL', 'job:' .. id, 'joined', 'join-error')
+    if wrong then
+        return nil, string.match(wrong, '^(%S+) (.*)$')
+    end
+    local jobs, texts, bytes = refs and {} or jobs_of(ids), {}, 0
+    looked = looked + #jobs / JOINED_FOR_LOOK
     for i, other in ipairs(jobs) do
-        local r = call('HMGET', 'job:' .. other, 'state', 'fetched', 'total', 'blob', 'bytes', 'out')
-        if r[1] ~= 'completed' or r[2] or r[3] then
-            return nil, other, r[3] and 'has its result in tiles' or 'has no result'
-        elseif r[4] and #jobs == 1 then
-            local refs = '{"blobs":["' .. r[4] .. '"],"size":' .. r[5] .. '}'
+        local result, why = rare().result_of(other)
+        if not result then
+            return nil, other, why
+        end
+        bytes = bytes + result.bytes
+        if result.blob and #jobs == 1 then
+            refs = '{"blobs":["' .. result.blob .. '"],"size":' .. result.bytes .. '}'
             ties().tie_blobs(id, refs, '+inf')
-            return head .. '"input":' .. cjson.encode(refs) .. ',"body":0}\n'
+        elseif result.blob or bytes > JOINED_BYTES or #jobs > JOINED_JOBS then
+            return nil
         end
-        bytes = bytes + r[5]
-        if r[4] or bytes > JOINED_BYTES or i > JOINED_JOBS then
-            return nil, other, 'has a result that makes too much to be joined'
-        end
-        texts[i] = r[6] or call('GET', 'out:' .. other) or ''
+        texts[i] = result.text
+    end
+    if refs then
+        return head .. '"input":' .. cjson.encode(refs) .. ',"body":0}\n'
     end
     return head .. '"body":' .. bytes .. '}\n' .. table.concat(texts)
 end
@@ -295,8 +302,10 @@ local function let_go(id)
     if sources then
         local other, why
         packed, other, why = with_results(id, packed, sources)
-        if not packed then
+        if why then
             return fail_after(id, other, why)
+        elseif not packed then
+            return call('ZADD', 'joins', 'NX', now, id)
         end
     end
     packed = string.gsub(packed, ',"after":"[^"]*"', '', 1)
