@@ -18,6 +18,33 @@ static struct call *call_about(struct store *s, const char *what, const struct s
     return c;
 }
 
+static void put_member(struct buf *b, const char *name, const char *value)
+{
+    if (!*value)
+        return;
+    buf_text(b, b->len ? "," : "{");
+    buf_text(b, name);
+    buf_json(b, value);
+}
+
+/* Only what the other arguments do not say: the ring keeps all of this for seconds. */
+static void call_extras(struct call *c, const struct msg *m)
+{
+    struct buf b = {0}, options = {0};
+
+    put_member(&b, "\"idem\":", m->idempotency);
+    put_member(&b, "\"digest\":", m->digest);
+    put_member(&b, "\"group\":", m->group);
+    if (job_options_pack(&options, m->options)) {
+        buf_text(&b, b.len ? ",\"options\":" : "{\"options\":");
+        buf_append(&b, options.data, options.len);
+    }
+    buf_text(&b, b.len ? "}" : "{}");
+    call_bytes(c, b.data, b.len);
+    buf_free(&b);
+    buf_free(&options);
+}
+
 /* What a record is made of, where there is none. */
 static void call_job(struct call *c, const struct msg *m)
 {
@@ -25,7 +52,7 @@ static void call_job(struct call *c, const struct msg *m)
     call_int(c, m->created_ms);
     call_int(c, attempts_of(c->store, m));
     if (bundle_needs_record(m))
-        call_born(c, m, NULL);
+        call_extras(c, m);
     else
         call_text(c, "");
 }

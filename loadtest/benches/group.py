@@ -2,7 +2,8 @@
 """A group of 1,000,000 tiny jobs (quick: 30,000) against groups of 1,000.
 
 Each is submitted by `millrace submit --array`, computed and downloaded in both orders: CPU of gateway and Redis for each
-job. Then single calls are timed. Memory is compared with that for a third of the jobs, as 1,000 fill no buffer.
+job. Then single calls are timed, in turns. Memory is compared with that for a third of the jobs: a gateway keeps its changes
+of the last 5 s, so it grows for that long.
 """
 
 import contextlib
@@ -33,12 +34,16 @@ def run(report: Report, options: Any) -> None:
         rig.start_gateway()
         rig.start_worker(2)
         _fill(rig, FEW)  # to warm up
-        report.measured("small", **_measure(rig, SMALL_GROUPS, FEW))
+        small = _measure(report, "small", rig, SMALL_GROUPS, FEW)
         report.measured("third", client_mb=_fill(rig, jobs // 3)[1], gateway_mb=_gateway_mb(rig))
-        report.measured("large", **_measure(rig, 1, jobs))
-    for field in ("job_us", *(f"results_{order}_us" for order in ORDERS), *(f"{name}_ms" for name in CALLS)):
+        large = _measure(report, "large", rig, 1, jobs)
+        for name, (method, path) in CALLS.items():
+            pairs = [[_call_ms(rig, method, path.format(group)) for group in (large, small)] for _ in range(CALL_REPEATS)]
+            report.ratio(f"{name}_ms", statistics.median(ms for ms, _ in pairs), statistics.median(ms for _, ms in pairs),
+                         at_most=COST)
+    for field in ("job_us", *(f"results_{order}_us" for order in ORDERS)):
         report.paired_ratio(field, "large", "small", field, at_most=COST)
-    for field in "client_mb", "gateway_mb":
+    for field in ("client_mb", "gateway_mb") if jobs == JOBS else ("client_mb",):
         report.paired_ratio(field, "large", "third", field, at_most=MEMORY)
 
 
@@ -46,7 +51,8 @@ def _gateway_mb(rig: Rig) -> float:
     return float(measure.memory_mb(rig.gateway.pid)["peak_rss_mb"])
 
 
-def _measure(rig: Rig, count: int, jobs: int) -> dict[str, float]:
+def _measure(report: Report, series: str, rig: Rig, count: int, jobs: int) -> str:
+    """Of so many groups; returns one of them."""
     fields: dict[str, float] = {"jobs": jobs}
 
     @contextlib.contextmanager
@@ -63,9 +69,8 @@ def _measure(rig: Rig, count: int, jobs: int) -> dict[str, float]:
         with cpu(f"results_{order}_us"):
             for group in peaks:
                 _download(rig, group, order, jobs)
-    for name, (method, path) in CALLS.items():
-        fields[f"{name}_ms"] = statistics.median(_call_ms(rig, method, path.format(group)) for _ in range(CALL_REPEATS))
-    return {**fields, "client_mb": max(peaks.values()), "gateway_mb": _gateway_mb(rig)}
+    report.measured(series, **fields, client_mb=max(peaks.values()), gateway_mb=_gateway_mb(rig))
+    return max(peaks)
 
 
 def _fill(rig: Rig, jobs: int) -> tuple[str, float]:

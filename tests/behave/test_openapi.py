@@ -306,7 +306,9 @@ def callbacks(client):
 
 def schedules(client):
     client.contract.check_body("POST", "/schedules", "application/json", SCHEDULE)
-    schedule = client("POST", "/schedules", 201, json=SCHEDULE, headers=SENDER).json()["id"]
+    keyed = {**SENDER, "Idempotency-Key": "schedule"}
+    schedule = client("POST", "/schedules", 201, json=SCHEDULE, headers=keyed).json()["id"]
+    client("POST", "/schedules", 422, json={**SCHEDULE, "name": "another"}, headers=keyed)
     client("POST", "/schedules", 400, data=b"{")
     client("POST", "/schedules", 413, data=bytes(2 << 20))
     client("POST", "/schedules/{id}/run", 202, schedule)

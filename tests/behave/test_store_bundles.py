@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The script of bundles, on its own: each answer, and what a replay after a restart of Redis may say again."""
 
+import json
 import uuid
 
 import pytest
@@ -12,7 +13,8 @@ YOUNG = 60_000
 
 
 def born(job):
-    return job.born() if job.idem or job.group else ""
+    extras = {name: value for name in ("idem", "digest", "group") if (value := getattr(job, name))}
+    return json.dumps(extras) if extras else ""
 
 
 class Bundle:
@@ -161,6 +163,16 @@ def test_a_failure_that_came_before_or_later_stays(store, is_rolled_back):
         store.new_epoch()
     bundle.finish(*known)
     assert states(store, job) == ["failed"]
+
+
+@pytest.mark.parametrize("step", ["accept", "finish"])
+def test_a_lost_record_gets_its_key_and_group_again(store, step):
+    job = Job(store, group=store.make_set(), idem="a", digest="d")
+    bundle = Bundle(store, job)
+    bundle.create()
+    store.lose_all()
+    assert getattr(bundle, step)()[0] == "a" and store.view(job.group)["accepted"] == 1
+    assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", job.id]
 
 
 def test_what_was_not_accepted_is_not_made_by_a_replay(store):

@@ -14,8 +14,8 @@
 -- Both also answer a fence. A replay has the letters and the fence of the first time behind the jobs: what was refused
 -- then is not said again, and a failure that came later stays.
 --
--- born: '' of a job that has no record before it is accepted or finished; JSON, as `claim` has it, of one that has (for
--- its Idempotency-Key, its group, its label). A job without a record that should have none is new, or its record has
+-- born: '' of a job that has no record before it is accepted or finished; of one that has, JSON with idem, digest, group
+-- and options, as far as it has them. A job without a record that should have none is new, or its record has
 -- expired since: no record is kept for less than two minutes, and no message is accepted so late.
 --
 -- Every tiny job passes here twice. So the common ones (never claimed, tied to nothing but a group) get only their own keys
@@ -57,8 +57,12 @@ end
 
 -- What a lost record is made of again.
 local function read_born(created, max, born)
-    return born ~= '' and cjson.decode(born) or
-        {kind = kind, created = tonumber(created), max = max, attempt = 0, deadline = 0, idem = '', sender = sender}
+    local b = {kind = kind, created = tonumber(created), max = max, attempt = 0, deadline = 0, idem = '', digest = '',
+               sender = sender}
+    for name, value in pairs(born ~= '' and cjson.decode(born) or {}) do
+        b[name] = value
+    end
+    return b
 end
 
 -- ---- accept ----------------------------------------------------------------------
