@@ -7,14 +7,15 @@
 #include "api/gateway.h"
 #include "common/clock.h"
 
-#define EVERY_MS 950     /* a little less than a second, so that a tick which comes early is not passed over */
-#define BYTES_PER_MS 100 /* a long one, of hundreds of workers, is made less often */
+#define EVERY_MS 950            /* a little less than a second, so that a tick which comes early is not passed over */
+#define BYTES_PER_MS 100        /* a long one, of hundreds of workers, is made less often */
+#define LONG_STATS_BYTES 100000 /* such stats take some ms to parse: then `status` is made half as often */
 
 struct latest {
     struct snapshots *all;
-    struct buf        text;     /* owned: the whole event; empty: there is none */
-    uint64_t          number;   /* among all that were made */
-    int64_t           asked_ms; /* mono */
+    struct buf        text;   /* owned: the whole event; empty: there is none */
+    uint64_t          number; /* among all that were made */
+    int64_t           due_ms; /* mono */
     bool              is_wanted, is_asking;
 };
 
@@ -58,6 +59,8 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     struct latest *l = ctx;
     struct buf     json = {0};
 
+    if (reply->data_len > LONG_STATS_BYTES)
+        l->due_ms += EVERY_MS;
     status_to_json(l->all->gw, reply, &json);
     keep(l, "status", &json);
 }
@@ -75,9 +78,10 @@ static void on_workers(void *ctx, const struct store_reply *reply)
 static void ask(struct snapshots *all, enum snapshot which)
 {
     struct latest *l = &all->latest[which];
+    int64_t        sending_ms = (int64_t)(l->text.len / BYTES_PER_MS);
 
     l->is_asking = true;
-    l->asked_ms = mono_ms();
+    l->due_ms = mono_ms() + (sending_ms > EVERY_MS ? sending_ms : EVERY_MS);
     if (which == SNAPSHOT_FLEET)
         store_history_note(all->gw->store, true, on_fleet, l);
     else if (which == SNAPSHOT_STATUS)
@@ -106,13 +110,12 @@ void snapshots_refresh(struct snapshots *all, unsigned set)
 {
     for (int i = 0; i < SNAPSHOT_COUNT; i++) {
         struct latest *l = &all->latest[i];
-        int64_t        age_ms = mono_ms() - l->asked_ms;
 
         l->is_wanted = set & 1U << i;
         if (!l->is_wanted) {
             buf_free(&l->text);
-            l->asked_ms = 0;
-        } else if (!l->is_asking && age_ms >= EVERY_MS && age_ms >= (int64_t)(l->text.len / BYTES_PER_MS)) {
+            l->due_ms = 0;
+        } else if (!l->is_asking && mono_ms() >= l->due_ms) {
             ask(all, (enum snapshot)i);
         }
     }

@@ -50,7 +50,8 @@ class Output {
                 headers: { Accept: "application/json" },
             });
             this.take(found);
-            if (found.ended || !this.el.isConnected) return true;
+            if (found.ended || (this.wasShown && !this.el.isConnected)) return true;
+            this.wasShown = this.el.isConnected;
             if (!found.pieces.length) break;
         }
         return false;
