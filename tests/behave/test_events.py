@@ -102,7 +102,15 @@ def test_snapshots__say_what_the_calls_say_and_have_no_state_written_down(renewe
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
     reader = follow(types="status,workers,fleet")
-    fleet.servers.store().delete("listeners", "events")  # of the test before
+
+    def is_left_alone():
+        """The gateway notices only when it writes that the reader of an earlier test has gone."""
+        fleet.servers.store().delete("listeners", "events")
+        seen = len(reader.events)
+        eventually(lambda: len(reader.events) > seen + 3)
+        return not fleet.servers.store().exists("listeners")
+
+    eventually(is_left_alone, deadline=60)
     fleet.submit_hash(b"x")
     eventually(lambda: reader.latest("status")["queues"]["hash"]["pending"] == 1)
     eventually(lambda: reader.latest("status")["workers"] == {"count": 1, "busy": 0, "slots": 2, "busy_slots": 0})
