@@ -175,12 +175,12 @@ static void on_group(void *ctx, const struct store_reply *reply)
     struct callback *t = ctx;
     struct buf       body = {0};
 
-    if (reply->answer != STORE_OK || !*reply->set->callback) {
+    if (reply->answer != STORE_OK || !*reply->group->callback) {
         callback_free(t);
         return;
     }
-    group_to_json(t->key + 4, reply->set, &body);
-    tell(t, reply->set->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "", &body);
+    group_to_json(t->key + 4, reply->group, &body);
+    tell(t, reply->group->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "", &body);
 }
 
 static void start(struct callbacks *c, const struct store_item *item)
@@ -197,7 +197,7 @@ static void start(struct callbacks *c, const struct store_item *item)
     if (strncmp(t->key, "job:", 4) == 0)
         store_get(c->gw->store, t->key + 4, false, on_job, t);
     else
-        store_set_get(c->gw->store, t->key + 4, false, on_group, t);
+        store_group_get(c->gw->store, t->key + 4, false, on_group, t);
 }
 
 static void on_taken(void *ctx, const struct store_reply *reply)

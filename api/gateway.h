@@ -152,8 +152,8 @@ void answer_job_trouble(struct request *r, enum store_answer answer);
 struct pieces *result_pieces(struct gateway *gw, const struct store_reply *reply);
 
 /* groups.c: appends a group as clients see it; says that there is none. */
-void        group_to_json(const char *id, const struct store_set *set, struct buf *out);
-const char *group_state_name(const struct store_set *set);
+void        group_to_json(const char *id, const struct store_group *group, struct buf *out);
+const char *group_state_name(const struct store_group *group);
 void        answer_no_group(struct request *r, const char *id);
 
 /* acts.c, schedules.c, blobs.c: the same of these. */

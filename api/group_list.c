@@ -32,11 +32,11 @@ static void on_listed(void *ctx, const struct store_reply *reply)
         page_free(p);
         return;
     }
-    for (size_t i = 0; i < reply->set_count; i++) {
-        if (!access_has_id(request_caller(p->request), reply->sets[i].id))
+    for (size_t i = 0; i < reply->group_count; i++) {
+        if (!access_has_id(request_caller(p->request), reply->groups[i].id))
             continue;
         buf_text(&p->body, p->body.data[p->body.len - 1] == '[' ? "" : ",");
-        group_to_json(reply->sets[i].id, &reply->sets[i], &p->body);
+        group_to_json(reply->groups[i].id, &reply->groups[i], &p->body);
         p->limit--;
     }
     p->after = reply->position;
@@ -54,8 +54,8 @@ static void on_listed(void *ctx, const struct store_reply *reply)
 
 static void ask(struct group_page *p)
 {
-    store_set_list(request_gateway(p->request)->store, p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id,
-                   on_listed, p);
+    store_group_list(request_gateway(p->request)->store, p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id,
+                     on_listed, p);
 }
 
 static void group_list_end(struct request *r)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* groups.c - groups that clients make of their jobs ("sets" in the store):
+/* groups.c - groups that clients make of their jobs:
  * POST /groups, GET /groups/ID[?wait=S], GET /groups/ID/ends, POST /groups/ID/close,
  * DELETE /groups/ID. A member comes in by any submitting call with ?group=ID. */
 #include <jansson.h>
@@ -17,9 +17,9 @@
 #define ON_FAIL_MAX 1000000000
 #define LINGER_MS 20 /* where ends come by the thousand, one answer takes many of them */
 
-static const char *const state_names[] = {[SET_OPEN] = "open", [SET_CLOSED] = "closed", [SET_ENDED] = "ended"};
+static const char *const state_names[] = {[GROUP_OPEN] = "open", [GROUP_CLOSED] = "closed", [GROUP_ENDED] = "ended"};
 
-const char *group_state_name(const struct store_set *set) { return state_names[set->state]; }
+const char *group_state_name(const struct store_group *group) { return state_names[group->state]; }
 
 static void put_time(struct buf *out, const char *name, int64_t ms)
 {
@@ -32,45 +32,45 @@ static void put_time(struct buf *out, const char *name, int64_t ms)
 }
 
 /* What became of the jobs as a whole. */
-static void put_summary(const struct store_set *set, struct buf *out)
+static void put_summary(const struct store_group *group, struct buf *out)
 {
-    if (set->on_fail > 1)
-        buf_printf(out, ",\"on_fail\":\"%lld\"", (long long)set->on_fail);
+    if (group->on_fail > 1)
+        buf_printf(out, ",\"on_fail\":\"%lld\"", (long long)group->on_fail);
     else
-        buf_printf(out, ",\"on_fail\":\"%s\"", set->on_fail ? "stop" : "continue");
-    buf_text(out, set->is_stopped ? ",\"stopped\":true" : "");
-    put_time(out, "started", set->began_ms);
-    put_time(out, "finished", set->state == SET_ENDED ? set->finished_ms : 0);
-    buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)set->cpu_ms / 1000, set->errors);
+        buf_printf(out, ",\"on_fail\":\"%s\"", group->on_fail ? "stop" : "continue");
+    buf_text(out, group->is_stopped ? ",\"stopped\":true" : "");
+    put_time(out, "started", group->began_ms);
+    put_time(out, "finished", group->state == GROUP_ENDED ? group->finished_ms : 0);
+    buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);
 }
 
-void group_to_json(const char *id, const struct store_set *set, struct buf *out)
+void group_to_json(const char *id, const struct store_group *group, struct buf *out)
 {
     char created[WALL_TEXT_BYTES];
 
-    wall_format(set->created_ms, created);
+    wall_format(group->created_ms, created);
     buf_printf(out, "{\"id\":\"%s\",\"name\":", id);
-    buf_json(out, set->name);
-    buf_printf(out, ",\"state\":\"%s\",\"created\":\"%s\",\"jobs\":{\"accepted\":%lld", state_names[set->state],
-               created, (long long)set->accepted);
+    buf_json(out, group->name);
+    buf_printf(out, ",\"state\":\"%s\",\"created\":\"%s\",\"jobs\":{\"accepted\":%lld", state_names[group->state],
+               created, (long long)group->accepted);
     for (int state = JOB_PENDING; state < JOB_STATE_COUNT; state++)
-        buf_printf(out, ",\"%s\":%lld", job_state_name((enum job_state)state), (long long)set->jobs[state]);
-    buf_printf(out, "},\"ends\":%lld", (long long)set->ends);
-    if (*set->callback) {
+        buf_printf(out, ",\"%s\":%lld", job_state_name((enum job_state)state), (long long)group->jobs[state]);
+    buf_printf(out, "},\"ends\":%lld", (long long)group->ends);
+    if (*group->callback) {
         buf_text(out, ",\"callback\":");
-        buf_json(out, set->callback);
+        buf_json(out, group->callback);
     }
-    if (*set->called)
-        buf_printf(out, ",\"called\":%s", set->called);
-    put_summary(set, out);
+    if (*group->called)
+        buf_printf(out, ",\"called\":%s", group->called);
+    put_summary(group, out);
     buf_printf(out, ",\"links\":{\"self\":\"/groups/%s\",\"ends\":\"/groups/%s/ends\"}}\n", id, id);
 }
 
-static void answer_group(struct request *r, int status, const char *id, const struct store_set *set)
+static void answer_group(struct request *r, int status, const char *id, const struct store_group *group)
 {
     struct buf body = {0};
 
-    group_to_json(id, set, &body);
+    group_to_json(id, group, &body);
     request_answer(r, status, "application/json", &body);
 }
 
@@ -191,7 +191,7 @@ static void on_made(void *ctx, const struct store_reply *reply)
     }
     snprintf(path, sizeof path, "/groups/%s", m->id);
     request_add_header(r, "Location", path);
-    answer_group(r, 201, m->id, reply->set);
+    answer_group(r, 201, m->id, reply->group);
 }
 
 static void group_post_end(struct request *r)
@@ -219,8 +219,8 @@ static void group_post_end(struct request *r)
         return;
     }
     access_new_id(r, m->id);
-    store_set_make(request_gateway(r)->store, m->id, given.name ? given.name : "", given.callback ? given.callback : "",
-                   fails, on_made, r);
+    store_group_make(request_gateway(r)->store, m->id, given.name ? given.name : "",
+                     given.callback ? given.callback : "", fails, on_made, r);
 }
 
 static void group_post_gone(struct request *r)
@@ -236,14 +236,14 @@ static void group_post_gone(struct request *r)
 
 static void ask_group(struct request *r, const char *id, bool watch, store_fn *fn, void *ctx)
 {
-    store_set_get(request_gateway(r)->store, id, watch, fn, ctx);
+    store_group_get(request_gateway(r)->store, id, watch, fn, ctx);
 }
 
-static bool group_has_ended(const struct store_reply *reply) { return reply->set->state == SET_ENDED; }
+static bool group_has_ended(const struct store_reply *reply) { return reply->group->state == GROUP_ENDED; }
 
 static void answer_view(struct request *r, const struct store_reply *reply)
 {
-    answer_group(r, 200, request_segment(r), reply->set);
+    answer_group(r, 200, request_segment(r), reply->group);
 }
 
 static const struct longpoll group_poll = {
@@ -271,10 +271,13 @@ static void ask_ends(struct request *r, const char *id, bool watch, store_fn *fn
     int64_t after, limit;
 
     if (!read_window(r, &after, &limit, NULL)) /* it was read once already */
-        store_set_ends(request_gateway(r)->store, id, after, limit, watch, fn, ctx);
+        store_group_ends(request_gateway(r)->store, id, after, limit, watch, fn, ctx);
 }
 
-static bool has_ends(const struct store_reply *reply) { return reply->record_count || reply->set->state == SET_ENDED; }
+static bool has_ends(const struct store_reply *reply)
+{
+    return reply->record_count || reply->group->state == GROUP_ENDED;
+}
 
 static void answer_ends(struct request *r, const struct store_reply *reply)
 {
@@ -282,7 +285,8 @@ static void answer_ends(struct request *r, const struct store_reply *reply)
 
     buf_text(&body, "{\"ends\":");
     records_to_json(request_gateway(r), reply->records, reply->record_count, &body);
-    buf_printf(&body, ",\"next\":%lld,\"state\":\"%s\"}\n", (long long)reply->position, state_names[reply->set->state]);
+    buf_printf(&body, ",\"next\":%lld,\"state\":\"%s\"}\n", (long long)reply->position,
+               state_names[reply->group->state]);
     request_answer(r, 200, "application/json", &body);
 }
 
@@ -311,7 +315,7 @@ static void ends_get_end(struct request *r)
 static void answer_closed(struct request *r, const struct store_reply *reply, int status)
 {
     if (reply->answer == STORE_OK)
-        answer_group(r, status, request_segment(r), reply->set);
+        answer_group(r, status, request_segment(r), reply->group);
     else if (reply->answer == STORE_GONE)
         answer_no_group(r, request_segment(r));
     else
@@ -325,22 +329,23 @@ static void group_close_end(struct request *r)
     const char *id = group_of(r);
 
     if (id)
-        store_set_close(request_gateway(r)->store, id, on_closed, r);
+        store_group_close(request_gateway(r)->store, id, on_closed, r);
 }
 
 /* A batch is cancelled: the next, until none is live. Each is a call of its own, so that others have their turn. */
 static void on_cancelled(void *ctx, const struct store_reply *reply)
 {
     struct request         *r = ctx;
-    const struct store_set *set = reply->set;
+    const struct store_group *group = reply->group;
 
-    if (reply->answer == STORE_OK && set->jobs[JOB_PENDING] + set->jobs[JOB_IN_PROGRESS] + set->jobs[JOB_RETRYING]) {
-        store_set_cancel(request_gateway(r)->store, request_segment(r), on_cancelled, r);
+    if (reply->answer == STORE_OK &&
+        group->jobs[JOB_PENDING] + group->jobs[JOB_IN_PROGRESS] + group->jobs[JOB_RETRYING]) {
+        store_group_cancel(request_gateway(r)->store, request_segment(r), on_cancelled, r);
         return;
     }
     if (reply->answer == STORE_OK)
         log_event(EVENT_GROUP_CANCELLED, LOG_TEXT("group", request_segment(r)),
-                  LOG_INT("jobs", set->jobs[JOB_CANCELLED]), LOG_BY(r));
+                  LOG_INT("jobs", group->jobs[JOB_CANCELLED]), LOG_BY(r));
     answer_closed(r, reply, 202);
 }
 
@@ -349,7 +354,7 @@ static void group_delete_end(struct request *r)
     const char *id = group_of(r);
 
     if (id)
-        store_set_cancel(request_gateway(r)->store, id, on_cancelled, r);
+        store_group_cancel(request_gateway(r)->store, id, on_cancelled, r);
 }
 
 const struct handler group_post_handler = {group_post_start, group_post_body, group_post_end, group_post_gone};

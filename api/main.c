@@ -75,7 +75,7 @@ static void on_ended(void *ctx, const char *id, const struct store_reply *reply)
     longpolls_ended(((struct gateway *)ctx)->longpolls, id, reply);
 }
 
-static void on_set(void *ctx, const char *id) { longpolls_ended(((struct gateway *)ctx)->longpolls, id, NULL); }
+static void on_group(void *ctx, const char *id) { longpolls_ended(((struct gateway *)ctx)->longpolls, id, NULL); }
 static void on_missed(void *ctx) { longpolls_ended(((struct gateway *)ctx)->longpolls, NULL, NULL); }
 
 static void on_store(void *ctx, bool is_up)
@@ -139,7 +139,7 @@ static const struct broker_events broker_events = {.publisher = on_publisher,
                                                    .idle = on_idle,
                                                    .delivery = on_delivery};
 static const struct store_events  store_events = {
-     .state = on_store, .ended = on_ended, .set = on_set, .missed = on_missed, .outbox = on_outbox};
+     .state = on_store, .ended = on_ended, .group = on_group, .missed = on_missed, .outbox = on_outbox};
 
 /* ---- start ------------------------------------------------------------------------ */
 

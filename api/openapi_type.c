@@ -135,8 +135,8 @@ static void add_names(json_t *all)
 
     for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++)
         json_array_append_new(states, json_string(job_state_name((enum job_state)s)));
-    for (int s = SET_OPEN; s <= SET_ENDED; s++)
-        json_array_append_new(groups, json_string(group_state_name(&(struct store_set){.state = s})));
+    for (int s = GROUP_OPEN; s <= GROUP_ENDED; s++)
+        json_array_append_new(groups, json_string(group_state_name(&(struct store_group){.state = s})));
     for (int i = 0; i < KIND_COUNT; i++)
         json_array_append_new(kind_names, json_string(kinds[i]->name));
     for (int e = ERR_OK + 1; e < ERR_COUNT; e++)

@@ -187,7 +187,7 @@ struct pieces *pieces_new_single(struct blob_store *blobs, int *extra, const cha
     return pieces_new(blobs, extra, blob, "", 1);
 }
 
-struct pieces *pieces_new_group(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
+struct pieces *pieces_new_tiles(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
                                 const int64_t *fences, size_t count)
 {
     struct pieces *p = pieces_new(blobs, extra, parent, layout, count);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pieces.h - a result that lies in blobs, one or those of a group's members, as a result_face.
+/* pieces.h - a result that lies in blobs, one or those of a job's tiles, as a result_face.
  *
  * A blob is opened when it is first read. One descriptor belongs to each
- * reader, the further ones that a group asks for are few for all of them, so
+ * reader, the further ones that tiles ask for are few for all of them, so
  * that slow readers do not take the descriptors that the way to our servers
  * needs: those read longest ago are closed for others.
  */
@@ -24,8 +24,8 @@ struct pieces;
  * further descriptors, one variable for all readers. */
 struct pieces *pieces_new_single(struct blob_store *blobs, int *extra, const char *blob);
 
-/* The results of a group's members; fences by their numbers. All is copied. */
-struct pieces *pieces_new_group(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
+/* The results of a job's tiles; fences by their numbers. All is copied. */
+struct pieces *pieces_new_tiles(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
                                 const int64_t *fences, size_t count);
 
 /* A result that is in the record; copied. */

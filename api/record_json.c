@@ -44,8 +44,8 @@ static void put_group(struct buf *out, const struct record *r)
                    (long long)r->members_done);
     if (*r->parent)
         buf_printf(out, ",\"parent\":\"%s\",\"member\":%lld", r->parent, (long long)r->member);
-    if (*r->set)
-        buf_printf(out, ",\"group\":\"%s\"", r->set);
+    if (*r->group)
+        buf_printf(out, ",\"group\":\"%s\"", r->group);
 }
 
 static void put_options(struct buf *out, const struct record *r)

@@ -283,7 +283,7 @@ static struct pieces *find_pieces(struct gateway *gw, const struct store_reply *
     if (*record->result_blob)
         return pieces_new_single(gw->blobs, &gw->extra_files, record->result_blob);
     if (*record->layout && reply->fence_count)
-        return pieces_new_group(gw->blobs, &gw->extra_files, record->id, record->layout, reply->fences,
+        return pieces_new_tiles(gw->blobs, &gw->extra_files, record->id, record->layout, reply->fences,
                                 reply->fence_count);
     return NULL;
 }

@@ -201,7 +201,7 @@ static void on_ends(void *ctx, const struct store_reply *reply)
     struct results *s = ctx;
 
     s->is_last =
-        reply->answer == STORE_OK && !reply->record_count && (!s->is_following || reply->set->state == SET_ENDED);
+        reply->answer == STORE_OK && !reply->record_count && (!s->is_following || reply->group->state == GROUP_ENDED);
     if (reply->record_count)
         s->after = reply->position;
     for (size_t i = 0; i < reply->record_count; i++)
@@ -230,7 +230,7 @@ static void ask_page(struct results *s)
     if (s->is_ordered)
         store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
     else
-        store_set_ends(s->gw->store, s->id, s->after, PAGE, false, on_ends, s);
+        store_group_ends(s->gw->store, s->id, s->after, PAGE, false, on_ends, s);
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
@@ -454,7 +454,7 @@ static void results_end(struct request *r)
     if (*s->cursor)
         store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
     else
-        store_set_get(s->gw->store, s->id, false, on_group, r);
+        store_group_get(s->gw->store, s->id, false, on_group, r);
 }
 
 static void results_gone(struct request *r)

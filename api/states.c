@@ -69,16 +69,16 @@ static void add_cells(struct states *s, const char *data, size_t count)
     }
 }
 
-static void answer_group_states(struct states *s, const struct store_set *set)
+static void answer_group_states(struct states *s, const struct store_group *group)
 {
     struct buf body = {0};
     char      *letters;
     int64_t    left_out;
 
     sort_cells(s);
-    left_out = set->accepted - (int64_t)s->count;
+    left_out = group->accepted - (int64_t)s->count;
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"states\":\"", request_segment(s->request),
-               group_state_name(set));
+               group_state_name(group));
     letters = buf_reserve(&body, s->count);
     for (size_t i = 0; i < s->count; i++)
         letters[i] = s->cells[i].letter;
@@ -102,11 +102,11 @@ static void on_part(void *ctx, const struct store_reply *reply)
         add_cells(s, reply->data, reply->data_len / STORE_CELL_BYTES);
         if (s->count < CELLS_MAX && (*reply->last_id || s->part == STORE_LIVE)) {
             s->part = *reply->last_id ? s->part : STORE_ENDS;
-            store_set_states(store, request_segment(r), s->part, *reply->last_id ? reply->last_id : "0", CHUNK, on_part,
-                             s);
+            store_group_states(store, request_segment(r), s->part, *reply->last_id ? reply->last_id : "0", CHUNK,
+                               on_part, s);
             return;
         }
-        answer_group_states(s, reply->set);
+        answer_group_states(s, reply->group);
     } else if (reply->answer == STORE_GONE) {
         answer_no_group(r, request_segment(r));
     } else {
@@ -140,7 +140,7 @@ static void group_states_end(struct request *r)
     }
     s = xcalloc(1, sizeof *s);
     *s = (struct states){.request = r, .part = STORE_LIVE, .from = from, .to = to};
-    store_set_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_part, s);
+    store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_part, s);
 }
 
 const struct handler group_states_handler = {NULL, NULL, group_states_end, NULL};

@@ -121,18 +121,18 @@ void call_down(struct call *c);
 
 /* Room for the parts of a store_reply. */
 struct reply_parts {
-    struct store_reply reply;
-    struct record      record;
-    struct store_set   set;
-    struct store_act   act;
-    struct record     *records; /* owned */
-    struct store_set  *sets;    /* owned */
-    struct store_item *items;   /* owned */
-    int64_t           *fences;  /* owned */
-    int64_t            started_ms, until_ms;
-    int64_t            losses;   /* RUN: as in the lease */
-    bool               is_visit; /* RUN: as in the lease */
-    struct checkpoint  checkpoint; /* RUN, MINE: as in the lease */
+    struct store_reply  reply;
+    struct record       record;
+    struct store_group  group;
+    struct store_act    act;
+    struct record      *records; /* owned */
+    struct store_group *groups;  /* owned */
+    struct store_item  *items;   /* owned */
+    int64_t            *fences;  /* owned */
+    int64_t             started_ms, until_ms;
+    int64_t             losses;     /* RUN: as in the lease */
+    bool                is_visit;   /* RUN: as in the lease */
+    struct checkpoint   checkpoint; /* RUN, MINE: as in the lease */
 };
 
 /* False when the reply has not the shape this script promises. */

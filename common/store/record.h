@@ -28,17 +28,17 @@ struct record {
     const char    *tries;        /* earlier runs, as lua/lib.lua has them */
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */
-    const char    *result_blob; /* name of the blob that is the result; "" when it is in the store, or in the members */
+    const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */
     const char    *verified;    /* JSON of the check it stood; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job_options.def; NULL where it has none */
     const char    *params;                    /* JSON object; NULL: they are not kept */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
     const char    *said;  /* where its output is kept: said.lua; "" when it is not in a blob */
-    char           parent[JOB_ID_BYTES];        /* of a group's member, else "" */
+    char           parent[JOB_ID_BYTES];        /* of a tile, else "" */
     int64_t        member;                      /* its number */
-    int64_t        members_total, members_done; /* of a group's parent, else 0 */
-    char           set[JOB_ID_BYTES];           /* the group of a client's jobs that it belongs to, else "" */
+    int64_t        members_total, members_done; /* of a job in tiles, else 0 */
+    char           group[JOB_ID_BYTES];         /* the group of a client's jobs that it belongs to, else "" */
     const char    *layout;                      /* how their results make one, kinds/kind.h; "" without */
     bool           has_input;                   /* the input is kept, a retry is possible */
 };

@@ -73,7 +73,7 @@ static void read_field(struct record *record, const char *name, const redisReply
     } else if (strcmp(name, "parent") == 0) {
         snprintf(record->parent, sizeof record->parent, "%s", value->str);
     } else if (strcmp(name, "group") == 0) {
-        snprintf(record->set, sizeof record->set, "%s", value->str);
+        snprintf(record->group, sizeof record->group, "%s", value->str);
     } else if (strcmp(name, "progress") == 0) {
         record->progress = strtod(value->str, NULL);
     } else if (strcmp(name, "input") == 0) {
@@ -231,14 +231,14 @@ static bool read_job(const char *id, const redisReply *r, struct reply_parts *ou
     return r->elements > 1 && read_record(id, r->element[1], &out->record);
 }
 
-static bool read_set_state(const redisReply *r, struct store_set *set)
+static bool read_group_state(const redisReply *r, struct store_group *group)
 {
-    static const char *const names[] = {[SET_OPEN] = "open", [SET_CLOSED] = "closed", [SET_ENDED] = "ended"};
+    static const char *const names[] = {[GROUP_OPEN] = "open", [GROUP_CLOSED] = "closed", [GROUP_ENDED] = "ended"};
     const char              *text = text_at(r, 1);
 
     for (size_t i = 0; text && i < sizeof names / sizeof *names; i++)
         if (strcmp(text, names[i]) == 0) {
-            set->state = (int)i;
+            group->state = (int)i;
             return true;
         }
     return false;
@@ -253,34 +253,34 @@ static int64_t count_at(const redisReply *r, size_t i)
 }
 
 /* As set.lua's view lists it. */
-static bool read_view(const redisReply *r, struct store_set *set)
+static bool read_view(const redisReply *r, struct store_group *group)
 {
     static const enum job_state states[] = {JOB_PENDING,   JOB_IN_PROGRESS, JOB_RETRYING,
                                             JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
     const size_t                count = sizeof states / sizeof *states;
 
-    if (r->elements != 14 + count || !read_set_state(r, set) || !(set->name = text_at(r, 2)))
+    if (r->elements != 14 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
         return false;
-    set->created_ms = count_at(r, 3);
-    set->accepted = count_at(r, 4);
+    group->created_ms = count_at(r, 3);
+    group->accepted = count_at(r, 4);
     for (size_t i = 0; i < count; i++)
-        set->jobs[states[i]] = count_at(r, 5 + i);
-    set->ends = count_at(r, 5 + count);
-    set->callback = text_at(r, 6 + count);
-    set->called = text_at(r, 7 + count);
-    set->on_fail = count_at(r, 8 + count);
-    set->is_stopped = count_at(r, 9 + count);
-    set->began_ms = count_at(r, 10 + count);
-    set->finished_ms = count_at(r, 11 + count);
-    set->cpu_ms = count_at(r, 12 + count);
-    set->errors = text_at(r, 13 + count);
-    return set->ends >= 0 && set->errors && set->callback && set->called;
+        group->jobs[states[i]] = count_at(r, 5 + i);
+    group->ends = count_at(r, 5 + count);
+    group->callback = text_at(r, 6 + count);
+    group->called = text_at(r, 7 + count);
+    group->on_fail = count_at(r, 8 + count);
+    group->is_stopped = count_at(r, 9 + count);
+    group->began_ms = count_at(r, 10 + count);
+    group->finished_ms = count_at(r, 11 + count);
+    group->cpu_ms = count_at(r, 12 + count);
+    group->errors = text_at(r, 13 + count);
+    return group->ends >= 0 && group->errors && group->callback && group->called;
 }
 
-static bool read_set(const redisReply *r, struct reply_parts *out)
+static bool read_group(const redisReply *r, struct reply_parts *out)
 {
-    out->reply.set = &out->set;
-    return read_view(r, &out->set);
+    out->reply.group = &out->group;
+    return read_view(r, &out->group);
 }
 
 /* Where a list goes on, and how many entries of two elements each came with it. */
@@ -293,35 +293,35 @@ static bool read_page(const redisReply *r, struct store_reply *reply, size_t *co
     return reply->last_id && r->elements % 2 == 0;
 }
 
-static bool read_set_list(const redisReply *r, struct reply_parts *out)
+static bool read_group_list(const redisReply *r, struct reply_parts *out)
 {
     size_t count;
 
     if (!read_page(r, &out->reply, &count))
         return false;
-    out->sets = xcalloc(count, sizeof *out->sets);
-    out->reply.sets = out->sets;
-    out->reply.set_count = count;
+    out->groups = xcalloc(count, sizeof *out->groups);
+    out->reply.groups = out->groups;
+    out->reply.group_count = count;
     for (size_t i = 0; i < count; i++) {
         const redisReply *view = r->element[4 + 2 * i + 1];
 
-        out->sets[i].id = text_at(r, 4 + 2 * i);
-        if (!out->sets[i].id || view->type != REDIS_REPLY_ARRAY || !read_view(view, &out->sets[i]))
+        out->groups[i].id = text_at(r, 4 + 2 * i);
+        if (!out->groups[i].id || view->type != REDIS_REPLY_ARRAY || !read_view(view, &out->groups[i]))
             return false;
     }
     return true;
 }
 
-static bool read_set_states(const redisReply *r, struct reply_parts *out)
+static bool read_group_states(const redisReply *r, struct reply_parts *out)
 {
     struct store_reply *reply = &out->reply;
 
-    reply->set = &out->set;
-    out->set.accepted = count_at(r, 2);
+    reply->group = &out->group;
+    out->group.accepted = count_at(r, 2);
     reply->last_id = text_at(r, 3);
     reply->data = text_at(r, 4);
     reply->data_len = reply->data ? (size_t)r->element[4]->len : 0;
-    return read_set_state(r, &out->set) && reply->last_id && reply->data && reply->data_len % STORE_CELL_BYTES == 0;
+    return read_group_state(r, &out->group) && reply->last_id && reply->data && reply->data_len % STORE_CELL_BYTES == 0;
 }
 
 /* id and record alternate from element `from` on; of one that has expired there is no record. */
@@ -350,9 +350,9 @@ static bool read_records(const redisReply *r, size_t from, struct reply_parts *o
 
 static bool read_ends(const redisReply *r, struct reply_parts *out)
 {
-    out->reply.set = &out->set;
+    out->reply.group = &out->group;
     out->reply.position = count_at(r, 2);
-    return r->elements % 2 && out->reply.position >= 0 && read_set_state(r, &out->set) && read_records(r, 3, out);
+    return r->elements % 2 && out->reply.position >= 0 && read_group_state(r, &out->group) && read_records(r, 3, out);
 }
 
 static bool read_list(const redisReply *r, struct reply_parts *out)
@@ -460,13 +460,13 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_set_make:
     case SCRIPT_set_get:
     case SCRIPT_set_close:
-        return read_set(r, out);
+        return read_group(r, out);
     case SCRIPT_set_ends:
         return read_ends(r, out);
     case SCRIPT_set_list:
-        return read_set_list(r, out);
+        return read_group_list(r, out);
     case SCRIPT_set_states:
-        return read_set_states(r, out);
+        return read_group_states(r, out);
     case SCRIPT_tile_states:
         return read_job(c->subject, r, out) && read_names(r, 3, out);
     case SCRIPT_list:
@@ -518,6 +518,6 @@ void reply_free(struct reply_parts *parts)
 {
     free(parts->items);
     free(parts->records);
-    free(parts->sets);
+    free(parts->groups);
     free(parts->fences);
 }

@@ -4,8 +4,8 @@
  * Redis may forget its last writes (a crash before the fsync, a failover); who
  * made them says them again on the new epoch. Every script allows that. Kept:
  * the worker's finish (also of a bundle), fail, split, and claim or renew that ended its job; the
- * gateway's accept, outbox, cancel, retry, pull, acts on many jobs, pauses, and what it did to sets. A replayed finish
- * or fail names the answer that it got: that stands, whatever the server knows by then. A drain is not kept: its
+ * gateway's accept, outbox, cancel, retry, pull, acts on many jobs, pauses, and what it did to groups. A replayed
+ * finish or fail names the answer that it got: that stands, whatever the server knows by then. A drain is not kept: its
  * message is back in the broker and takes over the old claim at the price of one loss. An entry is forgotten once the
  * server has shown itself alive 5 s after it: a server that has gone proves nothing.
  *
@@ -195,8 +195,8 @@ static void add_pull(struct store *s, const struct call *c, const struct store_r
     call_free(replay);
 }
 
-/* Where the set was lost, too, it is made again. */
-static void add_set_close(struct store *s, const struct call *c)
+/* Where the group was lost, too, it is made again. */
+static void add_group_close(struct store *s, const struct call *c)
 {
     struct call *replay = call_again(s, c->script, c);
 
@@ -285,7 +285,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
         break;
     case SCRIPT_set_close:
         if (reply->answer == STORE_OK)
-            add_set_close(s, c);
+            add_group_close(s, c);
         break;
     case SCRIPT_act:
         if (reply->answer == STORE_OK && reply->act->begun_ms > 0 && !reply->act->is_dry)

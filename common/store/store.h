@@ -56,42 +56,42 @@ enum store_answer {
 
 /* Borrowed for the time of the callback. */
 struct store_reply {
-    enum store_answer       answer;
-    int64_t                 epoch;         /* of the store that answered */
-    int64_t                 fence;         /* RUN, MINE */
-    int64_t                 attempt;       /* RUN, MINE: this run, counted from 1 */
-    int64_t                 errors;        /* RUN, MINE: transient errors so far */
-    const char             *code, *detail; /* TERMINAL: this very claim ended the job, and why; else NULL */
-    int64_t                 wait_ms;       /* LATER, HELD; split's RETRYING */
-    bool                    is_other_cut;  /* split's RETRYING: the group is cut in another way than the caller says */
-    bool                    is_paused;     /* claim's LATER: only because its kind is paused */
-    bool                    is_limited;    /* claim's LATER: its sender has all slots that he may have */
-    int64_t                 workers;       /* beat: how many there are; in data the kinds that are paused */
-    struct store_act       *act;           /* act_begin, act_get */
-    const struct record    *record;        /* get, result, cancel, retry, EXISTS, REFUSED; else NULL */
-    const struct record    *records;       /* list; set_ends: of those that ended, an expired one has its id alone */
-    size_t                  record_count;
-    const struct store_set *set;  /* set_make, set_get, set_close; set_ends: its state alone; set_states: that and
+    enum store_answer         answer;
+    int64_t                   epoch;         /* of the store that answered */
+    int64_t                   fence;         /* RUN, MINE */
+    int64_t                   attempt;       /* RUN, MINE: this run, counted from 1 */
+    int64_t                   errors;        /* RUN, MINE: transient errors so far */
+    const char               *code, *detail; /* TERMINAL: this very claim ended the job, and why; else NULL */
+    int64_t                   wait_ms;       /* LATER, HELD; split's RETRYING */
+    bool                      is_other_cut;  /* split's RETRYING: the job is cut in another way than the caller says */
+    bool                      is_paused;     /* claim's LATER: only because its kind is paused */
+    bool                      is_limited;    /* claim's LATER: its sender has all slots that he may have */
+    int64_t                   workers;       /* beat: how many there are; in data the kinds that are paused */
+    struct store_act         *act;           /* act_begin, act_get */
+    const struct record      *record;        /* get, result, cancel, retry, EXISTS, REFUSED; else NULL */
+    const struct record      *records;       /* list; set_ends: of those that ended, an expired one has its id alone */
+    size_t                    record_count;
+    const struct store_group *group;  /* set_make, set_get, set_close; set_ends: its state alone; set_states: that and
                                      accepted */
-    const struct store_set *sets; /* set_list */
-    size_t                  set_count;
-    int64_t                 position; /* set_ends: of the last one given; list, set_list: of the last one looked at */
-    bool                    is_mute;  /* hear: the worker that runs the job tells nothing of its output */
-    const char             *last_id;  /* list, set_list: its id; set_states: the next cursor, "" behind the last; work:
-                                         the work's, "": there is none */
-    bool has_more;                    /* list, set_list: there may be more behind it; overdue, work: worth to be called
-                                         again at once */
-    const void        *data;          /* result: the bytes; stats: JSON text; set_states, tile_states: letters */
+    const struct store_group *groups; /* set_list */
+    size_t                    group_count;
+    int64_t                   position; /* set_ends: of the last one given; list, set_list: of the last one looked at */
+    bool                      is_mute;  /* hear: the worker that runs the job tells nothing of its output */
+    const char               *last_id; /* list, set_list: its id; set_states: the next cursor, "" behind the last; work:
+                                          the work's, "": there is none */
+    bool has_more;                     /* list, set_list: there may be more behind it; overdue, work: worth to be called
+                                          again at once */
+    const void        *data;           /* result: the bytes; stats: JSON text; set_states, tile_states: letters */
     size_t             data_len;
-    const int64_t     *fences; /* result of a group's parent: by member number, its result's fence */
+    const int64_t     *fences; /* result of a job in tiles: by tile number, its result's fence */
     size_t             fence_count;
     struct store_item *items; /* pull: id + value; outbox_take: id + packed message */
     size_t             item_count;
 };
-/* A group of jobs that a client made: "set" in all code, as a group here is a product that falls into tiles. */
-struct store_set {
-    enum { SET_OPEN, SET_CLOSED, SET_ENDED } state; /* ended: closed, and no member is live */
-    const char *id;                                 /* set_list alone */
+/* A group of jobs that a client made. */
+struct store_group {
+    enum { GROUP_OPEN, GROUP_CLOSED, GROUP_ENDED } state; /* ended: closed, and no member is live */
+    const char *id;                                       /* set_list alone */
     const char *name;
     int64_t     created_ms;
     int64_t     accepted;              /* the sum of jobs */
@@ -118,10 +118,10 @@ struct store_events {
     /* A watched job became terminal. reply: what store_result would have answered then, but a result in it only if
      * that is short; NULL: ask. May be NULL. */
     void (*ended)(void *ctx, const char *id, const struct store_reply *reply);
-    void (*set)(void *ctx, const char *id); /* in a watched set a member ended, or the set has; may be NULL */
-    void (*missed)(void *ctx);              /* the subscription was away: look again at what you watch */
-    void (*outbox)(void *ctx);              /* a group has put members into the outbox; may be NULL. With neither
-                                               this nor ended nothing is subscribed */
+    void (*group)(void *ctx, const char *id); /* in a watched group a member ended, or the group has; may be NULL */
+    void (*missed)(void *ctx);                /* the subscription was away: look again at what you watch */
+    void (*outbox)(void *ctx);                /* a job has put tiles into the outbox; may be NULL. With neither
+                                                 this nor ended nothing is subscribed */
 };
 
 struct store_config {
@@ -195,41 +195,41 @@ void store_result(struct store *s, const char *id, bool watch, store_fn *fn, voi
  * tells is true; that there is no such job, or that it has not ended, is for the primary to say. OK, GONE, DOWN. */
 void store_read(struct store *s, const char *id, bool with_result, store_fn *fn, void *ctx);
 
-/* OK with the record as it is now, REFUSED with the record (ended, or member of a group that has not: its parent is
+/* OK with the record as it is now, REFUSED with the record (ended, or tile of a job that has not: its parent is
  * what one cancels), GONE, DOWN. */
 void store_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* The record, in data the states of its tiles, a letter each as for store_set_states, and items (id alone) for those
+/* The record, in data the states of its tiles, a letter each as for store_group_states, and items (id alone) for those
  * from number `from` up to `to`. OK, GONE, DOWN. */
 void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to, store_fn *fn, void *ctx);
 
 /* The result of a completed job was fetched and may go; the record stays. Again is the same. OK with the record,
- * REFUSED with it (not completed, or member of a group), GONE, DOWN. */
+ * REFUSED with it (not completed, or a tile), GONE, DOWN. */
 void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* A failed job again: record and outbox entry in one. REFUSED also for a group's member: its parent is what one
+/* A failed job again: record and outbox entry in one. REFUSED also for a tile: its parent is what one
  * retries. OK, REFUSED, NO_INPUT, GONE, FULL, DOWN. */
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* m comes out of the dead queue and is to be published again. OK: its job had failed and is pending again, and m is
  * kept in the outbox for the case that it is not published: then say store_outbox_done. EXISTS: the job has not
  * ended (no record in reply); GONE: there is no record; REFUSED with the record: it has ended otherwise, or is a
- * group's member. FULL, DOWN. */
+ * tile. FULL, DOWN. */
 void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
 
 /* Up to top finished jobs of the kind, newest first, each handed out once.
  * idempotency "" or a key under which the same batch is repeated for 10 min. */
 void store_pull(struct store *s, const char *kind, int64_t top, const char *idempotency, store_fn *fn, void *ctx);
 
-/* ---- gateway: sets (calls_set.c) ------------------------------------------ */
+/* ---- gateway: groups (calls_group.c) ------------------------------------------ */
 
-/* Makes a set, open, under an id of the caller's choice; again is the same. callback: the URL that is to be told when
- * it has ended, or "". on_fail: as struct store_set has it. OK with the set, FULL, DOWN. */
-void store_set_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
-                    store_fn *fn, void *ctx);
+/* Makes a group, open, under an id of the caller's choice; again is the same. callback: the URL that is to be told when
+ * it has ended, or "". on_fail: as struct store_group has it. OK with the group, FULL, DOWN. */
+void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
+                      store_fn *fn, void *ctx);
 
-/* watch: asks for the event when it has ended. OK with the set, GONE, DOWN. */
-void store_set_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx);
+/* watch: asks for the event when it has ended. OK with the group, GONE, DOWN. */
+void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx);
 
 #define STORE_CURSOR_BYTES 96 /* with the NUL, of the next two calls */
 
@@ -242,16 +242,17 @@ void store_group_order(struct store *s, const char *id, const char *cursor, int6
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
 /* Up to count members that ended behind this position (0: the beginning), in the order in which they did. watch: where
- * there is none, asks for the event when there is one, or the set has ended. OK with records, position and the set's
- * state; GONE, DOWN. */
-void store_set_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn, void *ctx);
+ * there is none, asks for the event when there is one, or the group has ended. OK with records, position and the
+ * group's state; GONE, DOWN. */
+void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
+                      void *ctx);
 
-/* No more members. OK with the set, GONE, DOWN. */
-void store_set_close(struct store *s, const char *id, store_fn *fn, void *ctx);
+/* No more members. OK with the group, GONE, DOWN. */
+void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* The same, and cancels some of its live members: call again while there are any. Those that no call reaches are
- * cancelled when a worker meets them. OK with the set, GONE, DOWN. */
-void store_set_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
+ * cancelled when a worker meets them. OK with the group, GONE, DOWN. */
+void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* ---- gateway: URLs that want to know of an end (calls_callback.c) ------------ */
 
@@ -308,19 +309,19 @@ struct store_bundle {
 };
 void store_said_keep(struct store *s, bool is_completed, const struct store_bundle *bundle, store_fn *fn, void *ctx);
 
-/* The newest sets behind this one (0, "": from the newest). Looks at so many: fewer may come though there are more. OK
- * with sets, position, last_id, has_more; DOWN. */
-void store_set_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx);
+/* The newest groups behind this one (0, "": from the newest). Looks at so many: fewer may come though there are more.
+ * OK with groups, position, last_id, has_more; DOWN. */
+void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx);
 
 /* The states of some members, about count: of those that are live from cursor "0" on, then of those that have ended
  * from position "0" on. What a later call tells of a member counts. OK with data, for each member when it was
  * submitted (ms, STORE_TIME_DIGITS of them), its id and a letter (p pending, i in-progress, r retrying, c completed,
- * f failed, x cancelled, - expired), the set's state and accepted, and the next cursor; GONE, DOWN. */
+ * f failed, x cancelled, - expired), the group's state and accepted, and the next cursor; GONE, DOWN. */
 enum store_members { STORE_LIVE, STORE_ENDS };
 #define STORE_TIME_DIGITS 13
 #define STORE_CELL_BYTES (STORE_TIME_DIGITS + JOB_ID_BYTES) /* the letter stands where an id has its NUL */
-void store_set_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
-                      store_fn *fn, void *ctx);
+void store_group_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
+                        store_fn *fn, void *ctx);
 
 /* ---- gateway: the fleet ------------------------------------------------ */
 
@@ -510,7 +511,7 @@ struct lease {
     const char       *owner; /* "host-pid-start-slot", borrowed */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* >= 0: this claim took the job from an owner that was lost; so many count */
-    bool              is_visit;           /* of a group's parent that has its members already */
+    bool              is_visit;           /* of a job that has its tiles already */
     struct checkpoint checkpoint;         /* from where the job goes on; then by the caller: how far it has come */
     int64_t           cpu_ms, peak_bytes; /* used so far, by the caller; 0: not known */
     const char *report; /* by the caller, borrowed: JSON of how the attempt ended, for fail and drain; NULL: none */
@@ -534,16 +535,16 @@ struct store_result {
     bool        with_pull; /* the kind is handed out by pull */
 };
 
-/* Completed. A group's member (msg->parent) counts in its parent by the same script, lets the next members go,
+/* Completed. A tile (msg->parent) counts in its parent by the same script, lets the next tiles go,
  * and ends the parent when it was the last. OK, STALE, CANCELLED, GONE, DOWN. */
 void store_finish(struct store *s, const struct lease *l, const struct store_result *result, store_fn *fn, void *ctx);
 
-/* A job that falls into members. Idempotent: makes those that are missing, a few more at a time than the fleet
- * has slots; the rest follow as members end. The parent stays in-progress without an owner; its message is to be
- * deferred, and each later claim of it leads here again. member_params: those of every member, with the text
+/* A job that falls into tiles. Idempotent: makes those that are missing, a few more at a time than the fleet
+ * has slots; the rest follow as tiles end. The parent stays in-progress without an owner; its message is to be
+ * deferred, and each later claim of it leads here again. member_params: those of every tile, with the text
  * "@MEMBER@" where its number goes. sealed: (number, fence) of results that are there though the store does not
- * know of them any more; heeded when the group is not known either. l->msg says how it is cut: it is kept for a retry,
- * unless the group is cut in another way already (reply->is_other_cut). RETRYING (defer the message: reply->wait_ms),
+ * know of them any more; heeded when the cut is not known either. l->msg says how it is cut: it is kept for a retry,
+ * unless the job is cut in another way already (reply->is_other_cut). RETRYING (defer the message: reply->wait_ms),
  * OK (it has ended by this), STALE, CANCELLED, GONE, DOWN. */
 struct store_sealed {
     int64_t member, fence;

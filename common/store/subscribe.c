@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* subscribe.c - a second connection that hears of ended jobs, of sets and of new outbox entries.
+/* subscribe.c - a second connection that hears of ended jobs, of groups and of new outbox entries.
  *
  * It lives only while the first one is up: that one notices a server that went
  * silent, here nothing is ever owed. Whenever the subscription begins, something
@@ -12,7 +12,7 @@
 #include "common/store/internal.h"
 
 #define ENDED "millrace:ended"   /* the id of a watched job, a newline and its record: rare.lua, notice */
-#define SET "millrace:group"     /* the id of a watched set in which somebody ended */
+#define GROUP "millrace:group"   /* the id of a watched group in which somebody ended */
 #define OUTBOX "millrace:outbox" /* some script has made entries */
 
 struct subscription {
@@ -83,8 +83,8 @@ static void on_message(redisAsyncContext *ac, void *reply, void *data)
             s->events.outbox(s->ctx);
     } else if (is_ended && s->events.ended) {
         on_ended(s, r->element[2]->str, (size_t)r->element[2]->len);
-    } else if (!is_ended && s->events.set && job_id_is_valid(r->element[2]->str)) {
-        s->events.set(s->ctx, r->element[2]->str);
+    } else if (!is_ended && s->events.group && job_id_is_valid(r->element[2]->str)) {
+        s->events.group(s->ctx, r->element[2]->str);
     }
 }
 
@@ -103,7 +103,7 @@ static void on_link_up(void *ctx)
     redisAsyncContext   *ac = link_context(sub->link);
 
     boot_login(ac, &sub->store->url, on_login, sub);
-    redisAsyncCommand(ac, on_message, sub, "SUBSCRIBE " ENDED " " SET " " OUTBOX);
+    redisAsyncCommand(ac, on_message, sub, "SUBSCRIBE " ENDED " " GROUP " " OUTBOX);
 }
 
 /* What Redis itself says begins with a code, as NOPERM. A lost connection is the first one's to report. */

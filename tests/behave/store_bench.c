@@ -114,8 +114,8 @@ void on_answer(void *ctx, const struct store_reply *reply)
     seen->data_len = reply->data_len;
     if (reply->data)
         memcpy(seen->data, reply->data, reply->data_len < sizeof seen->data ? reply->data_len : sizeof seen->data);
-    if (reply->set)
-        seen->set = *reply->set;
+    if (reply->group)
+        seen->group = *reply->group;
     seen->record_count = reply->record_count;
     for (size_t i = 0; i < reply->record_count && i < 8; i++)
         seen->records[i] = reply->records[i];
@@ -161,12 +161,12 @@ static void on_ended(void *ctx, const char *id, const struct store_reply *reply)
     snprintf(b->ended, sizeof b->ended, "%s", id);
 }
 
-static void on_set(void *ctx, const char *id)
+static void on_group(void *ctx, const char *id)
 {
     struct bench *b = ctx;
 
     snprintf(b->ended, sizeof b->ended, "%s", id);
-    b->sets++;
+    b->groups++;
 }
 
 static void on_outbox(void *ctx) { ((struct bench *)ctx)->kicks++; }
@@ -175,7 +175,7 @@ static void on_missed(void *ctx) { ((struct bench *)ctx)->missed++; }
 void bench_open(struct bench *b)
 {
     static const struct store_events events = {
-        .state = on_state, .ended = on_ended, .set = on_set, .missed = on_missed, .outbox = on_outbox};
+        .state = on_state, .ended = on_ended, .group = on_group, .missed = on_missed, .outbox = on_outbox};
     struct store_config config = {.url = b->url,
                                   .retention_ms = 3600000,
                                   .lease_ms = 15000,
@@ -250,11 +250,11 @@ struct msg *new_msg(struct bench *b)
 
 struct msg *pending_msg(struct bench *b) { return member_msg(b, ""); }
 
-struct msg *member_msg(struct bench *b, const char *set)
+struct msg *member_msg(struct bench *b, const char *group)
 {
     struct msg *m = new_msg(b);
 
-    snprintf(m->group, sizeof m->group, "%s", set);
+    snprintf(m->group, sizeof m->group, "%s", group);
     store_create(b->store, m, "", on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
     store_accept(b->store, m, on_answer, &b->seen);

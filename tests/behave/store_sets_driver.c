@@ -13,13 +13,13 @@
 static void make_set(struct bench *b, char id[JOB_ID_BYTES])
 {
     job_id_new(id);
-    store_set_make(b->store, id, "leaves", "", 0, on_answer, &b->seen);
+    store_group_make(b->store, id, "leaves", "", 0, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
 }
 
 static enum store_answer look(struct bench *b, const char *id)
 {
-    store_set_get(b->store, id, false, on_answer, &b->seen);
+    store_group_get(b->store, id, false, on_answer, &b->seen);
     return answer(b);
 }
 
@@ -34,7 +34,7 @@ static void end_one(struct bench *b, const struct msg *m)
 
 static void ends(struct bench *b, const char *id, int64_t after, bool watch)
 {
-    store_set_ends(b->store, id, after, 8, watch, on_answer, &b->seen);
+    store_group_ends(b->store, id, after, 8, watch, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
 }
 
@@ -46,29 +46,29 @@ static void sets__count_their_members_and_tell_their_ends(void **state)
 
     await(b, &b->missed, 1); /* subscribed */
     make_set(b, id);
-    assert_int_equal(b->seen.set.state, SET_OPEN);
+    assert_int_equal(b->seen.group.state, GROUP_OPEN);
     first = member_msg(b, id);
     second = member_msg(b, id);
     ends(b, id, 0, true);
     assert_int_equal(b->seen.record_count, 0);
     end_one(b, first);
-    await(b, &b->sets, 1);
+    await(b, &b->groups, 1);
     assert_string_equal(b->ended, id);
     ends(b, id, 0, false);
     assert_int_equal(b->seen.record_count, 1);
     assert_string_equal(b->seen.records[0].id, first->id);
-    assert_string_equal(b->seen.records[0].set, id);
+    assert_string_equal(b->seen.records[0].group, id);
     assert_int_equal(b->seen.records[0].state, JOB_COMPLETED);
     assert_int_equal(b->seen.position, 1);
     assert_int_equal(look(b, id), STORE_OK);
-    assert_int_equal(b->seen.set.accepted, 2);
-    assert_int_equal(b->seen.set.jobs[JOB_PENDING], 1);
-    assert_int_equal(b->seen.set.jobs[JOB_COMPLETED], 1);
-    assert_int_equal(b->seen.set.ends, 1);
-    store_set_cancel(b->store, id, on_answer, &b->seen);
+    assert_int_equal(b->seen.group.accepted, 2);
+    assert_int_equal(b->seen.group.jobs[JOB_PENDING], 1);
+    assert_int_equal(b->seen.group.jobs[JOB_COMPLETED], 1);
+    assert_int_equal(b->seen.group.ends, 1);
+    store_group_cancel(b->store, id, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
-    assert_int_equal(b->seen.set.state, SET_ENDED);
-    assert_int_equal(b->seen.set.jobs[JOB_CANCELLED], 1);
+    assert_int_equal(b->seen.group.state, GROUP_ENDED);
+    assert_int_equal(b->seen.group.jobs[JOB_CANCELLED], 1);
     assert_int_equal(state_of(b, second), JOB_CANCELLED);
     msg_free(first);
     msg_free(second);
@@ -84,7 +84,7 @@ static void sets__that_take_no_members_say_why(void **state)
     assert_int_equal(answer(b), STORE_NO_GROUP);
     assert_int_equal(look(b, m->group), STORE_GONE);
     make_set(b, m->group);
-    store_set_close(b->store, m->group, on_answer, &b->seen);
+    store_group_close(b->store, m->group, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
     store_create(b->store, m, "", on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_CLOSED);
@@ -109,20 +109,20 @@ static void sets__an_emptied_server_hears_of_them_again(void **state)
     position = b->seen.position;
     l.msg = running;
     claimed(b, &l);
-    store_set_cancel(b->store, cancelled, on_answer, &b->seen);
+    store_group_cancel(b->store, cancelled, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
     cli(b, "FLUSHALL");
     finish(b, &l, "w", 1, "t", false);
     assert_int_equal(answer(b), STORE_OK);
     assert_int_equal(look(b, open), STORE_OK);
-    assert_int_equal(b->seen.set.state, SET_OPEN); /* its maker said so again, in front of the members */
-    assert_int_equal(b->seen.set.jobs[JOB_COMPLETED], 2);
-    assert_int_equal(b->seen.set.accepted, 2);
+    assert_int_equal(b->seen.group.state, GROUP_OPEN); /* its maker said so again, in front of the members */
+    assert_int_equal(b->seen.group.jobs[JOB_COMPLETED], 2);
+    assert_int_equal(b->seen.group.accepted, 2);
     ends(b, open, position, false);
     assert_int_equal(b->seen.record_count, 2);
     assert_true(b->seen.position > position + 1);
     assert_int_equal(look(b, cancelled), STORE_OK);
-    assert_int_equal(b->seen.set.state, SET_ENDED);
+    assert_int_equal(b->seen.group.state, GROUP_ENDED);
     l.msg = dropped;
     store_claim(b->store, &l, false, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_TERMINAL);

@@ -34,7 +34,7 @@ end
 local is_lost = ARGV[3] ~= ARGV[1] -- what Redis knew of them may be lost
 local is_young = now - ARGV[4] < YOUNG_MS
 local jobs, ended, listed, pulled, told = {}, {}, {}, {}, {}
-local groups = {} -- id -> what is to be written for its members
+local by_group = {} -- id -> what is to be written for its members
 local sent_by = sender and {'sender', sender} or {}
 
 local function add(list, score, id)
@@ -43,8 +43,8 @@ local function add(list, score, id)
 end
 
 local function members_of(group)
-    groups[group] = groups[group] or {counted = {}, placed = {}, ended = {}, is_cancelled = sets().is_cancelled(group)}
-    return groups[group]
+    by_group[group] = by_group[group] or {counted = {}, placed = {}, ended = {}, is_cancelled = groups().is_cancelled(group)}
+    return by_group[group]
 end
 
 -- The job counts from now on. members: of its group, if any.
@@ -262,15 +262,15 @@ end
 if #listed > 0 then
     call('HINCRBY', 'count', 'completed:' .. kind, #listed / 2)
 end
-for group, members in pairs(groups) do
+for group, members in pairs(by_group) do
     if #members.counted > 0 then
-        sets().count_all(group, members.counted)
+        groups().count_all(group, members.counted)
     end
     if #members.placed > 0 then
-        sets().place_all(group, members.placed)
+        groups().place_all(group, members.placed)
     end
     if #members.ended > 0 then
-        sets().end_all(group, members.ended, 'completed', retention, started, finished)
+        groups().end_all(group, members.ended, 'completed', retention, started, finished)
     end
 end
 if #told > 0 and call('EXISTS', 'listeners') == 1 then

@@ -14,7 +14,7 @@ local function create(key, id, created, max, idem, digest, group, options)
     local n = common
     if group ~= '' then
         if coming[group] == nil then
-            coming[group] = not sets().refuses(group) and {created = tonumber(created)}
+            coming[group] = not groups().refuses(group) and {created = tonumber(created)}
         end
         if not coming[group] then
             return false
@@ -49,7 +49,7 @@ for n, key in ipairs(keys) do
 end
 for group, ids in pairs(coming) do
     if ids and #ids > 0 then
-        sets().expect(group, ids, ids.created)
+        groups().expect(group, ids, ids.created)
     end
 end
 return {'ok', table.concat(letters)}

@@ -28,7 +28,7 @@ if state and state ~= 'unconfirmed' then
     return 'ok'
 end
 local group = ARGV[11] ~= '' and ARGV[11]
-local no = group and not state and sets().refuses(group)
+local no = group and not state and groups().refuses(group)
 if no then
     return no
 end
@@ -74,6 +74,6 @@ end
 if group then
     call('HSET', key, 'group', group)
     call('HSETNX', key, 'ties', GROUP_ONLY)
-    sets().expect(group, {id}, tonumber(ARGV[4]))
+    groups().expect(group, {id}, tonumber(ARGV[4]))
 end
 return 'ok'

@@ -1,33 +1,33 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- group.lua: put behind rare.lua wherever that is. What some jobs are tied to: the
--- blobs that are their input, members they fell into, the parent whose member
+-- blobs that are their input, tiles they fell into, the parent whose tile
 -- they are. ties() makes the functions when they are asked for: most jobs have
 -- no ties, and should not pay for them.
 --
--- A group: the parent stays in-progress without an owner. Its message comes back
+-- A job in tiles: the parent stays in-progress without an owner. Its message comes back
 -- again and again (deferred each time), and each such visit runs `split`, which
--- makes what is missing: members whose records were lost, the first time all of
+-- makes what is missing: tiles whose records were lost, the first time all of
 -- them. No more are open at a time than the fleet can take soon; when one ends
--- the next is let go. The script that settles a member counts it in its parent,
+-- the next is let go. The script that settles a tile counts it in its parent,
 -- and ends the parent with the last one, or with the first that failed for good.
--- A member whose parent has ended is cancelled when it is claimed or renewed.
+-- A tile whose parent has ended is cancelled when it is claimed or renewed.
 --
--- Keys. Members have numbers from 0.
---   job:PARENT   also total (of the members), done (those with a result), layout (split's)
---   job:MEMBER   also parent, member (its number); remade: the record was lost once, so that
+-- Keys. Those of tiles have 'group' and 'member' in their names, as released programs know them. Tiles have numbers from 0.
+--   job:PARENT   also total (of the tiles), done (those with a result), layout (split's)
+--   job:TILE     also parent, member (its number); remade: the record was lost once, so that
 --                a missing parent may come back as well
---   group:PARENT hash: total, round (how often a person has retried it), next (all members
+--   group:PARENT hash: total, round (how often a person has retried it), next (all tiles
 --                below were let go in this round), window (how many may be open), type and
---                bytes of the result, verified (the members' checks as one: the largest
+--                bytes of the result, verified (the tiles' checks as one: the largest
 --                bound, all unchecked), bound and unchecked (what it says),
---                front and back: the members' packed message but for id, created and number
+--                front and back: the tiles' packed message but for id, created and number
 --   sealed:PARENT  hash number -> fence of the result that counts
 --   open:PARENT  set of the numbers that were let go in this round and have no result yet
 --   blob:NAME    zset of the jobs that need this input, by when they no longer do; +inf
 --                while they have not ended. It lasts as long as its last entry
 --   job:ID       also blobs, the names of its inputs with blanks between; own: those that came with the job, for it alone
 --
--- A member's id is that of its parent's time, round and number: whoever makes it
+-- A tile's id is that of its parent's time, round and number: whoever makes it
 -- again makes the same. sealed: and group: have a TTL while there is no live
 -- parent that has been split.
 ties = function()
@@ -95,7 +95,7 @@ ties = function()
             call('HSET', 'job:' .. id, 'ties', 1, 'parent', born.parent, 'member', born.member, 'remade', 1)
             is_tied = '1'
         end
-        return born.group and sets().count_again(id, born.group) or is_tied
+        return born.group and groups().count_again(id, born.group) or is_tied
     end
 
     -- What an end means for ties; a failed job needs its blobs while its message is kept for a retry. Blobs of its own
@@ -119,7 +119,7 @@ ties = function()
             end
         end
         if r[3] then
-            sets().ended(r[3], id, from, state, retention)
+            groups().ended(r[3], id, from, state, retention)
         end
         if r[5] then
             rare().call_back('job:' .. id)
@@ -129,7 +129,7 @@ ties = function()
         end
     end
 
-    -- ---- members ---------------------------------------------------------------
+    -- ---- tiles ---------------------------------------------------------------
 
     local function id_of(parent, round, number)
         local hash = redis.sha1hex(parent .. ':' .. round .. ':' .. number)
@@ -138,12 +138,12 @@ ties = function()
     end
     t.id_of = id_of
 
-    -- Whether nobody waits for this member any more: its parent has ended, has a result of it, or was retried since;
-    -- or it belongs to a set that was cancelled.
+    -- Whether nobody waits for this tile or member any more: its parent has ended, has a result of it, or was retried since;
+    -- or it belongs to a group that was cancelled.
     function t.is_over(id)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'remade', 'group', 'again')
         local parent = m[1]
-        if m[4] and sets().is_cancelled(m[4], m[5]) then
+        if m[4] and groups().is_cancelled(m[4], m[5]) then
             return true
         end
         local state = parent and call('HGET', 'job:' .. parent, 'state')
@@ -157,12 +157,12 @@ ties = function()
         return g[1] and (call('HEXISTS', 'sealed:' .. parent, m[2]) == 1 or id_of(parent, g[2], m[2]) ~= id)
     end
 
-    -- Whether a group of so many has a member of this number: a message may say any.
+    -- Whether a job of so many has a tile of this number: a message may say any.
     function t.has_number(total, number)
         return tonumber(number) >= 0 and tonumber(number) < total
     end
 
-    -- Ends a member that is over.
+    -- Ends a tile or member that is over.
     function t.cancel(id, retention)
         local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'idem', 'watch')
         call('HSET', 'job:' .. id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
@@ -170,7 +170,7 @@ ties = function()
         close(id, r[2], r[1], 'cancelled', retention, r[3], r[4], true)
     end
 
-    -- Makes a member, pending, and its outbox entry. One that was cancelled begins anew: its parent lives. Of one
+    -- Makes a tile, pending, and its outbox entry. One that was cancelled begins anew: its parent lives. Of one
     -- that is pending only the message is made again.
     function t.make(parent, number)
         local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender')
@@ -208,7 +208,7 @@ ties = function()
         rare().outbox_add(id, now)
     end
 
-    -- Lets members go while fewer are open than may be.
+    -- Lets tiles go while fewer are open than may be.
     function t.release(parent)
         local g = call('HMGET', 'group:' .. parent, 'total', 'next', 'window', 'round')
         local total, following, window = tonumber(g[1]), tonumber(g[2]), tonumber(g[3])
@@ -233,13 +233,13 @@ ties = function()
         end
     end
 
-    -- The member has a result. Returns 1 when this is the one that counts.
+    -- The tile has a result. Returns 1 when this is the one that counts.
     function t.seal(parent, number, fence)
         call('SREM', 'open:' .. parent, number)
         return call('HSETNX', 'sealed:' .. parent, number, fence)
     end
 
-    -- The check of a group: the largest bound of its members, and what none of them checked.
+    -- The check of a job in tiles: the largest bound of its tiles, and what none of them checked.
     function t.verify(parent, verified)
         local g = call('HMGET', 'group:' .. parent, 'verified', 'bound', 'unchecked')
         local is_json, value = pcall(cjson.decode, verified)
@@ -278,7 +278,7 @@ ties = function()
         return true
     end
 
-    -- Fails it by one of its members, unless it has ended.
+    -- Fails it by one of its tiles, unless it has ended.
     function t.fail(parent, number, code, detail, retention, kept_max)
         local key, now = 'job:' .. parent, (clock())
         local p = call('HMGET', key, 'state', 'kind', 'idem', 'watch')
@@ -293,9 +293,9 @@ ties = function()
         close(parent, p[2], p[1], 'failed', retention, p[3], p[4], true)
     end
 
-    -- A job has completed by its own finish. A member counts in its parent, and the next one is let go; of a
+    -- A job has completed by its own finish. A tile counts in its parent, and the next one is let go; of a
     -- parent that is not known yet, `split` will count it, but only if the store has lost what it knew: else no
-    -- split has made this member.
+    -- split has made this tile.
     function t.completed(id, fence, verified, retention)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'total', 'remade')
         local parent, number = m[1], m[2]
@@ -319,7 +319,7 @@ ties = function()
         end
     end
 
-    -- A member has failed for good, and with it its parent, unless there is a result of it, or it is of an older round.
+    -- A tile has failed for good, and with it its parent, unless there is a result of it, or it is of an older round.
     function t.member_failed(id, code, detail, retention, kept_max)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member')
         local g = m[1] and call('HMGET', 'group:' .. m[1], 'total', 'round')
@@ -331,7 +331,7 @@ ties = function()
     -- A person has retried the parent: what has a result keeps it.
     function t.next_round(id)
         t.need_blobs(id, '+inf')
-        sets().revive(id, true)
+        groups().revive(id, true)
         if call('HEXISTS', 'group:' .. id, 'total') == 1 then
             call('PERSIST', 'group:' .. id)
             call('PERSIST', 'sealed:' .. id)
@@ -340,7 +340,7 @@ ties = function()
         end
     end
 
-    -- Fences of the results of all members, in order; nil when they are not all known.
+    -- Fences of the results of all tiles, in order; nil when they are not all known.
     function t.fences(parent)
         local total = tonumber(call('HGET', 'job:' .. parent, 'total'))
         local fences = {}

@@ -6,20 +6,20 @@
 -- Answers ok; `more`, `wait` (ask again later) or `over`; the next cursor; then of each member its id and ''.
 -- gone: there is no such group. refused: there is no such member.
 local group, cursor, limit, is_following = ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
-if not sets().state(group) then
+if not groups().state(group) then
     return 'gone'
 end
 if #cursor == 36 then
-    cursor = sets().cursor_after(group, cursor)
+    cursor = groups().cursor_after(group, cursor)
     if not cursor then
         return 'refused'
     end
 end
-if is_following and sets().can_grow(group) then
+if is_following and groups().can_grow(group) then
     return {'ok', 'wait', cursor}
 end
 local answer, is_over = {'ok', 'more', ''}, nil
-answer[3], is_over = sets().walk(group, cursor, function(id, state)
+answer[3], is_over = groups().walk(group, cursor, function(id, state)
     if #answer >= 3 + 2 * limit then
         return false
     elseif is_end(state) then

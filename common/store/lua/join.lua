@@ -54,8 +54,8 @@ end
 local function read(cursor)
     local at, within = string.match(cursor == '' and '1:' or cursor, '^(%d+):(.*)$')
     local source, is_over, seen = string.match(job[3], '[^,]+', at), true, nil
-    if sets().state(source) then
-        within, is_over, seen = sets().walk(source, within, add_result)
+    if groups().state(source) then
+        within, is_over, seen = groups().walk(source, within, add_result)
         if is_over and seen < tonumber(call('HGET', 'set:' .. source, 'accepted') or 0) then
             wrong = source .. ' has jobs whose results are no longer kept'
         end

@@ -39,7 +39,7 @@
 --                             on not_before has the time, whichever it was
 --                   after     ids of jobs and groups; after_any 1: however they end; result_of: whose results are its
 --                             input; waits: those that it still waits for, and then in:ID has its message
---                   awaited   1, also of a set: others wait for its end
+--                   awaited   1, also of a group: others wait for its end
 --                   callback-mark, callback-tries, callback-since   which end its callback is being told of, how often
 --                             and since when; called: JSON, what came of that
 --                   input     1: in:ID is kept
@@ -104,7 +104,7 @@
 -- ARGV[1] is the caller's epoch. Answers: a word, or an array that starts with it.
 -- `born` arguments are JSON: what a lost record is made of again.
 local call = redis.call
-local rare, ties, sets, finder -- of those files; made when asked for, so that most calls do not pay for them
+local rare, ties, groups, finder -- of those files; made when asked for, so that most calls do not pay for them
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- jobs that are pending and further ahead in ix: may not start yet
@@ -166,7 +166,7 @@ local function count_in(id, kind, created, idem, is_tied)
     end
     if is_tied then
         ties().need_blobs(id, '+inf')
-        sets().count_in(id)
+        groups().count_in(id)
     end
 end
 
@@ -178,7 +178,7 @@ local function place(id, kind, score, is_tied)
     end
     call('ZADD', 'ix:' .. kind, score, id)
     if is_tied then
-        sets().place(id, score)
+        groups().place(id, score)
     end
     tell(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
 end
@@ -243,7 +243,7 @@ local function hold(id, fence, claimed, born, wins)
             call('HINCRBY', 'count', 'failed:' .. r[3], -1)
             call('ZREM', 'listed:' .. r[3], id)
             if r[7] then
-                sets().revive(id)
+                groups().revive(id)
             end
         end
         rare().input_drop(id)

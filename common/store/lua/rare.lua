@@ -231,7 +231,7 @@ rare = function()
     function t.refuses_after(ids)
         for id in string.gmatch(ids, '[^,]+') do
             local state = call('HGET', 'job:' .. id, 'state')
-            local set = (not state or state == 'unconfirmed') and (sets().state(id) or 'none')
+            local set = (not state or state == 'unconfirmed') and (groups().state(id) or 'none')
             if set == 'none' or set == 'open' then
                 return set == 'none' and 'no-other' or 'open-other'
             end
@@ -290,7 +290,7 @@ rare = function()
             return nil
         elseif not set then
             return is_end(r[2]) and r[3] or nil
-        elseif sets().state(set) == 'ended' then
+        elseif groups().state(set) == 'ended' then
             return r[5] or '0'
         end
         return nil, r[4] and call('ZCARD', 'set-live:' .. set) == 0

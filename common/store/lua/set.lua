@@ -1,16 +1,15 @@
 -- SPDX-License-Identifier: Apache-2.0
--- set.lua: put behind group.lua wherever that is. The groups that clients make of
--- jobs of any kind: docs/protocol.md calls them groups, their jobs members. Here
--- they are sets, so that nobody takes them for what group.lua has, a product that
--- falls into tiles; a parent of tiles may be a member of a set, a tile is not.
--- sets() makes the functions when they are asked for.
+-- set.lua: put after group.lua wherever that is. The groups that clients make of jobs of any kind, their members.
+-- A job in tiles may be a member, a tile is not. Keys and file names have 'set' for a group: released programs and
+-- workers of others rely on these names.
+-- groups() makes the functions when they are asked for.
 --
--- Each script that moves a member moves it in its set as well: the same guards hold, so that
+-- Each script that moves a member moves it in its group as well: the same guards hold, so that
 -- a replay counts nothing twice, and an end is appended once.
 --
 -- Keys
---   job:ID         also group, the set; again: a person has retried it after the set was cancelled;
---                  failed-as: the code under which its set counts it
+--   job:ID         also group, the group; again: a person has retried it after the group was cancelled;
+--                  failed-as: the code under which its group counts it
 --   set:ID         hash: name, created; closed and cancelled, by when; accepted completed failed
 --                  cancelled-jobs, what is counted; last, the position of the last end;
 --                  remade: lost once and made again by a member, so that nobody knows whether it
@@ -23,21 +22,21 @@
 --                  error:CODE, how many failed so, and example:CODE, one of them
 --   set-live:ID    zset of the members that have not ended, with the scores of ix:KIND
 --   set-coming:ID  zset of those whose submit is under way, by when it must be over
---   groups         zset of all sets by created; some that have expired are among them
+--   groups         zset of all groups by created; some that have expired are among them
 --   set-ends:ID    stream of the members in the order in which they ended, POSITION-0 id ID;
 --                  of more than a million the first are forgotten
 --
 -- Positions ascend, also over a loss of data: in each epoch they begin beyond any that was
--- given before, as there are fewer ends than microseconds since the set was made.
+-- given before, as there are fewer ends than microseconds since the group was made.
 --
 -- TTL of set: and set-ends: (the others are empty, or of short life): none while members are
--- live; else the retention of a closed set, and of an open one a day at least since somebody
+-- live; else the retention of a closed group, and of an open one a day at least since somebody
 -- last came for it.
-sets = function()
+groups = function()
     local ENDS_MAX, OPEN_MS, COMING_MS = 1000000, 86400000, 60000
     local WALK_STEP = 500
     local t = {}
-    sets = function()
+    groups = function()
         return t
     end
 
@@ -49,69 +48,69 @@ sets = function()
     end
 
     -- The time in its id, ms.
-    local function time_of(set)
-        return tonumber(string.sub(set, 1, 8) .. string.sub(set, 10, 13), 16)
+    local function time_of(group)
+        return tonumber(string.sub(group, 1, 8) .. string.sub(group, 10, 13), 16)
     end
 
-    local function has_submits(set)
-        return call('ZCOUNT', 'set-coming:' .. set, '(' .. string.format('%.0f', (clock())), '+inf') > 0
+    local function has_submits(group)
+        return call('ZCOUNT', 'set-coming:' .. group, '(' .. string.format('%.0f', (clock())), '+inf') > 0
     end
 
-    -- Whether no member is live, or may be soon. Of a set that is closed: whether it has ended.
-    local function is_empty(set)
-        return call('ZCARD', 'set-live:' .. set) == 0 and not has_submits(set)
+    -- Whether no member is live, or may be soon. Of a group that is closed: whether it has ended.
+    local function is_empty(group)
+        return call('ZCARD', 'set-live:' .. group) == 0 and not has_submits(group)
     end
 
     -- Lists it; again is the same. Sets of older programs are listed when something is done for them.
-    local function enlist(set)
-        call('ZADD', 'groups', 'NX', call('HGET', 'set:' .. set, 'created'), set)
+    local function enlist(group)
+        call('ZADD', 'groups', 'NX', call('HGET', 'set:' .. group, 'created'), group)
     end
 
-    -- Looks at a few sets anywhere in the list, and takes those out that have expired. Done with each that is made, it
-    -- keeps the list at less than twice the sets that exist.
+    -- Looks at a few groups anywhere in the list, and takes those out that have expired. Done with each that is made, it
+    -- keeps the list at less than twice the groups that exist.
     local function trim()
         local _, dice = clock()
         local from = dice % math.max(1, call('ZCARD', 'groups'))
-        for _, set in ipairs(call('ZRANGE', 'groups', from, from + 2)) do
-            if call('EXISTS', 'set:' .. set) == 0 then
-                call('ZREM', 'groups', set)
+        for _, group in ipairs(call('ZRANGE', 'groups', from, from + 2)) do
+            if call('EXISTS', 'set:' .. group) == 0 then
+                call('ZREM', 'groups', group)
             end
         end
     end
 
     -- Keeps it for so long (ms); not shorter than it is kept anyway.
-    local function keep(set, ms)
-        call('PEXPIRE', 'set:' .. set, ms, 'GT')
-        call('PEXPIRE', 'set-ends:' .. set, ms, 'GT')
+    local function keep(group, ms)
+        call('PEXPIRE', 'set:' .. group, ms, 'GT')
+        call('PEXPIRE', 'set-ends:' .. group, ms, 'GT')
     end
 
     -- It has no live members: keeps it for a while yet.
-    local function let_go(set, is_closed, retention)
+    local function let_go(group, is_closed, retention)
         local ms = is_closed and retention or math.max(retention, OPEN_MS)
-        enlist(set)
-        call('PEXPIRE', 'set:' .. set, ms)
-        call('PEXPIRE', 'set-ends:' .. set, ms)
+        enlist(group)
+        call('PEXPIRE', 'set:' .. group, ms)
+        call('PEXPIRE', 'set-ends:' .. group, ms)
     end
 
     -- Somebody came for it: while it is open it is kept for him.
-    function t.touch(set, retention)
-        if call('HEXISTS', 'set:' .. set, 'closed') == 0 then
-            keep(set, math.max(retention, OPEN_MS))
+    function t.touch(group, retention)
+        if call('HEXISTS', 'set:' .. group, 'closed') == 0 then
+            keep(group, math.max(retention, OPEN_MS))
         end
     end
 
-    -- Returns its `last`: of a stream that outlived its set, as XADD takes no lower position and would fail.
-    local function remake(set)
-        local top = call('XREVRANGE', 'set-ends:' .. set, '+', '-', 'COUNT', 1)[1]
+    -- Returns its `last`: of a stream that outlived its group, as XADD takes no lower position and would fail.
+    local function remake(group)
+        local top = call('XREVRANGE', 'set-ends:' .. group, '+', '-', 'COUNT', 1)[1]
         local last = top and string.match(top[1], '^%d+') or '0'
-        call('HSET', 'set:' .. set, 'name', '', 'created', (clock()), 'remade', 1, 'last', last)
-        enlist(set)
+        call('HSET', 'set:' .. group, 'name', '', 'created', (clock()), 'remade', 1, 'last', last)
+        enlist(group)
         return last
     end
 
-    function t.state(set)
-        local s = call('HMGET', 'set:' .. set, 'created', 'closed', 'remade')
-        if (s[2] or s[3]) and is_empty(set) then
+    function t.state(group)
+        local s = call('HMGET', 'set:' .. group, 'created', 'closed', 'remade')
+        if (s[2] or s[3]) and is_empty(group) then
             return 'ended'
         end
         return s[1] and (s[2] and 'closed' or 'open')
@@ -119,36 +118,36 @@ sets = function()
 
     -- Makes it, open, under this name; again is the same. callback: the URL that is told when it has ended, or ''.
     -- on_fail: after so many failed members it is cancelled; nil or '0': it goes on.
-    function t.make(set, name, retention, callback, on_fail)
+    function t.make(group, name, retention, callback, on_fail)
         trim()
         if on_fail and on_fail ~= '0' then
-            call('HSET', 'set:' .. set, 'on-fail', on_fail)
+            call('HSET', 'set:' .. group, 'on-fail', on_fail)
         end
-        call('HSETNX', 'set:' .. set, 'created', (clock()))
-        call('HSET', 'set:' .. set, 'name', name)
+        call('HSETNX', 'set:' .. group, 'created', (clock()))
+        call('HSET', 'set:' .. group, 'name', name)
         if callback ~= '' then
-            call('HSET', 'set:' .. set, 'callback', callback)
+            call('HSET', 'set:' .. group, 'callback', callback)
         end
-        call('HDEL', 'set:' .. set, 'remade')
-        if is_empty(set) then
-            let_go(set, false, retention)
+        call('HDEL', 'set:' .. group, 'remade')
+        if is_empty(group) then
+            let_go(group, false, retention)
         end
     end
 
     -- ---- members ------------------------------------------------------------
 
     -- A submit begins. Answers why it may not; nil when it may.
-    function t.refuses(set)
-        local s = call('HMGET', 'set:' .. set, 'created', 'closed')
+    function t.refuses(group)
+        local s = call('HMGET', 'set:' .. group, 'created', 'closed')
         return not s[1] and 'no-group' or s[2] and 'closed' or nil
     end
 
-    -- The submits of these have begun: the set has not ended before they are over. created: of the oldest.
-    function t.expect(set, ids, created)
-        if created < time_of(set) then
-            call('HSET', 'set:' .. set, 'oldest', math.min(created, call('HGET', 'set:' .. set, 'oldest') or created))
+    -- The submits of these have begun: the group has not ended before they are over. created: of the oldest.
+    function t.expect(group, ids, created)
+        if created < time_of(group) then
+            call('HSET', 'set:' .. group, 'oldest', math.min(created, call('HGET', 'set:' .. group, 'oldest') or created))
         end
-        local key, now, entries = 'set-coming:' .. set, (clock()), {}
+        local key, now, entries = 'set-coming:' .. group, (clock()), {}
         local till = string.format('%d', now + COMING_MS)
         for i, id in ipairs(ids) do
             entries[2 * i - 1], entries[2 * i] = till, id
@@ -156,52 +155,52 @@ sets = function()
         call('ZREMRANGEBYSCORE', key, '-inf', now) -- those that came to nothing
         call('ZADD', key, unpack(entries))
         call('PEXPIRE', key, COMING_MS)
-        keep(set, 2 * COMING_MS)
+        keep(group, 2 * COMING_MS)
     end
 
     -- These members count from now on.
-    function t.count_all(set, ids)
-        call('HINCRBY', 'set:' .. set, 'accepted', #ids)
-        call('ZREM', 'set-coming:' .. set, unpack(ids))
+    function t.count_all(group, ids)
+        call('HINCRBY', 'set:' .. group, 'accepted', #ids)
+        call('ZREM', 'set-coming:' .. group, unpack(ids))
     end
 
     -- The same of one job, if it is a member.
     function t.count_in(id)
-        local set = call('HGET', 'job:' .. id, 'group')
-        if set then
-            t.count_all(set, {id})
+        local group = call('HGET', 'job:' .. id, 'group')
+        if group then
+            t.count_all(group, {id})
         end
     end
 
     -- The same of a record that was lost. Anybody may have written the message. Returns its `ties`.
-    function t.count_again(id, set)
-        if not is_id(set) then
+    function t.count_again(id, group)
+        if not is_id(group) then
             return
         end
-        call('HSET', 'job:' .. id, 'ties', 1, 'group', set)
-        if call('EXISTS', 'set:' .. set) == 0 then
-            remake(set)
+        call('HSET', 'job:' .. id, 'ties', 1, 'group', group)
+        if call('EXISTS', 'set:' .. group) == 0 then
+            remake(group)
         end
         t.count_in(id)
         return '1'
     end
 
     -- Live members have these scores in ix: from now on. entries: score, id, ..
-    function t.place_all(set, entries)
-        if call('ZADD', 'set-live:' .. set, unpack(entries)) > 0 then
-            if call('EXISTS', 'set:' .. set) == 0 then
-                remake(set)
+    function t.place_all(group, entries)
+        if call('ZADD', 'set-live:' .. group, unpack(entries)) > 0 then
+            if call('EXISTS', 'set:' .. group) == 0 then
+                remake(group)
             end
-            call('PERSIST', 'set:' .. set)
-            call('PERSIST', 'set-ends:' .. set)
+            call('PERSIST', 'set:' .. group)
+            call('PERSIST', 'set-ends:' .. group)
         end
     end
 
     -- The same of one job, if it is a member.
     function t.place(id, score)
-        local set = call('HGET', 'job:' .. id, 'group')
-        if set then
-            t.place_all(set, {score, id})
+        local group = call('HGET', 'job:' .. id, 'group')
+        if group then
+            t.place_all(group, {score, id})
         end
     end
 
@@ -209,32 +208,32 @@ sets = function()
     -- No index has that order but the list of all jobs, so that only those pay for it who ask. A cursor is the score and
     -- id of the last job that was looked at, and how many members were seen.
 
-    function t.can_grow(set)
-        return t.state(set) == 'open' or has_submits(set)
+    function t.can_grow(group)
+        return t.state(group) == 'open' or has_submits(group)
     end
 
     -- nil: the job is not a member.
-    function t.cursor_after(set, id)
-        local score = call('HGET', 'job:' .. id, 'group') == set and call('ZSCORE', 'jobs', id)
+    function t.cursor_after(group, id)
+        local score = call('HGET', 'job:' .. id, 'group') == group and call('ZSCORE', 'jobs', id)
         return score and score .. ' ' .. id .. ' 0' or nil
     end
 
     -- One step from the cursor on ('' at first). Calls take(id, state) for each member, and stops before one for which
     -- that returns false. Returns the next cursor, whether that was all, and how many members were seen so far.
-    function t.walk(set, cursor, take)
-        local s = call('HMGET', 'set:' .. set, 'accepted', 'oldest')
+    function t.walk(group, cursor, take)
+        local s = call('HMGET', 'set:' .. group, 'accepted', 'oldest')
         local score, last, seen = string.match(cursor, '^(%S+) (%S+) (%d+)$')
-        local rank = rare().rank_after('jobs', score or s[2] or time_of(set), last or '')
+        local rank = rare().rank_after('jobs', score or s[2] or time_of(group), last or '')
         local ids = call('ZRANGE', 'jobs', rank, rank + WALK_STEP - 1)
         local is_over, passed = #ids < WALK_STEP, nil
         seen = tonumber(seen or 0)
         for _, id in ipairs(ids) do
             local r = call('HMGET', 'job:' .. id, 'group', 'state')
-            if r[1] == set and not take(id, r[2]) then
+            if r[1] == group and not take(id, r[2]) then
                 is_over = false
                 break
             end
-            seen, passed = seen + (r[1] == set and 1 or 0), id
+            seen, passed = seen + (r[1] == group and 1 or 0), id
         end
         cursor = passed and string.format('%s %s %d', call('ZSCORE', 'jobs', passed), passed, seen) or cursor
         return cursor, is_over or seen >= tonumber(s[1] or 0), seen
@@ -288,49 +287,49 @@ sets = function()
         return #list > 0 and cjson.encode(list) or '[]'
     end
 
-    -- A failed member lives again. A set that was forgotten before it has never counted it.
+    -- A failed member lives again. A group that was forgotten before it has never counted it.
     function t.revive(id, is_by_person)
-        local set = call('HGET', 'job:' .. id, 'group')
-        if set then
-            take_back('set:' .. set, id)
-            if call('HINCRBY', 'set:' .. set, 'failed', -1) < 0 then
-                call('HINCRBY', 'set:' .. set, 'failed', 1)
-                call('HINCRBY', 'set:' .. set, 'accepted', 1)
+        local group = call('HGET', 'job:' .. id, 'group')
+        if group then
+            take_back('set:' .. group, id)
+            if call('HINCRBY', 'set:' .. group, 'failed', -1) < 0 then
+                call('HINCRBY', 'set:' .. group, 'failed', 1)
+                call('HINCRBY', 'set:' .. group, 'accepted', 1)
             end
-            if is_by_person and call('HEXISTS', 'set:' .. set, 'cancelled') == 1 then
+            if is_by_person and call('HEXISTS', 'set:' .. group, 'cancelled') == 1 then
                 call('HSET', 'job:' .. id, 'again', 1)
             end
         end
     end
 
-    -- Whether it has to end because its set was cancelled.
-    function t.is_cancelled(set, is_again)
-        return not is_again and call('HEXISTS', 'set:' .. set, 'cancelled') == 1
+    -- Whether it has to end because its group was cancelled.
+    function t.is_cancelled(group, is_again)
+        return not is_again and call('HEXISTS', 'set:' .. group, 'cancelled') == 1
     end
 
     -- Tells who waits for the next end, or for the last; also jobs.
-    local function tell(set, watch, await, has_ended)
+    local function tell(group, watch, await, has_ended)
         if watch or await and has_ended then
-            call('HDEL', 'set:' .. set, 'watch', 'await')
-            publish('millrace:group', set)
+            call('HDEL', 'set:' .. group, 'watch', 'await')
+            publish('millrace:group', group)
         end
-        if has_ended and call('HDEL', 'set:' .. set, 'awaited') == 1 then
-            rare().want_look('after:' .. set)
+        if has_ended and call('HDEL', 'set:' .. group, 'awaited') == 1 then
+            rare().want_look('after:' .. group)
         end
     end
 
     -- Enough members have failed: the others are cancelled in steps (work.lua), or when they are met before.
-    local function stop(set, key)
+    local function stop(group, key)
         local now = (clock())
         call('HSETNX', key, 'closed', now)
         call('HSET', key, 'cancelled', now, 'stopped', 1)
-        call('ZADD', 'works', now, 'cancel:' .. set)
+        call('ZADD', 'works', now, 'cancel:' .. group)
     end
 
     -- Appends these members to the stream of ends. Returns the position of the last one.
-    local function append_ends(set, ids, last)
-        local born_us = (time_of(set) + 1) * 1000
-        local key, before, format = 'set-ends:' .. set, math.max(tonumber(last) or 0, ARGV[1] - born_us), string.format
+    local function append_ends(group, ids, last)
+        local born_us = (time_of(group) + 1) * 1000
+        local key, before, format = 'set-ends:' .. group, math.max(tonumber(last) or 0, ARGV[1] - born_us), string.format
         for i = 1, #ids - 1 do
             call('XADD', key, format('%d-0', before + i), 'id', ids[i])
         end
@@ -339,52 +338,52 @@ sets = function()
     end
 
     -- These members, which count, have ended in this state. started: false if they never ran.
-    function t.end_all(set, ids, state, retention, started, finished)
-        local key, live = 'set:' .. set, 'set-live:' .. set
+    function t.end_all(group, ids, state, retention, started, finished)
+        local key, live = 'set:' .. group, 'set-live:' .. group
         call('ZREM', live, unpack(ids))
         local s = call('HMGET', key, 'last', 'watch', 'await', 'closed', 'remade', 'created', 'callback', 'began',
                        'on-fail', 'cancelled')
         if not s[6] then
-            s[1] = remake(set)
+            s[1] = remake(group)
         end
         local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
-        call('HSET', key, 'last', append_ends(set, ids, s[1]), 'finished', finished)
+        call('HSET', key, 'last', append_ends(group, ids, s[1]), 'finished', finished)
         if started and (not s[8] or tonumber(started) < tonumber(s[8])) then
             call('HSET', key, 'began', started)
         end
         if state == 'failed' and s[9] and count >= tonumber(s[9]) and not s[10] then
-            stop(set, key)
+            stop(group, key)
             s[4] = '1'
         end
         local is_last = call('ZCARD', live) == 0
         if is_last then
-            let_go(set, s[4], retention)
+            let_go(group, s[4], retention)
         end
-        tell(set, s[2], s[3], is_last and (s[4] or s[5]) and is_empty(set))
+        tell(group, s[2], s[3], is_last and (s[4] or s[5]) and is_empty(group))
         if s[7] and s[4] and is_last then
-            rare().call_back('set:' .. set)
+            rare().call_back('set:' .. group)
         end
     end
 
     -- A member has ended.
-    function t.ended(set, id, from, state, retention)
+    function t.ended(group, id, from, state, retention)
         if from == 'unconfirmed' then
-            t.count_all(set, {id})
+            t.count_all(group, {id})
         end
-        t.end_all(set, {id}, state, retention, sum_up('set:' .. set, id, state))
+        t.end_all(group, {id}, state, retention, sum_up('set:' .. group, id, state))
     end
 
-    -- ---- the set as a whole -------------------------------------------------------
+    -- ---- the group as a whole -------------------------------------------------------
 
     -- No further members; cancelled: those that are live end as well, when they are met. `made`: it was so in an
     -- older epoch, and is made again where it was lost.
-    function t.close(set, is_cancelled, retention, made)
-        local key, now = 'set:' .. set, (clock())
+    function t.close(group, is_cancelled, retention, made)
+        local key, now = 'set:' .. group, (clock())
         if call('HEXISTS', key, 'created') == 0 then
             if not made then
                 return false
             end
-            t.make(set, '', retention, '')
+            t.make(group, '', retention, '')
         end
         local is_first = call('HSETNX', key, 'closed', now) == 1
         call('HDEL', key, 'remade')
@@ -392,41 +391,41 @@ sets = function()
             call('HSETNX', key, 'cancelled', now)
         end
         local s = call('HMGET', key, 'watch', 'await', 'callback')
-        if call('ZCARD', 'set-live:' .. set) == 0 then
-            let_go(set, true, retention)
+        if call('ZCARD', 'set-live:' .. group) == 0 then
+            let_go(group, true, retention)
             if s[3] and is_first then -- else it was told of the end, or is about to be
                 rare().call_back(key)
             end
         end
-        tell(set, s[1], s[2], is_empty(set))
+        tell(group, s[1], s[2], is_empty(group))
         return true
     end
 
     -- Cancels up to count of its live members. While there are more, the work `cancel:ID` stands for them: should the
-    -- gateway die that was asked to cancel the set, another goes on.
-    function t.cancel(set, count, retention)
-        for _, id in ipairs(call('ZRANGE', 'set-live:' .. set, 0, count - 1)) do
+    -- gateway die that was asked to cancel the group, another goes on.
+    function t.cancel(group, count, retention)
+        for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, count - 1)) do
             ties().cancel(id, retention)
         end
-        return call('ZCARD', 'set-live:' .. set) > 0
+        return call('ZCARD', 'set-live:' .. group) > 0
     end
 
     -- What clients see of it: state, name, created, accepted, pending, in-progress, retrying, completed, failed,
     -- cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON); behind `answer`.
     -- retention: somebody came for it; nil: for the list alone.
-    function t.view(set, answer, retention)
-        local s, all, live = {}, call('HGETALL', 'set:' .. set), 'set-live:' .. set
+    function t.view(group, answer, retention)
+        local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
         for i = 1, #all, 2 do
             s[all[i]] = all[i + 1]
         end
         if retention then
-            t.touch(set, retention)
-            enlist(set)
+            t.touch(group, retention)
+            enlist(group)
         end
         for _, value in ipairs({
-            t.state(set), s.name, s.created, s.accepted or '0', call('ZCOUNT', live, '-inf', '(' .. RUNNING),
+            t.state(group), s.name, s.created, s.accepted or '0', call('ZCOUNT', live, '-inf', '(' .. RUNNING),
             call('ZCOUNT', live, RUNNING, '(' .. WAITING), call('ZCOUNT', live, WAITING, '+inf'), s.completed or '0',
-            s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. set), s.callback or '',
+            s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. group), s.callback or '',
             s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0', errors_of(s),
         }) do
             answer[#answer + 1] = value

@@ -1,15 +1,15 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- set_ends(epoch, set, retention, after, limit, watch): ok, the state of the set, the position
+-- set_ends(epoch, group, retention, after, limit, watch): ok, the state of the group, the position
 -- of the last end given (else `after`), then id and record (nil: expired) of up to so
 -- many members that ended behind that position, in order. watch: where there is none yet,
--- publish on millrace:group when there is, or when the set has ended.
+-- publish on millrace:group when there is, or when the group has ended.
 local key = 'set:' .. ARGV[2]
 if call('HEXISTS', key, 'created') == 0 then
     return 'gone'
 end
-sets().touch(ARGV[2], ARGV[3])
-local state, position = sets().state(ARGV[2]), ARGV[4]
+groups().touch(ARGV[2], ARGV[3])
+local state, position = groups().state(ARGV[2]), ARGV[4]
 local answer = {'ok', state, position}
 for _, entry in ipairs(call('XRANGE', 'set-ends:' .. ARGV[2], '(' .. position .. '-0', '+', 'COUNT', ARGV[5])) do
     local id = entry[2][2]

@@ -1,20 +1,20 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- set_states(epoch, set, part, cursor, count): which state the members of a set are in, about so many at a time:
+-- set_states(epoch, group, part, cursor, count): which state the members of a group are in, about so many at a time:
 -- part live with a cursor of ZSCAN ('0' at first), then part ends with the position of the last end that was looked
--- at. Answers ok, the set's state, how many members it has counted, the next cursor ('' behind the last), and a
+-- at. Answers ok, the group's state, how many members it has counted, the next cursor ('' behind the last), and a
 -- text: when it was submitted (13 digits), an id and a letter for each. A member that ends or runs again meanwhile may come twice: then the last
 -- letter is right.
 local LETTERS = {
     pending = 'p', ['in-progress'] = 'i', retrying = 'r', completed = 'c', failed = 'f', cancelled = 'x',
 }
-local set, cursor, count = ARGV[2], ARGV[4], tonumber(ARGV[5])
+local group, cursor, count = ARGV[2], ARGV[4], tonumber(ARGV[5])
 local found, following = {}, ''
-if call('HEXISTS', 'set:' .. set, 'created') == 0 then
+if call('HEXISTS', 'set:' .. group, 'created') == 0 then
     return 'gone'
 end
 if ARGV[3] == 'live' then
-    local scan = call('ZSCAN', 'set-live:' .. set, cursor, 'COUNT', count)
+    local scan = call('ZSCAN', 'set-live:' .. group, cursor, 'COUNT', count)
     following = scan[1] ~= '0' and scan[1] or ''
     for i = 1, #scan[2], 2 do
         local score = tonumber(scan[2][i + 1])
@@ -22,7 +22,7 @@ if ARGV[3] == 'live' then
         found[#found + 1] = score < RUNNING and 'p' or score < WAITING and 'i' or 'r'
     end
 else
-    local ends = call('XRANGE', 'set-ends:' .. set, '(' .. cursor .. '-0', '+', 'COUNT', count)
+    local ends = call('XRANGE', 'set-ends:' .. group, '(' .. cursor .. '-0', '+', 'COUNT', count)
     for _, entry in ipairs(ends) do
         local id = entry[2][2]
         found[#found + 1] = id
@@ -34,4 +34,4 @@ local cells = {}
 for i = 1, #found, 2 do
     cells[#cells + 1] = string.format('%013.0f', call('ZSCORE', 'jobs', found[i]) or 0) .. found[i] .. found[i + 1]
 end
-return {'ok', sets().state(set), call('HGET', 'set:' .. set, 'accepted') or '0', following, table.concat(cells)}
+return {'ok', groups().state(group), call('HGET', 'set:' .. group, 'accepted') or '0', following, table.concat(cells)}

@@ -69,7 +69,7 @@ end
 -- ---- cancel --------------------------------------------------------------------------------------
 
 function steps.cancel(_, group)
-    return sets().cancel(group, CANCEL_STEP, ARGV[2])
+    return groups().cancel(group, CANCEL_STEP, ARGV[2])
 end
 
 -- ---- act ----------------------------------------------------------------------------------------
@@ -203,7 +203,7 @@ local function state_of(id)
     local s = call('HMGET', key, 'created', 'remade', 'failed', 'cancelled-jobs')
     if not s[1] or s[2] then
         return nil
-    elseif sets().state(id) ~= 'ended' then
+    elseif groups().state(id) ~= 'ended' then
         return 'live', key
     end
     return (tonumber(s[3]) or 0) + (tonumber(s[4]) or 0) > 0 and 'failed' or 'completed', key

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_set.c - what a gateway asks of sets: each a script, its arguments in
+/* calls_group.c - what a gateway asks of groups: each a script, its arguments in
  * the order of the comment at the script's top. */
 #include <string.h>
 
@@ -16,8 +16,8 @@ static struct call *call_about(struct store *s, enum script script, const char *
     return c;
 }
 
-void store_set_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
-                    store_fn *fn, void *ctx)
+void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
+                      store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_make, id, fn, ctx);
 
@@ -28,7 +28,7 @@ void store_set_make(struct store *s, const char *id, const char *name, const cha
     call_run(c);
 }
 
-void store_set_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx)
+void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_get, id, fn, ctx);
 
@@ -37,7 +37,8 @@ void store_set_get(struct store *s, const char *id, bool watch, store_fn *fn, vo
     call_run(c);
 }
 
-void store_set_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn, void *ctx)
+void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
+                      void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_ends, id, fn, ctx);
 
@@ -59,7 +60,7 @@ void store_group_order(struct store *s, const char *id, const char *cursor, int6
     call_run(c);
 }
 
-static void close_set(struct store *s, const char *id, int cancel_count, store_fn *fn, void *ctx)
+static void close_group(struct store *s, const char *id, int cancel_count, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_close, id, fn, ctx);
 
@@ -68,14 +69,14 @@ static void close_set(struct store *s, const char *id, int cancel_count, store_f
     call_run(c);
 }
 
-void store_set_close(struct store *s, const char *id, store_fn *fn, void *ctx) { close_set(s, id, 0, fn, ctx); }
+void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx) { close_group(s, id, 0, fn, ctx); }
 
-void store_set_cancel(struct store *s, const char *id, store_fn *fn, void *ctx)
+void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    close_set(s, id, CANCEL_BATCH, fn, ctx);
+    close_group(s, id, CANCEL_BATCH, fn, ctx);
 }
 
-void store_set_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx)
+void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_set_list, fn, ctx);
 
@@ -85,8 +86,8 @@ void store_set_list(struct store *s, int64_t count, int64_t after, const char *a
     call_run(c);
 }
 
-void store_set_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
-                      store_fn *fn, void *ctx)
+void store_group_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
+                        store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_set_states, id, fn, ctx);
 
