@@ -33,7 +33,7 @@ target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 Pkg
 
 files_of(matrix_run matrix/run
     run product source philox blas blocks integer overflow probe verify deliver result)
-set(run_sources task.c crew.c hash/run.c spin/run.c ${matrix_run})
+set(run_sources task.c crew.c hash/run/run.c hash/run/chains.c hash/run/wide.c spin/run.c ${matrix_run})
 # Loops over whole operands: worth what the compiler can do with vectors. Those of probe.c live on what is kept in
 # registers, which GCC does for these CPUs only if it thinks of one with such vectors.
 set(vector_options "$<$<CONFIG:RelWithDebInfo,Release>:-O3>")

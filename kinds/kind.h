@@ -37,6 +37,7 @@ struct param {
     const char     *help;     /* one sentence */
 };
 
+#define SEATS_MAX 18 /* of a pass: for the job of its slot, 16 others when that has ended, and a spare one */
 #define PARAMS_MAX 16
 #define PARAMS_TEXT_BYTES 1024 /* of all texts of one job, NULs included */
 #define PARAMS_REST_BYTES 4096 /* of all that PARAM_LIST and PARAM_REST took, with their names */
@@ -170,6 +171,8 @@ struct kind_spec {
                       uint64_t *result_bytes, struct fault *why);
     /* About how many microseconds it computes; what takes few may travel with others. NULL: nobody can say. */
     double (*work_us)(const struct args *args, const struct input *in);
+    /* How many of its jobs one core of this machine advances in one pass (struct task_pass). NULL: one. */
+    int (*pass_jobs)(void);
     /* Into how many members of a group the job falls; 1: it runs as it is. Sets args that fix the cut, so that
      * a later call with them finds the same. layout: appended, how the members' results make one (for the
      * gateway's rendering; opaque elsewhere). NULL: this kind has no groups. */

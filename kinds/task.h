@@ -43,9 +43,10 @@ struct task {
     /* Borrowed: from where run goes on, if there is anything, and where it writes now and then how far it has come.
      * NULL: the job is too short for that. */
     struct checkpoint_cell *checkpoint;
-    struct keeper          *keeper; /* borrowed: the same for what a program leaves in a folder */
-    bool         is_continued;      /* set by run, instead of a result: the job goes on from there in another attempt */
-    struct tape *tape;              /* what a program prints is written there; NULL: nobody wants it */
+    struct checkpoint       reached; /* in a pass: how far it has come */
+    struct keeper          *keeper;  /* borrowed: the same for what a program leaves in a folder */
+    bool         is_continued; /* set by run, instead of a result: the job goes on from there in another attempt */
+    struct tape *tape;         /* what a program prints is written there; NULL: nobody wants it */
     size_t       tape_room;
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
@@ -58,6 +59,16 @@ typedef enum err task_run(struct task *task);
 #define KIND(name, program) task_run name##_run;
 #include "kinds/kinds.def"
 #undef KIND
+
+/* The same work in strides, for a kind of which one core advances several jobs at once. */
+struct task_pass {
+    enum kind_id kind;
+    enum err (*begin)(struct task *task); /* reads all of its input */
+    /* About a millisecond for at most SEATS_MAX that have begun. One that has an output_len then has ended. */
+    void (*stride)(struct task *const *tasks, int count);
+};
+
+extern const struct task_pass hash_pass;
 
 /* The run functions, indexed by enum kind_id; NULL for what another program computes. Each program has its own. */
 extern task_run *const task_runs[KIND_COUNT];

@@ -31,7 +31,7 @@ RULES = [
     # What every program links (spec) knows nothing of what the executor alone links (run).
     (r"kinds/matrix/spec/archive\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),
     (r"kinds/\w+/spec(?:\.c|/.*)", rf"{GROUND}|{SPECS}|kinds/KIND/(\w+\.h|spec/.*)", r"jansson\.h"),
-    (r"kinds/hash/run\.c", RUNS, r"openssl/.*"),
+    (r"kinds/hash/run/.*", RUNS, r"openssl/.*"),
     (r"kinds/matrix/run/blas\.c", RUNS, r"cblas\.h|blis\.h"),
     (r"kinds/image/run/(?:sniff\.|gamma\.|notes/).*", RUNS, r"(?!)"),
     (r"kinds/image/run/lossless\.[ch]", RUNS, r"turbojpeg\.h"),

@@ -42,7 +42,7 @@ void attempt_stop(struct slot *s, enum kill_reason reason)
     if (s->step != STEP_RUN)
         return;
     usage_look(s);
-    child_kill(slot_child(s, s->delivery->kind), reason);
+    child_end_job(slot_child(s, s->delivery->kind), reason);
     said_end(s);
     usage_report(s, 0);
 }
@@ -108,7 +108,7 @@ void attempt_tick(struct slot *s, int64_t now_ms)
 
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
         usage_look(s);
-        child_kill(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
+        child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
     } else if (now_ms >= s->limit_ms) {
         outcome_of_end(0, KILL_TIMEOUT, s->order.limit_s, &why);
         slot_go(s, fail(s, &why));
@@ -168,6 +168,7 @@ enum step attempt_fetch(struct slot *s)
     s->claimed_ms = s->renewed_ms = now_ms;
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
+    s->others_ms = s->spared_ms = 0;
     s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
     if (s->wait_ms < 0)
         s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */
@@ -242,6 +243,7 @@ enum step attempt_run(struct slot *s)
                                      .cores = s->order.cores,
                                      .memory = s->order.memory});
     said_begin(s, c);
+    riders_stir(s);
     return STEP_RUN;
 }
 
@@ -368,6 +370,7 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
 {
     struct slot *s = ctx;
 
+    riders_stir(s);
     if (restart_ms > 0)
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
     if (s->step == STEP_RUN && is_concerned(s, c)) {
@@ -384,6 +387,8 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         return;
     child_tick(c, mono_ms());
     consumers_slot(s);
+    if (s->step == STEP_FREE && c->state == CHILD_READY) /* it has only dropped the job */
+        hands_deal(s->worker);
 }
 
 const struct child_events attempt_child_events = {on_child_room, on_child_kept, on_child_ready, on_child_done,

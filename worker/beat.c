@@ -29,6 +29,7 @@ struct histogram {
 
 struct numbers {
     struct histogram wait[KIND_COUNT], run[KIND_COUNT];
+    double           shared[KIND_COUNT]; /* seconds of those runs that went to others in the same pass */
     int64_t          dead, unverified;
 };
 
@@ -58,6 +59,8 @@ void beat_wait(struct worker *w, int kind, double seconds)
 
 void beat_run(struct worker *w, int kind, double seconds) { observe(&w->beat->fresh.run[kind], seconds); }
 
+void beat_shared(struct worker *w, int kind, double seconds) { w->beat->fresh.shared[kind] += seconds; }
+
 void beat_dead(struct worker *w) { w->beat->fresh.dead++; }
 
 void beat_unverified(struct worker *w) { w->beat->fresh.unverified++; }
@@ -76,6 +79,7 @@ static void add_numbers(struct numbers *to, const struct numbers *from)
     for (int i = 0; i < KIND_COUNT; i++) {
         add_histogram(&to->wait[i], &from->wait[i]);
         add_histogram(&to->run[i], &from->run[i]);
+        to->shared[i] += from->shared[i];
     }
     to->dead += from->dead;
     to->unverified += from->unverified;
@@ -105,6 +109,8 @@ static void write_samples(const struct worker *w, const struct numbers *n, struc
     out->len = 0;
     for (int i = 0; i < w->kind_count; i++) {
         write_histogram(out, "wait", w->kind_names[i], &n->wait[i]);
+        if (n->shared[i] > 0)
+            buf_printf(out, "%s[\"%s\",\"shared\",%.6f],", out->len ? "" : "[", w->kind_names[i], n->shared[i]);
         write_histogram(out, "run", w->kind_names[i], &n->run[i]);
     }
     write_count(out, "dead", n->dead);
@@ -120,10 +126,8 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
     int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->held_ms[kind];
     int     consumers = hands_consuming(w, kind);
 
-    for (int i = 0; i < w->slot_count; i++) {
-        const struct slot *s = &w->slots[i];
-
-        consumers += w->channels[i].state == CHANNEL_CONSUMING && w->channels[i].kind == kind;
+    for (const struct slot *s = w->slots; s; s = s->next) {
+        consumers += s->channel->state == CHANNEL_CONSUMING && s->channel->kind == kind;
         if (s->delivery && s->delivery->kind == kind && !attempt_is_at_work(s))
             quiet_ms = 0;
     }
@@ -159,15 +163,14 @@ static void write_slots(const struct worker *w, struct buf *out)
 {
     out->len = 0;
     buf_text(out, "[");
-    for (int i = 0; i < w->slot_count; i++) {
-        const struct slot *s = &w->slots[i];
-        char               since[WALL_TEXT_BYTES];
+    for (const struct slot *s = w->slots; s; s = s->next) {
+        char since[WALL_TEXT_BYTES];
 
         if (s->step < STEP_FETCH || s->step > STEP_FAIL)
             continue;
         wall_format(s->lease.started_ms, since);
-        buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"}", out->len > 1 ? "," : "", i,
-                   s->delivery->msg->id, attempt_kind(s)->name, since);
+        buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"}", out->len > 1 ? "," : "",
+                   s->index, s->delivery->msg->id, attempt_kind(s)->name, since);
     }
     buf_append(out, "]", 2);
 }

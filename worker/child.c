@@ -43,10 +43,15 @@ static const char *const passed_names[] = {
  * another thread of the executor has work for. */
 #define SLEEP_AT_ONCE "OPENBLAS_THREAD_TIMEOUT=4"
 
+static size_t seat_bytes(const struct child_config *config)
+{
+    return frame_map_bytes(config->inline_max, config->tape_room);
+}
+
 enum err child_open(struct child *c, const struct child_config *config, const struct child_events *events, void *ctx,
                     struct fault *why)
 {
-    size_t bytes = frame_map_bytes(config->inline_max, config->tape_room);
+    size_t bytes = (size_t)config->seats * seat_bytes(config);
 
     *c = (struct child){.config = config, .events = events, .ctx = ctx, .fd = -1, .memfd = -1};
     c->memfd = memfd_create("millrace-job", MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -85,7 +90,7 @@ void child_close(struct child *c)
     c->pid = 0;
     disconnect(c);
     if (c->shared)
-        munmap(c->shared, frame_map_bytes(c->config->inline_max, c->config->tape_room));
+        munmap(c->shared, (size_t)c->config->seats * seat_bytes(c->config));
     if (c->memfd >= 0)
         close(c->memfd);
     c->shared = NULL;
@@ -157,16 +162,37 @@ static void give_room(struct child *c)
         kill(c->pid, SIGKILL); /* its end is noticed */
 }
 
+static bool has_job(const struct child *c) { return c && (c->state == CHILD_BUSY || c->state == CHILD_LEAVING); }
+
+static void take_done(struct child *process, const struct frame_done *done)
+{
+    struct child *c = done->seat == 0 ? process : done->seat < SEATS_MAX ? process->guests[done->seat] : NULL;
+    struct fault  why;
+
+    if (!has_job(c)) {
+        child_kill(process, KILL_GARBLED);
+        return;
+    }
+    c->state = CHILD_READY;
+    process->failures = 0;
+    process->jobs += c->given;
+    end_writing(process);
+    if (c->killed == KILL_NOT) {
+        c->events->done(c->ctx, c, done);
+        return;
+    }
+    outcome_of_end(0, c->killed, c->limit_s, &why);
+    c->killed = KILL_NOT;
+    c->status = 0;
+    c->events->ended(c->ctx, c, &why, 0);
+}
+
 static void take_frame(struct child *c, union frame *frame, size_t len)
 {
     if (c->state == CHILD_STARTING && len == sizeof frame->ready && frame->type == FRAME_READY) {
         take_ready(c, &frame->ready);
-    } else if (c->state == CHILD_BUSY && len == sizeof frame->done && frame->type == FRAME_DONE) {
-        c->state = CHILD_READY;
-        c->failures = 0;
-        c->jobs += c->given;
-        end_writing(c);
-        c->events->done(c->ctx, c, &frame->done);
+    } else if (len == sizeof frame->done && frame->type == FRAME_DONE) {
+        take_done(c, &frame->done);
     } else if (c->state == CHILD_BUSY && len == sizeof frame->room && frame->type == FRAME_ROOM) {
         give_room(c);
     } else if (c->state == CHILD_BUSY && len == sizeof frame->kept && frame->type == FRAME_KEPT) {
@@ -201,7 +227,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* ---- what it is told ---------------------------------------------------- */
 
-/* One frame with its descriptors, at most FRAME_FDS. Room in the socket is certain: one frame at a time. */
+/* One frame with its descriptors, at most FRAME_FDS. Room in the socket is certain: one frame for each seat. */
 static bool send_frame(struct child *c, const void *frame, size_t len, const int *fds, int fd_count)
 {
     union {
@@ -230,7 +256,8 @@ static bool send_hello(struct child *c)
                                 .threads = (uint32_t)c->config->threads,
                                 .inline_max = c->config->inline_max,
                                 .memory_max = c->config->memory_max,
-                                .tape_room = c->config->tape_room};
+                                .tape_room = c->config->tape_room,
+                                .seats = (uint64_t)c->config->seats};
     int                fds[HELLO_FDS_MAX] = {c->memfd}, count = 1;
 
     for (int i = 0; c->config->lists && i < LISTS; i++)
@@ -323,6 +350,7 @@ bool child_start(struct child *c, int64_t now_ms)
         return false;
     }
     c->fd = pair[0];
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * SEATS_MAX * sizeof(struct frame_job)}, sizeof(int));
     c->jobs = c->looked_jobs = 0;
     error = send_hello(c) ? spawn(c, pair[1]) : errno;
     close(pair[1]);
@@ -344,12 +372,51 @@ bool child_is_held_back(const struct child *c, int64_t now_ms)
     return c->state == CHILD_ABSENT && now_ms < c->start_ms;
 }
 
-bool child_is_failing(const struct child *c)
-{
-    return c->failures > 0 && c->state != CHILD_READY && c->state != CHILD_BUSY;
-}
+bool child_is_failing(const struct child *c) { return c->failures > 0 && !child_is_up(c); }
 
 bool child_is_at_hand(const struct child *c) { return c->state == CHILD_READY || c->state == CHILD_ASLEEP; }
+
+bool child_is_up(const struct child *c) { return c->state == CHILD_READY || has_job(c); }
+
+/* ---- guests --------------------------------------------------------------- */
+
+void child_board(struct child *c, struct child *host, int seat, void *ctx)
+{
+    *c = (struct child){.config = host->config,
+                        .events = host->events,
+                        .ctx = ctx,
+                        .state = CHILD_READY,
+                        .host = host,
+                        .seat = seat,
+                        .shared = (char *)host->shared + (size_t)seat * seat_bytes(host->config)};
+    host->guests[seat] = c;
+    host->guest_count++;
+}
+
+void child_alight(struct child *c)
+{
+    c->host->guests[c->seat] = NULL;
+    c->host->guest_count--;
+    *c = (struct child){0};
+}
+
+pid_t child_pid(const struct child *c) { return c->host ? c->host->pid : c->pid; }
+
+/* The process is gone. They have no seat in the next one. */
+static void end_guests(const struct child *host, int status)
+{
+    for (int seat = 1; seat < SEATS_MAX; seat++) {
+        struct child *c = host->guests[seat];
+        struct fault  why;
+
+        if (!c)
+            continue;
+        outcome_of_end(status, c->killed, c->limit_s, &why);
+        c->state = CHILD_DYING;
+        c->status = status;
+        c->events->ended(c->ctx, c, &why, 0);
+    }
+}
 
 /* ---- jobs ----------------------------------------------------------------- */
 
@@ -362,9 +429,12 @@ static bool lend_limits(struct child *c, const struct child_job *job)
 
     if (!is_lent && !c->is_lent)
         return true;
-    c->is_lent = is_lent;
     for (int i = 0; i < job->blob_count; i++)
         mapped += MAPPINGS_PER_BLOB * frame_room(job->blob_bytes[i]);
+    if (c->guest_count && mapped <= c->mapped)
+        return true; /* one that was sent before may not have read its input yet */
+    c->is_lent = is_lent;
+    c->mapped = mapped;
     return set_limit(c, RLIMIT_FSIZE, job->output_fd >= 0 ? job->output_max : 0) &&
            (c->space == RLIM_INFINITY || set_limit(c, RLIMIT_AS, c->space + mapped));
 }
@@ -396,6 +466,7 @@ void child_run_batch(struct child *c, enum kind_id kind, uint32_t count, uint64_
 void child_run(struct child *c, const struct child_job *job)
 {
     struct frame_shared *shared = c->shared;
+    struct child        *process = c->host ? c->host : c;
     int                  fds[FRAME_FDS], fd_count = 0;
     struct frame_job     frame = {.type = FRAME_JOB,
                                   .kind = (uint32_t)job->kind,
@@ -405,6 +476,7 @@ void child_run(struct child *c, const struct child_job *job)
                                   .has_output = job->output_fd >= 0,
                                   .output_max = job->output_max,
                                   .cores = (uint32_t)job->cores,
+                                  .seat = (uint32_t)c->seat,
                                   .memory = job->memory,
                                   .args = *job->args};
 
@@ -422,6 +494,7 @@ void child_run(struct child *c, const struct child_job *job)
     strcpy(frame.refs, job->refs);
     atomic_store_explicit(&shared->progress, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_wished, 0, memory_order_relaxed);
+    atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->tape_room)
         tape_clear(tape_of(c));
@@ -429,8 +502,8 @@ void child_run(struct child *c, const struct child_job *job)
         memcpy(child_input(c), job->input, job->input_len);
     set_busy(c, 1, job->limit_s);
     /* An executor that is gone is noticed by its end. */
-    if (!lend_limits(c, job) || !send_frame(c, &frame, sizeof frame, fds, fd_count))
-        kill(c->pid, SIGKILL);
+    if (!lend_limits(process, job) || !send_frame(process, &frame, sizeof frame, fds, fd_count))
+        kill(process->pid, SIGKILL);
 }
 
 void child_wish(struct child *c)
@@ -488,11 +561,25 @@ void child_kill(struct child *c, enum kill_reason reason)
     kill(c->pid, SIGKILL);
 }
 
+void child_end_job(struct child *c, enum kill_reason reason)
+{
+    struct frame_shared *shared = c->shared;
+
+    if (!c->host && !c->guest_count) {
+        child_kill(c, reason);
+    } else if (c->state == CHILD_BUSY) {
+        c->state = CHILD_LEAVING;
+        c->killed = reason;
+        c->start_ms = mono_ms();
+        atomic_store(&shared->is_dropped, 1);
+    }
+}
+
 void child_recycle(struct child *c, int64_t now_ms)
 {
     int64_t rss;
 
-    if (c->state != CHILD_READY)
+    if (c->state != CHILD_READY || c->host || c->guest_count)
         return;
     if (c->jobs < c->config->recycle_jobs) {
         if (c->jobs - c->looked_jobs < LOOK_JOBS && now_ms - c->looked_ms < LOOK_MS)
@@ -511,7 +598,7 @@ void child_recycle(struct child *c, int64_t now_ms)
 
 void child_rest(struct child *c, int64_t now_ms)
 {
-    if (c->state != CHILD_READY || now_ms - c->needed_ms < c->config->rest_ms)
+    if (c->state != CHILD_READY || c->host || c->guest_count || now_ms - c->needed_ms < c->config->rest_ms)
         return;
     log_event(EVENT_EXECUTOR_RESTS, LOG_INT("executor_pid", c->pid), LOG_TEXT("path", c->config->path),
               LOG_INT("jobs", c->jobs));
@@ -539,6 +626,7 @@ void child_reap(struct child *c, int64_t now_ms)
         log_event(was_starting ? EVENT_EXECUTOR_BROKEN : EVENT_EXECUTOR_DIED, LOG_INT("executor_pid", c->pid),
                   LOG_TEXT("path", c->config->path), LOG_INT("again_ms", restart_ms), LOG_TEXT("reason", why.detail));
     c->pid = 0;
+    end_guests(c, status);
     c->events->ended(c->ctx, c, &why, restart_ms);
 }
 
@@ -548,6 +636,8 @@ void child_tick(struct child *c, int64_t now_ms)
 
     if (c->state == CHILD_STARTING && now_ms - c->start_ms > READY_DEADLINE_MS)
         child_kill(c, KILL_SILENT);
+    if (c->state == CHILD_LEAVING && now_ms - c->start_ms > READY_DEADLINE_MS && child_pid(c) > 0)
+        kill(child_pid(c), SIGKILL); /* it hangs; its end is noticed */
     if (c->state == CHILD_ABSENT && !child_start(c, now_ms)) {
         fault_set(&why, ERR_EXECUTOR, "the executor cannot be started");
         c->events->ended(c->ctx, c, &why, 1);

@@ -10,6 +10,9 @@
  * started again as soon as that may be. The shared memory lives as long as the
  * slot, so a result outlives the executor that computed it; the process is
  * replaced after a number of jobs, on growth, and after every end of its own.
+ *
+ * A guest is a struct child without a process: a seat in that of its host. While a process has guests, a job is not
+ * ended by a signal but dropped: BUSY -> LEAVING -> READY.
  */
 #ifndef MILLRACE_CHILD_H
 #define MILLRACE_CHILD_H
@@ -23,7 +26,7 @@
 #include "worker/frame.h"
 #include "worker/outcome.h"
 
-enum child_state { CHILD_ASLEEP, CHILD_ABSENT, CHILD_STARTING, CHILD_READY, CHILD_BUSY, CHILD_DYING };
+enum child_state { CHILD_ASLEEP, CHILD_ABSENT, CHILD_STARTING, CHILD_READY, CHILD_BUSY, CHILD_LEAVING, CHILD_DYING };
 
 struct child;
 
@@ -40,6 +43,7 @@ struct child_config {
     int64_t     recycle_jobs;
     int64_t     rest_ms;   /* without a job for so long it may go to sleep */
     size_t      tape_room; /* for what its programs print; 0: nothing is wanted of it */
+    int         seats;     /* jobs that it may have at once, 1 to SEATS_MAX */
 };
 
 /* What an executor is to compute. Borrowed for the call. */
@@ -89,7 +93,7 @@ struct child {
     void                      *shared;    /* the mapped memfd, frame_map_bytes long */
     int                        status;    /* of the last one that ended by itself, as of waitpid; else 0 */
     int                        failures;  /* abnormal ends in a row */
-    int64_t                    start_ms;  /* ABSENT: not before; STARTING: since */
+    int64_t                    start_ms;  /* ABSENT: not before; STARTING, LEAVING: since */
     int64_t                    limit_s;   /* of the job under way, for the sentence */
     int64_t                    jobs;      /* since the start */
     int64_t                    given;     /* jobs under way */
@@ -97,7 +101,12 @@ struct child {
     uint64_t                   space;     /* its limit of addresses between jobs, bytes; UINT64_MAX: none */
     bool                       is_lent;   /* its limits are those of a job with blobs */
     int64_t                    looked_ms, looked_jobs;
-    int64_t                    needed_ms; /* when it became ready, or last got a job */
+    int64_t                    needed_ms;         /* when it became ready, or last got a job */
+    uint64_t                   mapped;            /* addresses that it was lent for blobs, bytes */
+    struct child              *host;              /* of a guest; else NULL */
+    int                        seat;              /* of a guest, from 1 */
+    struct child              *guests[SEATS_MAX]; /* borrowed, by seat; NULL: free */
+    int                        guest_count;
 };
 
 /* Makes the shared memory; the executor is asleep. ERR_IO with why. */
@@ -119,6 +128,16 @@ bool child_is_failing(const struct child *c);
 
 /* Whether it is ready for a job, or asleep and to be started for one. */
 bool child_is_at_hand(const struct child *c);
+
+/* Whether its process takes jobs, or has some. */
+bool child_is_up(const struct child *c);
+
+/* Makes c the guest in a free seat of a host that is up; and takes it away again, when it has no job. */
+void child_board(struct child *c, struct child *host, int seat, void *ctx);
+void child_alight(struct child *c);
+
+/* Of the process that computes for it; 0: there is none. */
+pid_t child_pid(const struct child *c);
 
 /* Hands over a job; only while READY. */
 void child_run(struct child *c, const struct child_job *job);
@@ -146,6 +165,9 @@ size_t child_last_printed(const struct child *c, size_t most, char *out);
 
 /* Ends the process at once; events->ended follows when it is reaped. */
 void child_kill(struct child *c, enum kill_reason reason);
+
+/* Ends the job: by child_kill, unless others share the process. events->ended follows either way. */
+void child_end_job(struct child *c, enum kill_reason reason);
 
 /* Replaces a READY process that is old or has grown. */
 void child_recycle(struct child *c, int64_t now_ms);

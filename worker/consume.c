@@ -178,6 +178,8 @@ void consumers_after(struct slot *s)
     int             next;
     int64_t         now_ms = mono_ms();
 
+    if (s->pass.aboard && c->state == CHANNEL_CONSUMING)
+        leave(w, c, c->kind); /* it is not free before its riders have left */
     if ((!has_choice(w) && c->queue == c->kind) || c->state != CHANNEL_CONSUMING)
         return;
     lanes_charge_slot(s, now_ms);
@@ -276,6 +278,7 @@ void consumers_on_idle(void *ctx, int channel, bool by_broker)
         set_served(w, c, false);
         for (int i = 0; i < w->slot_count; i++)
             slot_queue_gone(&w->slots[i], channel);
+        riders_queue_gone(w, c->queue);
     }
     consumers_slot(c->slot);
 }
@@ -314,6 +317,7 @@ static void abandon(struct worker *w, int kind)
         if (c->slot->delivery && c->slot->delivery->kind == kind)
             slot_queue_gone(c->slot, c->slot->delivery->channel);
     }
+    riders_queue_gone(w, kind);
 }
 
 void consumers_on_depths(void *ctx, const int64_t *ready)
@@ -334,4 +338,5 @@ void consumers_on_depths(void *ctx, const int64_t *ready)
         if (ready[queue] == BROKER_NO_QUEUE)
             hands_abandon(w, queue);
     spread(w);
+    riders_on_depths(w);
 }

@@ -295,8 +295,8 @@ void lanes_tick(struct worker *w, int64_t now_ms)
     struct store_lane told[KIND_COUNT * BROKER_LANES];
     size_t            count = 0;
 
-    for (int i = 0; i < w->slot_count; i++)
-        lanes_charge_slot(&w->slots[i], now_ms);
+    for (struct slot *s = w->slots; s; s = s->next)
+        lanes_charge_slot(s, now_ms);
     if (now_ms < w->lanes_ms || w->are_lanes_asked || w->phase != PHASE_SERVING || !store_is_up(w->store))
         return;
     w->lanes_ms = now_ms + (worker_busy(w) ? 0 : TELL_MS);

@@ -62,8 +62,8 @@ void worker_check_end(struct worker *w)
 
 static void stop_slots(struct worker *w, bool is_forced)
 {
-    for (int i = 0; i < w->slot_count; i++)
-        slot_stop(&w->slots[i], is_forced);
+    for (struct slot *s = w->slots; s; s = s->next)
+        slot_stop(s, is_forced);
     if (is_forced)
         bundles_give_back(w);
     worker_check_end(w);
@@ -173,9 +173,10 @@ static void on_tick(uv_timer_t *timer)
     struct worker *w = timer->data;
     int64_t        now_ms = mono_ms();
 
-    for (int i = 0; i < w->slot_count; i++) {
-        slot_tick(&w->slots[i], now_ms);
-        said_tick(&w->slots[i], now_ms);
+    riders_tick(w, now_ms);
+    for (struct slot *s = w->slots; s; s = s->next) {
+        slot_tick(s, now_ms);
+        said_tick(s, now_ms);
     }
     bundles_tick(w, now_ms);
     hands_tick(w);
@@ -192,8 +193,8 @@ static void on_tick(uv_timer_t *timer)
 
 static void wake_all(struct worker *w)
 {
-    for (int i = 0; i < w->slot_count; i++)
-        slot_wake(&w->slots[i]);
+    for (struct slot *s = w->slots; s; s = s->next)
+        slot_wake(s);
 }
 
 static void on_publisher(void *ctx, bool is_up)
@@ -214,13 +215,17 @@ static void on_store(void *ctx, bool is_up)
     environments_tell(ctx);
 }
 
-/* Behind the channels of the slots are those for bundles. */
+/* Behind the channels of the slots are those of the hands, then those of riders. */
 static int hand_of(const struct worker *w, int channel) { return channel - w->slot_count; }
+
+static int door_of(const struct worker *w, int channel) { return hand_of(w, channel) - w->hand_count; }
 
 static void on_channel_ready(void *ctx, int channel)
 {
     if (hand_of(ctx, channel) < 0)
         consumers_on_ready(ctx, channel);
+    else if (door_of(ctx, channel) >= 0)
+        riders_on_ready(ctx, door_of(ctx, channel));
     else
         hands_on_ready(ctx, hand_of(ctx, channel));
 }
@@ -229,6 +234,8 @@ static void on_channel_lost(void *ctx, int channel)
 {
     if (hand_of(ctx, channel) < 0)
         consumers_on_lost(ctx, channel);
+    else if (door_of(ctx, channel) >= 0)
+        riders_on_lost(ctx, door_of(ctx, channel));
     else
         hands_on_lost(ctx, hand_of(ctx, channel));
 }
@@ -245,6 +252,8 @@ static void on_idle(void *ctx, int channel, bool by_broker)
 {
     if (hand_of(ctx, channel) < 0)
         consumers_on_idle(ctx, channel, by_broker);
+    else if (door_of(ctx, channel) >= 0)
+        riders_on_got(ctx, door_of(ctx, channel), NULL);
     else
         hands_on_idle(ctx, hand_of(ctx, channel), by_broker);
 }
@@ -255,6 +264,8 @@ static void on_delivery(void *ctx, struct delivery *taken)
 
     if (hand_of(w, taken->channel) < 0)
         slot_deliver(w->channels[taken->channel].slot, taken);
+    else if (door_of(w, taken->channel) >= 0)
+        riders_on_got(w, door_of(w, taken->channel), taken);
     else
         hands_on_delivery(w, hand_of(w, taken->channel), taken);
 }

@@ -122,15 +122,18 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .recycle_jobs = settings->recycle_jobs,
             .rest_ms = settings->rest_s * 1000,
             .tape_room = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
+            .seats = 1,
         };
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
     w->channels = xcalloc((size_t)w->slot_count, sizeof *w->channels);
     consumers_open(w);
     hands_open(w);
+    riders_open(w);
     for (int i = 0; i < w->slot_count; i++) {
         struct slot *s = &w->slots[i];
         s->worker = w;
         s->index = i;
+        s->next = i + 1 < w->slot_count ? s + 1 : NULL;
         snprintf(s->owner, sizeof s->owner, "%s-%d", w->id, i);
         if (open_children(s, why))
             return why->err;
@@ -204,7 +207,7 @@ enum err parts_connect_broker(struct worker *w, const struct broker_events *even
           .kind_count = w->queue_count,
           .is_quorum = w->settings->queue_type == QUEUE_TYPE_QUORUM,
           .heartbeat_s = (int)w->settings->heartbeat_s,
-          .channels = w->slot_count + w->hand_count,
+          .channels = w->slot_count + w->hand_count + w->door_count,
     };
 
     return broker_start(w->loop, &config, events, w, &w->broker, why);
@@ -212,17 +215,16 @@ enum err parts_connect_broker(struct worker *w, const struct broker_events *even
 
 void parts_close_slots(struct worker *w)
 {
-    for (int i = 0; w->slots && i < w->slot_count; i++) {
-        struct slot *s = &w->slots[i];
-
+    for (struct slot *s = w->slots; s; s = s->next) {
         for (int program = 0; program < PROGRAM_COUNT; program++)
-            if (s->children[program].config)
+            if (s->children[program].config && !s->host)
                 child_close(&s->children[program]);
         goods_drop(&s->goods);
         keep_end(s);
         order_free(&s->order);
         delivery_free(s->delivery);
         delivery_free(s->waiting);
+        buf_free(&s->usage.report);
     }
     bundles_free(w);
 }
@@ -230,6 +232,7 @@ void parts_close_slots(struct worker *w)
 void parts_free(struct worker *w)
 {
     environments_free(w);
+    riders_free(w);
     free(w->slots);
     free(w->said_room);
     free(w->channels);

@@ -168,7 +168,8 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         double seconds = (double)(mono_ms() - s->claimed_ms) / 1000;
 
         beat_run(s->worker, s->delivery->kind, seconds);
-        watch_settled(s->worker, s->delivery->kind, s->step == STEP_FINISH, seconds);
+        beat_shared(s->worker, s->delivery->kind, s->others_ms / 1000);
+        watch_settled(s->worker, s->delivery->kind, s->step == STEP_FINISH, seconds - s->others_ms / 1000);
     }
     slot_go(s, move->next);
 }
@@ -185,6 +186,9 @@ static enum step enter_free(struct slot *s)
     keep_end(s);
     order_free(&s->order);
     s->order = (struct order){0};
+    riders_stir(s);
+    if (s->host || s->pass.aboard)
+        return s->host ? STEP_FREE : STEP_CARRY;
     gather_end(s);
     s->channel->idle_ms = mono_ms();
     if (gather_takes(s))
@@ -195,12 +199,8 @@ static enum step enter_free(struct slot *s)
     return STEP_FREE;
 }
 
-/* Nothing to do here: bundle.c drives it. */
-static enum step enter_bundle(struct slot *s)
-{
-    (void)s;
-    return STEP_BUNDLE;
-}
+/* Nothing to do here: bundle.c drives it, or riders.c. */
+static enum step stay(struct slot *s) { return s->step; }
 
 static enum step enter_lent(struct slot *s)
 {
@@ -217,11 +217,13 @@ static enum step enter_await(struct slot *s)
         return STEP_FREE; /* the broker delivers it to somebody anyway */
     if (s->worker->phase != PHASE_SERVING)
         return STEP_RETURN;
+    s->is_second = false;
+    if (s->host)
+        return riders_await(s);
     if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
         return STEP_RETURN;
     }
-    s->is_second = false;
     return c->state == CHILD_READY ? gather_slots(s) : STEP_AWAIT;
 }
 
@@ -359,7 +361,7 @@ static enum step enter_ack(struct slot *s)
     if (s->is_dead)
         return STEP_BURY;
     child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
-    if (s->claimed_ms)
+    if (s->claimed_ms && !s->host && !s->pass.aboard)
         hands_want(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
         worker_stop(s->worker);
@@ -395,16 +397,17 @@ static const struct {
     enum step again;                    /* where again_ms leads */
     bool      has_goods;                /* blobs are held on to */
 } steps[STEP_COUNT] = {
-    [STEP_FREE] = {enter_free, STEP_FREE, false},       [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
-    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},    [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
-    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},   [STEP_RUN] = {attempt_run, STEP_RUN, true},
-    [STEP_KEEP] = {attempt_keep, STEP_KEEP, true},      [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
-    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},      [STEP_LIST] = {attempt_list, STEP_LIST, true},
-    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},     [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
-    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},       [STEP_COPY] = {enter_copy, STEP_COPY, false},
-    [STEP_BURY] = {enter_bury, STEP_BURY, false},       [STEP_ACK] = {enter_ack, STEP_ACK, false},
-    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},    [STEP_RETURN] = {enter_return, STEP_RETURN, false},
-    [STEP_BUNDLE] = {enter_bundle, STEP_BUNDLE, false}, [STEP_LENT] = {enter_lent, STEP_LENT, false},
+    [STEP_FREE] = {enter_free, STEP_FREE, false},     [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
+    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},  [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
+    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true}, [STEP_RUN] = {attempt_run, STEP_RUN, true},
+    [STEP_KEEP] = {attempt_keep, STEP_KEEP, true},    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
+    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},    [STEP_LIST] = {attempt_list, STEP_LIST, true},
+    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},   [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
+    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},     [STEP_COPY] = {enter_copy, STEP_COPY, false},
+    [STEP_BURY] = {enter_bury, STEP_BURY, false},     [STEP_ACK] = {enter_ack, STEP_ACK, false},
+    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},  [STEP_RETURN] = {enter_return, STEP_RETURN, false},
+    [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},       [STEP_LENT] = {enter_lent, STEP_LENT, false},
+    [STEP_CARRY] = {stay, STEP_CARRY, false},
 };
 
 void slot_go(struct slot *s, enum step step)
@@ -415,6 +418,8 @@ void slot_go(struct slot *s, enum step step)
         beat_held(s->worker, s->delivery->kind);
     do {
         step = next;
+        if (s->step == STEP_RUN || step == STEP_RUN)
+            riders_share_time(s);
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);
@@ -428,12 +433,15 @@ struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_pr
 
 /* ---- what happens to it ------------------------------------------------------ */
 
-/* The slot that still runs the job of this message, and has lost the channel that brought it. */
-static struct slot *find_owner(const struct worker *w, const struct msg *m)
+/* The slot that still runs the job of this message, and has lost the channel that brought it. A rider has no channel
+ * to give for that of a slot. */
+static struct slot *find_owner(const struct worker *w, const struct delivery *d)
 {
-    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (s->is_detached && !s->is_ackable && strcmp(s->delivery->msg->id, m->id) == 0 &&
-            strcmp(s->delivery->msg->copy, m->copy) == 0)
+    const struct msg *m = d->msg;
+
+    for (struct slot *s = w->slots; s; s = s->next)
+        if (s->is_detached && !s->is_ackable && (!s->host || d->channel >= w->slot_count + w->hand_count) &&
+            strcmp(s->delivery->msg->id, m->id) == 0 && strcmp(s->delivery->msg->copy, m->copy) == 0)
             return s;
     return NULL;
 }
@@ -477,7 +485,7 @@ void slot_deliver(struct slot *s, struct delivery *taken)
         delivery_free(taken);
         return;
     }
-    owner = find_owner(w, taken->msg);
+    owner = find_owner(w, taken);
     if (owner) {
         rebind(owner, taken);
         return;
@@ -549,7 +557,7 @@ static void tick_children(struct slot *s, int64_t now_ms)
 
 void slot_tick(struct slot *s, int64_t now_ms)
 {
-    if (s->worker->phase == PHASE_SERVING)
+    if (s->worker->phase == PHASE_SERVING || s->host)
         tick_children(s, now_ms);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);

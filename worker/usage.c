@@ -34,7 +34,7 @@ void usage_begin(struct slot *s, const struct child *c)
     struct usage *u = &s->usage;
 
     buf_free(&u->report);
-    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = cpu_of(c->pid)};
+    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = cpu_of(child_pid(c))};
     if (c->config->tape_room) /* its programs are processes of their own, and those that have ended count, too */
         family_usage(c->pid, &u->cpu_before_ms, NULL);
 }
@@ -44,9 +44,10 @@ void usage_look(struct slot *s)
     struct usage *u = &s->usage;
     int64_t       cpu_ms, bytes;
 
-    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(u->child->pid, &cpu_ms, &bytes))
+    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
+    s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
 }
 

@@ -12,9 +12,9 @@ static int busy_for_long(const struct worker *w, int64_t now_ms)
 {
     int count = 0;
 
-    for (int i = 0; i < w->slot_count; i++)
-        count += w->slots[i].claimed_ms && now_ms - w->slots[i].claimed_ms >= w->settings->pod_cost_s * 1000;
-    return count;
+    for (const struct slot *s = w->slots; s; s = s->next)
+        count += s->claimed_ms && now_ms - s->claimed_ms >= w->settings->pod_cost_s * 1000;
+    return count < worker_busy(w) ? count : worker_busy(w); /* riders share slots */
 }
 
 /* ---- metrics -------------------------------------------------------------------- */

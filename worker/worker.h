@@ -16,6 +16,7 @@
  *   hands.c      consumers of bundles      bundle.c   the way of one bundle
  *   lanes.c      whose jobs are next
  *   gather.c     jobs that take several slots
+ *   riders.c     jobs that share one
  *   usage.c      what an attempt takes, and how it ended
  *   keep.c       the state of a program, kept for the next attempt
  */
@@ -85,6 +86,7 @@ enum step {
     STEP_RETURN, /* the message goes back to its queue */
     STEP_BUNDLE, /* its executor has jobs of a bundle */
     STEP_LENT,   /* the job of another slot takes this one, too */
+    STEP_CARRY,  /* its own job has ended; its executor still has those of riders */
     STEP_COUNT
 };
 
@@ -129,7 +131,23 @@ struct usage {
     struct buf          report; /* owned */
 };
 
+/* riders.c: who shares the executor of a slot. */
+struct pass {
+    struct slot *seats[SEATS_MAX]; /* the slot itself, then its riders: owned; NULL: not needed yet */
+    int          aboard;           /* riders */
+    int64_t      shared_ms;        /* mono: the time until then is shared out */
+};
+
+/* riders.c: one of them. */
+struct ride {
+    bool    is_aboard;
+    int     queue; /* where its message is from */
+    int64_t asked; /* > 0: the broker has not answered yet */
+};
+
 struct slot {
+    struct slot      *next; /* from the worker's first on: all slots and their riders */
+    struct slot      *host; /* of a rider; else NULL */
     struct worker    *worker;
     int               index;
     char              owner[OWNER_BYTES + 16];
@@ -167,7 +185,11 @@ struct slot {
     struct said       said;
     struct usage      usage;
     struct keep       keep;
-    int               ended_by; /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
+    struct pass       pass;
+    struct ride       ride;
+    double            others_ms; /* of the present attempt: the share of others in the same pass */
+    double            spared_ms; /* and how much does not count for its time limit */
+    int               ended_by;  /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
 };
 
 enum phase {
@@ -213,6 +235,8 @@ struct worker {
     struct channel      *channels; /* as many */
     struct hand         *hands;    /* their channels are behind those of the slots */
     int                  hand_count;
+    struct riders       *riders;     /* owned; NULL: no jobs share a pass here */
+    int                  door_count; /* their channels, behind those of the hands */
     bool                 are_hands_shut;
     uv_timer_t           hold_timer;
     struct bundle       *bundles;           /* owned: all that are not settled */
@@ -405,6 +429,19 @@ int  hands_consuming(const struct worker *w, int kind);
 bool hands_hold(const struct worker *w, int kind);
 void hands_free(struct worker *w);
 
+/* ---- riders.c ---- */
+void      riders_open(struct worker *w); /* before the executors */
+void      riders_free(struct worker *w);
+void      riders_tick(struct worker *w, int64_t now_ms);
+void      riders_stir(struct slot *s);                    /* its pass may have begun, or have room now */
+void      riders_share_time(struct slot *s);              /* before it begins or ends to run */
+enum step riders_await(struct slot *s);                   /* where the message of a rider leads */
+void      riders_queue_gone(struct worker *w, int queue); /* the broker tells only consumers */
+void      riders_on_depths(struct worker *w);
+void      riders_on_ready(struct worker *w, int door);
+void      riders_on_lost(struct worker *w, int door);
+void      riders_on_got(struct worker *w, int door, struct delivery *taken); /* NULL: the queue was empty */
+
 /* ---- gather.c ---- */
 /* Where a message leads whose executor is ready: CLAIM when it has all slots that its job takes. */
 enum step gather_slots(struct slot *s);
@@ -433,6 +470,7 @@ void beat_open(struct worker *w);
 void beat_close(struct worker *w);
 void beat_wait(struct worker *w, int kind, double seconds);
 void beat_run(struct worker *w, int kind, double seconds);
+void beat_shared(struct worker *w, int kind, double seconds); /* of a run: the slot worked for others */
 void beat_dead(struct worker *w);
 void beat_unverified(struct worker *w);
 /* Something happens to a message of this kind: the gateways look for such that are lost. */

@@ -147,6 +147,12 @@ void broker_consume(struct broker *b, int channel, int queue)
     loop_want_turn(b);
 }
 
+void broker_get(struct broker *b, int channel, int queue)
+{
+    consume_get(b, channel, queue);
+    loop_want_turn(b);
+}
+
 void broker_unconsume(struct broker *b, int channel)
 {
     consume_end(b, channel);

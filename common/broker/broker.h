@@ -133,6 +133,10 @@ void broker_open_lane(struct broker *b, int queue, bool is_open);
 /* Puts a consumer on the idle channel. Another queue than that of lane 0 must be open, and counted. */
 void broker_consume(struct broker *b, int channel, int queue);
 
+/* Asks for one message on a channel that never consumes; several questions may be under way. Each has its answer, in
+ * their order: a delivery, or the idle event if none waits. */
+void broker_get(struct broker *b, int channel, int queue);
+
 /* Cancels the channel's consumer. A delivery that was under way may still
  * come before the idle event. */
 void broker_unconsume(struct broker *b, int channel);

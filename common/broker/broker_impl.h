@@ -234,6 +234,7 @@ struct chan {
     struct delivery *content; /* owned: the delivery being read, else NULL */
     bool             content_has_header;
     uint64_t         content_remaining; /* body bytes still to come */
+    struct buf       asked;             /* owned: the queue of each basic.get without an answer, an int */
 };
 
 struct consumer {
@@ -425,6 +426,7 @@ void    consume_topology_stands(struct conn *c);
 void    consume_on_method(struct conn *c, const struct frame *f);
 void    consume_on_content(struct conn *c, const struct frame *f);
 void    consume_begin(struct broker *b, int channel, int queue);
+void    consume_get(struct broker *b, int channel, int queue);
 void    consume_end(struct broker *b, int channel);
 void    consume_ack(struct broker *b, const struct delivery *d);
 void    consume_nack(struct broker *b, const struct delivery *d, bool requeue);

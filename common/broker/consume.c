@@ -79,6 +79,7 @@ static void become_idle(struct broker *b, struct chan *ch, bool by_broker)
 static void lose(struct broker *b, struct chan *ch)
 {
     drop_content(ch);
+    buf_free(&ch->asked);
     ch->state = CHAN_CLOSED;
     if (ch->is_announced)
         say(b, NOTE_LOST, ch, false);
@@ -119,17 +120,29 @@ static void on_cancel(struct conn *c, struct chan *ch)
 
 /* ---- deliveries ---- */
 
-static void on_deliver(struct conn *c, struct chan *ch, const amqp_basic_deliver_t *deliver)
+static void on_deliver(struct conn *c, struct chan *ch, uint64_t tag, bool is_again)
 {
     struct delivery *d = xcalloc(1, sizeof *d);
 
     drop_content(ch);
-    d->tag = deliver->delivery_tag;
+    d->tag = tag;
     d->generation = ch->generation;
     d->channel = number_of(c->b, ch);
     d->kind = ch->queue % c->b->config.kind_count;
-    d->is_again = deliver->redelivered;
+    d->is_again = is_again;
     ch->content = d;
+}
+
+/* got: NULL, the queue was empty. */
+static void on_got(struct conn *c, struct chan *ch, const amqp_basic_get_ok_t *got)
+{
+    memcpy(&ch->queue, ch->asked.data, sizeof ch->queue);
+    ch->asked.len -= sizeof ch->queue;
+    memmove(ch->asked.data, ch->asked.data + sizeof ch->queue, ch->asked.len);
+    if (got)
+        on_deliver(c, ch, got->delivery_tag, got->redelivered);
+    else
+        say(c->b, NOTE_IDLE, ch, false);
 }
 
 static void end_delivery(struct broker *b, struct chan *ch)
@@ -240,7 +253,11 @@ void consume_on_method(struct conn *c, const struct frame *f)
     if (!ch)
         return;
     if (f->method == AMQP_BASIC_DELIVER_METHOD) {
-        on_deliver(c, ch, f->decoded);
+        const amqp_basic_deliver_t *deliver = f->decoded;
+
+        on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);
+    } else if ((f->method == AMQP_BASIC_GET_OK_METHOD || f->method == AMQP_BASIC_GET_EMPTY_METHOD) && ch->asked.len) {
+        on_got(c, ch, f->method == AMQP_BASIC_GET_OK_METHOD ? f->decoded : NULL);
     } else if (f->method == AMQP_BASIC_QOS_OK_METHOD && ch->state == CHAN_OPENING) {
         if (ch->topology > c->control.finished)
             ch->state = CHAN_CANCELLED;
@@ -294,6 +311,20 @@ void consume_begin(struct broker *b, int channel, int queue)
     ch->queue = queue;
     ch->state = CHAN_STARTING;
     frames_method(conn_of(b), channel + 1, AMQP_BASIC_CONSUME_METHOD, &consume);
+}
+
+void consume_get(struct broker *b, int channel, int queue)
+{
+    struct chan     *ch = &b->consumer.chans[channel];
+    char             name[QUEUE_NAME_BYTES];
+    amqp_basic_get_t get = {0};
+
+    if (ch->state != CHAN_IDLE)
+        return; /* it was lost, and the caller will hear so in this turn */
+    topology_queue_name(b, queue, name);
+    get.queue = bytes_of(name);
+    buf_append(&ch->asked, &queue, sizeof queue);
+    frames_method(conn_of(b), channel + 1, AMQP_BASIC_GET_METHOD, &get);
 }
 
 void consume_end(struct broker *b, int channel)

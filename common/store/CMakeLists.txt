@@ -1,6 +1,6 @@
 # The records in Redis. hiredis is included here and nowhere else.
 set(scripts boot create accept outbox outbox_take outbox_done get read cancel retry replay pull pulled overdue blobs_needed stats
-    claim renew finish split fail drain beat leave set_make set_get set_ends set_close list counts audit lost
+    claim renew finish split fail drain beat idle_slots leave set_make set_get set_ends set_close list counts audit lost
     discard spent work say hear said workers set_list set_states tile_states history_note history events act pause why
     bundle_create group_order join
     bundle readers buried environments reuse callback_take callback_done schedule due lanes)

@@ -280,6 +280,14 @@ void store_beat(struct store *s, const char *worker, const char *json, const cha
     call_run(c);
 }
 
+void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_idle_slots, fn, ctx);
+
+    call_text(c, kind);
+    call_run(c);
+}
+
 void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_leave, fn, ctx);

@@ -447,6 +447,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         out->act = (struct store_act){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
         return out->act.verb != NULL;
+    case SCRIPT_idle_slots:
     case SCRIPT_pause:
         reply->position = integer_at(r, 1);
         return reply->position >= 0;

@@ -396,6 +396,9 @@ void store_stats(struct store *s, store_fn *fn, void *ctx);
  */
 void store_workers(struct store *s, store_fn *fn, void *ctx);
 
+/* position: idle slots that take this kind, for each worker that is busy. */
+void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx);
+
 /* For gateway and worker: notes the versions that a worker has found of its environments, a JSON object each; count may
  * be 0. OK with what is known of all, as items: id the name, data the JSON; DOWN. */
 struct store_versions {

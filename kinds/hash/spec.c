@@ -28,6 +28,16 @@ static double work_us(const struct args *args, const struct input *in)
     return 0.14 * (double)args->integer[0] + 0.002 * (double)in->body_len;
 }
 
+/* AVX2 has no rotation, and gains too little. */
+static int pass_jobs(void)
+{
+#ifdef __x86_64__
+    return __builtin_cpu_supports("avx512f") ? 16 : 1;
+#else
+    return 1;
+#endif
+}
+
 static enum err render_json(const void *raw, size_t len, struct buf *out, struct fault *why)
 {
     const unsigned char *digest = raw;
@@ -79,4 +89,5 @@ const struct kind_spec hash_spec = {
     .takes_empty = true,
     .check = check,
     .work_us = work_us,
+    .pass_jobs = pass_jobs,
 };

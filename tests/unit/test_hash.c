@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "kinds/hash/run/chains.h"
 #include "kinds/task.h"
 #include "tests/unit/check.h"
 
@@ -98,6 +99,25 @@ static void hash__goes_on_from_a_checkpoint(void **state)
         SHA512(wanted, sizeof wanted, wanted);
     assert_int_equal(hash_run(&task), ERR_OK);
     assert_memory_equal(got, wanted, sizeof wanted);
+}
+
+/* Of every number of chains, so that vectors are full, partly filled, and followed by a single chain. */
+static void chains__advance_as_libcrypto_has_it(void **state)
+{
+    unsigned char got[SEATS_MAX][64], wanted[SEATS_MAX][64], *digests[SEATS_MAX];
+
+    (void)state;
+    for (int i = 0; i < SEATS_MAX; i++) {
+        memset(wanted[i], i * 15, 64);
+        digests[i] = memcpy(got[i], wanted[i], 64);
+    }
+    for (int count = 1; count <= SEATS_MAX; count++)
+        for (int times = 0; times < 200; times = times * 4 + 1) {
+            chains_advance(digests, count, times);
+            for (int i = 0; i < count * times; i++)
+                SHA512(wanted[i % count], 64, wanted[i % count]);
+            assert_memory_equal(got, wanted, sizeof wanted);
+        }
 }
 
 static void checkpoint__is_read_whole_or_not_at_all(void **state)
@@ -259,6 +279,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hash__goes_on_from_a_checkpoint),
+        cmocka_unit_test(chains__advance_as_libcrypto_has_it),
         cmocka_unit_test(checkpoint__is_read_whole_or_not_at_all),
         cmocka_unit_test(hash__is_sha512_applied_so_often),
         cmocka_unit_test(hash__of_a_blob_is_that_of_its_bytes),

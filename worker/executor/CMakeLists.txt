@@ -1,6 +1,6 @@
 # The programs that compute: kinds and the ground floor, nothing that connects. Each is its main and the runs of its
 # kinds on what they have in common.
-add_library(executor STATIC serve.c jail.c)
+add_library(executor STATIC serve.c pass.c jail.c)
 target_link_libraries(executor PUBLIC kind_specs ground PRIVATE PkgConfig::libseccomp)
 
 add_executable(millrace-exec main.c)

@@ -63,6 +63,7 @@ int main(int argc, char **argv)
     serve_arguments(argc, argv, NAME, help);
     serve_greet(&x, NAME);
     x.crew = crew_new((int)x.hello.threads); /* here: the jail makes no threads */
+    x.pass = &hash_pass;
     warm_up(&x);
     if (jail_enter(EXECUTOR_FD, x.hello.memory_max, JAIL_HAS_THREADS, &why))
         serve_die(NAME, "jail", why.detail);

@@ -111,12 +111,13 @@ void serve_greet(struct server *x, const char *program)
     if (jail_tie_to_parent(EXECUTOR_FD, &why))
         serve_die(program, "start", why.detail);
     fd_count = receive(x, &x->hello, sizeof(x->hello), fds);
-    if (fd_count < 1 || fd_count > HELLO_FDS_MAX || x->hello.type != FRAME_HELLO || !x->hello.threads)
+    if (fd_count < 1 || fd_count > HELLO_FDS_MAX || x->hello.type != FRAME_HELLO || !x->hello.threads ||
+        !x->hello.seats || x->hello.seats > SEATS_MAX)
         serve_die(program, "protocol", "expected hello with its descriptors");
     for (int i = 0, next = 1; i < LISTS; i++)
         x->lists[i] = x->hello.lists >> i & 1 && next < fd_count ? fds[next++] : -1;
-    x->map = mmap(NULL, frame_map_bytes(x->hello.inline_max, x->hello.tape_room), PROT_READ | PROT_WRITE, MAP_SHARED,
-                  fds[0], 0);
+    x->map = mmap(NULL, x->hello.seats * frame_map_bytes(x->hello.inline_max, x->hello.tape_room),
+                  PROT_READ | PROT_WRITE, MAP_SHARED, fds[0], 0);
     if (x->map == MAP_FAILED)
         serve_die(program, "mmap", strerror(errno));
     close(fds[0]);
@@ -178,12 +179,18 @@ struct task serve_task(const struct server *x, const struct args *args)
                          .progress = &x->shared->progress};
 }
 
-static struct task describe(const struct server *x, const struct frame_job *job, const int *fds)
+struct frame_shared *serve_seat(const struct server *x, uint32_t seat)
 {
-    struct task task = serve_task(x, &job->args);
-    bool        is_open_ended = kinds[job->kind]->is_open_ended;
+    return (void *)(x->map + seat * frame_map_bytes(x->hello.inline_max, x->hello.tape_room));
+}
 
-    task.input = x->map + frame_input_at();
+struct task serve_describe(const struct server *x, const struct frame_job *job, const int *fds)
+{
+    struct task          task = serve_task(x, &job->args);
+    bool                 is_open_ended = kinds[job->kind]->is_open_ended;
+    struct frame_shared *shared = serve_seat(x, job->seat);
+
+    task.input = (char *)shared + frame_input_at();
     task.input_len = job->input_len;
     task.refs = job->refs;
     task.blob_count = (int)job->blob_count;
@@ -192,12 +199,13 @@ static struct task describe(const struct server *x, const struct frame_job *job,
     if (job->has_output)
         task.output_fd = fds[job->blob_count + job->has_state];
     task.output_max = job->output_max;
-    task.checkpoint = &x->shared->checkpoint;
+    task.progress = &shared->progress;
+    task.checkpoint = &shared->checkpoint;
     task.cores = (int)job->cores;
     task.memory_max *= job->cores ? job->cores : 1; /* each is a slot, and brings its memory */
     task.memory = job->memory;
     if (!job->has_output || is_open_ended)
-        task.output = x->map + frame_output_at(x->hello.inline_max);
+        task.output = (char *)shared + frame_output_at(x->hello.inline_max);
     if (is_open_ended)
         task.room_max = x->hello.inline_max;
     else if (!job->has_output)
@@ -205,30 +213,42 @@ static struct task describe(const struct server *x, const struct frame_job *job,
     return task;
 }
 
+void serve_close_files(const struct frame_job *job, const int *fds)
+{
+    for (uint32_t i = 0; i < job->blob_count + job->has_state + job->has_output; i++)
+        close(fds[i]);
+}
+
+void serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e)
+{
+    struct frame_done done = {.type = FRAME_DONE, .err = e, .seat = job->seat};
+
+    if (e) {
+        done.why = task->why;
+        done.status = task->status;
+    } else if (task->is_continued) {
+        done.is_continued = 1;
+    } else {
+        done.output_len = task->output_len;
+        done.is_file = task->is_file;
+        memcpy(done.media, task->type, sizeof(done.media));
+        memcpy(done.sum, task->sum, sizeof(done.sum));
+        memcpy(done.verified, task->verified, sizeof(done.verified));
+    }
+    send_frame(x, &done, sizeof(done));
+}
+
 static void run_job(const struct server *x, const struct frame_job *job, const int *fds)
 {
-    struct frame_done done = {.type = FRAME_DONE};
-    struct task       task = describe(x, job, fds);
-    struct keeper     keeper = describe_keeper(x, job, fds);
+    struct task   task = serve_describe(x, job, fds);
+    struct keeper keeper = describe_keeper(x, job, fds);
+    enum err      e;
 
     task.keeper = &keeper;
     atomic_store_explicit(task.progress, 0.0, memory_order_relaxed);
-    done.err = task_runs[job->kind](&task);
-    if (done.err) {
-        done.why = task.why;
-        done.status = task.status;
-    } else if (task.is_continued) {
-        done.is_continued = 1;
-    } else {
-        done.output_len = task.output_len;
-        done.is_file = task.is_file;
-        memcpy(done.media, task.type, sizeof(done.media));
-        memcpy(done.sum, task.sum, sizeof(done.sum));
-        memcpy(done.verified, task.verified, sizeof(done.verified));
-    }
-    for (uint32_t i = 0; i < job->blob_count + job->has_state + job->has_output; i++)
-        close(fds[i]);
-    send_frame(x, &done, sizeof(done));
+    e = task_runs[job->kind](&task);
+    serve_close_files(job, fds);
+    serve_answer(x, job, &task, e);
 }
 
 /* One job of a batch; returns the bytes of its answer. room: for that. */
@@ -271,28 +291,42 @@ static void run_batch(const struct server *x, const struct frame_job *job)
     send_frame(x, &done, sizeof(done));
 }
 
+static bool is_for_pass(const struct server *x, const struct frame_job *job)
+{
+    return x->pass && job->kind == x->pass->kind && !job->batch;
+}
+
 static bool makes_sense(const struct server *x, const struct frame_job *job, int fd_count)
 {
     return job->type == FRAME_JOB && job->kind < KIND_COUNT && task_runs[job->kind] &&
-           job->input_len <= x->hello.inline_max && job->blob_count <= INPUT_BLOBS_MAX && job->has_state <= 1 &&
-           job->has_output <= 1 && fd_count == (int)(job->blob_count + job->has_state + job->has_output) && (!job->batch || !fd_count) &&
+           job->seat < (is_for_pass(x, job) ? x->hello.seats : 1) && job->input_len <= x->hello.inline_max &&
+           job->blob_count <= INPUT_BLOBS_MAX && job->has_state <= 1 && job->has_output <= 1 &&
+           fd_count == (int)(job->blob_count + job->has_state + job->has_output) && (!job->batch || !fd_count) &&
            memchr(job->refs, '\0', sizeof(job->refs)) && memchr(job->state_sum, '\0', sizeof(job->state_sum));
+}
+
+void serve_receive(const struct server *x, struct frame_job *job, int fds[FRAME_FDS])
+{
+    int fd_count = receive(x, job, sizeof(*job), fds);
+
+    if (!makes_sense(x, job, fd_count))
+        serve_die(x->program, "protocol", "expected a job");
 }
 
 _Noreturn void serve_jobs(struct server *x, const char *kernel)
 {
     struct frame_ready ready = {.type = FRAME_READY, .pid = (uint32_t)getpid()};
     struct frame_job   job;
-    int                fds[FRAME_FDS], fd_count;
+    int                fds[FRAME_FDS];
 
     snprintf(ready.kernel, sizeof(ready.kernel), "%s", kernel);
     send_frame(x, &ready, sizeof(ready));
     for (;;) {
-        fd_count = receive(x, &job, sizeof(job), fds);
-        if (!makes_sense(x, &job, fd_count))
-            serve_die(x->program, "protocol", "expected a job");
+        serve_receive(x, &job, fds);
         if (job.batch)
             run_batch(x, &job);
+        else if (is_for_pass(x, &job))
+            pass_serve(x, &job, fds);
         else
             run_job(x, &job, fds);
     }

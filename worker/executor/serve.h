@@ -18,13 +18,14 @@
 enum { EXIT_USAGE = 2, EXIT_BROKEN = 3 }; /* called by hand; no worker, no jail, or frames that make no sense */
 
 struct server {
-    const char            *program; /* its name, for people; borrowed for good */
-    struct frame_hello     hello;
-    char                  *map; /* owned for good: frame.h has the layout */
-    struct frame_shared   *shared;
-    int                    lists[LISTS];  /* owned: the operator's lists, as they came with the hello; -1: none did */
-    const struct commands *listed[LISTS]; /* for tasks of the kinds command and run; NULL */
-    struct crew           *crew; /* owned for good by a program that makes one after serve_greet; NULL: one thread */
+    const char             *program; /* its name, for people; borrowed for good */
+    struct frame_hello      hello;
+    char                   *map; /* owned for good: frame.h has the layout */
+    struct frame_shared    *shared;
+    int                     lists[LISTS];  /* owned: the operator's lists, as they came with the hello; -1: none did */
+    const struct commands  *listed[LISTS]; /* for tasks of the kinds command and run; NULL */
+    struct crew            *crew; /* owned for good by a program that makes one after serve_greet; NULL: one thread */
+    const struct task_pass *pass; /* likewise set by a program that has such a kind; NULL */
 };
 
 /* --help and --version are answered, everything else but a start by a worker is refused; the process ends then.
@@ -42,5 +43,14 @@ struct task serve_task(const struct server *x, const struct args *args);
 _Noreturn void serve_jobs(struct server *x, const char *kernel);
 
 _Noreturn void serve_die(const char *program, const char *what, const char *detail);
+
+/* ---- between serve.c and pass.c ---- */
+void                 serve_receive(const struct server *x, struct frame_job *job, int fds[FRAME_FDS]);
+struct frame_shared *serve_seat(const struct server *x, uint32_t seat);
+struct task serve_describe(const struct server *x, const struct frame_job *job, const int *fds); /* borrows job */
+void        serve_close_files(const struct frame_job *job, const int *fds);
+void        serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e);
+/* Computes this job and all that come meanwhile; job and fds are written over. */
+void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS]);
 
 #endif

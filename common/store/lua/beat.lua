@@ -27,7 +27,11 @@ local function note_pace(kind, bucket, n)
 end
 
 for _, s in ipairs(samples) do
-    call('HINCRBYFLOAT', 'hist', s[1] .. '|' .. s[2], s[3])
+    if s[2] == 'shared' then -- [kind, 'shared', seconds]: of the runs that follow, so much took no slot of its own
+        call('HINCRBYFLOAT', 'pace', s[1] .. '|seconds', -s[3])
+    else
+        call('HINCRBYFLOAT', 'hist', s[1] .. '|' .. s[2], s[3])
+    end
     local kind = string.match(s[1], '^run:(.*)$')
     if kind then
         note_pace(kind, s[2], s[3])
