@@ -120,7 +120,7 @@ static void settle_state(struct slot *s, enum store_answer answer)
 }
 
 /* Every answer about the attempt but that of renew comes through here. */
-static void on_answer(void *ctx, const struct store_reply *reply)
+void slot_on_answer(void *ctx, const struct store_reply *reply)
 {
     struct slot       *s = ctx;
     const struct move *move = moves;
@@ -186,6 +186,8 @@ static enum step enter_free(struct slot *s)
     keep_end(s);
     order_free(&s->order);
     s->order = (struct order){0};
+    if (s->ahead.delivery)
+        return ahead_take_over(s);
     riders_stir(s);
     if (s->host || s->pass.aboard)
         return s->host ? STEP_FREE : STEP_CARRY;
@@ -232,7 +234,8 @@ static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
     s->is_asked = true;
-    store_claim(s->worker->store, &s->lease, s->is_second, on_answer, s);
+    if (!s->ahead.is_asked || s->ahead.delivery) /* else that is the claim of this one */
+        store_claim(s->worker->store, &s->lease, s->is_second, slot_on_answer, s);
     return STEP_CLAIM;
 }
 
@@ -268,7 +271,7 @@ static enum step enter_split(struct slot *s)
               LOG_INT("sealed", (int64_t)s->goods.sealed_count), LOG_TEXT("params", params.data));
     s->is_asked = true;
     store_split(s->worker->store, &lease, o->member_count, params.data, o->layout.data, (int64_t)o->result_max,
-                kind->result_type, s->goods.sealed, s->goods.sealed_count, on_answer, s);
+                kind->result_type, s->goods.sealed, s->goods.sealed_count, slot_on_answer, s);
     buf_free(&params);
     msg_free(kept);
     return STEP_SPLIT;
@@ -288,14 +291,15 @@ static enum step enter_finish(struct slot *s)
                                         .content_type = s->done.media[0] ? s->done.media : kind->result_type,
                                         .verified = s->done.verified,
                                         .with_pull = kind->is_pulled},
-                 on_answer, s);
+                 slot_on_answer, s);
+    ahead_claim(s);
     return STEP_FINISH;
 }
 
 static enum step enter_fail(struct slot *s)
 {
     s->is_asked = true;
-    store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, on_answer, s);
+    store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, slot_on_answer, s);
     return STEP_FAIL;
 }
 
@@ -360,7 +364,8 @@ static enum step enter_ack(struct slot *s)
 {
     if (s->is_dead)
         return STEP_BURY;
-    child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
+    if (!s->ahead.delivery)
+        child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
     if (s->claimed_ms && !s->host && !s->pass.aboard)
         hands_want(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
@@ -374,14 +379,14 @@ static enum step enter_ack(struct slot *s)
 static enum step enter_drain(struct slot *s)
 {
     s->is_asked = true;
-    store_drain(s->worker->store, &s->lease, false, on_answer, s);
+    store_drain(s->worker->store, &s->lease, false, slot_on_answer, s);
     return STEP_DRAIN;
 }
 
 static enum step enter_pause(struct slot *s)
 {
     s->is_asked = s->is_paused = true;
-    store_drain(s->worker->store, &s->lease, true, on_answer, s);
+    store_drain(s->worker->store, &s->lease, true, slot_on_answer, s);
     return STEP_PAUSE;
 }
 
@@ -505,6 +510,7 @@ void slot_deliver(struct slot *s, struct delivery *taken)
 
 void slot_channel_lost(struct slot *s, int channel)
 {
+    ahead_channel_lost(s, channel);
     if (s->waiting && s->waiting->channel == channel) {
         delivery_free(s->waiting);
         s->waiting = NULL;
@@ -523,6 +529,7 @@ void slot_queue_gone(struct slot *s, int channel)
 {
     bool is_claimed = s->claimed_ms > 0;
 
+    ahead_queue_gone(s, channel);
     if (s->waiting && s->waiting->channel == channel && !lanes_is_bundle(s->worker, s->waiting)) {
         successor_rescue(s->worker, s->waiting->msg, s->waiting->msg->epoch, 0);
         delivery_free(s->waiting);
@@ -561,8 +568,10 @@ void slot_tick(struct slot *s, int64_t now_ms)
         tick_children(s, now_ms);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);
-    if (attempt_is_at_work(s))
-        attempt_tick(s, now_ms);
+    if (!attempt_is_at_work(s))
+        return;
+    ahead_give_back(s);
+    attempt_tick(s, now_ms);
 }
 
 void slot_wake(struct slot *s)

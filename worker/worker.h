@@ -14,6 +14,7 @@
  *   watch.c      probes, metrics, the pod's cost parts.c    what there is at the start
  *   memory.c     ends a job before its container is full
  *   hands.c      consumers of bundles      bundle.c   the way of one bundle
+ *   ahead.c      the next claim leaves with the last finish
  *   lanes.c      whose jobs are next
  *   gather.c     jobs that take several slots
  *   riders.c     jobs that share one
@@ -131,6 +132,13 @@ struct usage {
     struct buf          report; /* owned */
 };
 
+/* ahead.c: the next job of a slot. */
+struct ahead {
+    struct delivery *delivery; /* owned; NULL: there is none, or the slot has it by now */
+    struct lease     lease;
+    bool             is_asked, is_ackable;
+};
+
 /* riders.c: who shares the executor of a slot. */
 struct pass {
     struct slot *seats[SEATS_MAX]; /* the slot itself, then its riders: owned; NULL: not needed yet */
@@ -185,6 +193,7 @@ struct slot {
     struct said       said;
     struct usage      usage;
     struct keep       keep;
+    struct ahead      ahead;
     struct pass       pass;
     struct ride       ride;
     double            others_ms; /* of the present attempt: the share of others in the same pass */
@@ -302,6 +311,7 @@ void     parts_free(struct worker *w);        /* behind the loop's last round */
 /* ---- slot.c ---- */
 /* Enters a step and those it leads to. For attempt.c. */
 void slot_go(struct slot *s, enum step step);
+void slot_on_answer(void *ctx, const struct store_reply *reply); /* of the store, to its present step */
 /* The executor that computes this kind, of the worker's. */
 struct child *slot_child(struct slot *s, int kind);
 /* By the slot's own channel; by another one only while it is free. */
@@ -428,6 +438,16 @@ void hands_on_delivery(struct worker *w, int hand, struct delivery *taken);
 int  hands_consuming(const struct worker *w, int kind);
 bool hands_hold(const struct worker *w, int kind);
 void hands_free(struct worker *w);
+/* The message that a free slot would get, if it is a single job of this kind in its first delivery: owned. Else NULL.
+ */
+struct delivery *hands_take_next(struct worker *w, int kind);
+
+/* ---- ahead.c ---- */
+void      ahead_claim(struct slot *s);     /* right behind its finish */
+enum step ahead_take_over(struct slot *s); /* instead of becoming free */
+void      ahead_give_back(struct slot *s); /* the finish was refused, and the slot runs that job again */
+void      ahead_channel_lost(struct slot *s, int channel);
+void      ahead_queue_gone(struct slot *s, int channel);
 
 /* ---- riders.c ---- */
 void      riders_open(struct worker *w); /* before the executors */
