@@ -18,7 +18,8 @@ import rig  # noqa: E402
 from fleet.folder import Refused  # noqa: E402
 from report import Report, note  # noqa: E402
 
-BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "ingest", "product", "big", "tiles",
+BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes",
+           "ingest", "product", "big", "tiles",
            "group", "resume",
            "output", "map", "lag", "many", "array", "readers", "page", "https", "functions", "why", "fair", "peers")
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* load_submit.c - a fixed number of tiny jobs, and when the last was done.
  *
- * Usage: load_submit PORT JOBS CONNECTIONS [nowait|group=ID]. Submits 2x2 matrices over
+ * Usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID]. Submits 2x2 matrices over
  * keep-alive connections with one request under way on each. Unless nowait, it
  * then waits on the record of the last job accepted, and asks /stats until all
  * of these jobs are counted as completed. Prints "start" when connected, and
  * one JSON line; seconds: from the first submit to the last job completed.
- * With a group each job joins it and has an Idempotency-Key of its own.
+ * With a group each job joins it and has an Idempotency-Key of its own. Alone, it has a deadline and so travels in no
+ * bundle.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,8 +29,9 @@ struct lane {
 struct load {
     int            port, epoll_fd;
     long           jobs, sent, accepted, lane_count;
-    struct lane   *lanes; /* owned */
-    const char    *group; /* "group=ID", or NULL */
+    struct lane   *lanes;        /* owned */
+    const char    *group;        /* "group=ID", or NULL */
+    char           request[512]; /* without a group */
     struct samples latency;
     char           last_id[CLIENT_ID_BYTES];
 };
@@ -70,7 +72,7 @@ static void submit_next(struct load *l, struct lane *lane)
     if (l->group)
         submit_member(l, lane);
     else
-        client_send(&lane->client, client_matrix_request, strlen(client_matrix_request));
+        client_send(&lane->client, l->request, strlen(l->request));
 }
 
 static void take_answer(struct load *l, struct lane *lane)
@@ -144,12 +146,15 @@ int main(int argc, char **argv)
     int64_t     start_us, accepted_us;
     long        completed_before;
     bool        is_waiting = argc != 5 || strcmp(argv[4], "nowait") != 0;
+    bool        is_alone = argc == 5 && strcmp(argv[4], "alone") == 0;
     double      cpu;
 
+    snprintf(l.request, sizeof l.request, "POST /matrix_multiplication%s HTTP/1.1%s", is_alone ? "?deadline=3600" : "",
+             strchr(client_matrix_request, '\r'));
     if (argc == 5 && strncmp(argv[4], "group=", 6) == 0)
         l.group = argv[4];
-    if (argc != 4 && is_waiting && !l.group)
-        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait|group=ID]");
+    if (argc != 4 && is_waiting && !l.group && !is_alone)
+        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID]");
     l.port = (int)tool_number("PORT", argv[1], 1, 65535);
     l.jobs = tool_number("JOBS", argv[2], 1, 100000000);
     l.lane_count = tool_number("CONNECTIONS", argv[3], 1, CONNECTIONS_MAX);

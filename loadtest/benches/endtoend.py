@@ -3,7 +3,7 @@
 
 Floor, in turns with it: the same number of messages published with 64 confirms
 outstanding while two prefetch-1 consumers take and ack them. `grouped` is the same
-with a group and an Idempotency-Key on every job.
+with a group and an Idempotency-Key on every job, `alone` with a message for each.
 """
 
 import json
@@ -16,6 +16,7 @@ from rig import QUEUE_TYPES, Rig
 JOBS = floor.FLOW_JOBS
 FLEET_US = 100  # CPU per job of all processes, with the servers' files on a disk
 WORKER_US = 45  # of which worker and executors
+ALONE_US = 400
 ROLES = ("gateway", "worker", "executors", "broker", "redis")
 
 
@@ -30,6 +31,7 @@ def run(report, options):
                 report.measured(f"product_{queue_type}", **_flow(rig))
                 group = json.loads(rig.call("POST", "/groups")[1])["id"]
                 report.measured(f"grouped_{queue_type}", **_flow(rig, f"group={group}"))
+                report.measured(f"alone_{queue_type}", **_flow(rig, "alone"))
         _judge(report, f"floor_{queue_type}", f"product_{queue_type}", queue_type)
 
 
@@ -45,6 +47,8 @@ def _judge(report, floor_series, product, queue_type):
     report.paired_ratio(f"jobs_per_second_{queue_type}", product, floor_series, "per_second", at_least=3)
     report.paired_ratio(f"grouped_per_second_{queue_type}", f"grouped_{queue_type}", floor_series, "per_second",
                         at_least=2)
+    report.paired_ratio(f"alone_per_second_{queue_type}", f"alone_{queue_type}", floor_series, "per_second", at_least=1)
+    report.bounded(f"alone_us_per_job_{queue_type}", report.median(f"alone_{queue_type}", "fleet_us"), at_most=ALONE_US)
     report.bounded(f"fleet_us_per_job_{queue_type}", report.median(product, "fleet_us"), at_most=FLEET_US,
                    floor=report.median(floor_series, "broker_us"))
     report.bounded(f"workers_us_per_job_{queue_type}", report.median(product, "workers_us"), at_most=WORKER_US)

@@ -15,6 +15,8 @@ from rig import Failed, Rig
 
 JOBS = 1_000_000
 JOBS_QUICK = 50_000
+FEW = 10_000
+SUBMIT_P99 = 1.2  # with all queued, to that with few
 LISTS = ("", "state=pending", "state=in-progress", "state=retrying", "state=completed", "state=failed",
          "state=cancelled", "kind=hash", "state=failed&kind=matrix")
 LIST_MS = 10
@@ -29,6 +31,8 @@ def run(report: Report, options: Any) -> None:
     for queue_type in options.queue_types(("quorum",)):
         with Rig(queue_type) as rig:
             rig.start_gateway()
+            drive.run("load_submit", rig.port, FEW, drive.CONNECTIONS, "nowait")
+            _submits(report, rig, options, "submit_few")
             report.measured("fill", **drive.run("load_submit", rig.port, jobs, drive.CONNECTIONS, "nowait",
                                                 seconds=FILL_SECONDS))
             _lists(report, rig, options)
@@ -36,8 +40,16 @@ def run(report: Report, options: Any) -> None:
                 time.sleep(SETTLE_SECONDS)
             for _ in range(options.rounds):
                 _audit(report, rig, jobs)
+            _submits(report, rig, options, "submit_many")
+    report.ratio("submit_p99_ms", report.median("submit_many", "p99_ms"), report.median("submit_few", "p99_ms"),
+                 at_most=SUBMIT_P99)
     report.bounded("audit_redis_us_per_job", report.median("audit", "redis_us"), at_most=AUDIT_US)
     report.paired_ratio("p99_ms_beside_audit", "beside_audit", "beside_nothing", "p99_ms", at_most=P99)
+
+
+def _submits(report: Report, rig: Rig, options: Any, name: str) -> None:
+    for _ in range(options.rounds):
+        report.measured(name, **drive.run("load_submit", rig.port, FEW // 2, drive.CONNECTIONS, "nowait"))
 
 
 def _lists(report: Report, rig: Rig, options: Any) -> None:

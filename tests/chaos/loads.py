@@ -106,6 +106,14 @@ def long_hash(user):
     user.submit("hash", data, digest, iterations=iterations)
 
 
+def passing_hashes(user):
+    """Where they have to wait, they share a slot."""
+    data = user.dice.randbytes(16)
+    digest = sha512(data, 100_000)
+    for _ in range(30):
+        user.submit("hash", data, digest, iterations=100_000)
+
+
 def product(user, side=3, **params):
     a, b = (numpy.array([[user.dice.randrange(-9, 10) for _ in range(side)] for _ in range(side)]) for _ in "AB")
     user.submit("matrix", json.dumps({"A": a.tolist(), "B": b.tolist()}),
@@ -214,5 +222,6 @@ def content(folder, name):
 
 
 LOADS = (  # function, how often
-    (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (product, 20), (tiles, 1), (image, 3),
+    (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
+    (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3))

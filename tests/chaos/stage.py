@@ -97,7 +97,8 @@ class Stage:
             file.writelines(f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}{rights}\n"
                             for owner, rights in zip(OWNERS, ("", ":admin:weight=2", ":admin:slots=3")))
         self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys) for number in range(2)]
-        self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2)
+        self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2,
+                                     MILLRACE_PASS_JOBS=8)
                         for number, grace in enumerate(GRACES)]
         for member in self.members:
             member.running.wait_ready(60)

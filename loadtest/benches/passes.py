@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, from submit to completed."""
+
+import json
+import time
+from typing import Any
+
+import drive
+from report import Report
+from rig import Failed, Rig
+
+CHAINS = 16
+ROUNDS = 16_000_000
+INPUT = "millrace"  # as in floor_hash.c
+TIMES = 5
+
+
+def run(report: Report, options: Any) -> None:
+    digest = drive.run("floor_hash", "transform", ROUNDS)["value"]
+    with Rig(options.queue_types(("quorum",))[0]) as rig:
+        rig.start_gateway()
+        rig.start_worker(1)
+        for _ in range(options.rounds):
+            report.measured("alone", **_chains(rig, 1, digest))
+            report.measured("together", **_chains(rig, CHAINS, digest))
+    report.paired_ratio("iterations_per_second", "together", "alone", "per_second", at_least=TIMES)
+
+
+def _chains(rig: Rig, count: int, digest: str) -> dict[str, float]:
+    start = time.monotonic()
+    for job in [rig.submit("PUT", f"/enqueue?iterations={ROUNDS}", INPUT) for _ in range(count)]:
+        rig.wait_completed(job)
+        if json.loads(rig.call("GET", f"/jobs/{job}/result")[1])["value"] != digest:
+            raise Failed(f"the digest of job {job} is not that of libcrypto")
+    seconds = time.monotonic() - start
+    return {"seconds": seconds, "per_second": count * ROUNDS / seconds}

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A worker has the next short job at hand, and keeps none from anybody while its slots run long ones."""
+
+from harness import eventually
+
+
+def short_jobs(fleet, count):
+    """With a deadline they travel alone."""
+    return [fleet.submit("spin", seconds=0, deadline=3600) for _ in range(count)]
+
+
+def test_a_killed_worker_costs_only_what_had_begun(fleet):
+    fleet.start_gateway()
+    jobs = short_jobs(fleet, 300)
+    worker = fleet.start_worker(MILLRACE_SLOTS=1, wait=False)
+    fleet.wait_end(jobs[10])
+    worker.kill9()
+    fleet.start_worker(MILLRACE_SLOTS=1)
+    records = [fleet.wait_end(job) for job in jobs]
+    assert {record["state"] for record in records} == {"completed"}
+    assert sum(record["losses"] for record in records) <= 1
+
+
+def test_what_waits_behind_a_long_job_goes_back_once(fleet, servers):
+    fleet.start_gateway()
+    short_jobs(fleet, 50)
+    long = fleet.submit("spin", seconds=600)
+    behind = short_jobs(fleet, 30)
+    fleet.start_worker(MILLRACE_SLOTS=1)
+    eventually(lambda: fleet.job(long).get("progress"), deadline=30)
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        waiting = sum(fleet.job(job)["state"] == "pending" for job in behind)
+        assert channel.queue_declare("millrace.spin", passive=True).method.message_count == waiting > 0
+        assert channel.basic_get("millrace.spin")[1].headers.get("x-delivery-count", 0) < 10
+    fleet.start_worker(MILLRACE_SLOTS=1)
+    assert {fleet.wait_end(job)["losses"] for job in behind} == {0}
+
+
+def test_a_bundle_has_its_turn_between_long_jobs(fleet):
+    fleet.start_gateway()
+    long = [fleet.submit("spin", seconds=0.2) for _ in range(150)]
+    fleet.start_worker(MILLRACE_SLOTS=1)
+
+    def passed_by():
+        """How many long ones begin while a small one waits, once those travel in bundles."""
+        small = fleet.wait_end(fleet.submit_hash(b"x"), 60)
+        if "bundle" not in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0]:
+            return None
+        return [sum(small["created"] < fleet.job(job).get("started", "") < small["finished"] for job in long)]
+    assert max(eventually(passed_by, deadline=60)[0] for _ in range(3)) < 8
