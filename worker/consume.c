@@ -177,14 +177,14 @@ void consumers_after(struct slot *s)
     struct outlook  outlook;
     int             next;
     int64_t         now_ms = mono_ms();
+    /* To its riders, or to what the hands had to give back: the next message would come before that. */
+    bool is_promised = s->pass.aboard || w->are_hands_shut;
 
-    if (s->pass.aboard && c->state == CHANNEL_CONSUMING)
-        leave(w, c, c->kind); /* it is not free before its riders have left */
-    if ((!has_choice(w) && c->queue == c->kind) || c->state != CHANNEL_CONSUMING)
+    if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
         return;
     lanes_charge_slot(s, now_ms);
     next = consume_pick_after(look(s, &outlook), c->kind, now_ms - c->since_ms);
-    if (next != c->kind || lanes_next(s, next, now_ms - c->since_ms) != c->queue)
+    if (is_promised || next != c->kind || lanes_next(s, next, now_ms - c->since_ms) != c->queue)
         leave(w, c, next);
     else if (s->claimed_ms && now_ms - s->claimed_ms >= CONSUME_TURN_MS)
         poll_soon(w); /* what is known is as old as the job was long */

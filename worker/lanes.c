@@ -78,13 +78,15 @@ static int count_his(const struct worker *w, const char *owner, const struct slo
 {
     int count = 0;
 
-    for (const struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
+    for (const struct slot *s = w->slots; s; s = s->next) {
         const struct slot    *user = s->lent_to ? s->lent_to : s;
         const struct channel *c = s->channel;
         const char           *whose = user->delivery ? user->delivery->msg->options[JOB_OPTION_sender] : NULL;
 
         if (is_listening(s) && c->queue != queue && c->queue >= w->queue_count)
             whose = w->lanes[c->kind].each[c->queue / w->queue_count].owner;
+        if (s->ride.asked)
+            whose = w->lanes[c->kind].each[s->ride.queue / w->queue_count].owner;
         count += user != but && whose && strcmp(whose, owner) == 0;
     }
     return count;

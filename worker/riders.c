@@ -107,7 +107,7 @@ static struct slot *find_host(struct worker *w, bool is_needed)
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
         if ((has_long_job(s) || (s->step == STEP_CARRY && !is_needed)) && child_is_up(seat_of(s)) &&
-            w->riders->is_door_open[door_of(s)] &&
+            s->pass.aboard <= w->riders->capacity && w->riders->is_door_open[door_of(s)] &&
             (!best || s->pass.aboard + is_running(s) < best->pass.aboard + is_running(best)))
             best = s;
     return best;
@@ -149,14 +149,21 @@ static struct slot *rider_at(struct slot *host, int seat)
     return s;
 }
 
+static int free_seat(struct slot *host)
+{
+    int seat = 1;
+
+    while (rider_at(host, seat)->ride.is_aboard)
+        seat++;
+    return seat;
+}
+
 static void ask_for_rider(struct slot *host, int queue)
 {
     struct worker *w = host->worker;
-    int            seat = 1;
-    struct slot   *s;
+    int            seat = free_seat(host);
+    struct slot   *s = rider_at(host, seat);
 
-    while ((s = rider_at(host, seat))->ride.is_aboard)
-        seat++;
     s->ride = (struct ride){.is_aboard = true, .queue = queue, .asked = ++w->riders->asked};
     host->pass.aboard++;
     child_board(seat_of(s), seat_of(host), seat, s);
@@ -176,7 +183,7 @@ static void board_all(struct worker *w)
         (!is_nobody_else && mono_ms() - r->backlog_ms < FOUND_MS))
         return;
     while (r->allowed > 0 && (host = find_host(w, is_needed))) {
-        int queue = lanes_next(host, r->kind, CONSUME_TURN_MS);
+        int queue = lanes_next(rider_at(host, free_seat(host)), r->kind, CONSUME_TURN_MS);
 
         if (!is_of_riders(w, queue) || w->depths[queue] <= 0 || !has_room(host, queue))
             break;

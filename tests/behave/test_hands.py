@@ -48,4 +48,5 @@ def test_a_bundle_has_its_turn_between_long_jobs(fleet):
         if "bundle" not in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0]:
             return None
         return [sum(small["created"] < fleet.job(job).get("started", "") < small["finished"] for job in long)]
-    assert max(eventually(passed_by, deadline=60)[0] for _ in range(3)) < 8
+    assert max(eventually(passed_by, deadline=60)[0] for _ in range(5)) < 8
+    assert fleet.job(long[-1])["state"] == "pending"

@@ -151,3 +151,12 @@ def test_the_books_count_all_lanes(owners):
     assert queue["unacknowledged"] == 1
     audit = owners.call("GET", "/audit").json()
     assert audit["ok"] and audit["kinds"]["spin"]["messages"] == 12, audit
+
+
+def test_a_full_pass_has_a_seat_for_another_owner(owners):
+    owners.start_worker(MILLRACE_SLOTS=1, MILLRACE_PASS_JOBS=3)
+    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    endless = [submit(owners, "ann", "hash", b"x", iterations=10**12) for _ in range(6)]
+    owners.wait_state(endless[2], "in-progress")
+    assert owners.wait_end(submit(owners, "bob", "hash", b"x", iterations=100_000))["state"] == "completed"
+    assert owners.job(endless[3])["state"] == "pending"
