@@ -21,6 +21,7 @@
 #define REST_MS 1000 /* between two tries of a kind that has no executor now */
 #define MOVE_MS 100  /* without a message for so long, a hand for single jobs may go to another kind */
 #define SPARE 1      /* hands for bundles of a kind beyond one for each slot: while others settle, they have the next */
+#define SINGLES 10   /* the same for single jobs: the broker writes the acks that come together with one sync */
 
 static void on_held_long(uv_timer_t *timer);
 
@@ -30,7 +31,7 @@ void hands_open(struct worker *w)
 
     for (int i = 0; i < w->kind_count; i++)
         bundled += w->kinds[i]->work_us != NULL;
-    w->hand_count = w->is_once ? 0 : bundled * each + w->slot_count;
+    w->hand_count = w->is_once ? 0 : bundled * each + w->slot_count + SINGLES;
     w->hands = xcalloc((size_t)w->hand_count + 1, sizeof *w->hands);
     for (int i = 0, hand = 0; i < w->kind_count && w->hand_count; i++)
         for (int k = 0; w->kinds[i]->work_us && k < each; k++)

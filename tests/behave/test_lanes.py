@@ -154,8 +154,8 @@ def test_the_books_count_all_lanes(owners):
 
 
 def test_a_full_pass_has_a_seat_for_another_owner(owners):
-    owners.start_worker(MILLRACE_SLOTS=1, MILLRACE_PASS_JOBS=3)
-    eventually(lambda: has_lanes(owners), what="a worker that serves lanes")
+    start_reader(owners, MILLRACE_PASS_JOBS=3)
+    wait_for_lanes(owners)
     endless = [submit(owners, "ann", "hash", b"x", iterations=10**12) for _ in range(6)]
     owners.wait_state(endless[2], "in-progress")
     assert owners.wait_end(submit(owners, "bob", "hash", b"x", iterations=100_000))["state"] == "completed"
