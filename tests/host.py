@@ -17,6 +17,8 @@ from harness import eventually
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 ALONE = ["unshare", "--mount", "--pid", "--mount-proc", "--kill-child=KILL"]
+# A real host has these calls; the default list of systemd-nspawn 252 does not.
+LANDLOCK = "--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self"
 TRIAL = """\
 mount -t tmpfs none /mnt && mkdir /mnt/above /mnt/work /mnt/root &&
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/above,workdir=/mnt/work /mnt/root
@@ -55,7 +57,7 @@ class Host:
         binds = [f"--bind-ro={path}" for path in visible]
         self.log = os.path.join(folder, "host.log")
         self._holder = Process(Program(name, [*ALONE, "sh", "-c", BOOT, "boot", self._root, name, files,
-                                              f"--machine={name}", *binds], {"PATH": PATH}, self.log))
+                                              f"--machine={name}", LANDLOCK, *binds], {"PATH": PATH}, self.log))
         try:
             self._wait_booted()
             self.run("ip", "link", "add", "lan", "type", "bridge")

@@ -16,6 +16,7 @@ from PIL import Image
 
 import host
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
+from lacking import LANDLOCK
 
 ADDRESS = "192.0.2.1"
 INVENTORY = """\
@@ -179,7 +180,10 @@ def test_a_program_of_a_client_runs_with_landlock_or_in_namespaces(fleet):
               input="MILLRACE_ENVIRONMENTS_FILE=/etc/millrace/environments.json\n")
     fleet.run("systemctl", "restart", "millrace-api", "millrace-worker")
     eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
+    ask = f"import urllib.request; urllib.request.urlopen('http://{ADDRESS}:8080/readyz')"
+    eventually(lambda: fleet.try_run("python3", "-c", ask).returncode == 0, deadline=30, what="the gateway is back")
     if LANDLOCK > 0:
+        assert "no-rooms" not in fleet.run("journalctl", "--unit=millrace-worker")
         code = "import os; os.system('ls /var/lib/millrace || echo closed')"
         assert millrace(fleet, "run", "--", "python3", "-c", code) == "closed"
     fleet.run("install", "-D", "--target-directory=/etc/systemd/system/millrace-worker.service.d",
