@@ -18,10 +18,9 @@ import rig  # noqa: E402
 from fleet.folder import Refused  # noqa: E402
 from report import Report, note  # noqa: E402
 
-BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes",
-           "ingest", "product", "big", "tiles",
-           "group", "resume",
-           "output", "map", "lag", "many", "array", "readers", "page", "https", "functions", "why", "fair", "peers")
+BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
+           "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
+           "why", "fair", "peers")
 
 
 class Options:

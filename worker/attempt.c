@@ -54,6 +54,13 @@ void attempt_hand_back(struct slot *s)
     slot_go(s, STEP_DRAIN);
 }
 
+void attempt_pass_on(struct slot *s)
+{
+    attempt_renew(s, mono_ms());
+    attempt_stop(s, KILL_JOB);
+    slot_go(s, STEP_PAUSE);
+}
+
 void attempt_give_up(struct slot *s, const struct fault *why)
 {
     attempt_renew(s, mono_ms());
@@ -168,7 +175,8 @@ enum step attempt_fetch(struct slot *s)
     s->claimed_ms = s->renewed_ms = now_ms;
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
-    s->others_ms = s->spared_ms = 0;
+    s->others_ms = 0;
+    s->ride.is_resumed = s->lease.checkpoint.done > 0;
     s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
     if (s->wait_ms < 0)
         s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */

@@ -317,7 +317,6 @@ static void abandon(struct worker *w, int kind)
         if (c->slot->delivery && c->slot->delivery->kind == kind)
             slot_queue_gone(c->slot, c->slot->delivery->channel);
     }
-    riders_queue_gone(w, kind);
 }
 
 void consumers_on_depths(void *ctx, const int64_t *ready)
@@ -337,6 +336,9 @@ void consumers_on_depths(void *ctx, const int64_t *ready)
     for (int queue = 0; queue < w->queue_count; queue++)
         if (ready[queue] == BROKER_NO_QUEUE)
             hands_abandon(w, queue);
+    for (int queue = 0; queue < w->queue_count * BROKER_LANES; queue++)
+        if (ready[queue] == BROKER_NO_QUEUE)
+            riders_queue_gone(w, queue);
     spread(w);
     riders_on_depths(w);
 }

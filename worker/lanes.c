@@ -137,7 +137,7 @@ int lanes_next(const struct slot *s, int kind, int64_t served_ms)
     if (!l->is_many)
         return kind;
     for (int place = 0; place < CONSUME_PLACES; place++)
-        ready[place] = count_ready(w, kind, place, s);
+        ready[place] = s->host && place % 2 ? 0 : count_ready(w, kind, place, s); /* a rider takes no bundle */
     for (const struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
         if (other != s && is_listening(other) && other->channel->kind == kind)
             waiting[place_of(w, other->channel->queue)]++;
@@ -146,16 +146,23 @@ int lanes_next(const struct slot *s, int kind, int64_t served_ms)
 
 /* ---- how much waits ------------------------------------------------------------------ */
 
+int64_t lanes_ready(const struct worker *w, int kind, bool of_bundles)
+{
+    int64_t sum = 0;
+
+    for (int place = of_bundles; place < CONSUME_PLACES; place += 2)
+        sum += count_ready(w, kind, place, NULL);
+    return sum;
+}
+
 void lanes_on_depths(struct worker *w, const int64_t *ready)
 {
     for (int queue = 0; queue < w->queue_count * BROKER_LANES; queue++)
         if (ready[queue] != BROKER_NOT_KNOWN)
             w->depths[queue] = ready[queue];
     for (int kind = 0; kind < w->kind_count; kind++) {
-        int64_t sum = 0;
+        int64_t sum = lanes_are_many(w, kind) ? lanes_ready(w, kind, false) + lanes_ready(w, kind, true) : 0;
 
-        for (int place = 0; place < CONSUME_PLACES && lanes_are_many(w, kind); place++)
-            sum += count_ready(w, kind, place, NULL);
         w->ready[kind] = sum > 0 ? sum : w->depths[kind];
     }
 }

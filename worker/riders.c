@@ -19,12 +19,12 @@
 #include "common/retry.h"
 #include "worker/consume_pick.h"
 
-#define LONG_US 5000 /* of work: a shorter job is over before a rider is there */
-#define FOUND_MS 350 /* an idle slot looks at all queues within this time */
-#define STAY_MS 5000 /* a rider leaves for an idle slot no sooner; and so often they are looked for */
-#define TWIN_MS 1000 /* a second message of a job that is aboard comes back behind so long */
-#define SLOWER_MAX 4 /* a job takes at most so many times as long in a full pass as alone */
-#define DOORS_MAX 16 /* channels for riders; more slots share them */
+#define LONG_US 5000     /* of work: a shorter job is over before a rider is there */
+#define FOUND_MS 350     /* an idle slot looks at all queues within this time */
+#define STAY_MS 5000     /* a rider leaves for an idle slot no sooner; and so often they are looked for */
+#define TWIN_MS 1000     /* a second message of a job that is aboard comes back behind so long */
+#define RESUMED_MS 60000 /* one that has moved before stays so much longer */
+#define DOORS_MAX 16     /* channels for riders; more slots share them */
 
 struct riders {
     int            kind;     /* of the worker's */
@@ -51,15 +51,6 @@ static bool is_running(const struct slot *s)
 
 /* ---- time ------------------------------------------------------------------------------ */
 
-/* Adds to a sum; returns by how many whole ms it has grown. */
-static int64_t grow(double *sum_ms, double ms)
-{
-    int64_t before = (int64_t)*sum_ms;
-
-    *sum_ms += ms;
-    return (int64_t)*sum_ms - before;
-}
-
 void riders_share_time(struct slot *s)
 {
     struct pass *p = s->host ? &s->host->pass : &s->pass;
@@ -72,11 +63,14 @@ void riders_share_time(struct slot *s)
         count += is_running(p->seats[i]);
     for (int i = 0; i < SEATS_MAX && count > 1; i++) {
         struct slot *one = p->seats[i];
+        int64_t      before_ms;
 
         if (!is_running(one))
             continue;
-        one->charged_ms += grow(&one->others_ms, ms - ms / count);
-        one->limit_ms += grow(&one->spared_ms, ms - ms / (count < SLOWER_MAX ? count : SLOWER_MAX));
+        before_ms = (int64_t)one->others_ms;
+        one->others_ms += ms - ms / count;
+        one->charged_ms += (int64_t)one->others_ms - before_ms;
+        one->limit_ms += (int64_t)one->others_ms - before_ms;
     }
 }
 
@@ -87,27 +81,39 @@ static bool has_long_job(const struct slot *s)
     return is_running(s) && attempt_kind(s)->work_us(&s->order.job.args, &(struct input){.refs = ""}) >= LONG_US;
 }
 
-static bool is_of_riders(const struct worker *w, int queue) { return queue % w->queue_count == w->riders->kind; }
-
-/* Messages that can ride, or all others. */
+/* Messages that may start now: those that can ride, or all others. */
 static int64_t count_waiting(const struct worker *w, bool can_ride)
 {
+    int     ours = w->riders->kind;
     int64_t count = 0;
 
-    for (int queue = 0; queue < w->queue_count * BROKER_LANES; queue++)
-        if (w->depths[queue] > 0 && is_of_riders(w, queue) == can_ride)
-            count += w->depths[queue];
+    if (can_ride)
+        return lanes_ready(w, ours, false);
+    for (int kind = 0; kind < w->kind_count; kind++)
+        if (!w->is_paused[kind])
+            count += lanes_ready(w, kind, true) + (kind == ours ? 0 : lanes_ready(w, kind, false));
     return count;
 }
 
-/* The one with the fewest riders. Behind its own job a host takes none while others wait for its slot. */
+/* Behind its own job a host takes none if it has to become free: for others, or to get a consumer or a new executor. */
+static bool takes_riders(struct slot *s, bool is_needed)
+{
+    const struct riders *r = s->worker->riders;
+    const struct child  *c = seat_of(s);
+
+    if (!child_is_up(c) || s->pass.aboard > r->capacity || !r->is_door_open[door_of(s)])
+        return false;
+    return has_long_job(s) ||
+           (s->step == STEP_CARRY && !is_needed && s->channel->is_served && c->jobs < c->config->recycle_jobs);
+}
+
+/* The one with the fewest jobs. */
 static struct slot *find_host(struct worker *w, bool is_needed)
 {
     struct slot *best = NULL;
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if ((has_long_job(s) || (s->step == STEP_CARRY && !is_needed)) && child_is_up(seat_of(s)) &&
-            s->pass.aboard <= w->riders->capacity && w->riders->is_door_open[door_of(s)] &&
+        if (takes_riders(s, is_needed) &&
             (!best || s->pass.aboard + is_running(s) < best->pass.aboard + is_running(best)))
             best = s;
     return best;
@@ -185,7 +191,7 @@ static void board_all(struct worker *w)
     while (r->allowed > 0 && (host = find_host(w, is_needed))) {
         int queue = lanes_next(rider_at(host, free_seat(host)), r->kind, CONSUME_TURN_MS);
 
-        if (!is_of_riders(w, queue) || w->depths[queue] <= 0 || !has_room(host, queue))
+        if (w->depths[queue] <= 0 || !has_room(host, queue))
             break;
         ask_for_rider(host, queue);
     }
@@ -239,14 +245,11 @@ void riders_stir(struct slot *s)
         uv_timer_start(&r->timer, on_stirred, 0, 0);
 }
 
-/* Each time costs a delivery, so a job that came again stays for as long as it is old. One with a deadline might not be
- * allowed to begin again. */
 static bool may_leave(const struct slot *s, int64_t now_ms)
 {
     int count = 0;
 
-    if (!s->host || !is_running(s) || !s->is_ackable || s->delivery->msg->deadline_ms > 0 ||
-        now_ms - s->claimed_ms < STAY_MS + (s->delivery->is_again ? s->wait_ms : 0))
+    if (!s->host || !is_running(s) || now_ms - s->claimed_ms < STAY_MS + (s->ride.is_resumed ? RESUMED_MS : 0))
         return false;
     for (int i = 0; i < SEATS_MAX; i++)
         count += is_running(s->host->pass.seats[i]);
@@ -260,7 +263,7 @@ static void on_idle_slots(void *ctx, const struct store_reply *reply)
 
     for (struct slot *s = w->slots; s && count > 0; s = s->next)
         if (may_leave(s, mono_ms())) {
-            attempt_hand_back(s);
+            attempt_pass_on(s);
             count--;
         }
 }

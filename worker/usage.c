@@ -47,6 +47,7 @@ void usage_look(struct slot *s)
     if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
+    riders_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
 }

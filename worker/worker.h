@@ -149,8 +149,9 @@ struct pass {
 /* riders.c: one of them. */
 struct ride {
     bool    is_aboard;
-    int     queue; /* where its message is from */
-    int64_t asked; /* > 0: the broker has not answered yet */
+    bool    is_resumed; /* its job came with a checkpoint */
+    int     queue;      /* where its message is from */
+    int64_t asked;      /* > 0: the broker has not answered yet */
 };
 
 struct slot {
@@ -197,7 +198,6 @@ struct slot {
     struct pass       pass;
     struct ride       ride;
     double            others_ms; /* of the present attempt: the share of others in the same pass */
-    double            spared_ms; /* and how much does not count for its time limit */
     int               ended_by;  /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
 };
 
@@ -348,6 +348,9 @@ void attempt_stop(struct slot *s, enum kill_reason reason);
 /* The same, and the job is pending again. */
 void attempt_hand_back(struct slot *s);
 
+/* Likewise, with a new message: the queue of the present one may be gone unseen. */
+void attempt_pass_on(struct slot *s);
+
 /* Ends a job that is in RUN: the attempt fails with this. */
 void attempt_give_up(struct slot *s, const struct fault *why);
 
@@ -412,9 +415,11 @@ bool lanes_are_many(const struct worker *w, int kind); /* whether owners have qu
 int  lanes_kind(const struct worker *w, const struct delivery *d);
 bool lanes_is_bundle(const struct worker *w, const struct delivery *d);
 /* The queue of this kind for the slot's consumer, which was at its present one for served_ms. */
-int  lanes_next(const struct slot *s, int kind, int64_t served_ms);
-void lanes_on_depths(struct worker *w, const int64_t *ready);
-void lanes_taken(struct worker *w, int queue); /* a message came from there */
+int lanes_next(const struct slot *s, int kind, int64_t served_ms);
+/* Messages that may start now, in all lanes: bundles, or single jobs. */
+int64_t lanes_ready(const struct worker *w, int kind, bool of_bundles);
+void    lanes_on_depths(struct worker *w, const int64_t *ready);
+void    lanes_taken(struct worker *w, int queue); /* a message came from there */
 /* Where a message leads whose sender is at his limit of slots: back to his own lane, or out of the way of others. */
 enum step lanes_refused(struct slot *s, int64_t epoch);
 /* A slot was busy for so long with what came by this lane; or with its delivery, until now. */

@@ -57,7 +57,7 @@ def test_an_owner_alone_uses_the_one_queue(owners, servers):
 
 def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
     """Ten seconds of them, in both directions."""
-    start_reader(owners, 1)
+    start_reader(owners, 1, MILLRACE_PASS_JOBS=1)
     wait_for_lanes(owners)
     owners.call("POST", "/kinds/hash/pause")
     small = [submit(owners, "ann", "hash", b"x", iterations=4000) for _ in range(1500)]

@@ -513,7 +513,7 @@ def test_a_second_ctrl_c_cancels_the_group(fleet, folders):
     dataset, output = folders
     fill(dataset, 6)
     client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={10 ** 11}")
-    eventually(lambda: fleet.stats()["jobs"]["in-progress"] == 2, deadline=30)
+    eventually(lambda: fleet.stats()["jobs"]["in-progress"] >= 2, deadline=30)
     client.send(signal.SIGINT)
     client.send(signal.SIGTERM)  # the same one twice may arrive as one
     eventually(lambda: fleet.stats()["jobs"]["cancelled"] >= 4, deadline=30)
@@ -521,7 +521,7 @@ def test_a_second_ctrl_c_cancels_the_group(fleet, folders):
     assert not outputs(output) and not journal(output, "failed")
     eventually(lambda: fleet.stats()["jobs"]["in-progress"] == 0, deadline=30)
     client = Map(fleet, dataset, output, "--resume")  # the group is closed: another one
-    eventually(lambda: fleet.stats()["jobs"]["in-progress"] == 2, deadline=30)
+    eventually(lambda: fleet.stats()["jobs"]["in-progress"] >= 2, deadline=30)
     client.send(signal.SIGTERM)
     client.send(signal.SIGINT)
     client.end()

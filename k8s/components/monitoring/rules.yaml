@@ -67,7 +67,7 @@ spec:
           annotations:
             summary: 'RabbitMQ takes {{ $value | humanizeDuration }} to confirm the slowest hundredth of jobs'
             runbook: docs/monitoring.md#millraceconfirmslow
-        - alert: MillraceNoConsumers # delay queues and the dead one want none
+        - alert: MillraceNoConsumers # delay queues and the dead one want none; hashes that share a slot are taken without
           expr: |-
             max by (kind) (label_replace(
               rabbitmq_detailed_queue_messages_ready{queue=~"millrace[.][a-z]+([.](bundles|lane).*)?", queue!="millrace.dead"},
@@ -75,6 +75,9 @@ spec:
             unless
             max by (kind) (label_replace(
               rabbitmq_detailed_queue_consumers, "kind", "$1", "queue", "millrace[.]([a-z]+).*")) > 0
+            unless
+            max by (kind) (label_replace(
+              rabbitmq_detailed_queue_messages_unacked, "kind", "$1", "queue", "millrace[.]([a-z]+).*")) > 0
           for: 5m
           labels: {severity: critical}
           annotations:
