@@ -200,6 +200,8 @@ static void publish(struct bundle *load)
     job_copy_new(m->copy);
     bundle_queue(kinds[load->kind]->name, m->kind);
     strcpy(m->content_type, BUNDLE_TYPE);
+    if (load->jobs[0]->options[JOB_OPTION_sender]) /* once for all: its jobs travel without */
+        m->options[JOB_OPTION_sender] = xstrdup(load->jobs[0]->options[JOB_OPTION_sender]);
     m->lane = load->lane;
     m->epoch = store_epoch(b->gw->store);
     for (size_t i = 0; i < load->count; i++)
