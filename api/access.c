@@ -185,6 +185,7 @@ static void refuse(struct request *r)
                                                                           [SCHEDULE] = answer_no_schedule,
                                                                           [BLOB] = answer_no_blob};
 
+    request_log_refused(r, ERR_NOT_FOUND);
     answers[rules[request_route(r)->access].thing](r, request_segment(r));
 }
 

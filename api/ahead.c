@@ -121,7 +121,7 @@ static void face_set_head(void *out, const void *head)
 static enum err face_peek(void *ctx, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                           struct fault *why)
 {
-    return spill_peek(((struct ahead *)ctx)->gw, name, bytes, len, got, size, why);
+    return spill_peek(((struct ahead *)ctx)->spill, name, bytes, len, got, size, why);
 }
 
 static enum err replay_entry(const struct entry *entry, const char *bytes, struct fault *why)

@@ -138,6 +138,15 @@ const struct key *auth_named(const struct auth *a, const char *name)
     return NULL;
 }
 
+const struct key *auth_sender(const struct auth *a, const char *name, int64_t now_ms)
+{
+    for (const struct key *key = a->keys; key < a->keys + a->count; key++)
+        if (!strcmp(key->name, name) && (!key->expires_ms || now_ms < key->expires_ms) &&
+            (key->role == ROLE_SUBMIT || key->role == ROLE_ADMIN))
+            return key;
+    return NULL;
+}
+
 void auth_put_slots(const struct auth *a, struct buf *out)
 {
     const char *before = "";
@@ -177,8 +186,10 @@ const struct key *auth_find(const struct auth *a, const char *authorization)
     if (!text)
         return NULL;
     digest_hex(&(struct digest_part){text, strlen(text)}, 1, hash);
-    for (int i = 0; i < a->count; i++) /* all of them, whichever fits */
-        if (CRYPTO_memcmp(hash, a->keys[i].hash, HEX_BYTES) == 0)
+    /* All of them, whichever fits. The first digits are compared as one word: with a thousand keys, comparing them all
+     * would take longer than the rest of a request. */
+    for (int i = 0; i < a->count; i++)
+        if (!memcmp(hash, a->keys[i].hash, sizeof(uint64_t)) && CRYPTO_memcmp(hash, a->keys[i].hash, HEX_BYTES) == 0)
             found = &a->keys[i];
     return found;
 }

@@ -30,6 +30,9 @@ const struct key *auth_find(const struct auth *a, const char *authorization);
 /* The first key of this name; borrowed until auth_look, NULL: there is none. */
 const struct key *auth_named(const struct auth *a, const char *name);
 
+/* The same among those that have not expired and whose role may send jobs. */
+const struct key *auth_sender(const struct auth *a, const char *name, int64_t now_ms);
+
 /* Appends a JSON object, with a NUL after it: what `slots=` says, by owner. */
 void auth_put_slots(const struct auth *a, struct buf *out);
 

@@ -15,12 +15,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/caller.h"
 #include "api/form.h"
 #include "api/gateway.h"
+#include "api/quota.h"
 #include "api/range.h"
 #include "api/spill.h"
 #include "common/checksum.h"
 #include "common/job.h"
+#include "common/store/tally.h"
 
 #define SHA256_DIGITS 64
 #define RESULT_HEADER_MAX 4096 /* bytes that a result's form may put in front of MILLRACE_RESULT_MAX of it */
@@ -60,6 +63,7 @@ struct upload {
     struct form_file file;
     struct checksum *sum;                   /* owned: of a blob that names itself, whose name may be taken */
     char             name[BLOB_NAME_BYTES]; /* "" for a new one */
+    char             id[JOB_ID_BYTES];      /* of a new one */
     char             sha256[SHA256_DIGITS + 1];
     int64_t          size;
 };
@@ -101,7 +105,7 @@ static enum err check_size(const struct upload *u, int64_t size, struct fault *w
     if (size > 0 && (uint64_t)size > size_max(u))
         return fault_set(why, ERR_TOO_LARGE, "the blob has %lld bytes or more; at most %llu are taken", (long long)size,
                          (unsigned long long)size_max(u));
-    return ERR_OK;
+    return quota_check_size(request_caller(u->request), size, why);
 }
 
 /* The next bytes of the blob. */
@@ -122,7 +126,6 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
 static enum err begin_upload(struct upload *u, struct fault *why)
 {
     const char *type = request_header(u->request, "Content-Type");
-    char        id[JOB_ID_BYTES];
     bool        is_form = form_is_announced(type);
     int64_t     length = is_form ? -1 : request_body_length(u->request);
     enum err    e = take_name(u, why);
@@ -134,9 +137,9 @@ static enum err begin_upload(struct upload *u, struct fault *why)
         e = form_new(type, form_take_file, &u->file, &u->form, why);
     if (!e)
         e = check_size(u, length, why);
-    access_new_id(u->request, id);
+    access_new_id(u->request, u->id);
     if (!e)
-        e = spill_create(u->spill, *u->name ? u->name : id, length, 0, &u->blob, why);
+        e = spill_create(u->spill, *u->name ? u->name : u->id, length, 0, &u->blob, why);
     if (!e && *u->name)
         u->sum = checksum_new();
     return e;
@@ -203,6 +206,8 @@ static void on_uploaded(void *ctx, enum err e, const struct fault *why)
     const char             *name;
 
     u->gw->submits--;
+    if (e)
+        quota_release(u->gw, request_caller(u->request), u->id);
     if (e == ERR_WRONG_STATE && is_there(u, &there)) {
         answer_created(u, u->name, &there);
     } else if (e) {
@@ -210,7 +215,20 @@ static void on_uploaded(void *ctx, enum err e, const struct fault *why)
     } else {
         info = spill_info(u->spill, 0, &name);
         spill_keep(u->spill);
+        store_tally(u->gw->store, request_caller(u->request)->name, USE_INPUT_BYTES, *u->name ? 0 : u->size);
         answer_created(u, name, info);
+    }
+}
+
+static void on_room(void *ctx, const struct denial *no)
+{
+    struct upload *u = ctx;
+
+    if (no) {
+        u->gw->submits--;
+        quota_refuse(u->request, no);
+    } else {
+        spill_seal(u->spill, *u->sha256 ? u->sha256 : NULL, on_uploaded, u);
     }
 }
 
@@ -224,7 +242,10 @@ static void put_end(struct request *r)
         return;
     }
     u->gw->submits++;
-    spill_seal(u->spill, *u->sha256 ? u->sha256 : NULL, on_uploaded, u);
+    if (*u->name) /* a result counts for the owner of its job */
+        on_room(u, NULL);
+    else
+        quota_admit_upload(r, u->id, u->size, on_room, u);
 }
 
 static void put_gone(struct request *r)
@@ -391,6 +412,8 @@ static void on_needed(void *ctx, const struct store_reply *reply)
         return;
     }
     e = blob_delete(gw->blobs, request_segment(r), &why);
+    if (!e)
+        quota_release_blob(gw, request_segment(r));
     if (e == ERR_NO_BLOB)
         answer_no_blob(r, request_segment(r));
     else if (e)

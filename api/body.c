@@ -232,7 +232,7 @@ enum err body_refer(struct body *b, const char *blob, struct fault *why)
         return fault_set(why, ERR_BODY, "jobs of kind %s take no blob as their input", b->kind->name);
     if (!query_id(blob, b->named))
         return fault_set(why, ERR_NO_BLOB, "there is no blob '%.60s': an id is a UUID", blob);
-    return spill_peek(b->gw, b->named, &nothing, 0, &got, &b->raw_bytes, why);
+    return spill_peek(b->spill, b->named, &nothing, 0, &got, &b->raw_bytes, why);
 }
 
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why)
@@ -288,7 +288,7 @@ static enum err peek(void *ctx, const char *name, void *bytes, size_t len, size_
 /* Blobs that the parameters name, which are complete for that. */
 static enum err refer(const struct body *b, struct args *args, struct taken *taken, struct fault *why)
 {
-    const struct blobs_face face = {.ctx = b->gw, .peek = peek};
+    const struct blobs_face face = {.ctx = b->spill, .peek = peek};
     enum err                e = args_complete(b->kind, args, why);
 
     return e ? e : b->kind->refer(args, &face, taken, why);

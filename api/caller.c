@@ -27,19 +27,25 @@ void caller_find(const struct request *r, const struct auth *keys, const struct 
         return;
     out->name = xstrdup(key->name);
     out->is_plain = key->is_plain;
-    if (keys)
+    if (keys) {
         out->role = key->role;
+        out->quota = key->quota;
+    }
 }
 
-void caller_recall(const char *name, const struct auth *keys, struct caller *out)
+bool caller_recall(const char *name, const struct auth *keys, struct caller *out)
 {
-    const struct key *key = keys ? auth_named(keys, name) : NULL;
+    const struct key *key = keys && *name ? auth_sender(keys, name, wall_ms()) : NULL;
 
+    if (keys && *name && !key)
+        return false;
     *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true};
-    if (keys && *name) {
-        out->role = key ? key->role : ROLE_SUBMIT;
-        out->is_plain = key && key->is_plain;
+    if (key) {
+        out->role = key->role;
+        out->is_plain = key->is_plain;
+        out->quota = key->quota;
     }
+    return true;
 }
 
 void caller_copy(const struct caller *from, struct caller *out)

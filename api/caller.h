@@ -16,14 +16,17 @@ struct caller {
     bool      is_plain;   /* his key's line has no role; also who shows none */
     bool      by_session; /* a browser that has signed in */
     bool      is_late;    /* his key has expired, so he has no name */
+
+    struct quota quota; /* of his key */
 };
 
 /* Finds out who it is: by the header, else by a session of `keys`. Where all calls are open, keys is NULL and a key of
  * those who send programs gives a name; senders: theirs, or NULL. */
 void caller_find(const struct request *r, const struct auth *keys, const struct auth *senders, struct caller *out);
 
-/* The same for who has asked for something earlier, such as a schedule, and may have lost his key since. */
-void caller_recall(const char *name, const struct auth *keys, struct caller *out);
+/* The same for who has asked for something earlier, such as a schedule. False, and out is untouched: he may no
+ * longer send jobs. */
+bool caller_recall(const char *name, const struct auth *keys, struct caller *out);
 
 /* A copy for what goes on without the request. */
 void caller_copy(const struct caller *from, struct caller *out);

@@ -47,6 +47,7 @@ struct gateway {
     struct http       *metrics_http; /* NULL without a port of its own */
     struct auth       *auth;         /* NULL without keys */
     struct auth       *senders;      /* of programs, beside them: sender.h; NULL */
+    struct quotas     *quotas;       /* quota.h; NULL without keys */
     struct longpolls  *longpolls;
     struct relay      *relay;
     struct depths     *depths;
@@ -122,6 +123,7 @@ extern const struct handler audit_handler;                                      
 extern const struct handler events_handler;                                                     /* events.c */
 extern const struct handler history_handler;                                                    /* history.c */
 extern const struct handler workers_handler;                                                    /* workers.c */
+extern const struct handler accounts_handler;                                                   /* accounts.c */
 extern const struct handler openapi_handler;                                                    /* openapi.c */
 extern const struct handler stats_handler, metrics_handler, healthz_handler, readyz_handler;    /* stats.c */
 
@@ -132,6 +134,9 @@ void record_to_json(const struct gateway *gw, const struct record *record, struc
 
 /* The same of several, as an array; one that has expired: {"id","state":"expired"}. */
 void records_to_json(const struct gateway *gw, const struct record *records, size_t count, struct buf *out);
+
+/* accounts.c: appends what store_accounts answered, as metrics. */
+void accounts_put_metrics(const struct store_reply *reply, struct buf *out);
 
 /* attempts.c: appends ,"attempts":[..] if there were any. */
 void attempts_put(const struct record *record, struct buf *out);

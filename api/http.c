@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "api/coding.h"
+#include "api/quota.h"
 #include "api/visitor.h"
 #include "common/address.h"
 #include "common/clock.h"
@@ -318,13 +319,10 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
         request_fail(r, ERR_NOT_FOUND, "no such path");
     } else if (access_check(r, &why)) {
         request_fail_why(r, &why);
-    } else if (incoming_begin(r, &why)) {
-        request_add_header(r, MHD_HTTP_HEADER_ACCEPT_ENCODING, CODINGS_TAKEN);
-        request_fail_why(r, &why);
-    } else {
-        r->has_started = true;
-        if (r->route->handler->start)
-            r->route->handler->start(r);
+    } else if (r->caller.quota.rate && r->route->access != ACCESS_OPEN) {
+        r->is_counting = true;
+        request_hold(r);
+        quota_count_request(r);
     }
     return r;
 }
@@ -359,6 +357,37 @@ static enum MHD_Result suspend(struct request *r)
     return MHD_YES;
 }
 
+static void start_handler(struct request *r)
+{
+    struct fault why;
+
+    if (r->http->is_refusing) {
+        request_fail(r, ERR_BUSY, "this gateway is stopping");
+    } else if (incoming_begin(r, &why)) {
+        request_add_header(r, MHD_HTTP_HEADER_ACCEPT_ENCODING, CODINGS_TAKEN);
+        request_fail_why(r, &why);
+    } else {
+        r->has_started = true;
+        if (r->route->handler->start)
+            r->route->handler->start(r);
+    }
+}
+
+/* The head has arrived. If the request is suspended here, libmicrohttpd repeats this call when it is resumed. */
+static enum MHD_Result on_head(struct request *r)
+{
+    if (r->is_held)
+        return suspend(r);
+    r->is_counting = false;
+    if (!r->is_answered)
+        start_handler(r);
+    if (!r->is_misframed && answers_at_once(r))
+        return request_queue(r);
+    if (r->is_misframed || (r->is_answered && r->text && incoming_is_endless(r)))
+        request_send_early(r);
+    return MHD_YES;
+}
+
 static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, const char *path, const char *method,
                                  const char *version, const char *bytes, size_t *len, void **state)
 {
@@ -366,14 +395,12 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
     struct fault    why;
 
     (void)version;
-    if (!r) { /* the head has arrived */
-        r = *state = request_new(ctx, connection, method, path);
-        if (!r->is_misframed && answers_at_once(r))
-            return request_queue(r);
-        if (r->is_misframed || (r->is_answered && r->text && incoming_is_endless(r)))
-            request_send_early(r);
-        return MHD_YES;
+    if (!r) {
+        *state = request_new(ctx, connection, method, path);
+        return on_head(*state);
     }
+    if (r->is_counting)
+        return on_head(r);
     if (r->http->is_refusing && !r->is_answered && !r->has_ended)
         request_fail(r, ERR_BUSY, "this gateway is stopping");
     if (*len) {

@@ -99,8 +99,8 @@ struct route {
 };
 
 struct http_config {
-    const char          *listen; /* address, v4 or v6, borrowed */
-    int                  port;   /* 0: any */
+    const char          *listen;                       /* address, v4 or v6, borrowed */
+    int                  port;                         /* 0: any */
     const char          *tls_cert_file, *tls_key_file; /* certificate.h; the first "": plain HTTP */
     int                  connections_max;
     int                  streams_max; /* streamed answers at one time: each holds a descriptor or a block */
@@ -195,8 +195,8 @@ void request_answer_stream(struct request *r, int status, const char *content_ty
                            const struct http_source *source);
 
 /* The same of an unknown size, from the body of a handler: the answer begins now, the handler goes on getting the body
- * and its end, and the connection closes behind both. If the source ends before the body, the rest of that is dropped. A
- * client that does not read is cut off as any other, so it has to read while it sends. */
+ * and its end, and the connection closes behind both. If the source ends before the body, the rest of that is dropped.
+ * A client that does not read is cut off as any other, so it has to read while it sends. */
 void request_answer_beside(struct request *r, int status, const char *content_type, const struct http_source *source);
 
 /* The source of this answer was idle and has something to say, or an end. */
@@ -217,5 +217,8 @@ void request_fail_why(struct request *r, const struct fault *why);
 
 /* The same with one more member, for programs. */
 void request_fail_with(struct request *r, const struct fault *why, const char *name, const char *value);
+
+/* Writes a refusal into the audit trail. request_fail does so itself for 401, 403 and 429. */
+void request_log_refused(const struct request *r, enum err err);
 
 #endif

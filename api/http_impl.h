@@ -11,8 +11,8 @@
 #include "api/proxies.h"
 #include "api/secure.h"
 
-#define HEADERS_MAX 12
-#define ROUTES_MAX 64
+#define HEADERS_MAX 16
+#define ROUTES_MAX 96
 #define STATUS_SLOTS 12
 
 struct series;
@@ -72,6 +72,7 @@ struct request {
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */
     void                  *state;
+    bool                   is_counting; /* held before its start, until the key's rate is checked */
     bool                   has_started; /* start was called, gone is owed */
     bool                   has_ended;   /* end was called */
     bool                   is_answered; /* response is set */

@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/amount.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job_options.h"
 #include "common/textfile.h"
 
 #define FILE_BYTES_MAX (16u << 20)
+#define RATE_MAX 1000000 /* the store counts in microseconds */
 #define DAY_MS INT64_C(86400000)
 #define WEIGHT_MAX 1000
 #define SLOTS_MAX 10000
@@ -36,6 +38,25 @@ static bool read_expires(struct key *key, const char *value)
     return day >= 0;
 }
 
+static bool read_rate(struct key *key, const char *value)
+{
+    const char *unit = value + strspn(value, "0123456789");
+
+    key->quota.rate = strtoll(value, NULL, 10);
+    key->quota.window_s = !strcmp(unit, "/s") ? 1 : !strcmp(unit, "/min") ? 60 : 0;
+    return key->quota.window_s && key->quota.rate >= 1 && key->quota.rate <= RATE_MAX;
+}
+
+static bool read_waiting(struct key *key, const char *value)
+{
+    return amount_read(value, false, &key->quota.waiting) && key->quota.waiting;
+}
+
+static bool read_bytes(struct key *key, const char *value)
+{
+    return amount_read(value, true, &key->quota.bytes) && key->quota.bytes;
+}
+
 static bool read_weight(struct key *key, const char *value)
 {
     key->weight = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
@@ -54,6 +75,9 @@ static const struct {
     const char *wants;
 } options[] = {
     {"expires", read_expires, "the key's last day, such as 2027-12-31"},
+    {"rate", read_rate, "from 1 to 1000000 requests a second or minute, such as 100/s or 30/min"},
+    {"waiting", read_waiting, "a number of jobs, 1 or more"},
+    {"bytes", read_bytes, "a size, such as 500M or 20G"},
     {"weight", read_weight, "a whole number from 1 to 1000"},
     {"slots", read_slots, "a whole number from 1 to 10000"},
 };
@@ -71,8 +95,9 @@ static enum err read_option(struct key *key, char *text, struct fault *why)
                    ? ERR_OK
                    : fault_set(why, ERR_CONFIG, "%s= takes %s", text, options[i].wants);
     }
-    return fault_set(why, ERR_CONFIG,
-                     "there is no option '%.40s': a role is followed by expires=, weight= or slots=", text);
+    return fault_set(
+        why, ERR_CONFIG,
+        "there is no option '%.40s': a role is followed by expires=, weight=, slots=, rate=, waiting= or bytes=", text);
 }
 
 /* ---- lines ----------------------------------------------------------------------- */

@@ -19,11 +19,19 @@ enum role {
     ROLE_COUNT
 };
 
+/* The limits of a key (quota.h); 0: there is none. */
+struct quota {
+    int64_t rate, window_s; /* requests in so many seconds */
+    int64_t waiting;        /* jobs */
+    int64_t bytes;          /* kept */
+};
+
 struct key {
     char          hash[KEY_HASH_DIGITS + 1]; /* SHA-256 of its text, lower-case hex */
     unsigned char mark[KEY_MARK_BYTES];      /* of its sessions: auth.c */
     char         *name;                      /* owned; "": without */
     enum role     role;
+    struct quota  quota;
     bool          is_plain;   /* its line has no role: it may do all, and shares Idempotency-Keys with others like it */
     int64_t       expires_ms; /* wall; 0: never */
     int64_t       weight;     /* of its owner, where slots are shared out */

@@ -19,6 +19,7 @@
 #include "api/lanes.h"
 #include "api/usher.h"
 #include "api/pieces.h"
+#include "api/quota.h"
 #include "api/spill.h"
 #include "common/bundle.h"
 #include "common/address.h"
@@ -26,6 +27,7 @@
 #include "common/clock.h"
 #include "common/health.h"
 #include "common/log.h"
+#include "common/store/tally.h"
 #include "kinds/command/spec/list.h"
 
 #define STOP_MAX_MS 10000 /* for submits and long answers under way; beyond it they are cut */
@@ -381,6 +383,7 @@ static enum err gateway_start(struct gateway *gw, struct fault *why)
     gw->bundles = bundles_new(gw);
     gw->lanes = lanes_new(gw);
     gw->usher = usher_new(gw);
+    gw->quotas = gw->auth ? quotas_new(gw) : NULL;
     gw->relay = relay_new(gw);
     gw->losses = losses_new(gw);
     gw->works = works_new(gw);
@@ -420,6 +423,7 @@ static void gateway_stop(struct gateway *gw)
     stranded_stop(gw->stranded);
     lanes_stop(gw->lanes);
     usher_free(gw->usher);
+    quotas_stop(gw->quotas);
     room_free(gw->room);
     audits_stop(gw->audits);
     losses_stop(gw->losses);
@@ -440,7 +444,8 @@ static void on_stop_poll(uv_timer_t *poll)
 {
     struct ending *end = poll->data;
 
-    if ((end->gw->submits || http_streams(end->gw->http)) && mono_ms() < end->until_ms)
+    if ((end->gw->submits || http_streams(end->gw->http) || store_tally_flush(end->gw->store)) &&
+        mono_ms() < end->until_ms)
         return;
     uv_timer_stop(poll);
     uv_stop(end->gw->loop);

@@ -43,6 +43,8 @@ struct many {
     size_t          sent;  /* of these */
     bool            is_whole, is_answering, is_working;
     bool            is_closed; /* nobody reads any answer more */
+    struct denial   denial;    /* of the first job that met a limit */
+    bool            is_denial_logged;
 };
 
 static void let_go(struct many *m)
@@ -64,6 +66,8 @@ static char *answer_text(int64_t number, const struct outcome *o)
     if (o->err) {
         buf_printf(&text, ",\"error\":{\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(o->err), err_code(o->err));
         buf_json(&text, o->detail);
+        if (o->err == ERR_LIMIT)
+            buf_printf(&text, ",\"retry_after\":%" PRId64, o->denial->retry_s);
         buf_text(&text, "}}\n");
     } else {
         buf_printf(&text, ",\"id\":\"%s\"%s}\n", o->id, o->is_reused ? ",\"reused\":true" : "");
@@ -142,6 +146,10 @@ static void on_told(void *ctx, const struct outcome *outcome)
     struct many   *m = a->call;
 
     a->text = answer_text(a->number, outcome);
+    if (outcome->err == ERR_LIMIT && m->request && !m->is_denial_logged) {
+        m->is_denial_logged = true;
+        request_log_refused(m->request, ERR_LIMIT);
+    }
     m->under_way--;
     if (!m->is_working)
         work(m);
@@ -168,6 +176,7 @@ static void submit_next(struct many *m)
     if (*m->key)
         snprintf(key, sizeof key, "%s:%" PRId64, m->key, a->number);
     order.key = key;
+    order.first_denial = &m->denial;
     order.group = request_segment(m->request);
     submit_order(m->request, &order, on_told, a);
 }

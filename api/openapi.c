@@ -263,7 +263,7 @@ static void add_errors(json_t *answers, const enum err *errors)
 static json_t *describe_answers(const struct call *call)
 {
     static const enum err any_call[] = {ERR_FOREIGN_ORIGIN, ERR_OK},
-                          with_key[] = {ERR_KEY, ERR_NOT_ALLOWED, ERR_FOREIGN_HOST, ERR_OK};
+                          with_key[] = {ERR_KEY, ERR_NOT_ALLOWED, ERR_LIMIT, ERR_FOREIGN_HOST, ERR_OK};
     json_t *answers = json_object(), *other = new_problem();
 
     for (const struct call_answer *a = call->route->answers; a && a->status; a++) {

@@ -9,11 +9,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/caller.h"
 #include "api/form.h"
 #include "api/gateway.h"
 #include "api/query.h"
+#include "api/quota.h"
 #include "api/sender.h"
 #include "api/spill.h"
+#include "common/store/tally.h"
 #include "common/tar.h"
 #include "common/untar.h"
 
@@ -26,8 +29,9 @@ struct upload {
     struct untar    *check; /* owned: looks through a tar; NULL: the body is one file */
     struct form     *form;  /* owned: around the file; NULL: there is none */
     struct form_file file;
-    const char      *name; /* of the one file; borrowed */
-    uint64_t         size; /* of the body so far */
+    const char      *name;             /* of the one file; borrowed */
+    uint64_t         size;             /* of the body so far */
+    char             id[JOB_ID_BYTES]; /* under which it counts for the key's limit: its name is known too late */
 };
 
 static const struct untar_face nobody = {0};
@@ -166,14 +170,30 @@ static void on_stored(void *ctx, enum err e, const struct fault *why)
     char                    path[SHA256_DIGITS + 16];
 
     request_gateway(u->request)->submits--;
+    if (e || spill_info(u->spill, 0, &name)->was_there)
+        quota_release(request_gateway(u->request), request_caller(u->request), u->id);
     if (e) {
         request_fail_why(u->request, why);
         return;
     }
     info = spill_info(u->spill, 0, &name);
+    store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
+                (int64_t)u->size);
     snprintf(path, sizeof path, "/programs/%s", info->sha256);
     request_add_header(u->request, "Location", path);
     answer(u->request, info->was_there ? 200 : 201, info);
+}
+
+static void on_room(void *ctx, const struct denial *no)
+{
+    struct upload *u = ctx;
+
+    if (no) {
+        request_gateway(u->request)->submits--;
+        quota_refuse(u->request, no);
+    } else {
+        spill_seal_by_digest(u->spill, on_stored, u);
+    }
 }
 
 static void put_end(struct request *r)
@@ -187,7 +207,8 @@ static void put_end(struct request *r)
         return;
     }
     request_gateway(r)->submits++;
-    spill_seal_by_digest(u->spill, on_stored, u);
+    job_id_new(u->id);
+    quota_admit_upload(r, u->id, (int64_t)u->size, on_room, u);
 }
 
 static void put_gone(struct request *r)

@@ -372,7 +372,7 @@ void request_answer_unmodified(struct request *r, int64_t size)
     respond(r, 304, NULL, response);
 }
 
-static void log_refused(const struct request *r, enum err err)
+void request_log_refused(const struct request *r, enum err err)
 {
     char peer[PEER_BYTES];
 
@@ -385,8 +385,8 @@ static void fail(struct request *r, enum err err, const char *detail, const char
 {
     struct buf body = {0};
 
-    if (!r->is_answered && (err == ERR_KEY || err == ERR_NOT_ALLOWED))
-        log_refused(r, err);
+    if (!r->is_answered && (err == ERR_KEY || err == ERR_LIMIT || err_http(err) == 403))
+        request_log_refused(r, err);
     buf_printf(&body, "{\"type\":\"urn:millrace:error:%s\",\"title\":", err_code(err));
     buf_json(&body, err_sentence(err));
     buf_printf(&body, ",\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(err), err_code(err));

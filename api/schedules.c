@@ -11,6 +11,7 @@
 #include "api/schedule.h"
 #include "api/submit.h"
 #include "common/clock.h"
+#include "common/log.h"
 
 #define BODY_MAX_BYTES (1 << 20)
 #define MS_BYTES 24
@@ -48,10 +49,27 @@ static bool check_reply(struct request *r, const struct store_reply *reply)
     return reply->answer == STORE_OK;
 }
 
+/* For the audit trail: what the call has done to the schedule, if anything. */
+static void log_change(const struct request *r, const char *id)
+{
+    static const struct {
+        const struct handler *handler;
+        const char           *act;
+    } acts[] = {{&schedule_post_handler, "make"},
+                {&schedule_pause_handler, "pause"},
+                {&schedule_resume_handler, "resume"},
+                {&schedule_delete_handler, "delete"}};
+
+    for (size_t i = 0; i < sizeof acts / sizeof *acts; i++)
+        if (acts[i].handler == request_route(r)->handler)
+            log_event(EVENT_SCHEDULE_CHANGED, LOG_TEXT("schedule", id), LOG_TEXT("act", acts[i].act), LOG_BY(r));
+}
+
 static void answer_schedule(struct request *r, int status, const struct store_reply *reply)
 {
     struct buf body = {0};
 
+    log_change(r, reply->items->id);
     put_item(reply->items, &body);
     buf_text(&body, "\n");
     request_answer(r, status, "application/json", &body);

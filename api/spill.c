@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/auth.h"
 #include "api/gateway.h"
 #include "common/job.h"
 #include "common/log.h"
@@ -26,6 +27,7 @@ struct spilled {
 struct spill {
     struct gateway *gw;
     struct spill   *next, *before; /* of the gateway's */
+    const char     *only;          /* borrowed: whose uploads it may look into; NULL: all */
     struct spilled *first, **end;
     size_t          count, sealing;
     enum err        err;
@@ -115,9 +117,12 @@ const struct blob_info *spill_info(const struct spill *s, size_t i, const char *
 void spill_set_head(struct spilled *b, const void *head) { memcpy(b->head, head, b->head_len); }
 
 /* A blob that is named as input begins its time anew: it must not be swept before the job is on record. */
-enum err spill_peek(struct gateway *gw, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+void spill_confine(struct spill *s, const char *owner) { s->only = owner; }
+
+enum err spill_peek(const struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why)
 {
+    struct gateway  *gw = s->gw;
     struct blob_info info;
     ssize_t          part = 1;
     int              fd;
@@ -125,6 +130,8 @@ enum err spill_peek(struct gateway *gw, const char *name, void *bytes, size_t le
 
     if (!gw->blobs)
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
+    if (s->only && job_id_is_valid(name) && !blob_name_is_program(name) && !owned_id_is_of(s->only, name))
+        return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
     e = blob_open(gw->blobs, name, &fd, &info, why);
     if (e)
         return e;

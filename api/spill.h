@@ -36,8 +36,12 @@ const char *spilled_name(const struct spilled *b);
 /* The bytes for the place that spill_create left free in front; copied. */
 void spill_set_head(struct spilled *b, const void *head);
 
+/* From now on spill_peek finds only the uploads of this owner: an error about the shape of another one would tell what
+ * is in it. owner: borrowed while s lives; NULL: of all. */
+void spill_confine(struct spill *s, const char *owner);
+
 /* As the peek of struct blobs_face. */
-enum err spill_peek(struct gateway *gw, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+enum err spill_peek(const struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why) MUST_CHECK;
 
 /* The blobs in the order in which they were begun; info is valid once they are sealed. */

@@ -12,6 +12,7 @@
 #include "api/gateway.h"
 #include "api/lanes.h"
 #include "common/clock.h"
+#include "common/store/tally.h"
 
 #define DEPTHS_WAIT_MS 50
 #define OUTBOX_FULL "the broker is away and the outbox is full"
@@ -233,11 +234,22 @@ static void set_fleet_metrics(struct gateway *gw, json_t *store)
     set_gauge(m, METRIC_EPOCH, "", (double)number(store, "epoch"));
 }
 
+/* accounts: NULL where none were asked for. */
+static void send_metrics(void *ctx, const struct store_reply *accounts)
+{
+    struct buf body = {0};
+
+    metrics_render(request_gateway(ctx)->metrics, &body);
+    if (accounts && accounts->answer == STORE_OK)
+        accounts_put_metrics(accounts, &body);
+    request_answer(ctx, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
+}
+
 /* store: NULL while Redis is away; the fleet's numbers stay as they were last seen. */
 static void answer_metrics(struct request *r, json_t *store)
 {
     struct gateway *gw = request_gateway(r);
-    struct buf      body = {0};
+    const char     *only = access_only(request_caller(r));
 
     if (store)
         set_fleet_metrics(gw, store);
@@ -245,8 +257,10 @@ static void answer_metrics(struct request *r, json_t *store)
     set_gauge(gw->metrics, METRIC_BROKER_UP, "", broker_publisher_is_up(gw->broker));
     set_gauge(gw->metrics, METRIC_CONFIRMS, "", (double)broker_confirms_outstanding(gw->broker));
     set_gauge(gw->metrics, METRIC_BUILD_INFO, "version=\"" MILLRACE_VERSION "\"", 1);
-    metrics_render(gw->metrics, &body);
-    request_answer(r, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
+    if (store && (gw->auth || gw->senders))
+        store_accounts(gw->store, "all", only ? only : "", send_metrics, r);
+    else
+        send_metrics(r, NULL);
 }
 
 /* ---- readiness -------------------------------------------------------------------- */

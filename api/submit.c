@@ -32,6 +32,7 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/log.h"
+#include "common/store/tally.h"
 
 #define NO_GROUP "there is no such group, or it ended and has expired"
 #define NO_OTHER "after names a job or group that is not there, or ended and has expired"
@@ -60,6 +61,9 @@ struct submit {
     enum job_state          state;               /* of the job that an earlier request with this key has made */
     const struct order     *order;               /* of one of many, borrowed while it is read; NULL: the call has one */
     bool                    is_order;            /* it is one of many, and freed when it has been told */
+    struct denial          *first_denial;        /* of its order */
+    bool                    is_admitted;         /* it has room within the limits of its key, under the id of msg */
+    bool                    is_named;            /* its id follows from its key */
     submit_fn              *told;                /* hears once what became of it */
     void                   *ctx;
 };
@@ -136,6 +140,7 @@ static struct submit *submit_new(struct gateway *gw, struct request *r, const st
     s->gw = gw;
     s->spill = spill_new(gw);
     caller_copy(caller, &s->caller);
+    spill_confine(s->spill, access_only(&s->caller));
     s->sender = s->caller.name ? s->caller.name : "";
     s->told = told;
     s->ctx = ctx ? ctx : s;
@@ -316,6 +321,7 @@ static void fill_digest(struct submit *s)
 static void on_created(void *ctx, const struct store_reply *reply);
 static void submit_fail(struct submit *s, enum err err, const char *detail);
 static void publish(struct submit *s, bool in_bundle);
+static void tell(struct submit *s, const struct outcome *outcome);
 
 /* Whether it travels with others. */
 static bool is_small(const struct submit *s)
@@ -363,22 +369,44 @@ static void name_by_key(struct submit *s)
 static void create(struct submit *s)
 {
     struct msg *m = s->msg;
-    bool        is_named = *m->idempotency && s->is_order;
 
-    if (*m->idempotency)
-        fill_digest(s);
-    if (is_named)
-        name_by_key(s);
     m->epoch = store_epoch(s->gw->store);
-    if (is_small(s) && usher_seat_small(s->gw->usher, m)) {
+    if (!may_reuse(s) && is_small(s) && usher_seat_small(s->gw->usher, m)) {
         if (!*m->idempotency)
             m->digest[0] = 0;
         publish(s, true);
         return;
     }
-    if (is_named) /* one that travels alone is looked up as any other */
+    if (s->is_named) /* one that travels alone is looked up as any other */
         memcpy(m->idempotency, m->id, JOB_ID_BYTES);
     record_job(s);
+}
+
+static int64_t input_bytes(const struct submit *s)
+{
+    int64_t     bytes = (int64_t)s->msg->body_len;
+    const char *name;
+
+    for (size_t i = 0; i < spill_count(s->spill); i++)
+        bytes += spill_info(s->spill, i, &name)->size;
+    return bytes;
+}
+
+static void on_room(void *ctx, const struct denial *no)
+{
+    struct submit *s = ctx;
+
+    s->is_admitted = !no;
+    if (no)
+        tell(s, &(struct outcome){.err = no->why.err, .detail = no->why.detail, .denial = no});
+    else
+        create(s);
+}
+
+/* Its id and its key are final, so the limits can tell a repeated job from a new one. */
+static void find_room(struct submit *s)
+{
+    quota_admit_job(s->gw, &s->caller, s->msg, input_bytes(s), s->first_denial, on_room, s);
 }
 
 /* The key of the earlier job, or of one that is to be made. */
@@ -391,8 +419,7 @@ static void on_reusable(void *ctx, const struct store_reply *reply)
         return;
     }
     snprintf(s->msg->idempotency, sizeof s->msg->idempotency, "%.*s", (int)reply->data_len, (const char *)reply->data);
-    s->msg->epoch = store_epoch(s->gw->store);
-    record_job(s);
+    find_room(s);
 }
 
 static void create_or_reuse(struct submit *s)
@@ -400,7 +427,12 @@ static void create_or_reuse(struct submit *s)
     char key[80];
 
     if (!may_reuse(s)) {
-        create(s);
+        s->is_named = *s->msg->idempotency && s->is_order;
+        if (*s->msg->idempotency)
+            fill_digest(s);
+        if (s->is_named)
+            name_by_key(s);
+        find_room(s);
     } else if (*s->msg->group) {
         submit_fail(s, ERR_PARAM, "reuse and group do not go together: an earlier job cannot join a group");
     } else if (s->msg->options[JOB_OPTION_callback]) {
@@ -549,6 +581,8 @@ static void tell(struct submit *s, const struct outcome *outcome)
     bool is_order = s->is_order;
 
     s->gw->submits--;
+    if (outcome->err && s->is_admitted)
+        quota_release(s->gw, &s->caller, s->msg->id);
     spill_drop(s->spill); /* an earlier request's job has its own */
     s->told(s->ctx, outcome);
     if (is_order)
@@ -587,6 +621,10 @@ void submit_tell(struct request *r, const struct outcome *o)
                                  "/result\"}}\n"};
     struct buf        body = {0};
 
+    if (o->denial) {
+        quota_refuse(r, o->denial);
+        return;
+    }
     if (o->err) {
         request_fail(r, o->err, o->detail);
         return;
@@ -602,8 +640,9 @@ void submit_tell(struct request *r, const struct outcome *o)
 /* Of a call for one job. */
 static void answer(void *ctx, const struct outcome *o) { submit_tell(((struct submit *)ctx)->request, o); }
 
-static void log_accepted(const struct submit *s)
+static void note_accepted(const struct submit *s)
 {
+    store_tally(s->gw->store, s->sender, USE_INPUT_BYTES, input_bytes(s));
     log_event(EVENT_JOB_ACCEPTED, LOG_JOB(s->msg->id, s->msg->kind, 0), LOG_TEXT("group", s->msg->group),
               LOG_TEXT("sender", s->msg->options[JOB_OPTION_sender]), LOG_TEXT("held", s->is_held ? "outbox" : ""),
               LOG_TEXT("traceparent", s->msg->traceparent));
@@ -620,7 +659,7 @@ static void on_held(void *ctx, const struct store_reply *reply)
         series_add(s->gw->accepted[s->kind_id], 1);
         series_add(s->gw->held[s->kind_id], 1);
         relay_kick(s->gw->relay);
-        log_accepted(s);
+        note_accepted(s);
         submit_answer(s, "pending");
         return;
     case STORE_FULL:
@@ -642,7 +681,7 @@ static void on_accepted(void *ctx, const struct store_reply *reply)
     switch (reply->answer) {
     case STORE_OK:
         series_add(s->gw->accepted[s->kind_id], 1);
-        log_accepted(s);
+        note_accepted(s);
         submit_answer(s, "pending");
         return;
     case STORE_GONE:
@@ -722,6 +761,8 @@ static void on_known(void *ctx, const struct store_reply *reply)
  * Accepted again: who answers for it has to know of it, should Redis lose its last seconds. */
 static void answer_existing(struct submit *s, const struct store_reply *reply)
 {
+    if (strcmp(s->msg->id, reply->record->id) != 0) /* two requests with one key may both have been given room */
+        quota_release(s->gw, &s->caller, s->msg->id);
     memcpy(s->msg->id, reply->record->id, JOB_ID_BYTES);
     s->state = reply->record->state;
     s->is_reused = may_reuse(s) && s->state != JOB_UNCONFIRMED;
@@ -809,6 +850,7 @@ static void submit_read(struct submit *s, const struct order *order)
     struct fault why;
 
     s->is_order = true;
+    s->first_denial = order->first_denial;
     s->order = order;
     s->gw->submits++;
     if (read_order(s, &why))
@@ -826,7 +868,10 @@ void submit_for(struct gateway *gw, const char *sender, const struct order *orde
 {
     struct caller caller;
 
-    caller_recall(sender, gw->auth, &caller);
+    if (!caller_recall(sender, gw->auth, &caller)) {
+        fn(ctx, &(struct outcome){.err = ERR_KEY, .detail = "its owner has no key any more that may send jobs"});
+        return;
+    }
     submit_read(submit_new(gw, NULL, &caller, fn, ctx), order);
     caller_free(&caller);
 }

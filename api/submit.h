@@ -5,6 +5,7 @@
 #define MILLRACE_SUBMIT_H
 
 #include "api/http.h"
+#include "api/quota.h"
 #include "common/msg.h"
 
 #define MANY_KEY_BYTES (IDEMPOTENCY_BYTES - 24) /* of the key of many jobs: their number follows */
@@ -26,6 +27,8 @@ struct order {
     /* Calls set for each parameter, with its value as text; stops at the first error and returns it. */
     enum err (*each)(const struct order *order, set_param_fn *set, void *job, struct fault *why);
     void *ctx; /* for each */
+
+    struct denial *first_denial; /* of its call, as quota_admit_job has it: borrowed until the outcome; NULL */
 };
 
 /* What became of it. Borrowed for the callback. */
@@ -35,6 +38,8 @@ struct outcome {
     const char *id, *kind, *state;
     bool        is_held;   /* in the outbox */
     bool        is_reused; /* it is an earlier job, as reuse=1 allows */
+
+    const struct denial *denial; /* of ERR_LIMIT */
 };
 typedef void submit_fn(void *ctx, const struct outcome *outcome);
 

@@ -11,7 +11,8 @@
 #include "cli/query.h"
 #include "common/clock.h"
 
-#define JOBS_MAX 10000       /* in a call: its answer has less than 1 MB if none is refused */
+#define JOBS_MAX 10000 /* in a call: its answer has less than 1 MB if none is refused */
+#define JOBS_MIN 100
 #define BYTES_MAX (4u << 20) /* of its lines, but for the last one */
 #define COMPLAINTS_MAX 10    /* for each call */
 #define PAUSE_MS 100         /* before jobs are sent again that the gateway could not take; then twice as long */
@@ -19,7 +20,7 @@
 
 void bulk_init(struct bulk *b, struct cli *cli, const char *group, const char *key)
 {
-    *b = (struct bulk){.cli = cli, .number = 1};
+    *b = (struct bulk){.cli = cli, .number = 1, .most = JOBS_MAX};
     job_id_new(b->own_key);
     b->key = key ? key : b->own_key;
     if (group) {
@@ -78,21 +79,44 @@ static void show(struct bulk *b, const json_t *answer, int *refused)
         print_line(text_of(answer, "id"));
 }
 
-/* EXIT_AWAY: not all have an answer. EXIT_REFUSED: not one of so many was taken, and the next would not be either. */
-static enum outcome show_all(struct bulk *b, const struct buf *answers)
+/* Waits as the error of a line says. */
+static enum outcome wait_for_room(struct bulk *b, const json_t *error)
+{
+    char    reason[REASON_BYTES];
+    int64_t until, left;
+
+    snprintf(reason, sizeof reason, "429 %s: %s", text_of(error, "code"), text_of(error, "detail"));
+    until = mono_ms() + http_limit_wait(b->cli->http, count_of(error, "retry_after") * 1000, reason);
+    if (fflush(stdout))
+        return EXIT_LOCAL;
+    while (!interrupt_count() && (left = until - mono_ms()) > 0)
+        http_run(b->cli->http, left);
+    return interrupt_count() ? give_up(EXIT_INTERRUPTED, "interrupted before job %" PRId64, b->number) : EXIT_OK;
+}
+
+/* Shows the answers for count jobs, up to the first that met a limit. EXIT_AWAY: not all have an answer. EXIT_REFUSED:
+ * not one of so many was taken, and the next would not be either. */
+static enum outcome show_all(struct bulk *b, const struct buf *answers, int count)
 {
     const char *at = answers->data, *end = answers->data + answers->len;
-    int64_t     until = b->number + b->count;
+    int64_t     until = b->number + count;
     json_t     *answer;
     int         refused = 0;
 
-    while ((answer = next_answer(&at, end))) {
+    while ((answer = next_answer(&at, end)) && count_of(json_object_get(answer, "error"), "status") != 429) {
         show(b, answer, &refused);
         b->number++;
         json_decref(answer);
     }
     if (refused > COMPLAINTS_MAX)
         complain("%d more jobs were refused", refused - COMPLAINTS_MAX);
+    if (answer && b->number < until) {
+        enum outcome o = wait_for_room(b, json_object_get(answer, "error"));
+
+        json_decref(answer);
+        return o;
+    }
+    json_decref(answer);
     if (refused == JOBS_MAX)
         return EXIT_REFUSED;
     if (b->number != until)
@@ -102,8 +126,8 @@ static enum outcome show_all(struct bulk *b, const struct buf *answers)
 
 /* ---- calls -------------------------------------------------------------------------- */
 
-/* Sends all that is there until the gateways take it, or patience is over. */
-static enum outcome send_all(struct bulk *b, struct transfer *t)
+/* Sends the lines until the gateways take them, or patience is over. */
+static enum outcome send_all(struct bulk *b, const char *lines, size_t len, struct transfer *t)
 {
     int64_t until = mono_ms() + line_count(&b->cli->line, OPTION_PATIENCE, 10) * 1000, pause = PAUSE_MS;
 
@@ -111,8 +135,8 @@ static enum outcome send_all(struct bulk *b, struct transfer *t)
         transfer_init(t, "POST", "%s%" PRId64, b->path.data, b->number);
         t->content_type = "application/x-ndjson";
         t->idempotency = b->key;
-        t->body = b->lines.data;
-        t->body_len = b->lines.len;
+        t->body = lines;
+        t->body_len = len;
         if (http_do(b->cli->http, t) || !has_trouble(&t->answer, t->reason, sizeof t->reason))
             return t->outcome;
         if (mono_ms() + pause > until || interrupt_count())
@@ -122,22 +146,45 @@ static enum outcome send_all(struct bulk *b, struct transfer *t)
     }
 }
 
-static enum outcome flush(struct bulk *b)
+/* One call, for lines with count jobs. *done: so many of the first need not be sent again. */
+static enum outcome call(struct bulk *b, const char *lines, size_t len, int count, int *done)
 {
     struct transfer t;
-    enum outcome    o;
+    int64_t         first = b->number;
+    enum outcome    o = send_all(b, lines, len, &t);
 
-    if (!b->count)
-        return EXIT_OK;
-    o = send_all(b, &t);
     if (o)
         complain("%s", t.reason);
     else
-        o = show_all(b, &t.answer);
+        o = show_all(b, &t.answer, count);
     transfer_free(&t);
+    *done = (int)(b->number - first);
+    b->most = *done < count ? *done + JOBS_MIN : 2 * b->most;
+    b->most = b->most < JOBS_MAX ? b->most : JOBS_MAX;
+    b->worst = b->worst > o ? b->worst : o;
+    return o;
+}
+
+static const char *skip_lines(const char *at, int count)
+{
+    while (count)
+        count -= *at++ == '\n';
+    return at;
+}
+
+static enum outcome flush(struct bulk *b)
+{
+    const char  *at = b->lines.data;
+    enum outcome o = EXIT_OK;
+
+    for (int done = 0; b->count && !o; b->count -= done) {
+        int count = b->count < b->most ? b->count : b->most;
+
+        at = skip_lines(at, done);
+        o = call(b, at, (size_t)(skip_lines(at, count) - at), count, &done);
+    }
     b->count = 0;
     b->lines.len = 0;
-    b->worst = b->worst > o ? b->worst : o;
     return o;
 }
 
@@ -152,17 +199,14 @@ enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to)
 {
     enum outcome o = flush(b);
 
-    for (int64_t last; from <= to && !o; from = last + 1) {
-        char *text;
+    for (int done = 0; from <= to && !o; from += done) {
+        int64_t last = to - from < b->most ? to : from + b->most - 1;
+        char   *text;
 
-        last = to - from < JOBS_MAX ? to : from + JOBS_MAX - 1;
         json_object_set_new(line, "array", json_sprintf("%" PRId64 "-%" PRId64, from, last));
         text = json_dumps(line, JSON_COMPACT);
-        buf_text(&b->lines, text);
-        buf_text(&b->lines, "\n");
+        o = call(b, text, strlen(text), (int)(last - from + 1), &done);
         free(text);
-        b->count = (int)(last - from + 1);
-        o = flush(b);
     }
     return o;
 }

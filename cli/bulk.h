@@ -5,6 +5,7 @@
  *
  * Ids, or with --json answers, are printed as they come. A call that fails is repeated as every other, also at another
  * gateway, and makes no job twice. What is refused is complained of, and the others go on.
+ * Jobs that meet a limit of the key are sent again until they fit.
  */
 #ifndef MILLRACE_CLI_BULK_H
 #define MILLRACE_CLI_BULK_H
@@ -22,6 +23,7 @@ struct bulk {
     struct buf   lines;  /* that were not sent yet */
     int          count;  /* of these */
     int64_t      number; /* of their first */
+    int          most;   /* jobs in the next call: few while a limit lets few in */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };

@@ -21,6 +21,7 @@
 #define STILL_BYTES 1L   /* fewer a second ... */
 #define STILL_MAX_S 150L /* ... for so long: given up. A long poll says nothing for a minute */
 #define BUFFER_BYTES (256L * 1024)
+#define PIPED_BYTES_MAX (4u << 20)
 #define ANSWER_BYTES_MAX (16u * 1024 * 1024)
 
 /* ---- reasons ------------------------------------------------------------------- */
@@ -64,9 +65,10 @@ static int open_to_read(const char *name)
 static bool open_outgoing(struct exchange *x, const char *name)
 {
     struct outgoing *f = &x->files[x->file_count];
+    struct piped    *piped = &x->pipes[x->file_count];
     struct stat      st;
 
-    *f = (struct outgoing){x, name, open_to_read(name), -1, 0};
+    *f = (struct outgoing){x, name, piped->is_open ? piped->fd : open_to_read(name), -1, 0, NULL};
     if (f->fd < 0) {
         local_fault(x, name, strerror(errno));
         return false;
@@ -80,9 +82,34 @@ static bool open_outgoing(struct exchange *x, const char *name)
         local_fault(x, name, strerror(EISDIR));
         return false;
     }
-    if (S_ISREG(st.st_mode))
+    if (S_ISREG(st.st_mode)) {
         f->size = st.st_size;
+    } else {
+        f->piped = piped;
+        piped->is_open = true;
+        piped->fd = f->fd;
+    }
     return true;
+}
+
+/* As read(), but first what an earlier attempt has taken out of the pipe. */
+static ssize_t read_piped(struct outgoing *f, char *out, size_t len)
+{
+    struct buf *start = &f->piped->start;
+    size_t      at = (size_t)f->at;
+    ssize_t     got;
+
+    if (at < start->len) {
+        len = len < start->len - at ? len : start->len - at;
+        memcpy(out, start->data + at, len);
+        return (ssize_t)len;
+    }
+    got = read(f->fd, out, len);
+    if (got > 0 && at + (size_t)got > PIPED_BYTES_MAX)
+        f->exchange->is_overrun = true;
+    else if (got > 0)
+        buf_append(start, out, (size_t)got);
+    return got;
 }
 
 static size_t on_read(char *out, size_t size, size_t count, void *ctx)
@@ -98,7 +125,7 @@ static size_t on_read(char *out, size_t size, size_t count, void *ctx)
     if (!len)
         return 0;
     do
-        got = read(f->fd, out, len);
+        got = f->piped ? read_piped(f, out, len) : read(f->fd, out, len);
     while (got < 0 && errno == EINTR);
     if (got < 0 || (!got && f->size >= 0)) {
         local_fault(f->exchange, f->name, got < 0 ? strerror(errno) : "became shorter while it was sent");
@@ -434,7 +461,9 @@ static enum verdict judge_answer(struct exchange *x, CURLcode code, const char *
     }
     t->outcome = status >= 500 ? EXIT_AWAY : EXIT_REFUSED;
     is_told = read_problem(x, url);
-    if (status == 502 || status == 503 || status == 504 || status == 429)
+    if (status == 429)
+        return VERDICT_LATER;
+    if (status == 502 || status == 503 || status == 504)
         return VERDICT_AGAIN;
     return code != CURLE_OK && !is_told && is_repeatable(t) ? VERDICT_AGAIN : VERDICT_END; /* the reason was lost */
 }
@@ -443,7 +472,8 @@ static enum verdict judge_answer(struct exchange *x, CURLcode code, const char *
 static void close_attempt(struct exchange *x)
 {
     for (int i = 0; i < x->file_count; i++)
-        close(x->files[i].fd);
+        if (!x->files[i].piped)
+            close(x->files[i].fd);
     x->file_count = 0;
     curl_mime_free(x->mime);
     x->mime = NULL;
@@ -464,7 +494,7 @@ enum verdict exchange_end(struct exchange *x, CURLcode code, const char *url)
     } else {
         v = judge_break(x, code, url);
     }
-    if (x->is_consumed || (t->into_fd >= 0 && t->received && !*x->etag))
+    if ((v == VERDICT_LATER ? x->is_overrun : x->is_consumed) || (t->into_fd >= 0 && t->received && !*x->etag))
         v = VERDICT_END; /* what was read cannot be read again, what was written not be taken back */
     close_attempt(x);
     return v;
@@ -475,6 +505,11 @@ void exchange_close(struct exchange *x)
     struct transfer *t = x->t;
 
     close_attempt(x);
+    for (int i = 0; i < FORM_PARTS_MAX; i++) {
+        if (x->pipes[i].is_open)
+            close(x->pipes[i].fd);
+        buf_free(&x->pipes[i].start);
+    }
     if (x->into_fd < 0)
         return;
     if (close(x->into_fd) && t->outcome == EXIT_OK)

@@ -10,6 +10,13 @@
 #define FORM_PARTS_MAX 4
 #define ETAG_BYTES 160
 
+/* What cannot be read twice, such as a pipe. It stays open and its beginning is kept, to be sent again after a 429. */
+struct piped {
+    bool       is_open;
+    int        fd;
+    struct buf start;
+};
+
 /* A file on its way out. */
 struct outgoing {
     struct exchange *exchange; /* borrowed */
@@ -17,11 +24,13 @@ struct outgoing {
     int              fd;   /* -1: closed */
     curl_off_t       size; /* -1: no plain file, its end is not known */
     curl_off_t       at;
+    struct piped    *piped; /* borrowed; NULL: a plain file */
 };
 
 enum verdict {
     VERDICT_END,   /* the transfer's outcome is final */
     VERDICT_AGAIN, /* worth another attempt; outcome and reason stand if there is none */
+    VERDICT_LATER, /* 429: nothing was done, and nothing has failed */
 };
 
 struct exchange {
@@ -32,9 +41,11 @@ struct exchange {
     curl_mime         *mime;
     struct outgoing    files[FORM_PARTS_MAX]; /* of this attempt: the body's file, or the form's */
     int                file_count;
-    int                into_fd;     /* of t->into; -1: not open */
-    bool               is_consumed; /* something was read that cannot be read twice */
-    bool               is_settled;  /* by a callback: outcome and reason are there */
+    struct piped       pipes[FORM_PARTS_MAX]; /* by the place in files */
+    bool               is_overrun;            /* more was read of one than is kept */
+    int                into_fd;               /* of t->into; -1: not open */
+    bool               is_consumed;           /* something was read that cannot be read twice */
+    bool               is_settled;            /* by a callback: outcome and reason are there */
     bool               is_too_long;
     char               etag_now[ETAG_BYTES], etag[ETAG_BYTES]; /* of this answer; of the bytes received so far */
     char               error[CURL_ERROR_SIZE];

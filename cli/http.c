@@ -16,6 +16,9 @@
 
 #define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 3000
+#define LIMIT_WAIT_MS 1000
+#define LIMIT_SPREAD_MS 250 /* so that it is not always the same call that comes too late */
+#define LIMIT_NOTICE_MS 60000
 #define POLL_MAX_MS 60000
 #define SPARES_MAX 64 /* handles kept for the next transfers */
 #define CONNECTIONS_KEPT                                                                                               \
@@ -39,6 +42,7 @@ struct http {
     int              watched;  /* -1: none */
     CURL            *spares[SPARES_MAX];
     int              spare_count;
+    int64_t          limit_notice_ms; /* mono: no notice of a limit before */
 };
 
 /* ---- transfers --------------------------------------------------------------- */
@@ -172,11 +176,28 @@ static void turn_from(struct http *h, int gateway)
         h->current = (gateway + 1) % h->url_count;
 }
 
+int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reason)
+{
+    if (mono_ms() >= h->limit_notice_ms) {
+        h->limit_notice_ms = mono_ms() + LIMIT_NOTICE_MS;
+        if (h->notice)
+            h->notice(h->notice_ctx, reason);
+        else /* also in a log: this wait has no end of its own */
+            complain("%s; trying again", reason);
+    }
+    return (retry_after_ms > 0 ? retry_after_ms : LIMIT_WAIT_MS) + mono_us() % LIMIT_SPREAD_MS;
+}
+
 static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
 {
     enum verdict verdict = exchange_end(x, code, h->urls[x->gateway]);
     int64_t      wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
 
+    if (verdict == VERDICT_LATER) {
+        x->failing_since_ms = 0;
+        x->failures = 0;
+        wait = http_limit_wait(h, x->retry_after_ms, x->t->reason);
+    }
     if (verdict == VERDICT_AGAIN || x->t->outcome == EXIT_AWAY)
         turn_from(h, x->gateway);
     if (wait < 0) {

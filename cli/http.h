@@ -18,6 +18,9 @@
  * carried out already and is not repeatable ends at once. A download goes on
  * where it broke off while the gateway still has the same bytes (ETag).
  *
+ * A 429 is no failure: any call is repeated as Retry-After says, for as long as
+ * it takes, and the patience begins anew.
+ *
  * Of several gateways one is current, the first one to begin with. One that
  * fails a call in any of these ways makes room for the next, which is asked at
  * once; waits come between rounds. Those that follow begin where one answered.
@@ -97,6 +100,10 @@ void         http_free(struct http *h); /* ends what still runs without calling 
 
 /* From now on, instead of what the configuration said. */
 void http_set_patience(struct http *h, int64_t patience_ms, void (*notice)(void *ctx, const char *text), void *ctx);
+
+/* A limit of the key was reached: gives notice of the reason, now and then, and returns the ms to wait. retry_after_ms:
+ * what the gateway said; not above 0: nothing. */
+int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reason);
 
 /* Of the gateway that is asked first now. */
 const char *http_url(const struct http *h);

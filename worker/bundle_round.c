@@ -60,6 +60,7 @@ static void send_round(struct bundle *b)
     struct child *c = slot_child(b->slot, b->kind);
     uint64_t      in = 0, out = 0;
 
+    account_begin(b->slot, c, b->jobs[0]);
     b->round_count = 0;
     while (b->next_job < b->count && put_job(b, c, b->jobs[b->next_job], &in, &out))
         b->next_job++;
@@ -111,6 +112,7 @@ void bundle_on_done(struct slot *s, const struct frame_done *done)
 
     if (b->step != BUNDLE_RUN || !b->round_count)
         return;
+    account_cpu(s, b->jobs[0]);
     if (len > most || done->err)
         len = 0;
     for (size_t i = 0; i < b->round_count; i++) {

@@ -82,6 +82,7 @@ static void tell_finished(const struct bundle *b, const char *letters)
 
         if (letters[i] != 'a' && !(letters[i] == 'o' && b->is_repeated))
             continue;
+        account_end(w, m, b->results[i].len);
         beat_wait(w, b->kind, (double)wait_ms / 1000);
         beat_run(w, b->kind, seconds);
         watch_settled(w, b->kind, true, seconds);

@@ -15,6 +15,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/store/tally.h"
 #include "common/health.h"
 #include "common/log.h"
 
@@ -57,6 +58,7 @@ void worker_check_end(struct worker *w)
         return;
     w->phase = PHASE_LEAVING;
     w->phase_end_ms = mono_ms() + LEAVE_MS;
+    store_tally_flush(w->store);
     store_leave(w->store, w->id, on_left, w);
 }
 

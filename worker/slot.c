@@ -163,6 +163,8 @@ void slot_on_answer(void *ctx, const struct store_reply *reply)
         break;
     }
     settle_state(s, move->answer);
+    if (move->event == EVENT_JOB_COMPLETED || move->event == EVENT_JOB_FAILED)
+        account_end(s->worker, s->delivery->msg, s->step == STEP_FINISH ? s->done.output_len : 0);
     s->lease_epoch = reply->epoch;
     if (s->claimed_ms && (s->step == STEP_FINISH || s->step == STEP_FAIL)) {
         double seconds = (double)(mono_ms() - s->claimed_ms) / 1000;

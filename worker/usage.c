@@ -18,15 +18,17 @@
 #define SAID_BYTES 256 /* of the last lines that a program has printed */
 #define SAID_LINES 3
 
-/* CPU time of all threads of one process, in ms. */
-static int64_t cpu_of(pid_t pid)
+int64_t usage_cpu_us(const struct child *c)
 {
     struct timespec used;
     clockid_t       clock;
+    int64_t         ms;
 
-    if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0)
+    if (c->config->lists) /* its programs are processes of their own, and those that have ended count, too */
+        return family_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
+    if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
-    return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
+    return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
 }
 
 void usage_begin(struct slot *s, const struct child *c)
@@ -34,9 +36,8 @@ void usage_begin(struct slot *s, const struct child *c)
     struct usage *u = &s->usage;
 
     buf_free(&u->report);
-    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = cpu_of(child_pid(c))};
-    if (c->config->tape_room) /* its programs are processes of their own, and those that have ended count, too */
-        family_usage(c->pid, &u->cpu_before_ms, NULL);
+    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = usage_cpu_us(c) / 1000};
+    account_begin(s, c, s->delivery->msg);
 }
 
 void usage_look(struct slot *s)
@@ -44,6 +45,8 @@ void usage_look(struct slot *s)
     struct usage *u = &s->usage;
     int64_t       cpu_ms, bytes;
 
+    if (s->step == STEP_RUN)
+        account_cpu(s, s->delivery->msg);
     if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;

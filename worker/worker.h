@@ -34,6 +34,7 @@
 #include "common/metrics.h"
 #include "common/store/store.h"
 #include "kinds/command/spec/list.h"
+#include "worker/account.h"
 #include "worker/child.h"
 #include "worker/goods.h"
 #include "worker/kernel.h"
@@ -197,6 +198,7 @@ struct slot {
     struct ahead      ahead;
     struct pass       pass;
     struct ride       ride;
+    struct meter      meter;
     double            others_ms; /* of the present attempt: the share of others in the same pass */
     int               ended_by;  /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
 };
@@ -365,6 +367,8 @@ void usage_begin(struct slot *s, const struct child *c); /* just before it gets 
 void usage_look(struct slot *s);
 /* It ends without a result: the lease has a report from now on. status: as of waitpid; 0: nobody ended by it. */
 void usage_report(struct slot *s, int status);
+/* CPU time of an executor and of the programs that it has run; 0: it is gone. */
+int64_t usage_cpu_us(const struct child *c);
 
 /* ---- keep.c ---- */
 /* The blob with the state that the job goes on from; "" without. Borrowed from the lease. */

@@ -27,6 +27,12 @@ export async function call(method, path, { headers, ...more } = {}) {
             : new Problem({ code: "no-answer", detail: "The gateway does not answer." });
     });
     hear(answer.headers.get("Date"));
+    /* The rate of the key lets it in soon. Other limits may take hours: of those the person is told. */
+    if (answer.status === 429 && !/"(waiting|bytes)"/.test(answer.headers.get("RateLimit") ?? "")) {
+        const seconds = (Number(answer.headers.get("Retry-After")) || 1) + Math.random();
+        await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
+        return call(method, path, { headers, ...more });
+    }
     if (method !== "GET") answers.clear(); /* what is known may have changed */
     if (answer.ok) return answer;
     const problem = new Problem(await answer.json().catch(() => ({ status: answer.status })));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* app.js - the frame: who may look, which view stands, keys, light and dark. */
+import { accounts } from "./accounts.js";
 import { needKey } from "./acts.js";
 import { call, json } from "./api.js";
 import { door, closed } from "./door.js";
@@ -33,6 +34,7 @@ const VIEWS = [
     { name: "groups", word: "Groups", icon: "groups", key: "g", view: groups },
     { name: "schedules", word: "Schedules", icon: "schedules", key: "s", view: schedules, isLess: true },
     { name: "workers", word: "Workers", icon: "workers", key: "w", view: workers, isLess: true, may: maySeeAll },
+    { name: "accounts", word: "Accounts", icon: "accounts", key: "a", view: accounts, isLess: true },
     { name: "dead", word: "Dead messages", icon: "dead", key: "d", view: dead, isAlert: true, may: maySeeAll },
     { name: "try", word: "Try it", icon: "try", view: tryIt, isLess: true, may: mayChange },
 ];

@@ -54,6 +54,7 @@ const ICONS = {
     groups: "M2.5 2.5h4v4h-4zM9.5 2.5h4v4h-4zM2.5 9.5h4v4h-4zM9.5 9.5h4v4h-4z",
     schedules: `M8 14a6 6 0 1 0 0-12 6 6 0 0 0 0 12zM8 4.5V8l2.5 1.5`,
     workers: "M4.5 4.5h7v7h-7zM6.5 2v2.5M9.5 2v2.5M6.5 11.5V14M9.5 11.5V14M2 6.5h2.5M2 9.5h2.5M11.5 6.5H14M11.5 9.5H14",
+    accounts: "M3.5 2.5h9v11h-9zM6 5.5h4M6 8h4M6 10.5h2",
     dead: "M2.5 4.5h11v8h-11zM2.5 5l5.5 4 5.5-4",
     try: "M8 3v10M3 8h10",
     search: "M7 11.5a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9zM10.5 10.5L14 14",

@@ -19,7 +19,9 @@ function picture(job) {
     img.addEventListener("load", () => {
         note.textContent = `${img.naturalWidth} × ${img.naturalHeight} pixels, ${extension(plain(job.result.content_type))}`;
     });
+    let tries = 3; /* the rate of the key may be the reason, and a picture is not told so */
     img.addEventListener("error", () => {
+        if (tries-- > 0) setTimeout(() => img.setAttribute("src", img.src), 1500);
         note.textContent = "The browser cannot show this file.";
     });
     return panel(

@@ -1,6 +1,6 @@
 # The records in Redis. hiredis is included here and nowhere else.
 set(scripts boot create accept outbox outbox_take outbox_done get read cancel retry replay pull pulled overdue blobs_needed stats
-    claim renew finish split fail drain beat idle_slots leave set_make set_get set_ends set_close list counts audit lost
+    claim renew finish split fail drain beat idle_slots leave set_make set_get set_ends set_close list counts audit lost quota accounts
     discard spent work say hear said workers set_list set_states tile_states history_note history events act pause why
     bundle_create group_order join
     bundle readers buried environments reuse callback_take callback_done schedule due lanes)
@@ -22,6 +22,7 @@ add_custom_command(
 
 add_library(store STATIC store.c boot.c adapter.c secure.c call.c ring.c reply.c subscribe.c notice.c url.c calls_gateway.c
     calls_group.c calls_said.c calls_programs.c calls_act.c calls_callback.c calls_verbs.c calls_worker.c calls_bundle.c calls_lanes.c
+    calls_quota.c tally.c
     ${made}/store_scripts.c ${made}/store_scripts.h)
 target_include_directories(store PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/made)
 target_link_libraries(store PUBLIC PkgConfig::libuv ground PRIVATE tls PkgConfig::hiredis)

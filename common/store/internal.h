@@ -217,6 +217,8 @@ struct reservation { /* of an outbox entry that this process has taken */
 };
 
 struct store {
+    struct tally *tally; /* tally.c; NULL until something is counted */
+
     uv_loop_t          *loop;
     struct store_config config;
     struct redis_url    url;
@@ -282,5 +284,8 @@ uint64_t store_backoff_ms(int failures);
 
 /* This process has taken these outbox entries; `done` has to name the reservation. */
 void reservations_add(struct store *s, const struct store_item *items, size_t count, int64_t until_ms);
+
+/* tally.c: after all calls were answered. Accepts NULL. */
+void tally_close(struct tally *t);
 
 #endif

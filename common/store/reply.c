@@ -414,6 +414,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_outbox_take:
         out->until_ms = integer_at(r, 1);
         return read_items(r, 2, out);
+    case SCRIPT_quota:
+    case SCRIPT_accounts:
     case SCRIPT_reuse:
     case SCRIPT_lanes:
         return read_text(r, 1, reply);

@@ -372,6 +372,7 @@ void store_close(struct store *s)
     link_close(s->link);
     answer_down(&s->waiting);
     answer_down(&s->refused);
+    tally_close(s->tally);
     s->open_handles = 4 + s->is_resolving;
     if (s->is_resolving)
         uv_cancel((uv_req_t *)&s->resolving);

@@ -7,19 +7,7 @@ import hashlib
 import pytest
 
 from harness import eventually, refused
-
-
-class KeyFile:
-    """Keys are called "key of NAME"."""
-
-    def __init__(self, path):
-        self.path = path
-
-    def line(self, name, *more):
-        return ":".join((name, hashlib.sha256(f"key of {name}".encode()).hexdigest(), *more))
-
-    def write(self, *lines):
-        self.path.write_text("".join(f"{line}\n" for line in lines))
+from people import KeyFile
 
 
 @pytest.fixture
@@ -36,7 +24,7 @@ def fleet(standing_servers, make_standing_fleet, keys):
 
 
 def call(fleet, name, method="GET", path="/stats", **more):
-    return fleet.call(method, path, headers={"Authorization": f"Bearer key of {name}"}, **more)
+    return fleet.call(method, path, headers={"Authorization": f"Bearer key-of-{name}"}, **more)
 
 
 def read_again(fleet, keys, *lines):
@@ -95,4 +83,14 @@ def test_the_log_says_who_did_what(fleet):
     lines = [(line["error"], line["method"], line["route"], line.get("by")) for line in fleet.events("refused")]
     assert lines == [("not-allowed", "POST", "/kinds/*/pause", "ann"), ("no-key", "GET", "/stats", None)]
     for _, _, text in fleet.logs():
-        assert "key of" not in text and hashlib.sha256(b"key of ann").hexdigest() not in text
+        assert "key-of" not in text and hashlib.sha256(b"key-of-ann").hexdigest() not in text
+
+
+def test_the_log_has_schedules_and_looks_at_what_is_of_others(fleet):
+    body = {"cron": "0 0 1 1 *", "job": {"kind": "spin", "params": {"seconds": 0}}}
+    path = call(fleet, "adam", "POST", "/schedules", json=body).headers["Location"]
+    refused(call(fleet, "ann", "DELETE", path), 404, "not-found")
+    assert [(line["by"], line["error"]) for line in fleet.events("refused")] == [("ann", "not-found")]
+    for method, below in ("POST", "/pause"), ("GET", ""), ("POST", "/resume"), ("DELETE", ""):
+        call(fleet, "adam", method, path + below)
+    assert [line["act"] for line in fleet.events("schedule-changed", by="adam")] == ["make", "pause", "resume", "delete"]

@@ -416,7 +416,8 @@ def the_fleet(client):
     assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
     with client("GET", "/events", 200, stream=True):
         pass
-    for path in "/audit", "/workers", "/history", "/events", "/openapi.json":
+    client("GET", "/accounts?period=2027-01&sender=ann", 200)
+    for path in "/accounts", "/audit", "/workers", "/history", "/events", "/openapi.json":
         client("GET", path, 400, query="no_such=1")
 
 

@@ -9,6 +9,7 @@ import uuid
 import pytest
 
 from harness import kinds, refused
+from people import Caller
 
 HOLDERS = {"ann": "submit", "bob": "submit", "rita": "read", "adam": "admin", "wim": "worker", "olaf": None}
 KINDS = kinds()
@@ -70,6 +71,7 @@ CALLS = {  # (method, path): who may, what "{id}" is, query, body
     ("POST", "/dead/{id}/replay"): (OPERATE, "dead"),
     ("GET", "/audit"): (WATCH, None),
     ("GET", "/events"): (LIST, None),
+    ("GET", "/accounts"): (LIST, None),
     ("GET", "/history"): (FLEET, None),
     ("GET", "/workers"): (WATCH, None),
     ("GET", "/stats"): (FLEET, None),
@@ -85,33 +87,11 @@ CALLS = {  # (method, path): who may, what "{id}" is, query, body
 }
 
 
-class Caller:
-    """Somebody with a key."""
-
-    def __init__(self, fleet, name):
-        self.fleet, self.name = fleet, name
-
-    def __call__(self, method, path, headers=None, **more):
-        shown = {"Authorization": f"Bearer key of {self.name}", "Accept": "text/html, */*"}
-        return self.fleet.call(method, path, headers=shown | (headers or {}), **more)
-
-    def made(self, method, path, **more):
-        answer = self(method, path, **more)
-        assert answer.status_code in (200, 201, 202), answer.text
-        return answer.json()["id"]
-
-    def job(self, data=b"x", query="", **more):
-        """One that has ended."""
-        job = self.made("PUT", f"/enqueue?iterations=1&{query}", data=data, **more)
-        assert self("GET", f"/jobs/{job}/result?wait=30").status_code == 200
-        return job
-
-
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("roles")
     keys, environments = folder / "keys", folder / "environments.json"
-    hashes = {name: hashlib.sha256(f"key of {name}".encode()).hexdigest() for name in HOLDERS}
+    hashes = {name: hashlib.sha256(f"key-of-{name}".encode()).hexdigest() for name in HOLDERS}
     lines = [":".join(filter(None, (name, hashes[name], role))) for name, role in HOLDERS.items()]
     keys.write_text("\n".join(lines))
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
@@ -213,6 +193,9 @@ def test_jobs_use_no_groups_and_blobs_of_others(ann, bob):
     for caller, status in (ann, 202), (bob, 422):
         answer = caller("POST", f"/jobs/run?arg=true&blob={blob}/a", data=b"")
         assert answer.status_code == status, answer.text
+    looked_into = {"A": {"blob": blob}, "B": [[1]]}  # ann hears that it is no matrix
+    assert [caller("POST", "/jobs/matrix", json=looked_into).json()["code"] == "no-blob" for caller in (ann, bob)] == \
+        [False, True]
     large = bob("POST", "/jobs/hash?iterations=1", data=bytes(300_000))  # a blob that comes with its job
     assert large.status_code == 202, large.text
 

@@ -76,6 +76,12 @@ static void keys__that_are_wrong_are_refused_with_their_line(void **state)
                                            {"ann:" HASH ":submit:weight=0", "from 1 to 1000"},
                                            {"ann:" HASH ":submit:weight=1001", "from 1 to 1000"},
                                            {"ann:" HASH ":submit:weight=-1", "from 1 to 1000"},
+                                           {"ann:" HASH ":submit:rate=100", "100/s"},
+                                           {"ann:" HASH ":submit:rate=0/s", "100/s"},
+                                           {"ann:" HASH ":submit:rate=/s", "100/s"},
+                                           {"ann:" HASH ":submit:rate=1000001/s", "100/s"},
+                                           {"ann:" HASH ":submit:waiting=0", "1 or more"},
+                                           {"ann:" HASH ":submit:bytes=1X", "500M"},
                                            {"ann:" HASH ":submit:expires=soon", "last day"},
                                            {"ann:" HASH ":submit:expires=2027-02-32", "last day"},
                                            {"a\x01:" HASH ":submit", "a name of 1 to 128 bytes"}};

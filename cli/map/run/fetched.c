@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/interrupt.h"
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
 
 #define TELLING_MAX 16 /* at a time */
-#define LAST_MS 3000   /* for the rest, when the run is over */
+#define LAST_MS 3000   /* for each of the rest, when the run is over: the rate of a key may let few through */
 
 static void tell_next(struct run *run);
 
@@ -80,8 +81,14 @@ void fetched_end(struct run *run)
 {
     int64_t until_ms = mono_ms() + (run->stop == RUN_AWAY ? 0 : LAST_MS), left;
 
-    while (run->telling && (left = until_ms - mono_ms()) > 0)
+    while (run->telling && (left = until_ms - mono_ms()) > 0) {
+        const struct fetched *next = run->fetched;
+        unsigned              count = run->telling_count;
+
         http_run(run->config->http, left);
+        if (!interrupt_count() && (run->fetched != next || run->telling_count != count))
+            until_ms = mono_ms() + LAST_MS;
+    }
     free_all(run, run->telling);
     free_all(run, run->fetched);
     run->telling = run->fetched = NULL;

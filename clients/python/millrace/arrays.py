@@ -7,7 +7,7 @@ import pickle
 import weakref
 from collections import OrderedDict
 from contextlib import suppress
-from threading import Lock
+from threading import RLock, get_ident
 from typing import TYPE_CHECKING, Any
 
 from .errors import MillraceError
@@ -27,7 +27,8 @@ class Arrays:
     def __init__(self, client: Client) -> None:
         self._client = client
         self._blobs: OrderedDict[str, tuple[str, int]] = OrderedDict()  # by checksum: id and size; the last used last
-        self._lock = Lock()
+        self._used: dict[int, set[str]] = {}  # by thread: checksums of those in its present job
+        self._lock = RLock()
 
     def blob_of(self, buffer: pickle.PickleBuffer, seen: Seen | None) -> str:
         """The blob with these bytes.
@@ -44,6 +45,7 @@ class Arrays:
             if seen is not None and owner is not None:
                 seen[place] = weakref.ref(owner), digest
         with self._lock:  # also while it is uploaded: another thread may want the same one
+            self._used.setdefault(get_ident(), set()).add(digest)
             if digest not in self._blobs:
                 self._blobs[digest] = self._client.upload(data), len(data)
             self._blobs.move_to_end(digest)
@@ -56,6 +58,17 @@ class Arrays:
                 blob, _ = self._blobs.popitem(last=False)[1]
                 with suppress(MillraceError):
                     self._client.delete_blob(blob)
+
+    def release(self) -> None:
+        """The job of this thread is over. Takes no lock: an upload that has it may be waiting for this."""
+        self._used.pop(get_ident(), None)
+
+    def make_room(self) -> None:
+        """Deletes all that no job uses."""
+        with self._lock:
+            for digest in set(self._blobs).difference(*list(self._used.values())):
+                with suppress(MillraceError):
+                    self._client.delete_blob(self._blobs.pop(digest)[0])
 
     def forget(self) -> None:
         """The fleet has lost some: all are uploaded again."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import uuid
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -108,6 +108,10 @@ class Client:
 
     def download(self, blob: str, path: str | os.PathLike[str]) -> None:
         self.fetch(f"/blobs/{quote(blob, safe='')}", path)
+
+    def when_full(self, make_room: Callable[[], None]) -> None:
+        """Has make_room called each time a request waits because the key may keep no more bytes."""
+        self._gateways.make_room = make_room
 
     def delete_blob(self, blob: str) -> None:
         """Refused while a job needs the blob."""

@@ -26,6 +26,7 @@ class Delivery:
         self._client = client
         self._environment = Environment(client, env, files)
         self._arrays = Arrays(client)
+        client.when_full(self._arrays.make_room)
         self._group = client.group(os.path.basename(sys.argv[0]) or "python")  # people see this name, and can cancel it
         self._parameters = parameters
 
@@ -42,7 +43,10 @@ class Delivery:
             self._arrays.forget()  # the fleet keeps for a day what nobody uses
             self._environment.forget()
             job, load = self._send(calls, seen)
-        outcomes, way = unpack(job.result())
+        try:
+            outcomes, way = unpack(job.result())
+        finally:
+            self._arrays.release()
         with suppress(MillraceError):
             job.delete_result()
         self._arrays.trim()

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Requests to a fleet. One that fails is repeated, at the next gateway if there are several, while that is safe.
 
-The rules are those of the program `millrace` (docs/client.md): after a lost connection or an answer 429, 502, 503 or
+The rules are those of the program `millrace` (docs/client.md): after a lost connection or an answer 502, 503 or
 504, with growing pauses or as Retry-After says, until `patience` seconds after the first failure in a row.
+A 429 is no failure: the request waits for the limit of its key as long as it takes.
 """
 from __future__ import annotations
 
 import json
+import logging
 import random
 import ssl
 import time
@@ -18,7 +20,9 @@ from .connections import Connections, Lost, NotSent, Request, read
 from .download import Download
 from .errors import GatewayAway, refusal
 
-AGAIN = (429, 502, 503, 504)
+OVER_LIMIT = 429
+AGAIN = (502, 503, 504)
+NOTICE_SECONDS = 60  # between two warnings of a limit
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the second where another gateway may answer sooner
 PAUSE_SECONDS, PAUSE_MAX_SECONDS = 0.1, 3.0
 
@@ -48,6 +52,8 @@ class Gateways:
         self._current = 0
         self._headers = {"User-Agent": "millrace-python", **({"Authorization": f"Bearer {key}"} if key else {})}
         self._patience = patience
+        self._notice_at = 0.0
+        self.make_room: Callable[[], None] | None = None  # is called when the key may keep no more bytes
 
     def send(self, request: Request, into: Download | None = None,
              check: Callable[[Answer], Failure | None] | None = None) -> Answer:
@@ -60,6 +66,13 @@ class Gateways:
         while True:
             number, received = self._current, into.received if into else 0
             outcome = _attempt(self._gateways[number], request, into)
+            if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
+                if self.make_room and '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
+                    self.make_room()
+                reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
+                self.wait_for_limit(_seconds(outcome.headers.get("Retry-After")), reason)
+                patience = Patience(self._patience, len(self._gateways))
+                continue
             if isinstance(outcome, Answer):
                 failure = check(outcome) if check else None
                 if not failure:
@@ -73,6 +86,13 @@ class Gateways:
             if self._current == number:  # of many threads, the first one turns all of them to the next gateway
                 self._current = (number + 1) % len(self._gateways)
             time.sleep(pause)
+
+    def wait_for_limit(self, retry_after: float | None, reason: str) -> None:
+        """Warns now and then, as a program that waits for long would seem to hang."""
+        if time.monotonic() >= self._notice_at:
+            self._notice_at = time.monotonic() + NOTICE_SECONDS
+            logging.getLogger("millrace").warning("millrace waits: %s", reason)
+        time.sleep(retry_after or 1)
 
     def close(self) -> None:
         for gateway in self._gateways:
@@ -110,7 +130,7 @@ def _attempt(gateway: Connections, request: Request, into: Download | None) -> A
         if isinstance(lost.__cause__, ssl.SSLCertVerificationError) or not may_repeat:
             raise fault from lost
         return Failure(fault)
-    if answer.status < 400:
+    if answer.status < 400 or answer.status == OVER_LIMIT:
         return answer
     refused = refusal(gateway.url, answer.status, answer.body)
     if answer.status not in AGAIN:

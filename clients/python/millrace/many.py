@@ -3,41 +3,88 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from .body import Body
 from .connections import Request
 from .errors import GatewayAway, Refused
-from .gateways import Answer, Failure, Gateways
+from .gateways import OVER_LIMIT, Answer, Failure, Gateways
 
 JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # of a call, but for its last line
+JOBS_MIN = 100  # of a call after one that met a limit of the key
+
+
+class Lines:
+    """Jobs with a line each."""
+
+    def __init__(self, lines: list[bytes]) -> None:
+        self._lines = lines
+        self.count = len(lines)
+
+    def part(self, start: int, stop: int) -> bytes:
+        return b"".join(self._lines[start:stop])
+
+
+class Array:
+    """The jobs of one line with a range."""
+
+    def __init__(self, job: Mapping[str, Any], first: int, last: int) -> None:
+        self._job, self._first = job, first
+        self.count = last - first + 1
+
+    def part(self, start: int, stop: int) -> bytes:
+        return _line({**self._job, "array": f"{self._first + start}-{self._first + stop - 1}"})
 
 
 def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str) -> Iterator[dict[str, Any]]:
-    """The answer for each job, in order. One that is refused is raised."""
-    number = 1
-    for lines in _batches(jobs):
-        body = Body("application/x-ndjson", lines)
-        request = Request("POST", f"{path}?first={number}", {"Idempotency-Key": key}, body)
-        for answer in _answers(gateways.send(request, check=_trouble)):
-            if "error" in answer:
-                error = answer["error"]
-                raise Refused(error["status"], error["code"], f"job {number}: {error['detail']}")
-            yield answer
-            number += 1
+    """The answer for each job, in order. One that is refused is raised; one that meets a limit is sent again."""
+    number, most = 1, JOBS_MAX
+    for batch in _batches(jobs):
+        start = 0
+        while start < batch.count:
+            stop = min(start + most, batch.count)
+            body = Body("application/x-ndjson", batch.part(start, stop))
+            request = Request("POST", f"{path}?first={number}", {"Idempotency-Key": key}, body)
+            most = min(2 * most, JOBS_MAX)
+            for taken, answer in enumerate(_answers(gateways.send(request, check=_trouble))):
+                error = answer.get("error")
+                if error and error["status"] == OVER_LIMIT:
+                    gateways.wait_for_limit(error.get("retry_after"), error["detail"])
+                    stop, most = start + taken, taken + JOBS_MIN
+                    break
+                if error:
+                    raise Refused(error["status"], error["code"], f"job {number}: {error['detail']}")
+                yield answer
+                number += 1
+            start = stop
 
 
-def _batches(jobs: Iterable[Mapping[str, Any]]) -> Iterator[bytes]:
-    lines, count = bytearray(), 0
+def _line(job: Mapping[str, Any]) -> bytes:
+    return json.dumps(job).encode() + b"\n"
+
+
+def _array(job: Mapping[str, Any]) -> Array | None:
+    """None also for a wrong range: the gateway says what is wrong with it."""
+    ends = re.fullmatch(r"([0-9]+)-([0-9]+)", str(job["array"])) if "array" in job else None
+    return Array(job, int(ends[1]), int(ends[2])) if ends and int(ends[1]) <= int(ends[2]) else None
+
+
+def _batches(jobs: Iterable[Mapping[str, Any]]) -> Iterator[Lines | Array]:
+    lines: list[bytes] = []
+    size = 0
     for job in jobs:
-        lines += json.dumps(job).encode() + b"\n"
-        count += 1
-        if count == JOBS_MAX or len(lines) >= BYTES_MAX or "array" in job:
-            yield bytes(lines)
-            lines, count = bytearray(), 0
-    if lines:
-        yield bytes(lines)
+        array = _array(job)
+        if not array:
+            lines.append(_line(job))
+            size += len(lines[-1])
+        if array or len(lines) == JOBS_MAX or size >= BYTES_MAX:
+            yield Lines(lines)
+            lines, size = [], 0
+        if array:
+            yield array
+    yield Lines(lines)
 
 
 def _answers(answer: Answer) -> Iterator[dict[str, Any]]:

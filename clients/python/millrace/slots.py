@@ -29,5 +29,5 @@ class Slots:
             return
         self._next = time.monotonic() + SECONDS
         with suppress(GatewayAway):  # then the last count holds
-            workers = self._client.call("GET", "/workers").json()["workers"]
+            workers = self._client.call("GET", "/stats").json()["workers"]  # the role `submit` may not ask /workers
             self.count = sum(worker["slots"] for worker in workers if "run" in worker["kinds"])

@@ -8,7 +8,7 @@
 local SUBMIT_MS = 2000 -- a job that names one of the blobs as its input may be under way to its record
 local id, now = ARGV[2], (clock())
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'ties', 'parent', 'fetched', 'blob', 'finished')
+local r = call('HMGET', key, 'state', 'kind', 'ties', 'parent', 'fetched', 'blob', 'finished', 'sender')
 if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
@@ -29,5 +29,8 @@ if not r[5] then
         call('DEL', 'out:' .. id)
     end
     call('ZADD', 'fetched', r[7] or now, id)
+    if r[8] then
+        call('ZADD', 'quota:kept:' .. r[8], 'XX', 0, id)
+    end
 end
 return {'ok', call('HGETALL', key)}

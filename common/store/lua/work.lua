@@ -136,6 +136,7 @@ function verbs.forget(id, r, is_dry)
     rare().input_drop(id)
     call('ZREM', 'done:' .. r[2], id)
     call('ZREM', 'fetched', id)
+    call('ZADD', 'quota:kept:' .. (call('HGET', 'job:' .. id, 'sender') or ''), 'XX', 0, id)
     call('DEL', 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
     rare().unlist({id})
     call('HSET', 'job:' .. id, 'forgotten', 1) -- a bundle may say of it yet that it is new

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What each owner has used: as a call, as metrics, and on the page."""
+
+import json
+import os
+import pathlib
+
+import pytest
+
+from browser import CHROMIUM, Browser
+from harness import eventually, refused
+from people import Caller, KeyFile, sign_in
+
+BURN = "import time\nwhile time.process_time() < 0.4: pass\ntime.sleep(1)\nprint(end='done')"
+ODD = 'b"ö\\b'
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    """ann has sent small jobs, a large one and an upload; another one a program that computes, and then sleeps."""
+    keys = KeyFile(tmp_path_factory.mktemp("accounts") / "keys")
+    keys.write(keys.line("rita", "read"), keys.line("bob", "submit").replace("bob", ODD),
+               *(keys.line(name, "submit") for name in ("ann", "cleo", "dan", "eve")))
+    environments = keys.path.with_name("environments.json")
+    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    fleet.start_worker(MILLRACE_KINDS="hash,run")
+    fleet.start_gateway()
+    ann, bob = Caller(fleet, "ann"), Caller(fleet, "bob")
+    job = bob.made("POST", "/jobs/run", params={"arg": ["/usr/bin/python3", "-c", BURN]})
+    assert bob("GET", f"/jobs/{job}/result?wait=50").text == "done"
+    ann.job(bytes(300_000))
+    ann("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1000}, "input": "abc", "array": "1-500"})
+    ann.made("PUT", "/blobs", data=bytes(7))
+    for what, amount in ("jobs", 501), ("input_bytes", 301_507):
+        reaches(fleet, "ann", what, amount)
+    return fleet
+
+
+def total(fleet, name, what):
+    """By the metrics, as this owner sees them."""
+    lines = Caller(fleet, name)("GET", "/metrics").text.splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith(f"millrace_owner_{what}_total"))
+
+
+def reaches(fleet, name, what, amount):
+    def is_there():
+        assert total(fleet, name, what) == amount
+        return True
+    eventually(is_there, deadline=15, every=0.2)
+
+
+def test_each_owner_has_his_cpu_seconds_jobs_and_bytes(fleet):
+    rita = Caller(fleet, "rita")
+    ann, bob = rita("GET", "/accounts").json()["accounts"][:2]
+    assert (ann["sender"], ann["jobs"], ann["input_bytes"], ann["result_bytes"]) == ("ann", 501, 301_507, 501 * 64)
+    assert ann["cpu_seconds"] > 0.01
+    assert (bob["sender"], bob["jobs"], bob["result_bytes"]) == (ODD, 1, 4) and 0.35 < bob["cpu_seconds"] < 1.3
+    days = rita("GET", "/accounts?sender=ann").json()["days"]
+    assert sum(day["jobs"] for day in days) == 501
+    assert rita("GET", f"/accounts?period={days[-1]['day']}").json()["accounts"][0]["jobs"] == days[-1]["jobs"]
+    assert rita("GET", "/accounts?period=2020-02-29").json() == {"period": "2020-02-29", "accounts": []}
+    for query in "period=2027-13", "period=2027-02-30", "period=all", "period=", "sender=", "day=1":
+        refused(rita("GET", f"/accounts?{query}"), 400, "bad-parameter")
+
+
+def test_who_sees_only_his_jobs_sees_only_his_account(fleet):
+    bob = Caller(fleet, "bob")
+    everything = Caller(fleet, "rita")("GET", "/metrics").text
+    assert 'millrace_owner_jobs_total{sender="b\\"ö\\\\b"} 1\n' in everything and '"ann"' in everything
+    assert '"ann"' not in bob("GET", "/metrics").text + bob("GET", "/accounts").text
+    refused(bob("GET", "/accounts?sender=ann"), 403, "not-allowed")
+
+
+def test_a_long_job_counts_while_it_runs_and_programs_report_before_they_end(fleet):
+    cleo, worker, gateway = Caller(fleet, "cleo"), fleet.start_worker(MILLRACE_KINDS="spin"), fleet.start_gateway()
+    job = cleo.made("POST", "/jobs/spin?seconds=60")
+    eventually(lambda: total(fleet, "cleo", "cpu_seconds") > 0.05)
+    cleo("DELETE", f"/jobs/{job}")
+    assert cleo("GET", f"/jobs/{cleo.made('POST', '/jobs/spin?seconds=0')}/result?wait=30").ok
+    worker.stop()
+    cleo.made("PUT", "/blobs", data=b"x", gateway=gateway)
+    gateway.stop()
+    assert (total(fleet, "cleo", "jobs"), total(fleet, "cleo", "input_bytes")) == (1, 1)
+
+
+@pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
+def test_the_page_shows_owners_and_their_days(fleet, tmp_path):
+    with Browser(tmp_path) as browser:
+        browser.open(f"{fleet.gateways[0].url}/#/accounts?period=nonsense")
+        sign_in(browser, "rita")
+        browser.sees(ODD, "main")
+        browser.click("td a", "ann")
+        browser.sees("501 jobs and", "main")
+        browser.click("a", "Earlier")
+        browser.sees("Nothing was used")
+        browser.click("button", "Sign out")
+        sign_in(browser, "bob")
+        browser.click("a", "Later")
+        browser.sees("1 job and", "main")
+        assert "Your account" in browser.text("h1") and browser.console == []
+
+
+def test_jobs_that_share_an_executor_are_charged_what_it_has_used(fleet):
+    def used():
+        stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in fleet.workers[0].executors())
+        return sum(int(stat[13]) + int(stat[14]) for stat in stats if stat[1] == "(millrace-exec)") / os.sysconf("SC_CLK_TCK")
+    before = used()
+    Caller(fleet, "eve")("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1_000_000}, "input": "{index}",
+                                                "array": "1-8"})
+    reaches(fleet, "eve", "jobs", 8)
+    assert total(fleet, "eve", "cpu_seconds") == pytest.approx(used() - before, rel=0.3)
+
+
+def test_sums_without_an_answer_count_once(fleet):
+    dan, gateway = Caller(fleet, "dan"), fleet.gateways[0]
+    fleet.servers.redis.sigstop()
+    try:
+        dan.made("PUT", "/blobs", data=bytes(5))
+        eventually(lambda: gateway.events("store-down"))
+    finally:
+        fleet.servers.redis.sigcont()
+    gateway.wait_ready()
+    dan.made("PUT", "/blobs", data=bytes(100))
+    reaches(fleet, "dan", "input_bytes", 105)

@@ -1,0 +1,260 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The limits of a key, over two gateways."""
+
+import hashlib
+import json
+import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import numpy
+import pytest
+
+import cli
+from browser import CHROMIUM, Browser
+from harness import eventually, refused
+from people import Caller, KeyFile, sign_in
+from python_client import millrace
+
+LIMITS = {"rate": "rate=3/min", "race": "waiting=5", "again": "waiting=1", "many": "waiting=300", "deep": "waiting=1201",
+          "timed": "waiting=1", "uploads": "bytes=1M", "results": "bytes=100", "stuck": "waiting=1", "page": "rate=2/s",
+          "bulk": "rate=5/s:waiting=120", "map": "rate=15/s:waiting=4:bytes=600", "pipe": "rate=1/s", "away": "rate=9/s:waiting=9",
+          "arrays": "bytes=12M", "lost": "waiting=20"}
+WAITS = "/jobs/spin?seconds=0&delay=3000"
+WAITING = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
+SMALL = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}"}
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    keys = KeyFile(tmp_path_factory.mktemp("limits") / "keys")
+    keys.write(keys.line("adam"), keys.line("late", "submit", "expires=2020-01-01"),
+               *(keys.line(name, "submit", limits) for name, limits in LIMITS.items()))
+    environments = keys.path.with_name("environments.json")
+    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    fleet.start_gateway()
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="hash,spin,run")
+    return fleet
+
+
+def is_over(answer, limit):
+    refused(answer, 429, "over-limit")
+    return int(answer.headers["Retry-After"]) >= 1 and answer.headers["RateLimit"].startswith(f'"{limit}";r=')
+
+
+def at_once(caller, count, *call):
+    """The answers of both gateways, the good ones first."""
+    with ThreadPoolExecutor(count) as pool:
+        answers = pool.map(lambda n: caller(*call, gateway=caller.fleet.gateways[n % 2]), range(count))
+        return sorted(answers, key=lambda answer: answer.status_code)
+
+
+def lines(caller, job, **more):
+    return [json.loads(line) for line in caller("POST", "/jobs", data=json.dumps(job), **more).text.splitlines()]
+
+
+def client(fleet, name):
+    return cli.Client(",".join(gateway.url for gateway in fleet.gateways), MILLRACE_API_KEY=f"key-of-{name}")
+
+
+def accepted(fleet):
+    return Caller(fleet, "adam")("GET", "/stats").json()["jobs"]["accepted"]
+
+
+def test_the_rate_holds_over_both_gateways(fleet):
+    ann = Caller(fleet, "rate")
+    answers = at_once(ann, 12, "GET", "/jobs")
+    assert sorted(answer.headers["RateLimit"].split(";")[1] for answer in answers if answer.ok) == ["r=0", "r=1", "r=2"]
+    assert all(is_over(answer, "rate") and int(answer.headers["Retry-After"]) <= 20 for answer in answers[3:])
+    assert {answer.headers["RateLimit-Policy"] for answer in answers} == {'"rate";q=3;w=60'}
+    assert len(fleet.events("refused", by="rate", error="over-limit")) == 9
+    assert is_over(ann("PUT", "/blobs", data=bytes(3_000_000)), "rate")
+    assert ann("GET", "/healthz").ok and "RateLimit" not in Caller(fleet, "adam")("GET", "/jobs").headers
+
+
+def test_no_more_jobs_wait_than_may(fleet):
+    ann = Caller(fleet, "race")
+    answers = at_once(ann, 20, "POST", WAITS)
+    assert all(answer.ok for answer in answers[:5]) and all(is_over(answer, "waiting") for answer in answers[5:])
+    assert is_over(ann("PUT", "/enqueue?iterations=1", data=b"small"), "waiting")
+    ann("DELETE", answers[0].headers["Location"])
+    running = ann.made("POST", "/jobs/spin?seconds=60")
+    eventually(lambda: ann("POST", WAITS).ok, what="a job that runs does not wait")
+    assert ann("DELETE", f"/jobs/{running}").status_code == 202
+
+
+def test_a_repeated_job_is_found_and_a_refused_one_takes_no_room(fleet):
+    ann, key = Caller(fleet, "again"), {"Idempotency-Key": "monday"}
+    reused, group = ann.job(query="reuse=1"), ann.made("POST", "/groups")
+    ann("POST", f"/groups/{group}/close")
+    refused(ann("POST", f"{WAITS}&group={group}"), 409, "wrong-state")
+    job = ann.made("POST", WAITS, headers=key)
+    assert is_over(ann("POST", WAITS, headers={"Idempotency-Key": "tuesday"}), "waiting")
+    assert is_over(ann("PUT", "/enqueue?iterations=2&reuse=1", data=b"x"), "waiting")
+    assert ann.made("POST", WAITS, headers=key, gateway=fleet.gateways[1]) == job and ann.job(query="reuse=1") == reused
+
+
+def test_an_array_is_taken_up_to_the_limit(fleet):
+    ann, array, key = Caller(fleet, "many"), {**SMALL, "array": "1-2000"}, {"Idempotency-Key": "array"}
+    fleet.workers[0].sigstop()  # gateways go on sending bundles
+    try:
+        first = lines(ann, array, headers=key)
+        assert lines(ann, array, headers=key, gateway=fleet.gateways[1]) == first
+    finally:
+        fleet.workers[0].sigcont()
+    assert ["id" in line for line in first] == [True] * 300 + [False] * 1700
+    assert {(line["error"]["status"], line["error"]["retry_after"]) for line in first[300:]} == {(429, 1)}
+    assert len(fleet.events("refused", by="many")) == 2
+    eventually(lambda: not fleet.servers.store().keys("quota:*:many"), what="nothing is left of jobs that have run")
+
+
+def test_room_is_found_behind_many_jobs_that_stay(fleet):
+    ann = Caller(fleet, "deep")
+    assert all("id" in line for line in lines(ann, {**WAITING, "array": "1-1200"}))
+    ann.job()
+    eventually(lambda: ann("POST", WAITS).ok)
+    assert is_over(ann("POST", WAITS), "waiting")
+
+
+def test_a_schedule_makes_no_job_over_the_limit_or_without_a_key(fleet):
+    ann, store = Caller(fleet, "timed"), fleet.servers.store()
+    schedule = ann.made("POST", "/schedules", json={"cron": "0 0 1 1 *", "job": WAITING})
+    ann.made("POST", f"/schedules/{schedule}/run")
+    assert is_over(ann("POST", f"/schedules/{schedule}/run"), "waiting")
+    for sender, note in ("timed", "jobs of this key wait"), ("late", "no key"), ("removed", "no key"):
+        now = store.time()[0] * 1000
+        store.hset(f"schedule:{schedule}", mapping={"due": now, "sender": sender, "note": ""})
+        store.zadd("schedules", {schedule: now})
+        assert note in eventually(lambda: ann("GET", f"/schedules/{schedule}").json().get("note"))
+
+
+def test_uploads_programs_and_inputs_count_as_bytes(fleet):
+    ann, half = Caller(fleet, "uploads"), bytes(600_000)
+    calls = ("PUT", "/blobs"), ("PUT", "/programs?name=a"), ("POST", "/jobs/hash?iterations=1&delay=3000")
+
+    def files():
+        return sum(os.path.getsize(os.path.join(folder, name)) >= len(half)
+                   for folder, _, names in os.walk(fleet.blob_dir) for name in names)
+    refused(ann("PUT", f"/blobs?sha256={'0' * 64}", data=half), 400, "bad-digest")
+    blob, before = ann.made("PUT", "/blobs", data=half), files()
+    for call in calls:
+        assert is_over(ann(*call, data=half, gateway=fleet.gateways[1]), "bytes")
+        refused(ann(*call, data=half * 2), 413, "too-large", "1048576")
+    assert ann("GET", "/healthz").ok and files() == before
+    assert Caller(fleet, "adam")("DELETE", f"/blobs/{blob}").ok
+    job = ann.made(*calls[2], data=half)
+    assert ann(*calls[0], data=half).headers["RateLimit"] == '"bytes";r=448576;t=1'
+    ann("DELETE", f"/jobs/{job}")
+    ann.made(*calls[1], data=half)
+    assert is_over(ann(*calls[0], data=half), "bytes")
+
+
+def test_results_count_until_they_are_deleted(fleet):
+    ann, store = Caller(fleet, "results"), fleet.servers.store()
+    ann.job()
+    for make_room in (lambda job: ann("DELETE", f"/jobs/{job}/result"), lambda _: ann("POST", "/jobs/forget?label=last"),
+                      lambda job: (store.delete(f"job:{job}"), store.zadd("quota:kept:results", {job: 1}))):  # expired
+        job = ann.job(query="label=last")
+        refused(ann("POST", WAITS), 429, "over-limit", "128 of 100")
+        make_room(job)
+    ann.job()
+
+
+# ---- clients: without any patience ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("way", ["array", "file", "python"])
+def test_many_jobs_get_through_once_and_in_order(fleet, way):
+    before, refusals = accepted(fleet), len(fleet.events("refused", by="bulk"))
+    jobs = [{**SMALL, "input": str(n)} for n in range(1, 301)]
+    if way == "python":
+        with millrace.Client(fleet.gateways[0].url, "key-of-bulk", patience=0) as python:
+            ids = [job.id for job in python.submit_many([*jobs[:150], {**SMALL, "array": "151-300"}])]
+    else:
+        words, text = (("hash", "iterations=1", "--array", "1-300", "-f"), "{index}") if way == "array" else \
+            (("--jobs",), "\n".join(map(json.dumps, jobs)))
+        ids = client(fleet, "bulk").out("submit", "--patience", 0, *words, "-", input=text).split()
+    assert len(set(ids)) == len(ids) == accepted(fleet) - before == 300
+    assert len(fleet.events("refused", by="bulk")) > refusals
+    for n in 1, 120, 121, 151, 300:
+        result = Caller(fleet, "adam")("GET", f"/jobs/{ids[n - 1]}/result?wait=30")
+        assert result.json()["value"] == hashlib.sha512(str(n).encode()).hexdigest()
+
+
+def test_map_gets_through_all_three_limits(fleet, tmp_path):
+    (tmp_path / "in").mkdir()
+    for n in range(12):
+        (tmp_path / "in" / str(n)).write_text(f"{n:0100}")
+    client(fleet, "map").run("map", "--patience", 0, "-k", "hash", "-p", "iterations=1", tmp_path / "in", tmp_path / "out")
+    assert len(list((tmp_path / "out").glob("[0-9]*"))) == 12 and fleet.events("refused", by="map")
+    eventually(lambda: not fleet.servers.store().keys("quota:*:map"), what="map has deleted its results")
+
+
+def test_what_comes_from_a_pipe_is_sent_again(fleet):
+    data = os.urandom(200_000)
+
+    def submit(_):
+        return client(fleet, "pipe").run("submit", "--patience", 0, "hash", "iterations=1", "-f", "-", input=data, text=False)
+    with ThreadPoolExecutor(3) as pool, millrace.Client(fleet.gateways[0].url, "key-of-pipe", patience=0) as python:
+        runs = list(pool.map(submit, range(3)))
+        waited = next(run for run in runs if b"429 over-limit" in run.stderr)
+        assert hashlib.sha512(data).hexdigest() in str(python.job(waited.stdout.decode().strip()).result())
+
+
+def test_a_client_that_waits_says_why_and_can_be_interrupted(fleet):
+    with client(fleet, "stuck").start("submit", "spin", "seconds=0", "delay=3000", "--array", "1-3") as process:
+        eventually(lambda: len(fleet.events("refused", by="stuck")) > 1)
+        process.send_signal(signal.SIGINT)
+        ids, said = process.communicate()
+    assert "jobs of this key wait" in said and len(ids.split()) == 1 and process.returncode == cli.INTERRUPTED
+
+
+def test_the_executor_deletes_old_arrays_to_make_room(fleet):
+    with millrace.Executor(url=fleet.gateways[0].url, key="key-of-arrays") as executor:
+        for n in range(3):
+            assert executor.submit(numpy.max, numpy.full(900_000, n)).result(60) == n
+    assert fleet.events("refused", by="arrays")
+
+
+@pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
+def test_the_page_waits_for_the_rate(fleet, tmp_path):
+    job = Caller(fleet, "page").job()
+    with Browser(tmp_path) as browser:
+        browser.open(fleet.gateways[0].url)
+        sign_in(browser, "page")
+        browser.sees("RabbitMQ and Redis are healthy.")
+        browser.open(f"{fleet.gateways[0].url}/#/jobs/{job}")
+        browser.sees("Sent by")
+        assert browser.console and all("429" in line for line in browser.console)
+
+
+def test_after_a_loss_of_redis_small_jobs_have_their_owner_and_limits_hold(fleet):
+    ann = Caller(fleet, "lost")
+    fleet.workers[0].sigstop()
+    try:
+        jobs = [line["id"] for line in lines(ann, {**SMALL, "array": "1-20"})]
+        for gateway in fleet.gateways:  # they would say again what they have accepted
+            gateway.kill9()
+        fleet.servers.store().flushall()
+    finally:
+        fleet.workers[0].sigcont()
+    fleet.gateways[0].start()
+    fleet.gateways[0].wait_ready()
+    eventually(lambda: all(ann("GET", f"/jobs/{job}/result").status_code == 200 for job in jobs))
+    assert sum("id" in line for line in lines(ann, {**WAITING, "array": "1-30"})) == 20
+
+
+def test_a_gateway_ends_while_requests_wait_for_redis(fleet):
+    ann, gateway = Caller(fleet, "away"), fleet.start_gateway()
+    fleet.servers.redis.sigstop()
+    try:
+        with ThreadPoolExecutor(3) as pool:
+            answers = pool.map(lambda _: ann("POST", WAITS, gateway=gateway), range(3))
+            eventually(lambda: gateway.clients() == 3)
+            gateway.sigterm()
+            assert [answer.status_code for answer in answers] == [503] * 3 and gateway.wait(20) == 0
+    finally:
+        fleet.servers.redis.sigcont()
+        fleet.gateways.remove(gateway)

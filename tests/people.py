@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keys, and those who call with them."""
+
+import hashlib
+
+
+class KeyFile:
+    """Keys are called "key-of-NAME"."""
+
+    def __init__(self, path):
+        self.path = path
+
+    def line(self, name, *more):
+        return ":".join((name, hashlib.sha256(f"key-of-{name}".encode()).hexdigest(), *more))
+
+    def write(self, *lines):
+        self.path.write_text("".join(f"{line}\n" for line in lines))
+
+
+class Caller:
+    """Somebody with a key."""
+
+    def __init__(self, fleet, name):
+        self.fleet, self.name = fleet, name
+
+    def __call__(self, method, path, headers=None, **more):
+        shown = {"Authorization": f"Bearer key-of-{self.name}", "Accept": "text/html, */*"}
+        return self.fleet.call(method, path, headers=shown | (headers or {}), **more)
+
+    def made(self, method, path, **more):
+        answer = self(method, path, **more)
+        assert answer.status_code in (200, 201, 202), answer.text
+        return answer.json()["id"]
+
+    def job(self, data=b"x", query="", **more):
+        """One that has ended."""
+        job = self.made("PUT", f"/enqueue?iterations=1&{query}", data=data, **more)
+        assert self("GET", f"/jobs/{job}/result?wait=30").status_code == 200
+        return job
+
+
+def sign_in(browser, name):
+    browser.sees("Sign in")
+    browser.write(f"key-of-{name}", "#key")
+    browser.press("Enter")
+    browser.sees("Signed in as")
