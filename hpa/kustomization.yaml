@@ -7,7 +7,6 @@ kind: Kustomization
 namespace: millrace
 resources:
   - access.yaml
-  - gateway.yaml
   - scaledobjects.yaml
 patches:
   - path: scaling.yaml # what all have in common

@@ -74,10 +74,3 @@ spec:
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.command(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
-    - type: metrics-api # a job of N cores counts N; the larger number of the two triggers holds
-      name: slots
-      metadata:
-        targetValue: "4"
-        url: http://millrace-api-scaling.millrace:9090/metrics
-        format: prometheus
-        valueLocation: millrace_slots_wanted{kind="command"}

@@ -83,7 +83,7 @@ def _is_meant(document, target):
     labels = metadata.get("labels", {})
     wanted = dict(pair.split("=", 1) for pair in target.get("labelSelector", "").split(",") if pair)
     return (target.get("kind") in (None, document.get("kind")) and target.get("name") in (None, metadata.get("name"))
-            and all(labels.get(key) == value for key, value in wanted.items()))
+            and all((labels.get(key.rstrip("!")) == value) != key.endswith("!") for key, value in wanted.items()))
 
 
 KEYS = ("name", "mountPath", "containerPort", "key")  # by which items of a list are the same, the first that all have

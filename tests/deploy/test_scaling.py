@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from manifests import KINDS, ROOT, defined, each_rendering, groups_of_nodes, quantity, rendered
+from manifests import KINDS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, quantity, rendered
 
 MIB = 1 << 20
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]  # of kinds that have small jobs
@@ -62,15 +62,28 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
     assert queues == {queue_of(kind) for kind, _ in KINDS}
 
 
-@each_rendering("eks", "local-programs", "eks-programs")
+@each_rendering("local", "eks", "ec2")
+def test_plain_scalers_name_no_namespace_so_that_an_overlay_may_move_them(cluster):
+    assert {trigger["type"] for one in cluster.all("ScaledObject") for trigger in one["spec"]["triggers"]} == {"rabbitmq"}
+
+
+def test_paused_programs_count_their_slots():
+    cluster = Cluster("eks", build("eks", [ROOT / "k8s/components/programs", "pause"]).stdout)
+    for kind in "command", "run":
+        spec = cluster.get("ScaledObject", f"millrace-worker-{kind}")["spec"]
+        assert [trigger["name"] for trigger in spec["triggers"]] == ["jobs", "slots"]
+        assert spec["advanced"]["scalingModifiers"]["formula"] == "slots"
+
+
+@each_rendering("local-programs", "eks-programs")
 def test_programs_scale_by_their_slots(cluster):
-    port, = cluster.get("Service", "millrace-api-scaling")["spec"]["ports"]
-    for kind in ["command"] + ["run"] * cluster.name.endswith("programs"):
+    port, = cluster.get("Service", "millrace-api-slots")["spec"]["ports"]
+    for kind in "command", "run":
         name = f"millrace-worker-{kind}"
         queue, slots = cluster.get("ScaledObject", name)["spec"]["triggers"]
         assert re.search(queue["metadata"]["queueName"], queue_of(kind))
         assert slots["metadata"] == {
-            "url": f"http://millrace-api-scaling.{cluster.namespace}:{port['port']}/metrics", "format": "prometheus",
+            "url": f"http://millrace-api-slots.{cluster.namespace}.svc:{port['port']}/metrics", "format": "prometheus",
             "valueLocation": f'millrace_slots_wanted{{kind="{kind}"}}',
             "targetValue": cluster.pod(name).env(cluster)["MILLRACE_SLOTS"]}
 
@@ -99,7 +112,7 @@ def test_a_pause_is_heeded_by_what_a_gateway_says():
         assert queue == {**before, "name": "jobs"}
         modifiers = one["spec"]["advanced"]["scalingModifiers"]
         assert modifiers["target"] == queue["metadata"]["value"]
-        assert set(re.findall(r"[a-z]+", modifiers["formula"])) | {"jobs"} == {"jobs", *(trigger["name"] for trigger in asked)}
+        assert set(re.findall(r"[a-z]+", modifiers["formula"])) == {"jobs", *(trigger["name"] for trigger in asked)}
         for trigger in asked:
             name, kind = re.match(r'([a-z_]+)\{kind="([a-z]+)"', trigger["metadata"]["valueLocation"]).groups()
             assert f'"{name}"' in metrics and kind == cluster.pod(target(one)).kind

@@ -36,16 +36,6 @@ patches:
       kind: ScaledObject
       metadata: {name: millrace-worker-command, namespace: millrace}
       $patch: delete
-  - patch: |-
-      apiVersion: v1
-      kind: Service
-      metadata: {name: millrace-api-scaling, namespace: millrace}
-      $patch: delete
-  - patch: |-
-      apiVersion: networking.k8s.io/v1
-      kind: NetworkPolicy
-      metadata: {name: millrace-gateway-scaling, namespace: millrace}
-      $patch: delete
 replacements: # where an overlay has moved the fleet to
   - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
     targets:

@@ -3,6 +3,7 @@
 # jobs that still run count, and those that wait do not. Not together with calendar: the formula replaces what all triggers say.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
+resources: [gateway.yaml]
 patches:
   - target: {kind: ScaledObject, name: millrace-worker-matrix}
     patch: |-
@@ -108,8 +109,34 @@ patches:
       - op: add
         path: /spec/advanced/scalingModifiers
         value: {formula: "paused > 0 ? running : jobs", target: "4"}
-  - target: {kind: ScaledObject, name: millrace-worker-(command|run)}
-    patch: |- # the slots that a paused kind wants are those of its running jobs
+  - target: {kind: ScaledObject, name: millrace-worker-command, labelSelector: millrace-counts!=slots}
+    patch: |-
+      - {op: add, path: /spec/triggers/0/name, value: jobs}
+      - op: add
+        path: /spec/triggers/-
+        value:
+          type: metrics-api
+          name: paused
+          metadata:
+            targetValue: "1"
+            url: http://millrace-api-scaling.millrace:9090/metrics
+            format: prometheus
+            valueLocation: millrace_kind_paused{kind="command"}
+      - op: add
+        path: /spec/triggers/-
+        value:
+          type: metrics-api
+          name: running
+          metadata:
+            targetValue: "1"
+            url: http://millrace-api-scaling.millrace:9090/metrics
+            format: prometheus
+            valueLocation: millrace_jobs{kind="command",state="in-progress"}
+      - op: add
+        path: /spec/advanced/scalingModifiers
+        value: {formula: "paused > 0 ? running : jobs", target: "4"}
+  - target: {kind: ScaledObject, labelSelector: millrace-counts=slots}
+    patch: |- # with the component cores: the slots that a paused kind wants are those of its running jobs
       - {op: add, path: /spec/triggers/0/name, value: jobs}
       - op: add
         path: /spec/advanced/scalingModifiers

@@ -26,10 +26,6 @@ patches:
     target: {kind: Deployment, labelSelector: app.kubernetes.io/name=millrace-worker}
   - path: scaledobject.yaml
     target: {kind: ScaledObject}
-  - target: {kind: ScaledObject, name: millrace-worker-command}
-    patch: |-
-      - {op: replace, path: /spec/triggers/1/metadata/targetValue, value: "1"}
-      - {op: replace, path: /spec/triggers/1/metadata/url, value: "http://millrace-api-scaling.default:9090/metrics"}
   - path: network.yaml
     target: {kind: NetworkPolicy, name: millrace-(nobody|names)}
 transformers:

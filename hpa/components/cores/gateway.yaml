@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where the scaler asks a gateway what the broker does not know, cores and pauses: its metrics port, which needs no key.
+# Where the scaler asks a gateway how many slots jobs want: its metrics port, which needs no key.
 apiVersion: v1
 kind: Service
 metadata:
-  name: millrace-api-scaling
+  name: millrace-api-slots
   namespace: millrace
   labels: {app.kubernetes.io/name: millrace-api, app.kubernetes.io/component: gateway}
 spec:
@@ -14,7 +14,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: millrace-gateway-scaling
+  name: millrace-api-slots
   namespace: millrace
 spec:
   podSelector:

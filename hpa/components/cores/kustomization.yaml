@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+# A job of N cores counts N (docs/scaling.md). RabbitMQ counts messages, so kind command gets a second trigger, which asks a
+# gateway; the larger number holds. Before pause. k8s/components/programs includes it.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources: [gateway.yaml]
+patches:
+  - target: {kind: ScaledObject, name: millrace-worker-command}
+    patch: |-
+      - {op: add, path: /metadata/labels/millrace-counts, value: slots}
+      - op: add
+        path: /spec/triggers/1
+        value:
+          type: metrics-api
+          name: slots
+          metadata:
+            targetValue: "4"
+            url: http://millrace-api-slots.millrace.svc:9090/metrics
+            format: prometheus
+            valueLocation: millrace_slots_wanted{kind="command"}
+replacements: # the overlay's size of a pod, and its namespace
+  - source: {kind: ScaledObject, name: millrace-worker-command, fieldPath: spec.triggers.0.metadata.value}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-command}
+        fieldPaths: [spec.triggers.1.metadata.targetValue]
+  - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-command}
+        fieldPaths: [spec.triggers.1.metadata.url]
+        options: {delimiter: ., index: 1}
+      - select: {name: millrace-api-slots}
+        fieldPaths: [metadata.namespace]
