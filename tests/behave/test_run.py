@@ -271,6 +271,27 @@ def test_files_that_a_script_leaves_open_are_complete(fleet):
     assert python(fleet, "import ctypes; ctypes.CDLL(None).printf(b'pear')") == "pear"
 
 
+@pytest.mark.parametrize("text", [
+    "sys.stdout = io.TextIOWrapper(sys.stdout.buffer, encoding='utf-8'); print('pear')",
+    "sys.stdout.reconfigure(encoding='latin-1'); sys.stderr.reconfigure(encoding='ascii'); print('pear')",
+    "import helper; helper.kept = helper.Last(b'pear')",
+    "import helper; last = helper.Last(b'pear'); sys.kept = lambda: 0",
+    "import helper; last = helper.Last(b'pear'); last.ring = last",
+    "class Last:\n def __del__(self): print(word)\nlast = Last(); word = 'pear'",
+    "c = ctypes.CDLL(None); c.strdup.restype = p = ctypes.c_void_p; "
+    "c['__cxa_atexit'](c.puts, p(c.strdup(b'pear')), None)"])
+def test_a_fork_prints_what_a_new_interpreter_does(fleet, text):
+    helper = "import os\nclass Last(bytes):\n def __del__(self, write=os.write): write(1, self + b'\\n')"
+    program = send(fleet, helper_py=helper)
+    for options in ["-E"], []:
+        printed = output(fleet, "python3", *options, "-c", f"import ctypes, io, sys\n{text}", program=program)
+        assert printed.text == "pear\n"
+
+
+def test_a_folder_with_a_main_is_a_script(fleet):
+    assert output(fleet, "python3", "app", program=send(fleet, **{"app/__main__.py": "print(1)"})).text == "1\n"
+
+
 def test_modules_are_there_and_nothing_else_of_an_earlier_job(fleet):
     code = "import os, sys; print('json' in sys.modules, hasattr(os, 'mark'), os.getppid()); os.mark = 1"
     for _ in range(2):
@@ -335,6 +356,12 @@ def test_it_sees_no_other_process_and_ends_none(fleet):
     python(fleet, "import os, signal\nfor pid in range(3, 40000):\n try: os.kill(pid, 9)\n except OSError: pass")
     assert fleet.job(other)["state"] == "in-progress"
     fleet.call("DELETE", f"/jobs/{other}")
+
+
+def test_settings_of_the_kernel_and_keys_of_the_host_are_closed_also_to_root(fleet):
+    code = ("import os; print(os.statvfs('/proc').f_flag & os.ST_RDONLY, os.path.exists('/etc/ssl/private'), "
+            "os.path.exists('/etc/ssl/certs'), file=open('/dev/stdout', 'w'))")
+    assert python(fleet, code) == "1 False True\n"
 
 
 def test_it_has_a_network_only_where_the_environment_says_so(fleet):

@@ -12,6 +12,7 @@
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/run/folder.h"
 #include "kinds/command/run/media.h"
+#include "kinds/command/run/names.h"
 #include "kinds/command/run/progress.h"
 #include "kinds/command/run/tail.h"
 #include "tests/unit/check.h"
@@ -595,6 +596,26 @@ static void environments__are_chosen_by_name_and_by_key(void **state)
     commands_free(list);
 }
 
+static void names__a_folder_that_has_become_a_link_is_not_followed(void **state)
+{
+    struct fault  why;
+    struct folder f;
+    struct names  n = {.what = "folder", .is_alive = true, .why = &why};
+    uint64_t      size;
+    bool          is_executable;
+    int           fd;
+
+    (void)state;
+    assert_int_equal(folder_make(&f, &why), ERR_OK);
+    close(openat(f.fd, FOLDER_IN "/file", O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    assert_int_equal(symlinkat(FOLDER_IN, f.fd, "link"), 0);
+    assert_int_equal(names_open(&n, f.fd, FOLDER_IN "/file", &fd, &size, &is_executable), ERR_OK);
+    assert_int_equal(close(fd), 0);
+    assert_int_equal(names_open(&n, f.fd, "link/file", &fd, &size, &is_executable), ERR_OK);
+    assert_int_equal(fd, -1);
+    folder_remove(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -618,6 +639,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(folder__goes_with_all_that_is_in_it, make_scratch, remove_scratch),
         cmocka_unit_test_setup_teardown(folder__a_sweep_takes_what_nobody_holds, make_scratch, remove_scratch),
         cmocka_unit_test_setup_teardown(folder__one_that_cannot_be_made_says_where, make_scratch, remove_scratch),
+        cmocka_unit_test_setup_teardown(names__a_folder_that_has_become_a_link_is_not_followed, make_scratch,
+                                        remove_scratch),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

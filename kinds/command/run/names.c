@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,11 +109,30 @@ enum err names_read(struct names *n, int folder)
 
 /* ---- its bytes --------------------------------------------------------------------- */
 
+/* Follows no link in any part of the path: we are outside of the jail, and a program that still runs may have put one
+ * in the place of a folder since it was listed. */
+static int open_below(int folder, const char *path)
+{
+    const char *slash = strchr(path, '/');
+    char        name[NAME_MAX + 1];
+    int         inner, fd;
+
+    if (!slash)
+        return openat(folder, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    snprintf(name, sizeof name, "%.*s", (int)(slash - path), path);
+    inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (inner < 0)
+        return -1;
+    fd = open_below(inner, slash + 1);
+    close(inner);
+    return fd;
+}
+
 enum err names_open(const struct names *n, int folder, const char *path, int *fd, uint64_t *size, bool *is_executable)
 {
     struct stat s;
 
-    *fd = openat(folder, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    *fd = open_below(folder, path);
     if (*fd >= 0 && fstat(*fd, &s) == 0 && S_ISREG(s.st_mode)) {
         *size = (uint64_t)s.st_size;
         *is_executable = s.st_mode & S_IXUSR;

@@ -23,7 +23,7 @@
 
 #define PATH_BYTES 4096
 
-/* Of /etc no more than libraries and interpreters look for. */
+/* Of /etc no more than libraries and interpreters look for: private keys lie beside the certificates. */
 const char *const room_system[] = {
     "/usr",
     "/bin",
@@ -48,13 +48,19 @@ const char *const room_system[] = {
     "/etc/nsswitch.conf",
     "/etc/passwd",
     "/etc/perl",
-    "/etc/pki",
+    "/etc/pki/ca-trust",
+    "/etc/pki/tls/cert.pem",
+    "/etc/pki/tls/certs",
+    "/etc/pki/tls/openssl.cnf",
     "/etc/protocols",
     "/etc/python3",
     "/etc/R",
     "/etc/resolv.conf",
     "/etc/services",
-    "/etc/ssl",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+    "/etc/ssl/certs",
+    "/etc/ssl/openssl.cnf",
     "/etc/timezone",
     "/sys/devices/system/cpu",
     NULL,
@@ -281,8 +287,10 @@ static enum err furnish(const struct room *r, struct fault *why)
         e = make_writable(root, home, scratch, why);
     if (!e)
         e = show_more(r, root, true, why);
-    if (!e) /* where parts of ours are hidden, as in a container, the kernel grants none: then there is none */
-        (void)mount("proc", proc, "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
+    /* Read-only: root needs no capability to write to /proc/sys. Where parts of ours are hidden, as in a container, the
+     * kernel grants none: then there is none. */
+    if (!e)
+        (void)mount("proc", proc, "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
     if (!e && (chdir(root) || syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) ||
                chdir(ROOM_HOME "/" ROOM_WORK)))
         e = refuse(why, "entering", root);

@@ -14,6 +14,7 @@ import ctypes
 import gc
 import importlib
 import io
+import itertools
 import json
 import os
 import resource
@@ -24,6 +25,8 @@ import struct
 import sys
 import threading
 import types
+import weakref
+import zipimport
 from typing import Any, NamedTuple, NoReturn
 
 ORDERS = 3
@@ -157,7 +160,8 @@ def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
         tell(order, fds.failed, error)
         os._exit(1)
     set_threads()  # last: a thread that is older than the walls would be outside of them
-    os._exit(run(order["argv"]))
+    ctypes.pythonapi.exit(run(order["argv"]))  # that of C: libraries in C, C++ and Fortran finish their files in it
+    raise AssertionError("exit has returned")
 
 
 def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: bytes) -> None:
@@ -184,6 +188,11 @@ def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: bytes) ->
 
 def renew() -> None:
     """What a fork has in common with the other ones, and no program expects."""
+    streams: list[Any] = [sys.__stdout__, sys.__stderr__]
+    for one in streams:  # they remember that they could seek in /dev/null; modules may hold them, so they stay the same
+        pipe = os.fdopen(one.fileno(), "wb", 0 if one.write_through else -1, closefd=False)
+        setattr(getattr(pipe, "raw", pipe), "name", one.name)
+        io.TextIOWrapper.__init__(one, pipe, one.encoding, one.errors, "\n", one.line_buffering, one.write_through)
     sys.path_importer_cache.clear()
     importlib.invalidate_caches()
     if "tempfile" in sys.modules:
@@ -210,29 +219,56 @@ def run(argv: list[str]) -> int:
         threading._shutdown()  # type: ignore[attr-defined]  # as the interpreter does at its end
         atexit._run_exitfuncs()
         finish_files()
+        flush_streams()
     except BaseException:
         status = status or 120
     return status
+
+
+def let_go(name: str) -> "weakref.ref[Any]":
+    """Takes a module out of sys.modules. It then lives as long as its variables do."""
+    module = sys.modules.pop(name)
+    vars(module)["__itself__"] = module
+    return weakref.ref(module)
+
+
+def is_of_program(module: object) -> bool:
+    path = vars(module).get("__file__") if isinstance(module, types.ModuleType) else None
+    return isinstance(path, str) and not path.startswith((sys.prefix, sys.base_prefix))
+
+
+def drop_modules() -> None:
+    """Runs the finalizers of what the program's own modules hold; if possible while all variables are still there."""
+    later = list(itertools.takewhile("__main__".__ne__, reversed(sys.modules)))
+    own = [let_go(name) for name in ["__main__", *later] if name == "__main__" or is_of_program(sys.modules[name])]
+    gc.collect()
+    held = [vars(module) for one in own if (module := one())]  # by a library or a thread
+    for variables in held:
+        for name in reversed(list(variables)):  # the last first: it may write to an earlier one
+            if not callable(variables[name]) and not isinstance(variables[name], types.ModuleType):
+                del variables[name]
+    if held:
+        gc.collect()
 
 
 def finish_files() -> None:
     """An interpreter that ends closes the files that the program has left open. Its own way would touch, and so copy,
     all memory that we share with the parent."""
     threading.excepthook = lambda _: None  # daemon threads miss their variables now
-    variables = vars(sys.modules["__main__"])
-    for name in reversed(list(variables)):  # the last first: it may write to an earlier one
-        if not callable(variables[name]) and not isinstance(variables[name], types.ModuleType):
-            del variables[name]
+    # Held, so that they are still open when a finalizer writes to them.
     left: list[Any] = [one for one in gc.get_objects() if issubclass(type(one), io.IOBase.__bases__)]
+    drop_modules()
     packed = [one for one in left if type(one).__module__ in ("gzip", "bz2", "lzma")]  # not whole without their end
     for finish in [*(one.flush for one in left), *(one.close for one in packed)]:
         with contextlib.suppress(Exception):  # as the interpreter does
             finish()
+
+
+def flush_streams() -> None:
     for stream in sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__:
         with contextlib.suppress(ValueError):  # closed
             if stream:
                 stream.flush()
-    LIBC.fflush(None)
 
 
 def status_of(code: object) -> int:
@@ -240,6 +276,13 @@ def status_of(code: object) -> int:
         return (code or 0) & 0xFF
     print(code, file=sys.stderr)
     return 1
+
+
+def is_folder_or_zip(path: str) -> bool:
+    try:
+        return os.path.isdir(path) or bool(zipimport.zipimporter(path))
+    except ImportError:
+        return False
 
 
 def execute(argv: list[str]) -> int:
@@ -254,6 +297,10 @@ def execute(argv: list[str]) -> int:
         sys.argv = argv[1:2] + argv[3:]
         sys.path[0] = ""
         code = compile(argv[2], "<string>", "exec", dont_inherit=True)
+    elif is_folder_or_zip(argv[1]):
+        sys.path[0] = os.path.abspath(argv[1])
+        runpy._run_module_as_main("__main__", False)  # type: ignore[attr-defined]
+        return 0
     else:
         sys.path[0] = os.path.dirname(os.path.realpath(argv[1]))
         try:
@@ -273,7 +320,8 @@ def execute(argv: list[str]) -> int:
 def start_main() -> dict[str, Any]:
     main = types.ModuleType("__main__")
     main.__dict__.update(__builtins__=__builtins__)
-    sys.modules["__main__"] = main
+    del sys.modules["__main__"]
+    sys.modules["__main__"] = main  # last: what follows it was imported by the program
     return main.__dict__
 
 
