@@ -160,3 +160,12 @@ def test_a_full_pass_has_a_seat_for_another_owner(owners):
     owners.wait_state(endless[2], "in-progress")
     assert owners.wait_end(submit(owners, "bob", "hash", b"x", iterations=100_000))["state"] == "completed"
     assert owners.job(endless[3])["state"] == "pending"
+
+
+def test_a_lane_that_was_deleted_is_made_again(owners, servers):
+    start_reader(owners)
+    completed(owners, [submit(owners, "bob", "spin", seconds=0, priority="low")])
+    with servers.amqp() as connection:
+        connection.channel().queue_delete("millrace.spin.lane.1")
+    completed(owners, [submit(owners, "bob", "spin", seconds=0, priority="low")])
+    eventually(lambda: lane_messages(servers, "millrace.spin"), what="the lane")
