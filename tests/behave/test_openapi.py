@@ -150,7 +150,7 @@ def many_jobs(client):
 
 
 def jobs(client):
-    digest = client.end(client.submit("/jobs/hash", "iterations=1&label=night", b"y"))
+    digest = client.end(client.submit("/jobs/hash", "iterations=1&label=night&priority=high", b"y"))
     spun = client.end(client.submit("/jobs/spin", "seconds=0"))
     random = {"A": {"random": {"rows": 40, "cols": 30, "seed": 1}},
               "B": {"random": {"rows": 30, "cols": 40, "seed": 2}}}
