@@ -221,6 +221,22 @@ static void read_queues(const struct question *q, int kind, struct forecast *f)
     f->jobs[kind] = (double)number(q->fleet, "ahead");
 }
 
+/* Slots that take the kind, and whose jobs have run far longer than a forecast assumes. */
+static int64_t count_overdue(const struct question *q, int kind)
+{
+    struct forecast unused = {0};
+    const json_t   *worker;
+    size_t          i;
+    int64_t         count = 0;
+
+    json_array_foreach(json_object_get(q->fleet, "workers"), i, worker)
+    {
+        if (add_worker(&unused, worker, kind))
+            count += number(json_object_get(q->fleet, "overdue"), json_string_value(json_object_get(worker, "id")));
+    }
+    return count;
+}
+
 static void put_range(struct question *q, double seconds)
 {
     double spread = SPREAD_LEAST + SPREAD_FEW / sqrt((double)number(q->fleet, "ahead") + 1);
@@ -254,7 +270,9 @@ static bool is_queued(struct question *q)
     buf_printf(q->more, ",\"ahead\":%lld,\"slots\":%d", (long long)ahead, slots);
     read_queues(q, kind, &f);
     seconds = idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
-    if (seconds >= 0)
+    if (idle <= ahead && 2 * count_overdue(q, kind) > slots)
+        buf_text(q->says, "When it starts is not known: the jobs that run now take longer than expected");
+    else if (seconds >= 0)
         put_range(q, seconds);
     else
         buf_text(q->says, "How long they take is not known yet");

@@ -27,7 +27,8 @@ def ask(rig: Rig, job: str) -> tuple[float, float] | None:
     why = json.loads(rig.call("GET", f"/jobs/{job}/why")[1])
     if why["reason"] != "queued" or not why["ahead"]:
         return None
-    return time.time(), (why["starts_in"]["from"] + why["starts_in"]["to"]) / 2
+    starts_in = why.get("starts_in", {"from": 0, "to": 0})  # no forecast counts as a wrong one
+    return time.time(), (starts_in["from"] + starts_in["to"]) / 2
 
 
 def share_near(rig: Rig, dice: random.Random) -> float:

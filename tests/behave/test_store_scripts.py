@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Lua scripts against docs/delivery.md: each guard and each answer."""
 
+import json
 import re
 import uuid
 
@@ -808,3 +809,13 @@ def test_stats_are_one_consistent_text(store, pending):
     assert stats["histograms"] == {"wait:hash": {"0.5": 3, "sum": 0.75}, "retries:hash": {"count": 1}}
     store.call("leave", "w1")
     assert store.stats()["workers"] == []
+
+
+def test_why_counts_the_time_of_a_shared_slot_once(store, pending):
+    store.r.hset("pace", mapping={"hash|jobs": 1, "hash|seconds": 1000})
+    for _ in range(4):
+        job = make_pending(store)
+        store.leased(job, owner="w-0")
+        store.r.zincrby("ix:hash", -1_000_000, job.id)
+    known = json.loads(store.call("why", pending.id)[2])["kinds"]["hash"]
+    assert (known["jobs"], known["seconds"] // 1000) == (3, 2)

@@ -58,6 +58,19 @@ def test_it_runs_waits_its_turn_and_ends(gateway):
     assert Client(gateway.gateways[0].url).out("why", second) == "It has completed."
 
 
+def test_no_start_is_foretold_behind_a_job_that_outlasts_those_before(gateway):
+    gateway.start_worker(MILLRACE_KINDS="spin,hash")
+    for job in gateway.submit("spin", seconds=0), gateway.submit_hash(b"x"):
+        gateway.wait_end(job)
+    store = gateway.servers.store()
+    eventually(lambda: all(store.hmget("pace", "spin|jobs", "hash|jobs")), what="the fleet knows its jobs")
+    runs = gateway.submit("spin", seconds=180)
+    gateway.wait_state(runs, "in-progress")
+    assert "starts_in" not in why(gateway, gateway.submit_hash(b"y"), "queued", "longer than expected")
+    assert "starts_in" not in why(gateway, gateway.submit("spin", seconds=0), "queued", "longer than expected")
+    gateway.call("DELETE", f"/jobs/{runs}")
+
+
 def test_its_kind_is_paused(gateway):
     job = gateway.submit_hash(b"x")
     since = gateway.call("POST", "/kinds/hash/pause").json()["paused"]

@@ -6,6 +6,7 @@
 --   limit     slots that its sender may have at a time, 0: any; taken: those that he has
 --   is_held   1: its message is in the outbox
 --   kinds     KIND -> pending, running, paused (since when); jobs and seconds of its last runs, as beat.lua counts them
+--   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
 local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority')
@@ -13,15 +14,38 @@ if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
 
--- Jobs that run now count as half a run each, with the time that they have taken so far: so it shows soon when they take
--- longer than those before. Not parents of tiles, which compute nothing.
-local SEEN_MAX, LONG_S = 200, 60
-local function add_running(k, kind)
+-- Slots in which jobs of a kind run, by name: jobs, their seconds so far, cores. Without parents of tiles, which compute nothing.
+local SEEN_MAX = 200
+local function slots_at(kind)
     local running = call('ZRANGEBYSCORE', 'ix:' .. kind, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, SEEN_MAX)
+    local slots = {}
     for i = 1, #running, 2 do
-        local seconds = math.max(0, now - (running[i + 1] - RUNNING)) / 1000
-        if seconds < LONG_S or call('HEXISTS', 'job:' .. running[i], 'total') == 0 then
-            k.jobs, k.seconds = k.jobs + 0.5, k.seconds + seconds
+        local o = call('HMGET', 'job:' .. running[i], 'owner', 'total', 'cores')
+        if o[1] and not o[2] then
+            local slot = slots[o[1]] or {jobs = 0, seconds = 0, cores = tonumber(o[3] or 1)}
+            slot.jobs = slot.jobs + 1
+            slot.seconds = math.max(slot.seconds, (now - (running[i + 1] - RUNNING)) / 1000)
+            slots[o[1]] = slot
+        end
+    end
+    return slots
+end
+
+local function mean_of(k)
+    return k and k.jobs > 0 and k.seconds / k.jobs or 0
+end
+
+-- Jobs that run now count as half a run each, with the time that their slot has taken so far: so it shows soon when they take
+-- longer than those before. Of those that take far longer than `expected` seconds, nothing tells when they end.
+local OVERDUE_TIMES, OVERDUE_LEAST_S, overdue = 10, 1, {}
+local function add_running(k, kind, expected)
+    for name, slot in pairs(slots_at(kind)) do
+        if slot.seconds > math.max(OVERDUE_LEAST_S, OVERDUE_TIMES * expected * slot.jobs) then
+            local worker = string.gsub(name, '%-%d+$', '')
+            overdue[worker] = (overdue[worker] or 0) + slot.cores
+        end
+        if k.jobs > 0 then
+            k.jobs, k.seconds = k.jobs + slot.jobs / 2, k.seconds + slot.seconds
         end
     end
 end
@@ -38,10 +62,11 @@ for _, field in ipairs(call('HKEYS', 'count')) do
             jobs = tonumber(pace[1] or 0),
             seconds = tonumber(pace[2] or 0),
         }
-        if kinds[kind].jobs > 0 then
-            add_running(kinds[kind], kind)
-        end
     end
+end
+local own_mean = mean_of(kinds[r[2]]) -- the forecast gives this kind the slots of those of which nothing waits
+for kind, k in pairs(kinds) do
+    add_running(k, kind, k.pending > 0 and not k.paused and mean_of(k) or own_mean)
 end
 
 -- Lanes take turns (lanes.lua): before a job come the earlier ones of its lane, and of each other lane as many, or what
@@ -80,6 +105,6 @@ end
 local ahead = r[1] == 'pending' and jobs_ahead(r[2], lanes_of(r[2])) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
 return {'ok', call('HGETALL', key),
-        string.format('{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"workers":[%s]}', now, ahead,
-        limit or 0, limit and slots_taken(r[3], now).all or 0,
-        call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', table.concat(workers, ','))}
+        string.format('{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}',
+        now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
+        call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', cjson.encode(overdue), table.concat(workers, ','))}
