@@ -18,6 +18,9 @@ const BANDS =
     "Workers that take the same kinds share a band: it shows what their slots run, since you opened this page.";
 const ASKED_MOST = 12; /* ended jobs whose end is asked for in one round */
 
+/* Hashes may share a slot. */
+const bySlot = (worker) => Map.groupBy(worker.jobs ?? [], (job) => job.slot);
+
 const still = matchMedia("(prefers-reduced-motion: reduce)");
 
 /* ---- what has been seen ------------------------------------------------------------------- */
@@ -54,15 +57,17 @@ class Memory {
 
     see(workers) {
         for (const worker of workers) {
-            const running = new Map((worker.jobs ?? []).map((job) => [job.slot, job]));
+            const running = bySlot(worker);
             for (let slot = 0; slot < worker.slots; slot++)
-                this.turn(this.lane(`${worker.id}-${slot}`), running.get(slot));
+                this.turn(this.lane(`${worker.id}-${slot}`), running.get(slot) ?? []);
         }
     }
 
-    turn(lane, job) {
-        const start = job && Date.parse(job.since),
-            last = lane.find((run) => !run.end);
+    /** Of several jobs in a slot, the lane follows one to its end. */
+    turn(lane, jobs) {
+        const last = lane.find((run) => !run.end),
+            job = jobs.find(({ id }) => id === last?.id) ?? jobs[0],
+            start = job && Date.parse(job.since);
         if (last && (last.id !== job?.id || last.start !== start)) {
             last.end = start || now();
             this.unsure.push(last);
@@ -196,7 +201,8 @@ class Band {
         const counts = {},
             slots = sum(workers.map((w) => w.slots)),
             busy = sum(workers.map((w) => w.busy));
-        for (const job of workers.flatMap((w) => w.jobs ?? [])) counts[job.kind] = (counts[job.kind] ?? 0) + 1;
+        for (const worker of workers)
+            for (const [job] of bySlot(worker).values()) counts[job.kind] = (counts[job.kind] ?? 0) + 1;
         this.seen = [...this.seen.filter(({ time }) => now() - time < PAST_S * 1000), { time: now(), counts, slots }];
         tell(this.of, `${many(workers.length, "worker")}, ${number(busy)} of ${number(slots)} slots busy`);
         this.canvas.setAttribute("aria-label", this.of.textContent);

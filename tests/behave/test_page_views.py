@@ -410,6 +410,27 @@ def test_running_jobs_stand_in_the_lanes_of_their_slots(fleet, browser, home):
     browser.sees("matrix", "main table")
 
 
+def test_a_band_counts_a_shared_slot_once(fleet, browser, home):
+    store, names = fleet.servers.store(), [f"copy-{i}" for i in range(25)]
+    worker = fleet.stats()["workers"][0] | {"kinds": ["hash"], "slots": 2, "busy": 1}
+    jobs = [{"slot": 0, "id": f"job-{i}", "kind": "hash", "since": worker["started"]} for i in range(17)]
+    is_half_full = """(() => {
+        const band = document.querySelector('canvas[aria-label^="25"]'),
+            copy = new OffscreenCanvas(1, 10).getContext("2d", {willReadFrequently: true});
+        if (band) copy.drawImage(band, band.width - 1, 0, 1, band.height, 0, 0, 1, 10);
+        return copy.getImageData(0, 3, 1, 1).data.join() !== copy.getImageData(0, 6, 1, 1).data.join();
+    })()"""
+    try:
+        for name in names:
+            store.set(f"worker:{name}", json.dumps(worker | {"id": name, "host": name}), ex=120)
+            store.set(f"slots:{name}", json.dumps(jobs), ex=120)
+            store.zadd("workers", {name: float("inf")})
+        browser.open(f"{home}/#/running")
+        eventually(lambda: browser.run(is_half_full), deadline=20)
+    finally:
+        store.zrem("workers", *names)
+
+
 def test_a_group_is_a_map_of_its_jobs(fleet, browser, home):
     group = fleet.call("POST", "/groups?name=<i>leaves</i>").json()["id"]
     jobs = [fleet.submit("spin", seconds=second, group=group) for second in (0, 0, 60, 60)]
