@@ -410,9 +410,11 @@ def test_ctrl_c_while_a_product_is_made_names_the_job(client, tmp_path, fleet):
     blockers = [client.out("submit", "spin", "seconds=60") for _ in range(2)]
     for blocker in blockers:
         fleet.wait_state(blocker, "in-progress")
-    before = client.json("stats")["jobs"]["accepted"]
+    store = fleet.servers.store()
+    before = set(store.zrange("ix:matrix", 0, -1))
     making = client.start("matmul", tmp_path / "A.npy", tmp_path / "B.npy", "-o", tmp_path / "C.npy")
-    eventually(lambda: client.json("stats")["jobs"]["accepted"] > before)
+    made, = eventually(lambda: set(store.zrange("ix:matrix", 0, -1)) - before)
+    eventually(lambda: store.hexists(f"job:{made}", "watch"), what="the client has the id, and waits for the job")
     making.send_signal(signal.SIGINT)
     _, said = making.communicate(timeout=10)
     assert making.returncode == INTERRUPTED and not (tmp_path / "C.npy").exists()
