@@ -83,8 +83,8 @@ void record_to_json(const struct gateway *gw, const struct record *r, struct buf
     }
     put_group(out, r);
     put_options(out, r);
-    if (r->params)
-        buf_printf(out, ",\"params\":%s", r->params);
+    for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
+        buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);
     if (r->result_bytes >= 0) {
         buf_printf(out, ",\"result\":{\"size\":%lld,\"content_type\":", (long long)r->result_bytes);
         buf_json(out, r->content_type);

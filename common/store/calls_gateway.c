@@ -8,6 +8,7 @@
 
 #define LIST_CHUNK 1000  /* jobs that one script looks at: a millisecond of the server's time */
 #define PARAMS_KEPT 4096 /* bytes; longer parameters are in the message alone */
+#define COMPACT_BYTES 64 /* one longer value takes a whole hash out of the compact form of Redis */
 
 static struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx)
 {
@@ -21,6 +22,19 @@ static struct call *call_about(struct store *s, enum script script, const char *
 /* Whether the message itself is kept with the record: its input is elsewhere, or it has to be published when others
  * have ended. */
 static bool is_kept(const struct msg *m) { return (*m->refs && m->body_len == 0) || m->options[JOB_OPTION_after]; }
+
+/* In pieces of whole characters that keep the record compact; the last one has all the rest. */
+static void call_params(struct call *c, const char *params)
+{
+    for (int piece = 1; *params; piece++) {
+        size_t len = piece < PARAMS_PIECES ? strnlen(params, COMPACT_BYTES) : strlen(params);
+
+        while (len > 1 && (params[len] & 0xc0) == 0x80)
+            len--;
+        call_bytes(c, params, len);
+        params += len;
+    }
+}
 
 void store_create(struct store *s, const struct msg *m, const char *own, store_fn *fn, void *ctx)
 {
@@ -43,7 +57,7 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
     call_text(c, own);
     call_bytes(c, options.data, has_options ? options.len : 0);
     if (strcmp(m->params, "{}") != 0 && strlen(m->params) <= PARAMS_KEPT)
-        call_text(c, m->params);
+        call_params(c, m->params);
     buf_free(&packed);
     buf_free(&options);
     call_run(c);

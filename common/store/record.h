@@ -9,6 +9,8 @@
 #include "common/job.h"
 #include "common/msg.h"
 
+#define PARAMS_PIECES 10 /* a digit numbers their fields */
+
 /* Times are wall ms, 0 while they have not come. Strings are NUL-terminated,
  * "" where absent; the pointers are borrowed from the reply they came with. */
 struct record {
@@ -32,7 +34,7 @@ struct record {
     const char    *verified;    /* JSON of the check it stood; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job_options.def; NULL where it has none */
-    const char    *params;                    /* JSON object; NULL: they are not kept */
+    const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
     const char    *said;  /* where its output is kept: said.lua; "" when it is not in a blob */
     char           parent[JOB_ID_BYTES];        /* of a tile, else "" */

@@ -48,7 +48,6 @@ static const struct {
     {"verified", TEXT, AT(verified)},
     {"called", TEXT, AT(called)},
     {"said", TEXT, AT(said)},
-    {"params", TEXT, AT(params)},
     {"waits", TEXT, AT(waits)},
     {"layout", TEXT, AT(layout)},
     {"member", INTEGER, AT(member)},
@@ -78,6 +77,8 @@ static void read_field(struct record *record, const char *name, const redisReply
         record->progress = strtod(value->str, NULL);
     } else if (strcmp(name, "input") == 0) {
         record->has_input = value->str[0] == '1';
+    } else if (strncmp(name, "params", 6) == 0 && name[6] >= '0' && name[6] < '0' + PARAMS_PIECES) {
+        record->params[name[6] - '0'] = value->str;
     } else {
         for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
             char *member = (char *)record + fields[i].at;

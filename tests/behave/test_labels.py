@@ -14,6 +14,7 @@ from test_messages import publish
 COMMANDS = {
     "print": {"argv": ["/bin/echo", "{label}"], "input": "none",
               "parameters": {"label": {"pattern": "[a-z]+", "default": "none"}}},
+    "say": {"argv": ["/bin/echo", "{words}"], "input": "none", "parameters": {"words": {"pattern": ".+"}}},
     "upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]},
 }
 
@@ -82,3 +83,11 @@ def test_a_label_survives_the_loss_of_the_record(fleet):
     for each, label in (ours, "ours"), (foreign, "from afar"), (odd, None), (job, None):
         record = eventually(lambda each=each: (r := fleet.job(each)) and r["state"] == "completed" and r, deadline=30)
         assert record.get("label") == label
+
+
+@pytest.mark.parametrize("count, form", [(1, "listpack"), (150, "listpack"), (300, "hashtable")])
+def test_a_record_has_its_parameters_and_stays_compact_unless_they_are_long(fleet, count, form):
+    job = fleet.submit("command", command="say", words="€" * count, delay=600)
+    assert fleet.job(job)["params"]["words"] == "€" * count
+    assert fleet.servers.store().object("encoding", f"job:{job}") == form
+    fleet.call("DELETE", f"/jobs/{job}")

@@ -1,13 +1,13 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
--- [, params]]]]]]]): the unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
+-- [, params..]]]]]]]): the unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
 -- group is closed or there is none: `closed`, `no-group`; where it is to come after what is not there,
 -- or after an open group: `no-other`, `open-other`. A repeated
 -- request that finds it unconfirmed creates it again by its id: its message may be out
 -- beside the first one, so the blobs of both are tied. packed: the message, where all of the input
 -- is in blobs, or the job waits for others: should it be lost, it is published again.
--- own: those of its blobs that came with it. options, params: JSON. `exists` where it counts by then:
+-- own: those of its blobs that came with it. options, params (in pieces): JSON. `exists` where it counts by then:
 -- no other message of it is to be published.
 local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
 local key = 'job:' .. id
@@ -39,8 +39,8 @@ if no then
     return no
 end
 call('HSET', key, 'state', 'unconfirmed', 'kind', ARGV[3], 'created', ARGV[4], 'max', ARGV[6])
-if ARGV[15] then
-    call('HSET', key, 'params', ARGV[15])
+for i = 15, state and 0 or #ARGV do -- once: the pieces of two requests would not fit together
+    call('HSET', key, 'params' .. (i - 15), ARGV[i])
 end
 if ARGV[7] ~= '' then
     call('HSET', key, 'sender', ARGV[7])

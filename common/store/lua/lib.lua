@@ -11,7 +11,7 @@
 --                   deadline  it must have started by then; absent: none
 --                   label     and other options that every job takes (common/job_options.def); absent without
 --                   sender    name of the key that sent it; absent without
---                   params    JSON, to be shown; only of records that create.lua has made
+--                   params0 to params9   pieces of JSON, to be shown; only of records that create.lua has made
 --                   idem, digest   Idempotency-Key, SHA-256 of the request; absent without a key
 --                   queued    became pending again (drain, retry); absent: when it was created
 --                   fence, copy, owner, started, lease (held until), attempt   of the last claim
