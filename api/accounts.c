@@ -15,10 +15,10 @@
 static const struct {
     const char *field;
     enum metric metric;
-    double      per_unit;
+    int         per_unit;
     int         decimals;
 } uses[USE_COUNT] = {
-    [USE_CPU_US] = {"cpu_seconds", METRIC_OWNER_CPU, 1e6, 6},
+    [USE_CPU_US] = {"cpu_seconds", METRIC_OWNER_CPU, 1000000, 6},
     [USE_JOBS] = {"jobs", METRIC_OWNER_JOBS, 1, 0},
     [USE_INPUT_BYTES] = {"input_bytes", METRIC_OWNER_INPUT, 1, 0},
     [USE_RESULT_BYTES] = {"result_bytes", METRIC_OWNER_RESULT, 1, 0},
@@ -93,7 +93,7 @@ static enum err read_period(const char *text, char out[static WALL_TEXT_BYTES], 
     bool   is_right = len == MONTH_LETTERS || len == DAY_LETTERS;
 
     if (text && is_right)
-        memcpy(start, text, len);
+        memcpy(start, text, len); /* NOLINT(bugprone-not-null-terminated-result): the rest of start follows */
     wall_format(text ? wall_parse(start) : wall_ms(), out);
     if (text && (!is_right || strncmp(out, text, len) != 0))
         return fault_set(why, ERR_PARAM,

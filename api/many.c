@@ -66,7 +66,7 @@ static char *answer_text(int64_t number, const struct outcome *o)
     if (o->err) {
         buf_printf(&text, ",\"error\":{\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(o->err), err_code(o->err));
         buf_json(&text, o->detail);
-        if (o->err == ERR_LIMIT)
+        if (o->denial && o->err == ERR_LIMIT)
             buf_printf(&text, ",\"retry_after\":%" PRId64, o->denial->retry_s);
         buf_text(&text, "}}\n");
     } else {

@@ -69,8 +69,9 @@ function links(period, sender) {
     );
 }
 
-export function accounts(main, { query }) {
-    const period = isPeriod(query.get("period")) ? query.get("period") : today().slice(0, MONTH),
+export function accounts(main, place) {
+    const { query } = place,
+        period = isPeriod(query.get("period")) ? query.get("period") : today().slice(0, MONTH),
         sender = (maySeeAll() && query.get("sender")) || "",
         title = h("h1", null, `${sender || (maySeeAll() ? "Accounts" : "Your account")}, ${nameOf(period)}`),
         more = h("p"),
@@ -88,7 +89,10 @@ export function accounts(main, { query }) {
             box,
             all.length
                 ? h("section", { class: "panel list still" }, table(columns, h("tbody", null, rows)))
-                : empty("Nothing was used", "A job counts for the name of its key. Jobs without a key have no account."),
+                : empty(
+                      "Nothing was used",
+                      "A job counts for the name of its key. Jobs without a key have no account.",
+                  ),
         );
     }, 5000);
 }

@@ -23,7 +23,8 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
                *(keys.line(name, "submit") for name in ("ann", "cleo", "dan", "eve")))
     environments = keys.path.with_name("environments.json")
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
-    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
+                                MILLRACE_ENVIRONMENTS_FILE=environments)
     fleet.start_worker(MILLRACE_KINDS="hash,run")
     fleet.start_gateway()
     ann, bob = Caller(fleet, "ann"), Caller(fleet, "bob")
@@ -104,7 +105,8 @@ def test_the_page_shows_owners_and_their_days(fleet, tmp_path):
 def test_jobs_that_share_an_executor_are_charged_what_it_has_used(fleet):
     def used():
         stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in fleet.workers[0].executors())
-        return sum(int(stat[13]) + int(stat[14]) for stat in stats if stat[1] == "(millrace-exec)") / os.sysconf("SC_CLK_TCK")
+        ticks = sum(int(stat[13]) + int(stat[14]) for stat in stats if stat[1] == "(millrace-exec)")
+        return ticks / os.sysconf("SC_CLK_TCK")
     before = used()
     Caller(fleet, "eve")("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1_000_000}, "input": "{index}",
                                                 "array": "1-8"})

@@ -93,4 +93,5 @@ def test_the_log_has_schedules_and_looks_at_what_is_of_others(fleet):
     assert [(line["by"], line["error"]) for line in fleet.events("refused")] == [("ann", "not-found")]
     for method, below in ("POST", "/pause"), ("GET", ""), ("POST", "/resume"), ("DELETE", ""):
         call(fleet, "adam", method, path + below)
-    assert [line["act"] for line in fleet.events("schedule-changed", by="adam")] == ["make", "pause", "resume", "delete"]
+    acts = [line["act"] for line in fleet.events("schedule-changed", by="adam")]
+    assert acts == ["make", "pause", "resume", "delete"]

@@ -16,10 +16,11 @@ from harness import eventually, refused
 from people import Caller, KeyFile, sign_in
 from python_client import millrace
 
-LIMITS = {"rate": "rate=3/min", "race": "waiting=5", "again": "waiting=1", "many": "waiting=300", "deep": "waiting=1201",
-          "timed": "waiting=1", "uploads": "bytes=1M", "results": "bytes=100", "stuck": "waiting=1", "page": "rate=2/s",
-          "bulk": "rate=5/s:waiting=120", "map": "rate=15/s:waiting=4:bytes=600", "pipe": "rate=1/s", "away": "rate=9/s:waiting=9",
-          "arrays": "bytes=12M", "lost": "waiting=20"}
+LIMITS = {  # each test has an owner of its own
+    "rate": "rate=3/min", "race": "waiting=5", "again": "waiting=1", "many": "waiting=300", "deep": "waiting=1201",
+    "timed": "waiting=1", "uploads": "bytes=1M", "results": "bytes=100", "stuck": "waiting=1", "page": "rate=2/s",
+    "bulk": "rate=5/s:waiting=120", "map": "rate=15/s:waiting=4:bytes=600", "pipe": "rate=1/s",
+    "away": "rate=9/s:waiting=9", "arrays": "bytes=12M", "lost": "waiting=20"}
 WAITS = "/jobs/spin?seconds=0&delay=3000"
 WAITING = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
 SMALL = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}"}
@@ -32,7 +33,8 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
                *(keys.line(name, "submit", limits) for name, limits in LIMITS.items()))
     environments = keys.path.with_name("environments.json")
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
-    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
+                                MILLRACE_ENVIRONMENTS_FILE=environments)
     fleet.start_gateway()
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="hash,spin,run")
@@ -154,7 +156,8 @@ def test_uploads_programs_and_inputs_count_as_bytes(fleet):
 def test_results_count_until_they_are_deleted(fleet):
     ann, store = Caller(fleet, "results"), fleet.servers.store()
     ann.job()
-    for make_room in (lambda job: ann("DELETE", f"/jobs/{job}/result"), lambda _: ann("POST", "/jobs/forget?label=last"),
+    for make_room in (lambda job: ann("DELETE", f"/jobs/{job}/result"),
+                      lambda _: ann("POST", "/jobs/forget?label=last"),
                       lambda job: (store.delete(f"job:{job}"), store.zadd("quota:kept:results", {job: 1}))):  # expired
         job = ann.job(query="label=last")
         refused(ann("POST", WAITS), 429, "over-limit", "128 of 100")
@@ -187,7 +190,8 @@ def test_map_gets_through_all_three_limits(fleet, tmp_path):
     (tmp_path / "in").mkdir()
     for n in range(12):
         (tmp_path / "in" / str(n)).write_text(f"{n:0100}")
-    client(fleet, "map").run("map", "--patience", 0, "-k", "hash", "-p", "iterations=1", tmp_path / "in", tmp_path / "out")
+    client(fleet, "map").run("map", "--patience", 0, "-k", "hash", "-p", "iterations=1",
+                             tmp_path / "in", tmp_path / "out")
     assert len(list((tmp_path / "out").glob("[0-9]*"))) == 12 and fleet.events("refused", by="map")
     eventually(lambda: not fleet.servers.store().keys("quota:*:map"), what="map has deleted its results")
 
@@ -196,7 +200,8 @@ def test_what_comes_from_a_pipe_is_sent_again(fleet):
     data = os.urandom(200_000)
 
     def submit(_):
-        return client(fleet, "pipe").run("submit", "--patience", 0, "hash", "iterations=1", "-f", "-", input=data, text=False)
+        return client(fleet, "pipe").run("submit", "--patience", 0, "hash", "iterations=1", "-f", "-",
+                                         input=data, text=False)
     with ThreadPoolExecutor(3) as pool, millrace.Client(fleet.gateways[0].url, "key-of-pipe", patience=0) as python:
         runs = list(pool.map(submit, range(3)))
         waited = next(run for run in runs if b"429 over-limit" in run.stderr)

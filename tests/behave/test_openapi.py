@@ -103,7 +103,7 @@ def contract(fleet, document):
     contract = Contract(document)
     client = Client(fleet, contract)
     for part in (submits, many_jobs, jobs, acts, outputs, groups, schedules, callbacks, blobs, programs, dead_messages,
-                 the_fleet, the_page, bounds, other_sites, no_key, no_blobs, no_room, no_servers):
+                 the_fleet, the_page, bounds, other_sites, no_key, over_limit, no_blobs, no_room, no_servers):
         part(client)
     return contract
 
@@ -416,7 +416,7 @@ def the_fleet(client):
     assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
     with client("GET", "/events", 200, stream=True):
         pass
-    client("GET", "/accounts?period=2027-01&sender=ann", 200)
+    eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="her programs count")
     for path in "/accounts", "/audit", "/workers", "/history", "/events", "/openapi.json":
         client("GET", path, 400, query="no_such=1")
 
@@ -468,6 +468,15 @@ def no_key(client):
     locked = client.fleet.start_gateway(MILLRACE_API_KEY_FILE=client.fleet.keys)
     everywhere(client, 401, gateway=locked)
     client("POST", "/session", 200, gateway=locked, headers={"Authorization": "Bearer secret"})
+
+
+def over_limit(client):
+    keys = client.fleet.keys.with_name("limited")
+    keys.write_text(client.fleet.keys.read_text().strip() + ":admin:rate=1/min:waiting=1")
+    limited = {"gateway": client.fleet.start_gateway(MILLRACE_API_KEY_FILE=keys), "headers": SENDER}
+    client("POST", "/jobs", 200, json={"kind": "spin", "params": {"seconds": 0, "delay": 3000}, "array": "1-2"},
+           **limited)
+    everywhere(client, 429, **limited)
 
 
 def no_blobs(client):

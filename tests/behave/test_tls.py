@@ -3,6 +3,8 @@
 
 import contextlib
 import io
+import socket
+import ssl
 import urllib.parse
 
 import numpy
@@ -176,3 +178,15 @@ def test_a_file_that_cannot_be_used_ends_the_start(fleet):
     gateway = fleet.start_gateway(wait=False, MILLRACE_REDIS_URL="rediss://127.0.0.1",
                                   MILLRACE_TLS_CA_FILE="/no/such.pem")
     assert gateway.wait() != 0 and "MILLRACE_REDIS_URL: /no/such.pem: No such file" in gateway.log()
+
+
+@pytest.mark.parametrize("setting, scheme", [("MILLRACE_AMQP_URL", "amqps"), ("MILLRACE_REDIS_URL", "rediss")])
+def test_the_server_is_told_its_name(fleet, own, setting, scheme):
+    """Managed servers share an address, and choose the certificate by that."""
+    names, context = [], ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(own.path, own.key)
+    context.sni_callback = lambda _, name, __: names.append(name)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        fleet.start_gateway(wait=False, **{setting: f"{scheme}://localhost:{server.getsockname()[1]}"})
+        context.wrap_socket(server.accept()[0], server_side=True).close()
+    assert names == ["localhost"]
