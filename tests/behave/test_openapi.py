@@ -474,8 +474,9 @@ def over_limit(client):
     keys = client.fleet.keys.with_name("limited")
     keys.write_text(client.fleet.keys.read_text().strip() + ":admin:rate=1/min:waiting=1")
     limited = {"gateway": client.fleet.start_gateway(MILLRACE_API_KEY_FILE=keys), "headers": SENDER}
-    client("POST", "/jobs", 200, json={"kind": "spin", "params": {"seconds": 0, "delay": 3000}, "array": "1-2"},
-           **limited)
+    two = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}, "array": "1-2"}
+    second = client("POST", "/jobs", 200, json=two, **limited).text.splitlines()[1]
+    client.contract.validate({"$ref": "#/components/schemas/JobAnswer"}, json.loads(second))
     everywhere(client, 429, **limited)
 
 
