@@ -464,3 +464,23 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
     assert store.call("retry", jobs[0].id)[0] == "ok"  # a person may have it run all the same
     fail_for_good(store, jobs[0])
     assert counts(store, name) == {"failed": 2, "cancelled": 2}
+
+
+def test_a_join_whose_gateway_is_silent_is_taken_by_another_and_counts_once(store):
+    job = make_pending(store)
+    store.r.hset(f"job:{job.id}", mapping={"waits": "other", "result_of": "other"})
+    for _ in range(2):
+        store.r.zadd("joins", {job.id: store.now() - 1})
+        assert store.call("join", "take")[1] == job.id and store.call("join", "take") == "gone"
+    assert store.call("join", "done", job.id, "second", 5)[0] == "ok"
+    assert store.call("join", "done", job.id, "first", 5) == "gone" and store.record(job)["blobs"] == "second"
+
+
+def test_a_member_from_a_gateway_whose_clock_is_late_is_not_missing_in_the_order(store):
+    name = store.make_set()
+    job = Job(store, group=name)
+    job.created -= 30_000
+    store.create(job)
+    store.accept(job)
+    store.cancel(job)
+    assert store.call("group_order", name, "", 10, 0)[3::2] == [job.id]
