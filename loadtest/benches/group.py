@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A group of 1,000,000 tiny jobs (quick: 30,000) against groups of 1,000.
 
-Each is submitted by `millrace submit --array`, computed and downloaded in both orders: CPU of gateway and Redis for each
-job. Then single calls are timed, in turns. Memory is compared with that for a third of the jobs: a gateway keeps its changes
-of the last 5 s, so it grows for that long.
+Each is submitted by `millrace submit --array`, computed and downloaded in both orders: CPU of gateway and Redis for
+each job. Then single calls are timed, in turns. Memory is compared with that for a third of the jobs: a gateway
+keeps its changes of the last 5 s, so it grows for that long.
 """
 
 import contextlib
@@ -38,9 +38,10 @@ def run(report: Report, options: Any) -> None:
         report.measured("third", client_mb=_fill(rig, jobs // 3)[1], gateway_mb=_gateway_mb(rig))
         large = _measure(report, "large", rig, 1, jobs)
         for name, (method, path) in CALLS.items():
-            pairs = [[_call_ms(rig, method, path.format(group)) for group in (large, small)] for _ in range(CALL_REPEATS)]
-            report.ratio(f"{name}_ms", statistics.median(ms for ms, _ in pairs), statistics.median(ms for _, ms in pairs),
-                         at_most=COST)
+            pairs = [[_call_ms(rig, method, path.format(group)) for group in (large, small)]
+                     for _ in range(CALL_REPEATS)]
+            report.ratio(f"{name}_ms", statistics.median(ms for ms, _ in pairs),
+                         statistics.median(ms for _, ms in pairs), at_most=COST)
     for field in ("job_us", *(f"results_{order}_us" for order in ORDERS)):
         report.paired_ratio(field, "large", "small", field, at_most=COST)
     for field in ("client_mb", "gateway_mb") if jobs == JOBS else ("client_mb",):

@@ -165,7 +165,8 @@ def test_results_of_any_number_and_size_are_joined(fleet):
     total = fleet.submit("hash", iterations=1, result_of=f"{large},{group},{large}")
     assert fleet.wait_end(total)["state"] == "completed", fleet.job(total)
     edge, parts = fleet.result(large).content, b"".join(hashlib.sha512(b"%d" % i).digest() for i in range(1, 1201))
-    assert len(edge) > 1 << 20 and fleet.result(total).json()["value"] == hashlib.sha512(edge + parts + edge).hexdigest()
+    assert len(edge) > 1 << 20
+    assert fleet.result(total).json()["value"] == hashlib.sha512(edge + parts + edge).hexdigest()
 
     fleet.call("DELETE", f"/jobs/{first}/result")
     failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), first)

@@ -70,9 +70,11 @@ def test_without_files_it_runs_what_the_workers_have(fleet, here):
 
 def test_an_array_runs_a_program_for_each_number(fleet, here):
     def results(*line):
-        return [millrace(fleet, here, "result", "--wait", job) for job in millrace(fleet, here, "submit", *line).split()]
+        jobs = millrace(fleet, here, "submit", *line).split()
+        return [millrace(fleet, here, "result", "--wait", job) for job in jobs]
     (here / "square.sh").write_text("echo $(($1 * $1))")
-    assert results("--array", "2-4", "-w", "square.sh", "env=sh", "--", "sh", "square.sh", "{index}") == ["4\n", "9\n", "16\n"]
+    squares = results("--array", "2-4", "-w", "square.sh", "env=sh", "--", "sh", "square.sh", "{index}")
+    assert squares == ["4\n", "9\n", "16\n"]
     assert results("--array", "7-7", "--", "echo", "a&b {index}") == ["a&b 7\n"]
     assert results("--", "echo", "one") == results("--", "run", "arg=echo", "arg=one") == ["one\n"]
     millrace(fleet, here, "submit", "hash", "-w", "square.sh", status=2)

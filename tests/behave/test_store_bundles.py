@@ -93,7 +93,8 @@ def test_members_of_groups_move_together_and_count_once(store, order):
         assert (store.ttl("idem:a") == -1) == (store.state(jobs[0]) == "pending")
         store.audit()
     view = store.view(one)
-    assert (view["state"], view["accepted"], view["completed"]) == ("ended", 2, 2) and 0 < view["began"] <= view["finished"]
+    assert (view["state"], view["accepted"], view["completed"]) == ("ended", 2, 2)
+    assert 0 < view["began"] <= view["finished"]
     assert store.ends(one)[2] == [jobs[0].id, jobs[2].id] and store.ends(other)[2] == [jobs[1].id]
     assert store.ttl("idem:a") > YOUNG and store.stats()["jobs"]["completed"] == 4
 
