@@ -26,8 +26,9 @@ CROWDS: list[tuple[str, dict[str, float], int]] = [("spin", {"seconds": SHORTEST
 
 def start(rig: Rig, weights: tuple[int, ...] = (), log: str = "warn") -> None:
     keys, weight_of = pathlib.Path(rig.path) / "keys", dict(zip(OWNERS, weights, strict=False))
-    keys.write_text("".join(f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}:admin:weight={weight_of.get(owner, 1)}\n"
-                            for owner in OWNERS))
+    keys.write_text("".join(
+        f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}:admin:weight={weight_of.get(owner, 1)}\n"
+        for owner in OWNERS))
     rig.start_gateway(api_key_file=keys)
     rig.start_worker(SLOTS, kinds="spin,hash", log=log)
     time.sleep(LANES_SECONDS)
@@ -126,7 +127,7 @@ def cost(rig: Rig, senders: list[str], kind: str, params: dict[str, float], coun
 
 
 def crowd(report: Report, options: Options) -> None:
-    """The same calls, by one owner and by a thousand; each side has a fleet of its own, and a round that is not counted."""
+    """The same calls, by one owner and by a thousand; each side has its own fleet, and a round to warm it up."""
     for name, senders in ("one", OWNERS[:1] * len(OWNERS)), ("thousand", OWNERS):
         with Rig(QUEUE_TYPES[0]) as rig:
             start(rig)
@@ -136,7 +137,8 @@ def crowd(report: Report, options: Options) -> None:
                 for _ in range(options.rounds):
                     report.measured(f"{kind}-{name}", **cost(rig, senders, kind, params, count))
     for kind, _, _ in CROWDS:
-        report.paired_ratio(f"crowd-{kind}", f"{kind}-thousand", f"{kind}-one", "broker_and_worker", at_most=1 + CROWD_SHARE)
+        report.paired_ratio(f"crowd-{kind}", f"{kind}-thousand", f"{kind}-one", "broker_and_worker",
+                            at_most=1 + CROWD_SHARE)
 
 
 def run(report: Report, options: Options) -> None:

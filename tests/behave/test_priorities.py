@@ -65,5 +65,6 @@ def test_small_and_delayed_jobs_keep_their_priority(fleet):
     fleet.start_gateway()
     start_reader(fleet)
     normal = submit_many(fleet, None, 600, "hash", iterations=500_000)
-    completed(fleet, [submit(fleet, None, "hash", iterations=1, priority="high", **more) for more in ({}, {}, {"delay": 1})])
+    completed(fleet, [submit(fleet, None, "hash", iterations=1, priority="high", **more)
+                      for more in ({}, {}, {"delay": 1})])
     assert fleet.job(normal[-1])["state"] == "pending"

@@ -70,6 +70,7 @@ def test_a_job_of_several_cores_counts_as_many(make_fleet, servers, tmp_path):
     (tmp_path / "commands").write_text('{"nap": {"argv": ["/bin/sh", "-c", "sleep 0.3; echo"], "input": "none"}}')
     fleet = with_owners(make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands"), tmp_path)
     start_reader(fleet, 4)
-    refused(fleet.call("POST", "/jobs/command?command=nap&cores=3", **as_owner(fleet, "dave")), 400, "bad-parameter", "slots=2")
+    refused(fleet.call("POST", "/jobs/command?command=nap&cores=3", **as_owner(fleet, "dave")),
+            400, "bad-parameter", "slots=2")
     jobs = [submit(fleet, "dave", "command", command="nap", cores=cores) for cores in (2, 1, 2, 2)]
     assert most_at_once(completed(fleet, jobs)) == 1

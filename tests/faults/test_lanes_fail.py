@@ -62,7 +62,8 @@ def load(fleet):
     wait_for_lanes(fleet)
     fleet.call("POST", "/kinds/spin/pause")
     each = (("ann", "normal"), ("ann", "low"), ("carl", "high"), ("dave", "normal"))
-    jobs = [job for kind, params in (("spin", {"seconds": 0.1}), ("hash", {"iterations": 3000})) for owner, priority in each
+    jobs = [job for kind, params in (("spin", {"seconds": 0.1}), ("hash", {"iterations": 3000}))
+            for owner, priority in each
             for job in submit_many(fleet, owner, 8, kind, priority=priority, **params)]
     assert fleet.servers.store().hexists("lanes:spin", "owner:3")
     return jobs
