@@ -12,12 +12,14 @@
 #include "common/clock.h"
 
 #define DELETED_MS 86400000 /* for which a deletion is remembered, as in the store */
+#define READ_ALL_MS 10000   /* older gateways make, pause and delete schedules without noting a change */
 
 struct schedule_copy {
     struct gateway *gw;
     json_t         *all;       /* owned: id -> its fields as one text, or when it was seen deleted (mono ms) */
     char            since[24]; /* the last change that was read */
     int64_t         epoch;     /* of the store that has all of this copy */
+    int64_t         read_ms;   /* when all were last asked for (mono) */
     int             asked;     /* calls without an answer */
 };
 
@@ -84,6 +86,10 @@ void schedule_copy_update(struct schedule_copy *c)
         return;
     if (c->epoch != store_epoch(c->gw->store))
         restore(c);
+    if (mono_ms() - c->read_ms > READ_ALL_MS) {
+        c->read_ms = mono_ms();
+        strcpy(c->since, "0");
+    }
     c->asked++;
     store_schedule(c->gw->store, (const char *const[]){"changes", c->since, NULL}, on_changes, c);
 }

@@ -218,3 +218,14 @@ def test_schedules_come_back_when_redis_has_lost_its_data(fleet: Any) -> None:
         return active in listed and paused in listed and deleted not in listed
     eventually(is_restored)
     assert fleet.servers.store().zscore("schedules", active["id"]) < float("inf")
+
+
+def test_what_an_older_gateway_made_or_deleted_stays_so_when_redis_loses_its_data(fleet: Any) -> None:
+    """Such a gateway notes no changes."""
+    redis, deleted, new = fleet.servers.store(), made(fleet)["id"], str(uuid.uuid4())
+    change = redis.pipeline().rename(f"schedule:{deleted}", f"schedule:{new}")
+    change.zrem("schedules", deleted).zadd("schedules", {new: "inf"}).execute()
+    eventually(lambda: redis.zscore("schedule:changes", new), deadline=30)
+    redis.flushall()
+    eventually(lambda: redis.exists(f"schedule:{new}") and redis.zscore("schedule:changes", deleted))
+    eventually(lambda: not redis.exists(f"schedule:{deleted}"))
