@@ -123,6 +123,30 @@ def test_a_member_keeps_its_callback_and_ends_with_its_cancelled_group(store):
     assert store.r.zscore("callbacks", f"job:{calling.id}")
 
 
+def test_a_member_that_is_sent_again_keeps_its_place(store):
+    """Its gateway died before the confirm, and a worker has finished the next member meanwhile."""
+    group = store.make_set()
+    first, second = Job(store, group=group), Job(store, group=group)
+    second.created = first.created + 1
+    Bundle(store, first, second).create()
+    Bundle(store, second).finish()
+    first.created += 2
+    store.create(first)
+    Bundle(store, first).finish()
+    assert store.call("group_order", group, "", 10, 0)[3::2] == [first.id, second.id]
+
+
+def test_a_forgotten_job_that_is_sent_again_ends(store):
+    job = Job(store, group=store.make_set())
+    store.r.hset(f"job:{job.id}", "forgotten", 1)
+    bundle = Bundle(store, job)
+    assert bundle.finish()[0] == "g"
+    store.create(job)
+    bundle.accept()
+    store.r.hset(f"job:{job.id}", "watch", 1)
+    assert bundle.finish()[0] == "a" and states(store, job) == ["completed"]
+
+
 def test_a_bundle_that_comes_a_third_time_is_refused(store):
     assert [store.call("bundle", "begin", "one") for _ in range(2)] == ["ok", "refused"]
     assert store.call("bundle", "begin", "another") == "ok"

@@ -141,7 +141,7 @@ end
 local function finish_alone(key, id, created, max, born, result, verified, wins)
     local r = call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'forgotten')
     local state = r[1]
-    if r[8] or not state and not is_lost then
+    if not state and (r[8] or not is_lost) then
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then

@@ -38,7 +38,9 @@ no = others and rare().refuses_after(others)
 if no then
     return no
 end
-call('HSET', key, 'state', 'unconfirmed', 'kind', ARGV[3], 'created', ARGV[4], 'max', ARGV[6])
+-- A member that is sent again keeps its place in the order of its group: later ones may count already.
+local created = state and group and call('HGET', key, 'created') or ARGV[4]
+call('HSET', key, 'state', 'unconfirmed', 'kind', ARGV[3], 'created', created, 'max', ARGV[6])
 for i = 15, state and 0 or #ARGV do -- once: the pieces of two requests would not fit together
     call('HSET', key, 'params' .. (i - 15), ARGV[i])
 end
