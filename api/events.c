@@ -22,7 +22,6 @@
 #include "common/textfile.h"
 
 #define TICK_MS 200
-#define KEY_MS 5000    /* how often the key of a follower is checked again */
 #define QUIET_MS 15000 /* then something is sent that means nothing: proxies, and we, notice who has gone */
 #define READ_MAX 2000  /* states in one call of the store: a few ms of Redis' time */
 #define RING 4096      /* events, a power of two */
@@ -68,13 +67,12 @@ struct follower {
     uint64_t      number;                /* of the next event that he has to see */
     struct buf    text;                  /* owned: for him, of which `given` bytes were sent */
     size_t        given;
-    int64_t       spoke_ms;   /* mono: when he was last sent something */
-    unsigned      types;      /* that he wants */
-    uint64_t      snapshot;   /* the last one that he has seen */
-    int64_t       checked_ms; /* mono: when his key was last checked */
-    bool          is_over;    /* his key is no longer valid */
-    bool          is_idle;    /* his source waits to be woken */
-    bool          is_gone;    /* while ASKING */
+    int64_t       spoke_ms; /* mono: when he was last sent something */
+    unsigned      types;    /* that he wants */
+    uint64_t      snapshot; /* the last one that he has seen */
+    bool          is_over;  /* his key is no longer valid */
+    bool          is_idle;  /* his source waits to be woken */
+    bool          is_gone;  /* while ASKING */
 };
 
 struct followers {
@@ -206,20 +204,6 @@ static void collect(struct follower *f)
 
 static bool is_ending(const struct follower *f) { return f->is_over || f->set->is_stopped; }
 
-/* An answer that never ends must not outlast the key that asked for it, nor its role. */
-static void check_key(struct follower *f)
-{
-    const struct gateway *gw = f->set->gw;
-    struct caller         now;
-
-    if (!gw->auth || !f->request || mono_ms() - f->checked_ms < KEY_MS)
-        return;
-    f->checked_ms = mono_ms();
-    caller_find(f->request, gw->auth, gw->senders, &now);
-    f->is_over = !now.name || now.role != request_caller(f->request)->role;
-    caller_free(&now);
-}
-
 /* He sees what comes from now on, and knows where to go on if his connection breaks. */
 static void get_ready(struct follower *f, const char *last_id)
 {
@@ -337,7 +321,7 @@ static void on_tick(uv_timer_t *timer)
     unsigned          wanted = 0;
 
     for (struct follower *f = set->first; f; f = f->next) {
-        check_key(f);
+        f->is_over |= f->request && request_has_lost_key(f->request);
         wanted |= f->types;
     }
     if (!(wanted & JOB_STATES)) {
@@ -506,7 +490,7 @@ static void events_end(struct request *r)
     }
     f->request = r;
     f->only = access_only(request_caller(r)) ? xstrdup(access_only(request_caller(r))) : NULL;
-    f->spoke_ms = f->checked_ms = mono_ms();
+    f->spoke_ms = mono_ms();
     f->phase = f->types & JOB_STATES ? NEW : READY;
     request_set_state(r, f);
     join(gw->followers, f);

@@ -133,13 +133,16 @@ void http_stop(struct http *h);
 struct gateway      *request_gateway(const struct request *r);
 const struct route  *request_route(const struct request *r);
 const struct caller *request_caller(const struct request *r);
-const char          *request_segment(const struct request *r); /* text of the first "*", ids in small letters; or "" */
-const char          *request_header(const struct request *r, const char *name); /* NULL: absent */
-const char          *request_query(const struct request *r, const char *name);  /* NULL: absent */
-const char          *request_cookie(const struct request *r, const char *name); /* NULL: absent */
-int64_t request_body_length(const struct request *r); /* -1: not known, chunked or compressed; 0: no body */
-bool    request_is_answered(const struct request *r);
-bool    request_is_head(const struct request *r); /* HEAD, on a GET route */
+
+/* For a call that can last: whether its key has been removed since, has expired, or has another name or role. */
+bool        request_has_lost_key(struct request *r);
+const char *request_segment(const struct request *r); /* text of the first "*", ids in small letters; or "" */
+const char *request_header(const struct request *r, const char *name); /* NULL: absent */
+const char *request_query(const struct request *r, const char *name);  /* NULL: absent */
+const char *request_cookie(const struct request *r, const char *name); /* NULL: absent */
+int64_t     request_body_length(const struct request *r); /* -1: not known, chunked or compressed; 0: no body */
+bool        request_is_answered(const struct request *r);
+bool        request_is_head(const struct request *r); /* HEAD, on a GET route */
 
 /* The address of the client, as trusted proxies tell it. */
 #define PEER_BYTES ADDRESS_TEXT_BYTES

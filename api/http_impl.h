@@ -68,6 +68,7 @@ struct request {
     struct connection     *link;
     const struct route    *route;
     struct caller          caller;
+    int64_t                key_seen_ms; /* mono: when his key was last found again */
     bool                   is_head;
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */

@@ -101,6 +101,8 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
     struct listener *l = ctx;
 
     (void)offset;
+    if (l->request && request_has_lost_key(l->request))
+        return -1;
     if (l->given == l->text.len) {
         l->given = l->text.len = 0;
         if (l->is_broken || l->is_over || l->set->is_stopped)

@@ -10,12 +10,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "api/gateway.h"
 #include "api/http_impl.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/metrics.h"
 #include "common/text.h"
 
+#define KEY_MS 2000              /* how often the key of a long call is checked again */
 #define BLOCK_BYTES (128u << 10) /* of a streamed answer: what one client gets in one round of the loop */
 
 /* ---- counting ---------------------------------------------------------- */
@@ -241,6 +243,8 @@ static ssize_t on_read(void *ctx, uint64_t offset, char *out, size_t len)
         s->request->is_suspended = true;
         return 0;
     }
+    if (got < 0 && !s->request->http->certificate) /* MHD_USE_TURBO would keep the client waiting until the timeout */
+        shutdown(s->request->link->fd, SHUT_WR);
     return got > 0 ? (ssize_t)got : got ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
 }
 
@@ -250,6 +254,22 @@ static void on_read_end(void *ctx)
 
     s->source.close(s->source.ctx);
     free(s);
+}
+
+bool request_has_lost_key(struct request *r)
+{
+    const struct gateway *gw = request_gateway(r);
+    struct caller         now;
+    bool                  is_same;
+
+    if (!gw->auth || mono_ms() - r->key_seen_ms < KEY_MS)
+        return false;
+    caller_find(r, gw->auth, gw->senders, &now);
+    is_same = now.name && !strcmp(now.name, r->caller.name) && now.role == r->caller.role;
+    caller_free(&now);
+    if (is_same)
+        r->key_seen_ms = mono_ms();
+    return !is_same;
 }
 
 void request_go_on(struct request *r)

@@ -184,7 +184,8 @@ static void ask_result(struct results *s, const char *id)
 static void end_page(struct results *s, const struct store_reply *reply, bool must_wait)
 {
     s->asked--;
-    if (reply->answer != STORE_OK || (must_wait && s->gw->is_stopping)) {
+    if (reply->answer != STORE_OK || (must_wait && s->gw->is_stopping) ||
+        (s->request && request_has_lost_key(s->request))) {
         s->is_broken = true;
     } else if (must_wait && s->request) {
         s->asked = 1;

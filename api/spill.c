@@ -28,6 +28,7 @@ struct spill {
     struct gateway *gw;
     struct spill   *next, *before; /* of the gateway's */
     const char     *only;          /* borrowed: whose uploads it may look into; NULL: all */
+    struct buf      unproven;
     struct spilled *first, **end;
     size_t          count, sealing;
     enum err        err;
@@ -116,10 +117,12 @@ const struct blob_info *spill_info(const struct spill *s, size_t i, const char *
 
 void spill_set_head(struct spilled *b, const void *head) { memcpy(b->head, head, b->head_len); }
 
-/* A blob that is named as input begins its time anew: it must not be swept before the job is on record. */
 void spill_confine(struct spill *s, const char *owner) { s->only = owner; }
 
-enum err spill_peek(const struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+const char *spill_unproven(const struct spill *s) { return s->unproven.data; }
+
+/* A blob that is named as input begins its time anew: it must not be swept before the job is on record. */
+enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why)
 {
     struct gateway  *gw = s->gw;
@@ -132,6 +135,8 @@ enum err spill_peek(const struct spill *s, const char *name, void *bytes, size_t
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
     if (s->only && job_id_is_valid(name) && !blob_name_is_program(name) && !owned_id_is_of(s->only, name))
         return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
+    if (s->only && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
+        buf_printf(&s->unproven, "%.*s,", JOB_ID_BYTES - 1, name);
     e = blob_open(gw->blobs, name, &fd, &info, why);
     if (e)
         return e;
@@ -234,6 +239,7 @@ void spill_free(struct spill *s)
     if (s->next)
         s->next->before = s->before;
     *(s->before ? &s->before->next : &s->gw->spills) = s->next;
+    buf_free(&s->unproven);
     free(s);
 }
 

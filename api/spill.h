@@ -40,8 +40,12 @@ void spill_set_head(struct spilled *b, const void *head);
  * is in it. owner: borrowed while s lives; NULL: of all. */
 void spill_confine(struct spill *s, const char *owner);
 
+/* The name of a result does not tell its owner. These are the jobs whose results a confined spill_peek was asked for,
+ * each with a comma; borrowed, NULL: none. Nothing of what it found may be told before they are known to be his. */
+const char *spill_unproven(const struct spill *s);
+
 /* As the peek of struct blobs_face. */
-enum err spill_peek(const struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why) MUST_CHECK;
 
 /* The blobs in the order in which they were begun; info is valid once they are sealed. */

@@ -62,6 +62,7 @@ struct submit {
     const struct order     *order;               /* of one of many, borrowed while it is read; NULL: the call has one */
     bool                    is_order;            /* it is one of many, and freed when it has been told */
     struct denial          *first_denial;        /* of its order */
+    struct fault           *withheld;            /* owned: told only if the results that it names are his */
     bool                    is_admitted;         /* it has room within the limits of its key, under the id of msg */
     bool                    is_named;            /* its id follows from its key */
     submit_fn              *told;                /* hears once what became of it */
@@ -458,7 +459,9 @@ static void on_usable(void *ctx, enum store_answer answer)
 {
     struct submit *s = ctx;
 
-    if (answer == STORE_OK)
+    if (answer == STORE_OK && s->withheld)
+        submit_fail(s, s->withheld->err, s->withheld->detail);
+    else if (answer == STORE_OK)
         create_or_reuse(s);
     else if (answer == STORE_GONE)
         submit_fail(s, ERR_NO_BLOB, "a blob that is to be input does not exist");
@@ -536,6 +539,17 @@ static void on_served(void *ctx)
         take_in(s);
 }
 
+/* What is wrong with a result as input tells something of it, such as its shape. */
+static void refuse_input(struct submit *s, enum err e, const struct fault *why)
+{
+    if (!spill_unproven(s->spill)) {
+        submit_fail(s, e, why->detail);
+        return;
+    }
+    s->withheld = xmemdup(why, sizeof *why);
+    access_use_ends(s->gw, &s->caller, spill_unproven(s->spill), on_usable, s);
+}
+
 /* All of the input is there. */
 static void submit_whole(struct submit *s)
 {
@@ -545,7 +559,7 @@ static void submit_whole(struct submit *s)
     if (!e)
         e = make_message(s, &why);
     if (e)
-        submit_fail(s, e, why.detail);
+        refuse_input(s, e, &why);
     else if (s->msg->options[JOB_OPTION_cores] || s->msg->options[JOB_OPTION_memory])
         served_ask(s->gw->served, on_served, s);
     else
@@ -573,6 +587,7 @@ static void submit_free(struct submit *s)
     msg_free(s->msg);
     wishes_free(&s->options);
     caller_free(&s->caller);
+    free(s->withheld);
     free(s);
 }
 
@@ -840,6 +855,8 @@ enum err submit_check(struct request *r, const struct order *order, struct fault
     e = read_order(s, why);
     if (!e)
         e = finish_input(s, why);
+    if (spill_unproven(s->spill)) /* whether it is his, and what is wrong with it, is told when the job is made */
+        e = ERR_OK;
     spill_drop(s->spill);
     submit_free(s);
     return e;
@@ -861,7 +878,10 @@ static void submit_read(struct submit *s, const struct order *order)
 
 void submit_order(struct request *r, const struct order *order, submit_fn *fn, void *ctx)
 {
-    submit_read(submit_new(request_gateway(r), r, request_caller(r), fn, ctx), order);
+    if (request_has_lost_key(r))
+        fn(ctx, &(struct outcome){.err = ERR_KEY, .detail = "the key of this call was removed or changed meanwhile"});
+    else
+        submit_read(submit_new(request_gateway(r), r, request_caller(r), fn, ctx), order);
 }
 
 void submit_for(struct gateway *gw, const char *sender, const struct order *order, submit_fn *fn, void *ctx)

@@ -5,6 +5,7 @@ import datetime
 import hashlib
 
 import pytest
+import requests
 
 from harness import eventually, refused
 from people import KeyFile
@@ -41,6 +42,29 @@ def test_a_new_file_counts_without_a_restart(fleet, keys):
     refused(fleet.call("GET", "/stats", headers=cookie), 401, "no-key")
     assert call(fleet, "bob").status_code == 200
     refused(call(fleet, "adam", path="/workers"), 403, "not-allowed", "submit")
+
+
+def test_long_calls_end_with_their_key(fleet, keys):
+    group = call(fleet, "ann", "POST", "/groups").json()["id"]
+    job = call(fleet, "ann", "POST", f"/jobs/spin?seconds=0&group={group}").json()["id"]
+    paths = f"/jobs/{job}/output", f"/groups/{group}/results"
+    stays = call(fleet, "adam", path=f"{paths[1]}?follow=1", stream=True)
+    line = b'{"kind":"spin","params":{"seconds":0}}\n'
+
+    def lines():
+        yield line
+        eventually(lambda: len(fleet.events("job-accepted")) == 2, what="the first line is accepted")
+        streams = [call(fleet, "ann", path=f"{path}?follow=1", stream=True) for path in paths]
+        read_again(fleet, keys, keys.line("adam"))
+        for stream in streams:
+            with pytest.raises(requests.exceptions.ChunkedEncodingError):
+                list(stream.iter_content())
+        yield line
+
+    first, second = call(fleet, "ann", "POST", "/jobs", data=lines()).text.splitlines()[:2]
+    assert '"id"' in first and "no-key" in second
+    call(fleet, "adam", "DELETE", f"/groups/{group}")
+    assert job in stays.text
 
 
 def test_a_broken_file_keeps_the_old_keys(fleet, keys):

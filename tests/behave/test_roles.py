@@ -200,6 +200,15 @@ def test_jobs_use_no_groups_and_blobs_of_others(ann, bob):
     assert large.status_code == 202, large.text
 
 
+def test_no_answer_tells_of_the_result_of_another(people, ann, bob):
+    job = ann.job()
+    assert people["wim"]("PUT", f"/blobs/{job}-1", data=bytes(80)).status_code == 201
+    there, missing = ({"A": {"blob": f"{job}-{fence}"}, "B": [[1]]} for fence in (1, 2))
+    assert "NumPy" in ann("POST", "/jobs/matrix", json=there).text
+    for operands in there, missing:
+        refused(bob("POST", "/jobs/matrix", json=operands), 422, "no-blob", "a blob that is to be input")
+
+
 def test_each_owner_has_idempotency_keys_of_his_own(people, ann, bob):
     def submit(caller, data=b"x", key="monday"):
         return caller("PUT", "/enqueue?iterations=1", data=data, headers={"Idempotency-Key": key})
