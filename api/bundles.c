@@ -18,7 +18,7 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 
-#define PENDING_MAX 2    /* messages of a kind and lane without a confirm, beyond which jobs wait for each other */
+#define PENDING_MAX 1    /* messages of a kind and lane without a confirm, beyond which jobs wait for each other */
 #define WORK_US_MAX 5000 /* of all jobs of a bundle, by their kind's own reckoning */
 #define LOOK_MS 1000
 #define KNOWN_MS 3000 /* what was heard before is not relied on */

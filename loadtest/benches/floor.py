@@ -33,7 +33,8 @@ def idle(rig, jobs):
 
 def purge(rig):
     """Empties the product's work queues, so that every round meets the same broker."""
-    drive.run("floor_broker", "--mode", "purge", "--url", rig.amqp_url, "millrace.matrix", "millrace.hash")
+    drive.run("floor_broker", "--mode", "purge", "--url", rig.amqp_url,
+              *(f"millrace.{kind}{more}" for kind in ("matrix", "hash") for more in ("", ".bundles")))
 
 
 def _drive(rig, *options):

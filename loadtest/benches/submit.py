@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """How many jobs a gateway accepts, against publishing the same messages without a gateway.
 
-No workers. Floor and product take turns on the same servers: a C client with
+Nothing is computed: the kinds are paused. A worker is there, since small jobs travel
+together only then. Floor and product take turns on the same servers: a C client with
 64 confirms outstanding, then wrk with 64 keep-alive connections. Load
 generator, gateway, broker and Redis share the machine's cores, as the floor's
 client and its broker do.
@@ -19,6 +20,9 @@ def run(report, options):
     for queue_type in options.queue_types(QUEUE_TYPES):
         with Rig(queue_type) as rig:
             rig.start_gateway()
+            for _, what, _ in SIZES:
+                rig.call("POST", f"/kinds/{what}/pause")
+            rig.start_worker(floor.SLOTS)
             for _, what, _ in SIZES:
                 drive.wrk(rig.port, what, 1, measure.CpuMeter({}))  # to warm up
             for _ in range(options.rounds):
