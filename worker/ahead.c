@@ -43,6 +43,8 @@ enum step ahead_take_over(struct slot *s)
     struct ahead *a = &s->ahead;
 
     consumers_taken(s->worker, a->delivery->channel);
+    if (a->is_ackable)
+        consumers_adopt(s, a->delivery->channel);
     s->delivery = a->delivery;
     s->is_ackable = a->is_ackable;
     s->is_detached = !a->is_ackable;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* consume.c - puts consumers on channels and moves them between the kinds, and the lanes of a kind (lanes.c).
  *
- * With one queue a consumer stays where it is and nothing here costs anything.
+ * With one queue a consumer stays where it is.
  * With more, the broker is asked how much waits (25 ms apart after a find,
  * then up to 250 ms) as long as there is a kind that no idle slot covers, and
  * consume_pick.c decides. A consumer that moves is cancelled before the ack of
@@ -17,6 +17,7 @@
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
+#define CHECK_MS 4000  /* also without a choice: by the depths a consumer is found that the broker has forgotten */
 #define SILENT_MS 5000 /* a queue that does not say its length for so long may have nobody to serve it */
 
 /* ---- what is known ------------------------------------------------------------ */
@@ -90,6 +91,14 @@ static void on_poll(uv_timer_t *timer)
     broker_ask_depths(w->broker);
     poll_in(w, w->poll_ms);
     w->poll_ms = w->poll_ms * 2 < POLL_CAP_MS ? w->poll_ms * 2 : POLL_CAP_MS;
+}
+
+void consumers_tick(struct worker *w, int64_t now_ms)
+{
+    if (now_ms < w->check_ms || w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) || is_all_busy(w))
+        return;
+    w->check_ms = now_ms + CHECK_MS;
+    broker_ask_depths(w->broker);
 }
 
 static void poll_soon(struct worker *w)
@@ -168,6 +177,24 @@ void consumers_taken(struct worker *w, int channel)
     }
     if (!uv_is_active((uv_handle_t *)&w->poll_timer))
         poll_soon(w);
+}
+
+void consumers_adopt(struct slot *s, int channel)
+{
+    struct worker   *w = s->worker;
+    struct slot     *other = channel < w->slot_count ? w->channels[channel].slot : s;
+    struct delivery *waiting = other->waiting;
+
+    if (other == s)
+        return;
+    other->channel = s->channel;
+    other->channel->slot = other;
+    other->waiting = s->waiting;
+    other->waiting_ms = s->waiting_ms;
+    s->channel = &w->channels[channel];
+    s->channel->slot = s;
+    s->waiting = waiting;
+    consumers_slot(other);
 }
 
 void consumers_after(struct slot *s)

@@ -259,6 +259,7 @@ static void on_held_long(uv_timer_t *timer)
     int64_t        before_ms = mono_ms() - HOLD_MS;
     bool           is_late = false, has_free = false;
 
+    hands_deal(w);
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
         has_free = has_free || s->step == STEP_FREE;
         is_late = is_late || (s->waiting && s->waiting_ms <= before_ms);

@@ -181,6 +181,7 @@ static void on_tick(uv_timer_t *timer)
         said_tick(s, now_ms);
     }
     bundles_tick(w, now_ms);
+    consumers_tick(w, now_ms);
     hands_tick(w);
     successor_tick(w);
     beat_tick(w, now_ms);

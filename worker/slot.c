@@ -453,8 +453,7 @@ static struct slot *find_owner(const struct worker *w, const struct delivery *d)
     return NULL;
 }
 
-/* The owner gets the message back. Where it came by the channel of another slot, the two exchange theirs: that slot is
- * free for other messages. */
+/* The owner gets the message back. */
 static void rebind(struct slot *owner, struct delivery *taken)
 {
     struct worker *w = owner->worker;
@@ -466,16 +465,7 @@ static void rebind(struct slot *owner, struct delivery *taken)
     owner->delivery->channel = taken->channel;
     owner->is_ackable = true;
     owner->is_detached = false;
-    if (taken->channel < w->slot_count) {
-        struct channel *channel = &w->channels[taken->channel];
-        struct slot    *s = channel->slot;
-
-        s->channel = owner->channel;
-        s->channel->slot = s;
-        owner->channel = channel;
-        channel->slot = owner;
-        consumers_slot(s);
-    }
+    consumers_adopt(owner, taken->channel);
     delivery_free(taken);
     if (attempt_is_at_work(owner))
         attempt_renew(owner, mono_ms());
@@ -504,6 +494,7 @@ void slot_deliver(struct slot *s, struct delivery *taken)
         return;
     }
     consumers_taken(w, taken->channel);
+    consumers_adopt(s, taken->channel);
     s->delivery = taken;
     s->charged_ms = mono_ms();
     s->is_ackable = true;

@@ -264,6 +264,7 @@ struct worker {
     int64_t              held_ms[KIND_COUNT];  /* mono: the last step of a message; beat.c */
     uv_timer_t           poll_timer;
     int64_t              poll_ms;
+    int64_t              check_ms; /* mono: the depths are asked for then at the latest */
     uv_timer_t           tick_timer;
     uv_prepare_t         turn; /* of the loop */
     uv_timer_t           memory_timer;
@@ -398,9 +399,13 @@ void consumers_open(struct worker *w);
 void consumers_slot(struct slot *s); /* puts a consumer on a free slot's idle channel, if it may have one */
 void consumers_taken(struct worker *w, int channel); /* it brought a message */
 void consumers_after(struct slot *s);                /* just before its ack: maybe another kind is next */
+/* The slot has a message of this channel. If that is of another slot, the two exchange theirs: it brings nothing more
+ * before the ack, and the other slot would idle for as long as the job runs. */
+void consumers_adopt(struct slot *s, int channel);
 /* No such executor for now: no consumer for what it computes. */
 void consumers_suspend(struct slot *s, const struct child *c);
 void consumers_put_back(struct slot *s); /* what waits beside it; no other comes before it is free */
+void consumers_tick(struct worker *w, int64_t now_ms);
 void consumers_stop(struct worker *w);
 void consumers_look(struct worker *w); /* there may be more to choose from: asks how much waits where */
 void consumers_on_up(void *ctx, bool is_up);

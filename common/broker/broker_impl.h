@@ -226,6 +226,9 @@ enum chan_state {
 struct chan {
     enum chan_state  state;
     uint64_t         generation;
+    uint64_t         consumers;  /* that it has had */
+    uint64_t         held_tag;   /* of what the present one has not acked; 0: nothing */
+    int64_t          starved_ms; /* since when it gets nothing though messages wait; 0: that is not so */
     int              queue;
     bool             is_announced; /* the loop was told that it is ready */
     bool             is_cancelled; /* while STOPPING: the broker was first */
@@ -431,6 +434,7 @@ void    consume_end(struct broker *b, int channel);
 void    consume_ack(struct broker *b, const struct delivery *d);
 void    consume_nack(struct broker *b, const struct delivery *d, bool requeue);
 void    consume_on_time(struct conn *c);
+void    consume_on_depths(struct conn *c, const int64_t *ready);
 int64_t consume_wake_ms(const struct broker *b);
 
 /* browse.c */

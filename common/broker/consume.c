@@ -18,6 +18,7 @@
 #include "common/log.h"
 
 #define REOPEN_MS 1000 /* pause when a channel was closed twice within this time */
+#define STARVED_MS 3000
 #define TAG_BYTES 48
 #define ROOM_PREFETCH 256 /* what comes back is sent on at once, or within a second */
 
@@ -25,10 +26,16 @@ static struct conn *conn_of(struct broker *b) { return &b->conns[CONN_CONSUME]; 
 
 static int number_of(const struct broker *b, const struct chan *ch) { return (int)(ch - b->consumer.chans); }
 
-/* Our own tags, so that a cancel may follow a consume without its answer. */
+static bool is_room(const struct broker *b, const struct chan *ch)
+{
+    return b->config.has_room && number_of(b, ch) == b->config.channels - 1;
+}
+
+/* Our own tags, so that a cancel may follow a consume without its answer. None is used twice: a quorum queue would
+ * count against the new consumer what the old one has not acked. */
 static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, char out[TAG_BYTES])
 {
-    snprintf(out, TAG_BYTES, "slot-%d-%llu", number_of(b, ch), (unsigned long long)ch->generation);
+    snprintf(out, TAG_BYTES, "slot-%d-%llu", number_of(b, ch), (unsigned long long)ch->consumers);
     return bytes_of(out);
 }
 
@@ -54,8 +61,7 @@ static void open_chan(struct conn *c, struct chan *ch)
 {
     amqp_channel_open_t open = {.out_of_band = amqp_empty_bytes};
     int                 channel = number_of(c->b, ch) + 1;
-    bool                is_room = c->b->config.has_room && channel == c->b->config.channels;
-    amqp_basic_qos_t    qos = {.prefetch_count = is_room ? ROOM_PREFETCH : 1};
+    amqp_basic_qos_t    qos = {.prefetch_count = is_room(c->b, ch) ? ROOM_PREFETCH : 1};
 
     ch->state = CHAN_OPENING;
     ch->generation = ++c->b->consumer.generation;
@@ -131,6 +137,8 @@ static void on_deliver(struct conn *c, struct chan *ch, uint64_t tag, bool is_ag
     d->kind = ch->queue % c->b->config.kind_count;
     d->is_again = is_again;
     ch->content = d;
+    ch->held_tag = tag;
+    ch->starved_ms = 0;
 }
 
 /* got: NULL, the queue was empty. */
@@ -252,7 +260,10 @@ void consume_on_method(struct conn *c, const struct frame *f)
 
     if (!ch)
         return;
-    if (f->method == AMQP_BASIC_DELIVER_METHOD) {
+    if (ch->state == CHAN_CLOSED && f->method != AMQP_CHANNEL_CLOSE_METHOD) { /* by us */
+        if (f->method == AMQP_CHANNEL_CLOSE_OK_METHOD)
+            open_chan(c, ch);
+    } else if (f->method == AMQP_BASIC_DELIVER_METHOD) {
         const amqp_basic_deliver_t *deliver = f->decoded;
 
         on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);
@@ -279,6 +290,27 @@ void consume_on_method(struct conn *c, const struct frame *f)
     }
 }
 
+/* When a quorum queue is deleted and at once declared again, RabbitMQ 3.10 may neither cancel its consumers nor serve
+ * them. So one that has nothing while messages wait gets a new channel. */
+void consume_on_depths(struct conn *c, const int64_t *ready)
+{
+    amqp_channel_close_t close = {.reply_code = AMQP_REPLY_SUCCESS};
+    struct broker       *b = c->b;
+
+    for (struct chan *ch = b->consumer.chans; ch < b->consumer.chans + b->config.channels; ch++) {
+        if (ch->state != CHAN_CONSUMING || ch->held_tag || is_room(b, ch) || ready[ch->queue] <= 0) {
+            ch->starved_ms = 0;
+        } else if (!ch->starved_ms) {
+            ch->starved_ms = b->now_ms;
+        } else if (b->now_ms - ch->starved_ms >= STARVED_MS) {
+            log_event(EVENT_BROKER_CONSUMER_STARVED, LOG_INT("channel", number_of(b, ch)),
+                      LOG_TEXT("kind", b->config.kinds[ch->queue % b->config.kind_count]));
+            frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_CHANNEL_CLOSE_METHOD, &close);
+            lose(b, ch);
+        }
+    }
+}
+
 void consume_on_time(struct conn *c)
 {
     for (int i = 0; i < c->b->config.channels && c->state == CONN_OPEN && c->is_up; i++)
@@ -302,11 +334,15 @@ void consume_begin(struct broker *b, int channel, int queue)
 {
     struct chan         *ch = &b->consumer.chans[channel];
     char                 name[QUEUE_NAME_BYTES], tag[TAG_BYTES];
-    amqp_basic_consume_t consume = {.consumer_tag = consumer_tag(b, ch, tag)};
+    amqp_basic_consume_t consume = {0};
 
     if (ch->state != CHAN_IDLE)
         return; /* it was lost, and the caller will hear so in this turn */
     topology_queue_name(b, queue, name);
+    ch->consumers++;
+    ch->held_tag = 0;
+    ch->starved_ms = 0;
+    consume.consumer_tag = consumer_tag(b, ch, tag);
     consume.queue = bytes_of(name);
     ch->queue = queue;
     ch->state = CHAN_STARTING;
@@ -339,26 +375,24 @@ void consume_end(struct broker *b, int channel)
     frames_method(conn_of(b), channel + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
 }
 
-/* Whether the channel that delivered d is still there. */
-static bool is_current(const struct broker *b, const struct delivery *d)
+/* Nothing is sent if the channel that delivered d is gone. */
+static void settle(struct broker *b, const struct delivery *d, amqp_method_number_t method, void *decoded)
 {
-    const struct chan *ch = &b->consumer.chans[d->channel];
+    struct chan *ch = &b->consumer.chans[d->channel];
 
-    return d->generation == ch->generation && ch->state != CHAN_CLOSED && ch->state != CHAN_OPENING;
+    if (d->generation != ch->generation || ch->state == CHAN_CLOSED || ch->state == CHAN_OPENING)
+        return;
+    if (d->tag == ch->held_tag)
+        ch->held_tag = 0;
+    frames_method(conn_of(b), d->channel + 1, method, decoded);
 }
 
 void consume_ack(struct broker *b, const struct delivery *d)
 {
-    amqp_basic_ack_t ack = {.delivery_tag = d->tag};
-
-    if (is_current(b, d))
-        frames_method(conn_of(b), d->channel + 1, AMQP_BASIC_ACK_METHOD, &ack);
+    settle(b, d, AMQP_BASIC_ACK_METHOD, &(amqp_basic_ack_t){.delivery_tag = d->tag});
 }
 
 void consume_nack(struct broker *b, const struct delivery *d, bool requeue)
 {
-    amqp_basic_nack_t nack = {.delivery_tag = d->tag, .requeue = requeue};
-
-    if (is_current(b, d))
-        frames_method(conn_of(b), d->channel + 1, AMQP_BASIC_NACK_METHOD, &nack);
+    settle(b, d, AMQP_BASIC_NACK_METHOD, &(amqp_basic_nack_t){.delivery_tag = d->tag, .requeue = requeue});
 }

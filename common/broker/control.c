@@ -103,6 +103,7 @@ static bool take_depth(struct conn *c, int64_t ready)
     k->ready[k->queues.numbers[k->answered++]] = ready;
     if (k->answered < k->queues.count)
         return false;
+    consume_on_depths(c, k->ready);
     n = note_new(NOTE_DEPTHS, 0);
     n->ready = k->ready;
     k->ready = NULL;

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker has the next short job at hand, and keeps none from anybody while its slots run long ones."""
 
+import json
+
 from harness import eventually
 
 
@@ -50,3 +52,19 @@ def test_a_bundle_has_its_turn_between_long_jobs(fleet):
         return [sum(small["created"] < fleet.job(job).get("started", "") < small["finished"] for job in long)]
     assert max(eventually(passed_by, deadline=60)[0] for _ in range(5)) < 8
     assert fleet.job(long[-1])["state"] == "pending"
+
+
+def test_no_slot_idles_behind_a_message_that_another_has_taken(fleet):
+    """Among short jobs a slot takes what came to the other's channel; here that is a long job."""
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_SLOTS=2)
+    short = {"kind": "hash", "params": {"iterations": 3000}, "array": "1-300"}
+    for _ in range(5):
+        assert fleet.call("POST", "/jobs", data=json.dumps(short) + "\n").ok
+        long = []
+        for _ in range(2):
+            long.append(fleet.submit("spin", seconds=600))
+            fleet.wait_state(long[-1], "in-progress")
+            eventually(lambda: not fleet.stats()["jobs"]["pending"], deadline=30)
+        for job in long:
+            fleet.call("DELETE", f"/jobs/{job}")

@@ -161,6 +161,22 @@ def test_a_deleted_queue_loses_no_job_that_is_held(servers, fleet):
     assert fleet.wait_end(fleet.submit("spin", seconds=0))["state"] == "completed"
 
 
+def test_a_queue_that_is_made_anew_is_served(servers, fleet):
+    """Whether the broker tells the consumers is a race: the other worker declares the queue as soon as it is told."""
+    fleet.start_gateway()
+    for _ in range(2):
+        fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
+    for _ in range(4):
+        with servers.amqp() as connection:
+            connection.channel().queue_delete("millrace.spin")
+        jobs = [fleet.submit("spin", seconds=600) for _ in range(4)]
+        for job in jobs:
+            fleet.wait_state(job, "in-progress", deadline=60)
+        for job in jobs:
+            fleet.call("DELETE", f"/jobs/{job}")
+        eventually(lambda: not any(one["busy"] for one in fleet.call("GET", "/workers").json()["workers"]))
+
+
 def test_an_unroutable_publish_goes_to_the_outbox(servers, make_fleet):
     fleet = make_fleet(servers)
     fleet.start_gateway()
