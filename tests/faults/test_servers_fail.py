@@ -162,19 +162,19 @@ def test_a_deleted_queue_loses_no_job_that_is_held(servers, fleet):
 
 
 def test_a_queue_that_is_made_anew_is_served(servers, fleet):
-    """Whether the broker tells the consumers is a race: the other worker declares the queue as soon as it is told."""
+    """RabbitMQ 3.10 keeps the old consumer, sets a message aside for it, and delivers nothing."""
     fleet.start_gateway()
-    for _ in range(2):
-        fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
-    for _ in range(4):
-        with servers.amqp() as connection:
-            connection.channel().queue_delete("millrace.spin")
-        jobs = [fleet.submit("spin", seconds=600) for _ in range(4)]
-        for job in jobs:
-            fleet.wait_state(job, "in-progress", deadline=60)
-        for job in jobs:
-            fleet.call("DELETE", f"/jobs/{job}")
-        eventually(lambda: not any(one["busy"] for one in fleet.call("GET", "/workers").json()["workers"]))
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_KINDS="spin")
+    fleet.wait_end(fleet.submit("spin", seconds=0.1))
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        channel.queue_delete("millrace.spin")
+        channel.queue_declare("millrace.spin", durable=True, arguments={
+            "x-queue-type": "quorum", "x-consumer-timeout": 604_800_000, "x-delivery-limit": 100_000,
+            "x-overflow": "reject-publish", "x-dead-letter-strategy": "at-least-once", "x-dead-letter-exchange": "",
+            "x-dead-letter-routing-key": "millrace.dead"})
+    for job in [fleet.submit("spin", seconds=0.1) for _ in range(3)]:
+        assert fleet.wait_end(job, 60)["state"] == "completed"
 
 
 def test_an_unroutable_publish_goes_to_the_outbox(servers, make_fleet):
