@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """How many jobs a gateway accepts, against publishing the same messages without a gateway.
 
-Nothing is computed: the kinds are paused. A worker is there, since small jobs travel
-together only then. Floor and product take turns on the same servers: a C client with
+Nothing is computed: small jobs travel together only while a worker is there, so there is
+one, whose slot has a job that stands still.
+Floor and product take turns on the same servers: a C client with
 64 confirms outstanding, then wrk with 64 keep-alive connections. Load
 generator, gateway, broker and Redis share the machine's cores, as the floor's
 client and its broker do.
 """
+
+import os
+import signal
 
 import drive
 import measure
@@ -20,9 +24,7 @@ def run(report, options):
     for queue_type in options.queue_types(QUEUE_TYPES):
         with Rig(queue_type) as rig:
             rig.start_gateway()
-            for _, what, _ in SIZES:
-                rig.call("POST", f"/kinds/{what}/pause")
-            rig.start_worker(floor.SLOTS)
+            _start_busy_worker(rig)
             for _, what, _ in SIZES:
                 drive.wrk(rig.port, what, 1, measure.CpuMeter({}))  # to warm up
             for _ in range(options.rounds):
@@ -30,6 +32,12 @@ def run(report, options):
                     _round(report, rig, options, *size)
         for name, _, _ in SIZES:
             _judge(report, queue_type, name)
+
+
+def _start_busy_worker(rig):
+    [executor] = measure.children(rig.start_worker(1, grace_seconds=0).pid)
+    rig.call("GET", f"/jobs/{rig.submit('POST', '/jobs/spin?seconds=600', '')}?wait=2")
+    os.kill(executor, signal.SIGSTOP)
 
 
 def _round(report, rig, options, name, what, size):

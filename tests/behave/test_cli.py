@@ -379,8 +379,8 @@ def test_a_gateway_that_is_away_is_exit_status_4(tmp_path):
     assert 0.3 < time.monotonic() - start < 5
 
 
-def test_a_gateway_that_comes_back_in_time_was_never_missed(make_fleet, servers):
-    fleet = make_fleet(servers)
+def test_a_gateway_that_comes_back_in_time_was_never_missed(make_fleet, fleet):
+    fleet = make_fleet(fleet.servers)
     gateway = fleet.start_gateway()
     client = Client(gateway.url)
     gateway.kill9()
