@@ -283,6 +283,17 @@ static bool may_reuse(const struct submit *s)
     return value && strcmp(value, "0") != 0;
 }
 
+/* Jobs that differ in these have other inputs, or another fate. */
+static void add_what_it_waits_for(struct buf *out, const struct msg *m)
+{
+    static const int waits[] = {JOB_OPTION_result_of, JOB_OPTION_after, JOB_OPTION_after_any, JOB_OPTION_delay,
+                                JOB_OPTION_not_before};
+
+    for (size_t i = 0; i < sizeof waits / sizeof *waits; i++)
+        if (m->options[waits[i]])
+            buf_printf(out, "%s=%s\n", job_options[waits[i]].name, m->options[waits[i]]);
+}
+
 /* What a repeated request must agree in, and with reuse no more than what the result depends on. The blobs that came
  * with this one have names of their own each time: their checksums stand for them. Blobs that it only named are what
  * they are called. */
@@ -294,10 +305,12 @@ static void fill_digest(struct submit *s)
     struct buf  options = {0};
     const char *whose = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 
-    if (may_reuse(s))
+    if (may_reuse(s)) {
         buf_append(&options, whose, strlen(whose) + 1); /* not the results of others, or of their programs */
-    else if (job_options_pack(&options, m->options))
+        add_what_it_waits_for(&options, m);
+    } else if (job_options_pack(&options, m->options)) {
         buf_append(&options, "", 1);
+    }
 
     for (size_t i = 0; i < spill_count(s->spill); i++) {
         const struct blob_info *info = spill_info(s->spill, i, &name);

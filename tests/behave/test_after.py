@@ -177,6 +177,25 @@ def test_results_of_any_number_and_size_are_joined(fleet):
     failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{large}"), "cannot be joined")
 
 
+def test_reuse_heeds_whose_results_are_the_input(fleet):
+    for text in (b"one", b"two"):
+        first = fleet.submit("hash", text, iterations=1)
+        job = fleet.submit("hash", iterations=1, result_of=first, reuse=1)
+        fleet.wait_end(job)
+        assert fleet.result(job).json()["value"] == hashlib.sha512(hashlib.sha512(text).digest()).hexdigest()
+        assert fleet.submit("hash", iterations=1, result_of=first, reuse=1) == job
+
+
+def test_an_empty_group_adds_nothing_to_an_input(fleet):
+    group = fleet.call("POST", "/groups").json()["id"]
+    fleet.call("POST", f"/groups/{group}/close")
+    other = fleet.submit("hash", b"x", iterations=1)
+    for names, joined in (group, b""), (f"{group},{other}", hashlib.sha512(b"x").digest()):
+        job = fleet.submit("hash", iterations=1, result_of=names)
+        assert fleet.wait_end(job)["state"] == "completed", fleet.job(job)
+        assert fleet.result(job).json()["value"] == hashlib.sha512(joined).hexdigest()
+
+
 def test_a_deadline_goes_on_while_it_waits(fleet, first):
     job = fleet.submit("hash", b"x", iterations=1, after=first, deadline=1)
     assert fleet.wait_end(job, 60)["error"]["code"] == "expired"

@@ -254,7 +254,7 @@ local function jobs_of(ids)
     local jobs = {}
     for id in string.gmatch(ids, '[^,]+') do
         local members = #jobs <= JOINED_JOBS and members_of(id) or {}
-        for _, job in ipairs(members[1] and members or {id}) do
+        for _, job in ipairs((members[1] or call('EXISTS', 'set:' .. id) == 1) and members or {id}) do
             jobs[#jobs + 1] = job
         end
     end
