@@ -277,10 +277,10 @@ static void send_bundle(struct bundles *b, int kind, int lane)
 static void send_next(struct bundles *b, int kind, int lane)
 {
     struct queue *q = &b->queues[kind][lane];
+    bool          is_due = q->pending < PENDING_MAX; /* for all: each sender has a bundle of its own */
 
     while (q->count && !b->is_stopped &&
-           (q->pending < PENDING_MAX || q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX ||
-            q->work_us >= WORK_US_MAX))
+           (is_due || q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || q->work_us >= WORK_US_MAX))
         send_bundle(b, kind, lane);
 }
 
