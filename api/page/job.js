@@ -13,12 +13,13 @@ import { tiles } from "./groups.js";
 function sentence(job, why) {
     if (why) return why.says;
     const ran = job.run_seconds !== undefined && span(job.run_seconds),
-        waited = job.wait_seconds !== undefined && span(job.wait_seconds);
+        waited = job.wait_seconds !== undefined && span(job.wait_seconds),
+        where = job.worker ? ` on ${host(job.worker)}` : ""; // of a product in tiles only those have workers
     switch (job.state) {
         case "pending":
             return `It has waited for ${waited}.`;
         case "in-progress":
-            return `It has run for ${ran} on ${host(job.worker)}${job.progress ? ` and is ${Math.round(job.progress * 100)} % done` : ""}.`;
+            return `It has run for ${ran}${where}${job.progress ? ` and is ${Math.round(job.progress * 100)} % done` : ""}.`;
         case "retrying":
             return `Its last attempt did not end well. The next one begins at ${clock(job.next_attempt_at)}.`;
         case "completed":

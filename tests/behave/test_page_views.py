@@ -216,6 +216,19 @@ def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
     browser.sees("Tile of")
 
 
+def test_a_product_whose_tiles_wait_has_no_worker_to_name(fleet, browser, home):
+    operands = {name: {"random": {"rows": 400, "cols": 400, "seed": 1}} for name in "AB"}
+    job = fleet.call("POST", "/matrix_multiplication?tile_m=10&tile_n=10", json=operands).json()["id"]
+    fleet.wait_state(job, "in-progress")
+    fleet.call("POST", "/kinds/matrix/pause")
+    try:
+        browser.open(f"{home}/#/jobs/{job}")
+        browser.sees("It has run for")
+    finally:
+        fleet.call("DELETE", f"/jobs/{job}")
+        fleet.call("POST", "/kinds/matrix/resume")
+
+
 def test_filters_and_pages_of_jobs(fleet, browser, home):
     hashes = [fleet.submit_hash(b"x") for _ in range(60)]
     spins = [fleet.submit("spin", seconds=0) for _ in range(3)]
