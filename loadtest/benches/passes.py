@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, from submit to completed."""
+"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, submit to completed."""
 
 import json
 import time

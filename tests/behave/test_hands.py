@@ -25,14 +25,14 @@ def test_a_killed_worker_costs_only_what_had_begun(fleet):
 
 def test_what_waits_behind_a_long_job_goes_back_once(fleet, servers):
     fleet.start_gateway()
-    short_jobs(fleet, 50)
+    before = short_jobs(fleet, 50)  # the long one may pass some of them, which were in hand
     long = fleet.submit("spin", seconds=600)
     behind = short_jobs(fleet, 30)
     fleet.start_worker(MILLRACE_SLOTS=1)
     eventually(lambda: fleet.job(long).get("progress"), deadline=30)
     with servers.amqp() as connection:
         channel = connection.channel()
-        waiting = sum(fleet.job(job)["state"] == "pending" for job in behind)
+        waiting = sum(fleet.job(job)["state"] == "pending" for job in before + behind)
         assert channel.queue_declare("millrace.spin", passive=True).method.message_count == waiting > 0
         assert channel.basic_get("millrace.spin")[1].headers.get("x-delivery-count", 0) < 10
     fleet.start_worker(MILLRACE_SLOTS=1)

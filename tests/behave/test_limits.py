@@ -5,16 +5,17 @@ import hashlib
 import json
 import os
 import signal
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import numpy
 import pytest
 
 import cli
 from browser import CHROMIUM, Browser
 from harness import eventually, refused
 from people import Caller, KeyFile, sign_in
-from python_client import millrace
+from python_client import PACKAGE, millrace
 
 LIMITS = {  # each test has an owner of its own
     "rate": "rate=3/min", "race": "waiting=5", "again": "waiting=1", "many": "waiting=300", "deep": "waiting=1201",
@@ -216,10 +217,15 @@ def test_a_client_that_waits_says_why_and_can_be_interrupted(fleet):
     assert "jobs of this key wait" in said and len(ids.split()) == 1 and process.returncode == cli.INTERRUPTED
 
 
-def test_the_executor_deletes_old_arrays_to_make_room(fleet):
-    with millrace.Executor(url=fleet.gateways[0].url, key="key-of-arrays") as executor:
-        for n in range(3):
-            assert executor.submit(numpy.max, numpy.full(900_000, n)).result(60) == n
+def test_the_executor_deletes_old_arrays_to_make_room(fleet, tmp_path):
+    """In a process of its own: this one would send all modules of the tests along, and they count too."""
+    script = f"""if True:
+        import millrace, numpy
+        with millrace.Executor(url="{fleet.gateways[0].url}", key="key-of-arrays") as executor:
+            for n in range(3):
+                assert executor.submit(numpy.max, numpy.full(900_000, n)).result() == n"""
+    subprocess.run([sys.executable, "-B", "-c", script], env={"PYTHONPATH": PACKAGE}, cwd=tmp_path, timeout=120,
+                   check=True)
     assert fleet.events("refused", by="arrays")
 
 

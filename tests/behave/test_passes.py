@@ -63,7 +63,8 @@ def test_a_cancel_frees_a_seat_and_hurts_no_other(fleet, which):
     fleet.call("DELETE", f"/jobs/{jobs.pop(which)}")
 
     def listed():
-        return {(job["id"], job["slot"]) for one in fleet.call("GET", "/workers").json()["workers"] for job in one["jobs"]}
+        workers = fleet.call("GET", "/workers").json()["workers"]
+        return {(job["id"], job["slot"]) for one in workers for job in one["jobs"]}
     eventually(lambda: listed() == {(job, 0) for job in [*jobs, late]}, deadline=30)
     assert stories(fleet, jobs) == {("in-progress", 1, 0)} and worker.executors() == executors
     assert fleet.job(later)["state"] == "pending"
@@ -89,7 +90,8 @@ def test_another_kind_has_its_turn(fleet):
 def test_riders_leave_for_slots_that_have_become_idle(fleet):
     _, jobs = start_pass(fleet, 3)
     fleet.start_worker(MILLRACE_SLOTS=2)
-    eventually(lambda: running(fleet, jobs) == jobs and len({fleet.job(job).get("worker") for job in jobs} - {None}) == 3,
+    eventually(lambda: running(fleet, jobs) == jobs and
+               len({fleet.job(job).get("worker") for job in jobs} - {None}) == 3,
                deadline=60, every=0.2)
     assert stories(fleet, jobs) == {("in-progress", 1, 0)}
     assert all("resumed_from" in fleet.job(job) for job in jobs[1:])

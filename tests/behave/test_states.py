@@ -286,7 +286,7 @@ def test_a_slot_holds_one_message_over_all_its_queues_and_no_kind_starves(fleet)
     hashes = [fleet.submit_hash(b"%d" % i, 200000) for i in range(30)]  # some 30 ms each: a turn is 100 ms
     products = [fleet.submit_matrix([[i]], [[2]]) for i in range(30)]
     total = len(spins) + len(hashes) + len(products)
-    fleet.start_worker(MILLRACE_SLOTS=1)
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_PASS_JOBS=1)
     most, first_end = 0, {}
 
     def look():

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each part dies in a stream of small jobs: of such that travel in bundles, and of such that wait in a worker's hands."""
+"""Each part dies in a stream of small jobs: some travel in bundles, some wait in a worker's hands."""
 
 import hashlib
 from concurrent.futures import ThreadPoolExecutor
@@ -45,7 +45,8 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     def send(number):
         """Until it is accepted. A job with a deadline travels alone."""
         def accepted():
-            answer = fleet.call("POST", "/jobs/hash?iterations=1" + "&deadline=3600" * (number % 2), data=b"%d" % number,
+            answer = fleet.call("POST", "/jobs/hash?iterations=1" + "&deadline=3600" * (number % 2),
+                                data=b"%d" % number,
                                 headers={"Idempotency-Key": f"job {number}"})
             return answer.ok and answer.json()["id"]
         return eventually(accepted, deadline=90)

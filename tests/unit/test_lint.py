@@ -52,6 +52,7 @@ def written(folder, files):
     return [folder / name for name in files]
 
 
+@pytest.mark.timeout(1800)  # ten minutes of CPU without the cache, beside the other tests
 def test_new_files_are_clean():
     status, output = lint()
     assert status == 0, f"./run lint\n{output}"
