@@ -76,12 +76,6 @@ void link_declare(amqp_connection_state_t c, const char *queue, const char *dead
     must(amqp_get_rpc_reply(c), "declare");
 }
 
-void link_delete(amqp_connection_state_t c, const char *queue)
-{
-    amqp_queue_delete(c, LINK_CHANNEL, amqp_cstring_bytes(queue), 0, 0);
-    must(amqp_get_rpc_reply(c), "delete");
-}
-
 void link_purge(amqp_connection_state_t c, const char *queue)
 {
     amqp_queue_purge(c, LINK_CHANNEL, amqp_cstring_bytes(queue));

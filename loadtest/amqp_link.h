@@ -18,9 +18,6 @@ amqp_connection_state_t link_open(const char *url);
  * limit, dead-lettering at least once into dead, which is declared too). */
 void link_declare(amqp_connection_state_t c, const char *queue, const char *dead, bool is_quorum);
 
-/* Deletes the queue with all that is in it. One that is not there is fine. */
-void link_delete(amqp_connection_state_t c, const char *queue);
-
 /* Empties the queue. */
 void link_purge(amqp_connection_state_t c, const char *queue);
 

@@ -125,14 +125,13 @@ static void publisher_fini(struct publisher *p)
     amqp_destroy_connection(p->link);
 }
 
-/* The queue and what is left in it: on a connection of its own, since a channel
- * that is waited on for confirms knows no other answers. */
-static void remove_queues(const char *url)
+/* On a connection of its own, since a channel that is waited on for confirms knows no other answers.
+ * The queue stays: RabbitMQ 3.10 sometimes refuses to delete one whose consumers have just left. */
+static void empty_queue(const char *url)
 {
     amqp_connection_state_t link = link_open(url);
 
-    link_delete(link, QUEUE);
-    link_delete(link, DEAD_QUEUE);
+    link_purge(link, QUEUE);
     amqp_connection_close(link, AMQP_REPLY_SUCCESS);
     amqp_destroy_connection(link);
 }
@@ -347,6 +346,6 @@ int main(int argc, char **argv)
         run_publish(&o, 1, o.jobs);
     else
         tool_die("--mode is publish, flow, idle or purge, not '%s'", o.mode);
-    remove_queues(o.url);
+    empty_queue(o.url);
     return 0;
 }
