@@ -21,6 +21,7 @@ import harness  # noqa: E402, F401 - finds the modules of the fleet
 from burst import Burst  # noqa: E402
 from faults import FAULTS  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
+from hit_programs import release_before  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from plan import Seed  # noqa: E402
 from report import Report  # noqa: E402
@@ -34,6 +35,8 @@ def main():
     options = read_options()
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
     faults = [fault for fault in FAULTS if any(word in fault.name for word in options.faults.split(","))]
+    if any(fault.name.endswith("release-before") for fault in faults):
+        release_before()  # not in the middle of a burst
     faulthandler.register(signal.SIGUSR1)  # what every thread waits for
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")

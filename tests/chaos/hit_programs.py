@@ -141,10 +141,15 @@ def _replaced(stage, dice, candidates, program):
         member.start()
 
 
+def release_before():
+    """The folder with its programs. The first call builds them, which may take minutes."""
+    return versions.programs(versions.versions()[-1])
+
+
 def of_the_release_before(role):
     """As in a rolling upgrade."""
     def older(usual):
-        folder = versions.programs(versions.versions()[-1])
+        folder = release_before()
         env = {name: text for name, text in usual.env.items() if not name.startswith("MILLRACE_EXEC")}
         return Program(usual.name, [os.path.join(folder, os.path.basename(usual.argv[0]))], env, usual.log)
 
