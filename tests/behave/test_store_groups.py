@@ -494,6 +494,8 @@ def test_members_whose_records_are_gone_are_made_again(store, group):
 
 
 def test_members_whose_messages_are_gone_are_made_again_after_a_while(store, group):
+    store.r.set("epoch", (store.now() - DAY) * 1000)
+    store.boot()
     group.split()
     members = group.relay()
     store.leased(members[2])
@@ -517,6 +519,43 @@ def test_members_whose_messages_are_gone_are_made_again_after_a_while(store, gro
     assert store.claim(again[1], copy="x") == "terminal" and group.sealed() == {1: lease.fence}
 
 
+@pytest.mark.parametrize("was", ["pending", "in-progress"])
+def test_a_member_whose_end_was_lost_with_its_worker_gets_a_message_at_the_next_visit(store, group, was):
+    """Its message was acked, Redis failed over without the finish, and nobody says that again."""
+    group.split()
+    members = group.relay()
+    finish_member(store, members[0])
+    store.leased(members[1])
+    if was == "in-progress":
+        store.leased(members[2])
+        expire_lease(store, members[2])
+    made_before_the_epoch(store, members)
+    group.split()
+    again = group.relay()
+    assert list(again) == [2] and store.state(members[2]) == was
+    group.split()
+    assert group.relay() == {}, "once in an epoch"
+    finish_member(store, again[2])
+    assert sorted(group.sealed()) == [0, 2]
+
+
+def test_a_member_that_is_sent_again_stays_with_an_owner_who_was_only_late(store, group):
+    group.split()
+    members = group.relay()
+    lease = store.leased(members[0])
+    expire_lease(store, members[0])
+    made_before_the_epoch(store, members)
+    group.split()
+    assert store.renew(lease) == "ok"
+    assert store.claim(group.relay()[0], "w9", copy="other")[0] == "held"
+
+
+def made_before_the_epoch(store, members):
+    for job in members.values():
+        store.r.hincrby(f"job:{job.id}", "created", -1000)
+    store.new_epoch()
+
+
 def test_a_cancelled_member_of_a_parent_that_lives_runs_again(store, group):
     """Its group had ended, but Redis has forgotten that, and only the cancel was said again."""
     group.split()
@@ -528,12 +567,12 @@ def test_a_cancelled_member_of_a_parent_that_lives_runs_again(store, group):
     assert store.claim(members[2])[5] == "cancelled"
     epoch = store.epoch
     store.roll_back(before)
-    store.new_epoch()
+    made_before_the_epoch(store, members)
     for number in (0, 2):
         assert store.call("cancel", members[number].id, DAY, epoch, KIND)[0] == "ok"
     group.split()
     again = group.relay()
-    assert sorted(again) == [0, 2]
+    assert sorted(again) == [0, 1, 2] and store.state(members[0]) == "pending"
     assert store.finish(lease, b"", 0, "", "b", 1) == "ok", "of an older epoch: Redis has forgotten that it was stopped"
     for job in (again[2], members[1]):
         finish_member(store, job)

@@ -83,6 +83,7 @@ RULES = {
     'room_keeps_lost': 'one of an older epoch is sent on though its record is missing',
     # the reconciler
     'overdue_republished': 'a retrying job whose copy the ladder lost is put into the outbox again',
+    'visits_send_again': 'a visit to a parent sends a member again whose message is lost',
     'lost_ends': 'a live job without a message is published again from its kept input, or fails',
     'lost_after_queues': 'but only after all queues were seen empty',
     'lost_after_workers': 'and no worker has had a message beside its running jobs since',

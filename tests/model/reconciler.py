@@ -46,18 +46,34 @@ def watch(before, after, rules):
     return after._replace(look=look if any(look) else ())
 
 
+def is_visited(world):
+    """A visit is over in a moment, a look takes seconds: no look finds the queues empty by that."""
+    return world.redis.group is not None and has_message(world, store.PARENT)
+
+
+def late_visits(world):
+    """The parent's message keeps the queues from being empty, so its visits must mend the members. The real ones go by
+    time and epoch, and may double a message; that would never end here."""
+    group = world.redis.group
+    for number in sorted(group.open if is_visited(world) else ()):
+        job = store.job_of(group, number)
+        if is_bare(world, job) and not has_message(world, job):
+            yield f'a late visit: sends job {job} again', False, write(world, store.enter(world.redis, job))
+
+
 def steps(world, rules):
     """Nothing in scenarios that lose no messages: there all jobs have one."""
     if world.look is None:
         return
     for message in dict.fromkeys(world.broker if can(world, 'lose message') else ()):
-        if world.redis.group is None or message.job == store.PARENT:    # a member's is made again by a late visit
-            yield (f'broker: loses copy {message.copy} of job {message.job}', True,
-                   pay(take(world, message), 'lose message'))
+        yield (f'broker: loses copy {message.copy} of job {message.job}', True,
+               pay(take(world, message), 'lose message'))
+    if 'visits_send_again' in rules:
+        yield from late_visits(world)
     if 'lost_ends' not in rules:
         return
     if not world.look:
-        is_empty = not world.broker and not any(world.redis.outbox)
+        is_empty = not world.broker and not any(world.redis.outbox) and not is_visited(world)
         if is_empty or 'lost_after_queues' not in rules:
             look = tuple(is_bare(world, job) for job in range(len(world.redis.records)))
             yield 'reconciler: looks at queues', False, world._replace(look=look)

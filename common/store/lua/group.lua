@@ -15,7 +15,7 @@
 -- Keys. Those of tiles have 'group' and 'member' in their names, as released programs know them. Tiles have numbers from 0.
 --   job:PARENT   also total (of the tiles), done (those with a result), layout (split's)
 --   job:TILE     also parent, member (its number); remade: the record was lost once, so that
---                a missing parent may come back as well
+--                a missing parent may come back as well; resent: when `split` last sent it again while it was in-progress
 --   group:PARENT hash: total, round (how often a person has retried it), next (all tiles
 --                below were let go in this round), window (how many may be open), type and
 --                bytes of the result, verified (the tiles' checks as one: the largest
@@ -170,12 +170,23 @@ ties = function()
         close(id, r[2], r[1], 'cancelled', retention, r[3], r[4], true)
     end
 
+    -- Puts a message of this tile into the outbox.
+    function t.send(parent, number, now)
+        local g = call('HMGET', 'group:' .. parent, 'round', 'front', 'back')
+        local id = id_of(parent, g[1], number)
+        if call('EXISTS', 'ob:' .. id) == 1 then
+            rare().outbox_drop(id)
+        end
+        call('SET', 'ob:' .. id, '{"id":"' .. id .. '","created":' .. string.format('%.0f', now) .. ',"member":' ..
+             number .. g[2] .. number .. g[3])
+        rare().outbox_add(id, now)
+    end
+
     -- Makes a tile, pending, and its outbox entry. One that was cancelled begins anew: its parent lives. Of one
     -- that is pending only the message is made again.
     function t.make(parent, number)
         local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender')
-        local g = call('HMGET', 'group:' .. parent, 'round', 'front', 'back')
-        local id, kind, now = id_of(parent, g[1], number), p[1], (clock())
+        local id, kind, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), p[1], (clock())
         local key = 'job:' .. id
         local old = call('HMGET', key, 'state', 'fence')
         local is_pending = old[1] == 'pending'
@@ -200,12 +211,7 @@ ties = function()
         if not is_pending then
             count_in(id, kind, now, nil, true)
         end
-        if call('EXISTS', 'ob:' .. id) == 1 then
-            rare().outbox_drop(id)
-        end
-        call('SET', 'ob:' .. id, '{"id":"' .. id .. '","created":' .. string.format('%.0f', now) .. ',"member":' ..
-             number .. g[2] .. number .. g[3])
-        rare().outbox_add(id, now)
+        t.send(parent, number, now)
     end
 
     -- Lets tiles go while fewer are open than may be.

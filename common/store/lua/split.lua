@@ -11,8 +11,8 @@
 -- the message for a retry alone. Answers retrying, when the message should be here
 -- again (ms) and, for another layout, `other`: the message must not say the caller's
 -- cut. Or ok when the parent has ended.
--- A member that has been pending for so long that its message may have been lost with
--- its queue is made again: two messages of it do no harm.
+-- A member that nobody runs gets another message if its last one may be gone: two do no harm.
+-- lost.lua cannot do that, as it waits until the parent's message has left the delay queue.
 local LOST_MS = 600000
 local id, retention, kept_max, total = ARGV[2], ARGV[6], ARGV[7], tonumber(ARGV[8])
 local key, group = 'job:' .. id, 'group:' .. id
@@ -58,17 +58,28 @@ call('HSET', group, 'window', math.max(4, 2 * slots))
 call('HSET', key, 'input', call('EXISTS', 'in:' .. id), 'errors', 0, 'losses', 0, 'away', 0)
 call('HDEL', key, 'owner', 'lease')
 t.release(id)
-local round, is_new = call('HGET', group, 'round'), false
+local round, is_new, now = call('HGET', group, 'round'), false, clock()
+
+-- With its queue, a while ago; or it was acked behind an end that Redis lost when this epoch began.
+local function may_be_gone(member)
+    local m = call('HMGET', 'job:' .. member, 'created', 'resent')
+    local sent = math.max(tonumber(m[1]) or 0, tonumber(m[2]) or 0)
+    return sent < math.max(now - LOST_MS, math.floor(ARGV[1] / 1000)) and call('EXISTS', 'ob:' .. member) == 0
+end
+
 for _, number in ipairs(call('SMEMBERS', 'open:' .. id)) do
-    local m = call('HMGET', 'job:' .. t.id_of(id, round, number), 'state', 'fence', 'code', 'detail', 'created', 'verified')
-    local is_lost = m[1] == 'pending' and clock() > (tonumber(m[5]) or 0) + LOST_MS and
-        call('EXISTS', 'ob:' .. t.id_of(id, round, number)) == 0
-    if not m[1] or m[1] == 'cancelled' or is_lost then
+    local member = t.id_of(id, round, number)
+    local m = call('HMGET', 'job:' .. member, 'state', 'fence', 'code', 'detail', 'verified', 'lease')
+    if not m[1] or m[1] == 'cancelled' or m[1] == 'pending' and may_be_gone(member) then
         t.make(id, number)
         is_new = true
+    elseif m[1] == 'in-progress' and (tonumber(m[6]) or 0) < now and may_be_gone(member) then
+        call('HSET', 'job:' .. member, 'resent', now) -- the claim stays: its owner may only be late
+        t.send(id, number, now)
+        is_new = true
     elseif m[1] == 'completed' then
-        if t.seal(id, number, m[2]) == 1 and m[6] then
-            t.verify(id, m[6])
+        if t.seal(id, number, m[2]) == 1 and m[5] then
+            t.verify(id, m[5])
         end
     elseif m[1] == 'failed' then
         t.fail(id, number, m[3], m[4], retention, kept_max)
