@@ -27,11 +27,16 @@ def run(report: Report, options: Any) -> None:
     is_quick = options.rounds == 1
     with Rig("quorum") as rig:
         rig.start_gateway()
-        rig.start_worker(1)
+        _start_worker(rig)
         per_second = PROBE_ITERATIONS / rig.wait_completed(_submit(rig, PROBE_ITERATIONS))["run_seconds"]
         _hash(report, rig, HASH_SECONDS_QUICK if is_quick else HASH_SECONDS, per_second)
-        rig.start_worker(1)
+        _start_worker(rig)
         _files(report, rig, FILES_QUICK if is_quick else FILES, int(FILE_SECONDS * per_second))
+
+
+def _start_worker(rig: Rig) -> None:
+    """One job at a time, on any CPU: sixteen in a pass would be done before the second kill."""
+    rig.start_worker(1, pass_jobs=1)
 
 
 def _submit(rig: Rig, iterations: int) -> str:
@@ -53,7 +58,7 @@ def _hash(report: Report, rig: Rig, seconds: int, per_second: float) -> None:
             raise Failed(f"the chain ended before its worker was killed: {record}")
         progress = record.get("progress") or 0.0
         if progress and len(rig.workers) == 1:
-            rig.start_worker(1)
+            _start_worker(rig)
     undisturbed = (time.monotonic() - start) / progress
     time.sleep(0.5)  # progress comes with a checkpoint; the kill comes half way to the next one
     killed = time.monotonic() - start
@@ -80,7 +85,7 @@ def _files(report: Report, rig: Rig, count: int, iterations: int) -> None:
                     client.wait(KILL_SECONDS)
                 except subprocess.TimeoutExpired:
                     _kill_oldest(rig)
-                    rig.start_worker(1)
+                    _start_worker(rig)
                     kills += 1
         finally:
             client.kill()
