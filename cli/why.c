@@ -5,14 +5,20 @@
 static enum outcome show(struct cli *cli, const char *id)
 {
     json_t      *why;
+    struct buf   line = {0};
     enum outcome o = job_call(cli, "GET", id, "/why", &why);
 
     if (o)
         return o;
+    buf_text(&line, text_of(why, "says"));
+    if (*text_of(why, "until"))
+        buf_printf(&line, " It waits until %s.", text_of(why, "until"));
+    buf_append(&line, "", 1);
     if (cli->is_json)
         print_json(why);
     else
-        print_line(text_of(why, "says"));
+        print_line(line.data);
+    buf_free(&line);
     json_decref(why);
     return EXIT_OK;
 }

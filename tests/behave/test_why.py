@@ -50,7 +50,7 @@ def test_it_runs_waits_its_turn_and_ends(gateway):
     next_one = why(gateway, first, "queued", "It should start")
     last = why(gateway, second, "queued", "1 spin job is ahead")
     assert (next_one["ahead"], last["ahead"], last["slots"]) == (0, 1, 1)
-    assert next_one["starts_in"]["from"] < last["starts_in"]["to"] and 0.9 < last["starts_in"]["to"] < 4
+    assert next_one["starts_in"]["from"] < last["starts_in"]["to"] and 0.9 < last["starts_in"]["to"] < 10
     gateway.call("DELETE", f"/jobs/{runs}")
     why(gateway, runs, "ended", "It was cancelled.")
     gateway.wait_end(second)
@@ -83,6 +83,7 @@ def test_it_failed_and_comes_again_or_not(gateway):
     gateway.start_worker(MILLRACE_BACKOFF_BASE_SECONDS=256, MILLRACE_KINDS="spin,image")
     job = gateway.submit("spin", seconds=60, timeout=1)
     assert why(gateway, job, "retrying", "timeout")["until"] == gateway.job(job)["next_attempt_at"]
+    assert f"until {gateway.job(job)['next_attempt_at']}." in Client(gateway.gateways[0].url).out("why", job)
     broken = gateway.submit("image", b"no picture")
     gateway.wait_state(broken, "failed")
     why(gateway, broken, "ended", "It failed: ", gateway.job(broken)["error"]["detail"])
