@@ -138,12 +138,23 @@ async function finish(begun) {
     return found;
 }
 
+/** The same conditions, without the jobs that are accepted from now on: whoever says yes has not seen those counted. */
+async function untilNow(query) {
+    const { jobs } = await json("GET", `/jobs?${query}&limit=1`),
+        fixed = new URLSearchParams(query);
+    if (!jobs.length) return null;
+    if (jobs[0].created && !fixed.has("before"))
+        fixed.set("before", new Date(Date.parse(jobs[0].created) + 1).toISOString());
+    return fixed.toString().replaceAll("%3A", ":");
+}
+
 /** Counts the jobs that fit, asks, and acts on them. query: their conditions. Resolves to whether anything was done. */
 export async function actOnAll(verb, query) {
-    const { method, path, word, text, done, isDanger } = ALL[verb],
-        all = `${path}?${query}`;
+    const { method, path, word, text, done, isDanger } = ALL[verb];
     try {
-        const { jobs } = await finish(await json(method, `${all}&dry_run=1`));
+        const fixed = await untilNow(query),
+            all = `${path}?${fixed}`,
+            jobs = fixed && (await finish(await json(method, `${all}&dry_run=1`))).jobs;
         if (!jobs) {
             toast("No job fits for that.");
             return false;

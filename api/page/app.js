@@ -47,10 +47,11 @@ let main = h("main", { id: "main", tabindex: -1 }),
 
 /* ---- navigation --------------------------------------------------------------------------- */
 
+/* Anybody can send a link, and its id goes into paths of calls and into lines for a shell. */
 const place = () => {
     const [path, more = ""] = location.hash.replace(/^#\/?/, "").split("?"),
         [name, id = ""] = path.split("/");
-    return { name, id: decodeURIComponent(id), query: new URLSearchParams(more) };
+    return { name, id: id.replace(/[^\w-]/g, "_"), query: new URLSearchParams(more) };
 };
 
 function drawNav() {

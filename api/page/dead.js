@@ -26,7 +26,7 @@ function row(message, again) {
     return h(
         "tr",
         null,
-        h("td", { class: "clip keep w", title: reason }, reason),
+        h("td", { class: "reason keep w" }, reason),
         h("td", { class: "keep k" }, message.kind ? kind(message.kind) : h("span", { class: "soft" }, "unknown")),
         h(
             "td",

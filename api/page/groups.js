@@ -260,6 +260,18 @@ const causes = ({ id, errors }) =>
         ),
     );
 
+function missing(main, problem) {
+    if (problem.status !== 404) throw problem;
+    main.replaceChildren(
+        head("There is no such group"),
+        empty(
+            "No group under this id",
+            "A group that has ended is kept for a day, unless the fleet's settings say otherwise.",
+            h("a", { class: "button", href: "#/groups" }, "All groups"),
+        ),
+    );
+}
+
 function group(main, id) {
     const title = h("h1", { class: "wrap" }),
         says = h("p"),
@@ -292,10 +304,9 @@ function group(main, id) {
         done: "The jobs of this group are cancelled.",
     });
     const again = onMove(async () => {
-        const [found, { states, left_out: hidden }] = await Promise.all([
-            get(`/groups/${id}`),
-            get(`/groups/${id}/states`),
-        ]);
+        const found = await get(`/groups/${id}`).catch((problem) => missing(main, problem));
+        if (!found) return true;
+        const { states, left_out: hidden } = await get(`/groups/${id}/states`);
         tell(title, found.name || `Group ${short(id)}`);
         tell(says, sentence(found));
         renew(

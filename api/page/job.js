@@ -6,14 +6,27 @@ import { onMove } from "./live.js";
 import { output } from "./output.js";
 import { code, empty, h, head, kind, panel, record, renew, state, tell } from "./parts.js";
 import { result } from "./result.js";
-import { ago, bytes, capital, clock, host, isOver, many, parameters, seconds, short, span } from "./words.js";
+import {
+    ago,
+    bytes,
+    capital,
+    clock,
+    host,
+    isDelayed,
+    isOver,
+    many,
+    parameters,
+    seconds,
+    short,
+    span,
+} from "./words.js";
 import { tiles } from "./groups.js";
 
 /** One sentence: where it is, or how it ended. */
 function sentence(job, why) {
-    if (why) return why.says;
-    const ran = job.run_seconds !== undefined && span(job.run_seconds),
-        waited = job.wait_seconds !== undefined && span(job.wait_seconds),
+    if (why) return why.until ? `${why.says} It waits until ${clock(why.until)}.` : why.says;
+    const ran = span(job.run_seconds ?? 0),
+        waited = span(job.wait_seconds ?? 0),
         where = job.worker ? ` on ${host(job.worker)}` : ""; // of a product in tiles only those have workers
     switch (job.state) {
         case "pending":
@@ -49,7 +62,7 @@ function timeline(job) {
             "div",
             { class: "marks" },
             mark("sent", clock(job.created)),
-            mark("waited", span(wait)),
+            isDelayed(job) ? mark("not before", clock(job.queued)) : mark("waited", span(wait)),
             run !== undefined && mark("ran", span(run)),
             job.resumed_from && mark("went on from", clock(job.resumed_from)),
             isOver(job.state) && mark("ended", clock(job.finished)),
@@ -93,7 +106,7 @@ function facts(job) {
             "Tile of",
             job.parent && h("a", { href: `#/jobs/${job.parent}` }, `${short(job.parent)}, number ${job.member}`),
         ],
-        ["Sent", `${clock(job.created)}, ${ago(job.created)}`],
+        ["Sent", job.created && `${clock(job.created)}, ${ago(job.created)}`],
         ["Waited", job.wait_seconds !== undefined && span(job.wait_seconds)],
         ["Ran", job.run_seconds !== undefined && span(job.run_seconds)],
         ["Deadline", job.deadline && `must start by ${clock(job.deadline)}`],

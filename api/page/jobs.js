@@ -6,7 +6,7 @@ import { CONDITIONS, Filters, queryOf } from "./filters.js";
 import { onMove } from "./live.js";
 import { h, icon, kind, renew, state, toast } from "./parts.js";
 import { mayChange } from "./rights.js";
-import { bytes, clock, host, many, number, parameters, short, span } from "./words.js";
+import { bytes, clock, host, isDelayed, many, number, parameters, short, span, sum } from "./words.js";
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -25,6 +25,7 @@ const address = (filter) => {
 function note(job) {
     const error = job.error && [h("b", null, job.error.code), " ", job.error.detail];
     if (job.state === "failed") return error;
+    if (isDelayed(job)) return `not before ${clock(job.queued)}`;
     if (job.state === "retrying") return [`again at ${clock(job.next_attempt_at)}`, error && [", after ", error]];
     if (job.state === "in-progress")
         return `on ${host(job.worker ?? "a worker")}${job.progress ? `, ${Math.round(job.progress * 100)} % done` : ""}`;
@@ -117,7 +118,13 @@ class List {
         this.at = -1;
         this.filters = new Filters(this.filter, () => this.changed());
         this.batch = h("div", { class: "batch" });
-        this.table = h("table", { class: "jobs" }, columns(), head(), (this.body = h("tbody")));
+        this.table = h(
+            "table",
+            { class: "jobs", "--fixed": `${sum(WIDTHS)}px` },
+            columns(),
+            head(),
+            (this.body = h("tbody")),
+        );
         this.pager = h("div", { class: "pager" });
         this.none = h("div");
         main.append(

@@ -2,7 +2,7 @@
 /* parts.js - what every view is made of.
  *
  * Text is always set as text, never as markup: names, errors and outputs are other people's. */
-import { STATES } from "./words.js";
+import { STATES, sum } from "./words.js";
 
 /** h("td", {class: "right", onclick: f}, "text", node, [more]); what is null, undefined or false is left out. */
 export function h(name, props, ...children) {
@@ -24,7 +24,7 @@ function set(el, key, value) {
 export const table = (columns, rows) =>
     h(
         "table",
-        null,
+        { "--fixed": `${sum(columns.map(([, width]) => width))}px` },
         h(
             "colgroup",
             null,

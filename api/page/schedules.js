@@ -96,11 +96,11 @@ function row(schedule, again) {
 
 const COLUMNS = [
     ["Schedule", 0],
-    ["Kind", 110],
-    ["When", 200],
-    ["Next", 110, true],
-    ["Last", 130],
-    ["Jobs", 70, true],
+    ["Kind", 96],
+    ["When", 170],
+    ["Next", 100, true],
+    ["Last", 110],
+    ["Jobs", 64, true],
     ["", 270],
 ];
 

@@ -102,10 +102,10 @@ function follow(id) {
         more,
     );
     const look = async () => {
-        const job = await get(`/jobs/${id}`, 0).catch((problem) => ({
-            state: "failed",
-            error: { detail: problem.message },
-        }));
+        const job = await get(`/jobs/${id}`, 0).catch((problem) => {
+            if (problem.status !== 404) throw problem; /* no answer is no failure of the job */
+            return { state: "failed", error: { detail: problem.message } };
+        });
         mark.replaceChildren(state(job.state));
         time.textContent = span(seconds(job.created ?? begun, job.finished ?? now()));
         if (!isOver(job.state)) return false;
@@ -113,7 +113,7 @@ function follow(id) {
         more.replaceChildren(made || h("p", { class: "is-failed" }, job.error?.detail ?? ""));
         return true;
     };
-    live(look, 300);
+    live(look, 300, true); /* the list outlives the view */
     return el;
 }
 

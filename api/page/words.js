@@ -53,8 +53,10 @@ export function bytes(n) {
     return `${at && n < 10 ? n.toFixed(1) : Math.round(n)}${NO_BREAK}${units[at]}`;
 }
 
-/** The time of day of a date or its text; with the day, where that is not today. */
+/** The time of day of a date or its text; with the day, where that is not today. A job that did not come through a
+ * gateway may lack the time at which it was sent. */
 export function clock(time, hasSeconds = true) {
+    if (!time) return "–";
     const date = new Date(time),
         isToday = date.toDateString() === new Date().toDateString();
     const day = isToday ? "" : `${date.toLocaleDateString("en-GB", { day: "numeric", month: "short" })}, `;
@@ -97,6 +99,9 @@ export function named(workers) {
 /** The parameters of a job: [[name, text], ..] */
 export const parameters = ({ params = {} }) =>
     Object.entries(params).map(([name, value]) => [name, typeof value === "string" ? value : JSON.stringify(value)]);
+
+/** Whether its sender has it wait for a time that is still to come. */
+export const isDelayed = (job) => job.state === "pending" && job.wait_seconds === undefined && seconds(job.queued) < 0;
 
 /** Ids begin with their time, so neighbours differ at the end. */
 export const short = (id) => (id.length > 20 ? `…${id.slice(-8)}` : id);

@@ -260,10 +260,31 @@ def test_all_jobs_that_fit_are_acted_on(fleet, browser, home):
     browser.click("button", "Cancel all")
     browser.sees("Cancel 60 jobs?")
     browser.sees("/jobs?state=pending&kind=hash", "dialog")
+    late = fleet.submit_hash(b"x")  # nobody was asked about this one
     browser.click("dialog button", "Cancel 60")
-    browser.sees("60 jobs are cancelled.")
+    browser.sees("jobs are cancelled.")
     fleet.workers[0].sigcont()
-    assert fleet.job(jobs[0])["state"] == "cancelled"
+    assert "60 jobs are cancelled." in browser.text()
+    assert [fleet.wait_end(job)["state"] for job in (jobs[0], jobs[-1], late)] == ["cancelled"] * 2 + ["completed"]
+
+
+def test_a_link_puts_nothing_into_the_line_for_a_shell(fleet, browser, home):
+    job = fleet.submit("spin", seconds=0)
+    browser.open(f"{home}/#/jobs/{job}%23'%3Bls%3B'")
+    browser.sees("There is no such job")
+    browser.open(f"{home}/#/groups/100%")
+    browser.sees("There is no such group")
+    browser.open("about:blank")
+    browser.console[:] = [text for text in browser.console if "404" not in text]  # the browser itself says that
+
+
+def test_a_job_that_may_not_start_yet_says_until_when(fleet, browser, home):
+    job = fleet.submit("spin", seconds=0, delay=600)
+    browser.open(f"{home}/#/jobs/{job}")
+    browser.sees("It waits until")
+    browser.open(f"{home}/#/jobs?state=pending")
+    browser.sees("not before")
+    fleet.call("DELETE", f"/jobs/{job}")
 
 
 def test_a_kind_is_paused_and_resumed(fleet, browser, home):
@@ -475,6 +496,10 @@ def test_dead_messages_are_read_and_replayed(fleet, browser, home):
     browser.click("dialog button", "Replay it")
     browser.sees("iterations must be", ".toasts")  # it is still no job
     browser.console.clear()  # the browser itself notes the refusal
+    for view, text in ("jobs?state=failed&code=bad-parameter", job[-8:]), (f"jobs/{job}", "Why it failed"):
+        browser.open(f"{home}/#/{view}")  # its message does not say when it was sent
+        browser.sees(text)
+        assert "Invalid Date" not in browser.text() and "NaN" not in browser.text()
 
 
 def test_a_schedule_is_run_paused_and_deleted(fleet, browser, home):
@@ -482,6 +507,10 @@ def test_a_schedule_is_run_paused_and_deleted(fleet, browser, home):
     schedule = fleet.call("POST", "/schedules", json=document).json()["id"]
     browser.open(f"{home}/#/schedules")
     browser.sees("leap day")
+    browser.resize(1024, 800)
+    room = browser.run("document.querySelector('tbody td').clientWidth")
+    browser.resize(1280, 800)
+    assert room > 100
     browser.click("button", "Run now")
     browser.click("dialog button", "Run now")
     job = eventually(lambda: fleet.call("GET", f"/schedules/{schedule}").json().get("last_job"))
@@ -519,6 +548,21 @@ def test_jobs_are_sent_from_the_page(fleet, browser, home, tmp_path):
     browser.sees("30 × 40 pixels", ".sent")
 
 
+def test_a_job_that_was_sent_is_followed_while_another_view_is_open(fleet, browser, home):
+    browser.open("about:blank")
+    browser.open(f"{home}/#/try")
+    fleet.workers[0].sigstop()
+    try:
+        browser.click("button", "Send the job")
+        browser.sees("Waiting", ".sent")
+        browser.click("nav a", "Overview")
+        browser.sees("healthy")
+    finally:
+        fleet.workers[0].sigcont()
+    browser.click("nav a", "Try it")
+    browser.sees("43\t50", ".sent")
+
+
 def test_a_refused_job_says_why(browser, home):
     browser.open(f"{home}/#/try")
     browser.write("[[1,2]", "main input")
@@ -550,8 +594,7 @@ def test_every_view_is_accessible(fleet, browser, home, commands, axe, theme, wi
     browser.resize(width, 800)
     found = {}
     for view in ("", "running", "jobs", "jobs?state=failed", *(f"jobs/{job}" for job in jobs), "groups",
-                 f"groups/{group}", "schedules",
-                 "workers", "dead", "try"):
+                 f"groups/{group}", "schedules", "workers", "accounts", "dead", "try"):
         browser.open(f"{home}/#/{view}")
         eventually(lambda: browser.run("!!document.querySelector('main h1')?.textContent"), what=view)
         browser.run(f"{axe};0")
@@ -602,5 +645,8 @@ def test_every_view_is_reached_on_a_phone(browser, home):
     browser.sees("healthy")
     views = browser.run("[...document.querySelectorAll('.nav a')].map((a) => a.hash)")
     hidden = [view for view in views if not browser.has(f"nav a[href='{view}']")]
+    browser.sees("hash", ".kinds")
+    spare = browser.run("document.querySelector('.kinds').getBoundingClientRect().right"
+                        " - document.querySelector('.kinds table').getBoundingClientRect().right")
     browser.resize(1280, 800)
-    assert views and not hidden
+    assert views and not hidden and spare > 0
