@@ -466,6 +466,24 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
     assert counts(store, name) == {"failed": 2, "cancelled": 2}
 
 
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(store, is_deleted):
+    """More of them than a step looks at, before and after those that have to go."""
+    name = new_set_id(store)
+    store.call("set_make", name, "", DAY, "", 110)
+    jobs = [make_pending(store, group=name) for _ in range(115)]
+    for job in jobs[:110]:
+        fail_for_good(store, job)
+    for job in jobs[:110]:
+        assert store.call("retry", job.id)[0] == "ok"
+    store.r.zadd(f"set-live:{name}", {jobs[-1].id: store.now() + 1000})
+    if is_deleted:  # by a gateway that dies after its first step
+        store.close_set(name, 1)
+    assert [store.call("work", DAY, 0, f"cancel:{name}")[1] for _ in range(2)] == [1, 0]
+    assert counts(store, name) == ({"cancelled": 115} if is_deleted else {"pending": 110, "cancelled": 5})
+    assert not store.r.exists(f"work:cancel:{name}")
+
+
 def test_a_join_whose_gateway_is_silent_is_taken_by_another_and_counts_once(store):
     job = make_pending(store)
     store.r.hset(f"job:{job.id}", mapping={"waits": "other", "result_of": "other"})

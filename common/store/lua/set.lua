@@ -16,6 +16,7 @@
 --                  was closed: it takes members, and has ended whenever none is live;
 --                  watch, await: 1: publish the next end, or that it has ended;
 --                  callback and its fields, as a job has them;
+--                  deleted: 1: a person has cancelled it;
 --                  on-fail, after so many failed members it is cancelled; stopped: 1: it was, for that;
 --                  began, finished, when the first member began to run and the last one ended; cpu, ms;
 --                  oldest: `created` of its first member, if a gateway's clock put that before the group's id;
@@ -389,6 +390,7 @@ groups = function()
         call('HDEL', key, 'remade')
         if is_cancelled then
             call('HSETNX', key, 'cancelled', now)
+            call('HSET', key, 'deleted', 1)
         end
         local s = call('HMGET', key, 'watch', 'await', 'callback')
         if call('ZCARD', 'set-live:' .. group) == 0 then
@@ -408,6 +410,22 @@ groups = function()
             ties().cancel(id, retention)
         end
         return call('ZCARD', 'set-live:' .. group) > 0
+    end
+
+    -- The same for a group that has stopped by itself, where those go on that a person has retried since. The hash `work`
+    -- has the place of the last of these.
+    function t.cancel_stopped(group, count, retention, work)
+        local live, at = 'set-live:' .. group, call('HMGET', work, 'score', 'id')
+        local rank = rare().rank_after(live, at[1], at[2])
+        local members = call('ZRANGE', live, rank, rank + count - 1, 'WITHSCORES')
+        for i = 1, #members, 2 do
+            if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
+                call('HSET', work, 'score', members[i + 1], 'id', members[i])
+            else
+                ties().cancel(members[i], retention)
+            end
+        end
+        return #members == 2 * count
     end
 
     -- What clients see of it: state, name, created, accepted, pending, in-progress, retrying, completed, failed,

@@ -14,5 +14,6 @@ if count > 0 and groups().cancel(group, count, retention) then
     call('ZADD', 'works', clock() + HELD_MS, 'cancel:' .. group)
 elseif count > 0 then
     call('ZREM', 'works', 'cancel:' .. group)
+    call('DEL', 'work:cancel:' .. group)
 end
 return groups().view(group, {'ok'}, retention)

@@ -68,7 +68,11 @@ end
 
 -- ---- cancel --------------------------------------------------------------------------------------
 
-function steps.cancel(_, group)
+function steps.cancel(key, group)
+    local s = call('HMGET', 'set:' .. group, 'stopped', 'deleted')
+    if s[1] and not s[2] then
+        return groups().cancel_stopped(group, CANCEL_STEP, ARGV[2], key)
+    end
     return groups().cancel(group, CANCEL_STEP, ARGV[2])
 end
 
