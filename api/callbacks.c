@@ -21,28 +21,33 @@
 #define PERIOD_MS 1000
 #define ACTIVE_MAX 64 /* at one time, of one gateway */
 #define SLOW_MS 4000  /* a call that ends without an answer after so long has kept others waiting */
+#define TURN_MS 15000 /* for which one waits behind others to its host */
 #define GIVE_UP_MS INT64_C(86400000)
 #define WAIT_MAX_MS INT64_C(3600000)
 #define KEY_BYTES (JOB_ID_BYTES + 4) /* job:ID, set:ID */
 
 struct callbacks {
-    struct gateway *gw;
-    struct posts   *posts;
-    uv_timer_t      timer;
-    int             active;
-    struct silent   silent;
-    bool            is_asking, has_more, is_stopped;
+    struct gateway  *gw;
+    struct posts    *posts;
+    uv_timer_t       timer;
+    int              active;
+    struct callback *line; /* those that are being sent or wait for that, the oldest first */
+    struct silent    silent;
+    bool             is_asking, has_more, is_stopped;
 };
 
 /* One end that is being told. */
 struct callback {
     struct callbacks *owner;
     char              key[KEY_BYTES];
-    char              mark[24];  /* which end of this record */
-    int64_t           tries;     /* with this one */
-    int64_t           since_ms;  /* wall */
-    char             *url;       /* owned; NULL: it was not called */
-    int64_t           called_ms; /* mono */
+    char              mark[24];     /* which end of this record */
+    int64_t           tries;        /* with this one */
+    int64_t           since_ms;     /* wall */
+    struct callback  *next;         /* in the line */
+    char             *url, *sender; /* owned */
+    struct buf        body;         /* until it is sent */
+    int64_t           lined_ms;     /* mono */
+    int64_t           called_ms;    /* mono; 0: it was not called */
 };
 
 static void ask(struct callbacks *c);
@@ -52,6 +57,8 @@ static void callback_free(struct callback *t)
     struct callbacks *c = t->owner;
 
     free(t->url);
+    free(t->sender);
+    buf_free(&t->body);
     free(t);
     c->active--;
     if (c->has_more)
@@ -108,7 +115,7 @@ static void on_posted(void *ctx, int status, const char *why)
         callback_free(t);
         return;
     }
-    if (t->url && (status || mono_ms() - t->called_ms >= SLOW_MS))
+    if (t->called_ms && (status || mono_ms() - t->called_ms >= SLOW_MS))
         silent_note(&t->owner->silent, t->url, status, mono_ms());
     if (!is_done && status)
         snprintf(error, sizeof error, "the receiver answered %d", status);
@@ -126,61 +133,120 @@ static void on_posted(void *ctx, int status, const char *why)
 
 /* ---- telling ---------------------------------------------------------------------------- */
 
-/* sender: the name of the key that it is signed with; NULL: of one without a name. */
-static void tell(struct callback *t, const char *url, const char *sender, struct buf *body)
+/* The pointer to it in the line; NULL: the end of the line. */
+static struct callback **find_in_line(struct callbacks *c, const struct callback *t)
 {
-    struct gateway *gw = t->owner->gw;
-    char            delivery[96];
-    struct buf      signature = {0};
-    struct fault    why;
+    struct callback **at = &c->line;
 
-    if (receivers_check_url(gw->settings.callback_hosts, url, &why)) { /* the list is another one by now */
-        buf_free(body);
+    while (*at && *at != t)
+        at = &(*at)->next;
+    return at;
+}
+
+static void leave_line(struct callback *t, int status, const char *why)
+{
+    *find_in_line(t->owner, t) = t->next;
+    on_posted(t, status, why);
+}
+
+static void move_line(struct callbacks *c);
+
+static void on_answered(void *ctx, int status, const char *why)
+{
+    struct callback  *t = ctx;
+    struct callbacks *c = t->owner;
+
+    leave_line(t, status, why);
+    if (!c->is_stopped)
+        move_line(c);
+}
+
+static void post(struct callback *t)
+{
+    const struct auth *auth = t->owner->gw->auth;
+    char               delivery[96];
+    struct buf         signature = {0};
+
+    t->called_ms = mono_ms();
+    snprintf(delivery, sizeof delivery, "Millrace-Delivery: %s-%s", t->key + 4, t->mark);
+    if (auth) {
+        buf_text(&signature, "Millrace-Signature: ");
+        auth_sign(auth, t->sender, wall_ms() / 1000, &t->body, &signature);
+    }
+    post_send(t->owner->posts, t->url,
+              (const char *const[]){"Content-Type: application/json", delivery, signature.data, NULL}, &t->body,
+              on_answered, t);
+    buf_free(&signature);
+}
+
+static bool is_host_busy(const struct callback *t)
+{
+    int count = 0;
+
+    for (const struct callback *other = t->owner->line; other && count < POSTS_HOST_MAX; other = other->next)
+        count += other->called_ms && silent_is_same_host(other->url, t->url);
+    return count == POSTS_HOST_MAX;
+}
+
+static void try_turn(struct callback *t)
+{
+    if (is_host_busy(t)) {
+        if (mono_ms() - t->lined_ms >= TURN_MS)
+            leave_line(t, 0, "its host is busy with other callbacks");
+    } else if (silent_is(&t->owner->silent, t->url, mono_ms())) {
+        leave_line(t, 0, "its host has not answered other callbacks in time");
+    } else {
+        post(t);
+    }
+}
+
+static void move_line(struct callbacks *c)
+{
+    for (struct callback *t = c->line, *next; t; t = next) {
+        next = t->next;
+        if (!t->called_ms)
+            try_turn(t);
+    }
+}
+
+/* sender: the name of the key that it is signed with; NULL: of one without a name. */
+static void tell(struct callback *t, const char *url, const char *sender)
+{
+    struct fault why;
+
+    if (receivers_check_url(t->owner->gw->settings.callback_hosts, url, &why)) { /* the list is another one by now */
         on_posted(t, 0, why.detail);
         return;
     }
-    if (silent_is(&t->owner->silent, url, mono_ms())) {
-        buf_free(body);
-        on_posted(t, 0, "its host has not answered other callbacks in time");
-        return;
-    }
     t->url = xstrdup(url);
-    t->called_ms = mono_ms();
-    snprintf(delivery, sizeof delivery, "Millrace-Delivery: %s-%s", t->key + 4, t->mark);
-    if (gw->auth) {
-        buf_text(&signature, "Millrace-Signature: ");
-        auth_sign(gw->auth, sender ? sender : "", wall_ms() / 1000, body, &signature);
-    }
-    post_send(t->owner->posts, url,
-              (const char *const[]){"Content-Type: application/json", delivery, signature.data, NULL}, body, on_posted,
-              t);
-    buf_free(&signature);
+    t->sender = xstrdup(sender ? sender : "");
+    t->lined_ms = mono_ms();
+    *find_in_line(t->owner, NULL) = t;
+    try_turn(t);
 }
 
 static void on_job(void *ctx, const struct store_reply *reply)
 {
     struct callback *t = ctx;
-    struct buf       body = {0};
 
     if (reply->answer != STORE_OK || !reply->record->options[JOB_OPTION_callback]) {
         callback_free(t);
         return;
     }
-    record_to_json(t->owner->gw, reply->record, &body);
-    tell(t, reply->record->options[JOB_OPTION_callback], reply->record->options[JOB_OPTION_sender], &body);
+    record_to_json(t->owner->gw, reply->record, &t->body);
+    tell(t, reply->record->options[JOB_OPTION_callback], reply->record->options[JOB_OPTION_sender]);
 }
 
 static void on_group(void *ctx, const struct store_reply *reply)
 {
     struct callback *t = ctx;
-    struct buf       body = {0};
 
     if (reply->answer != STORE_OK || !*reply->group->callback) {
         callback_free(t);
         return;
     }
-    group_to_json(t->key + 4, reply->group, &body);
-    tell(t, reply->group->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "", &body);
+    group_to_json(t->key + 4, reply->group, &t->body);
+    tell(t, reply->group->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "");
 }
 
 static void start(struct callbacks *c, const struct store_item *item)
@@ -218,7 +284,11 @@ static void ask(struct callbacks *c)
     store_callback_take(c->gw->store, ACTIVE_MAX - c->active, on_taken, c);
 }
 
-static void on_timer(uv_timer_t *timer) { ask(timer->data); }
+static void on_timer(uv_timer_t *timer)
+{
+    move_line(timer->data);
+    ask(timer->data);
+}
 
 enum err callbacks_new(struct gateway *gw, struct callbacks **out, struct fault *why)
 {
@@ -246,6 +316,10 @@ void callbacks_stop(struct callbacks *c)
         return;
     c->is_stopped = true;
     posts_stop(c->posts);
+    for (struct callback *t = c->line, *next; t; t = next) {
+        next = t->next;
+        callback_free(t);
+    }
     uv_close((uv_handle_t *)&c->timer, on_closed);
 }
 

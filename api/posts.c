@@ -11,7 +11,6 @@
 
 #define CONNECT_MAX_MS 5000L
 #define ANSWER_MAX_MS 15000L /* all of it; a receiver that needs longer answers first and works then */
-#define HOST_CONNECTIONS 4L  /* at one time; other posts wait for their turn */
 
 struct posts {
     uv_loop_t   *loop;
@@ -205,7 +204,7 @@ struct posts *posts_new(uv_loop_t *loop, const char *receivers)
     curl.multi_setopt(p->multi, CURLMOPT_SOCKETDATA, p);
     curl.multi_setopt(p->multi, CURLMOPT_TIMERFUNCTION, on_wait);
     curl.multi_setopt(p->multi, CURLMOPT_TIMERDATA, p);
-    curl.multi_setopt(p->multi, CURLMOPT_MAX_HOST_CONNECTIONS, HOST_CONNECTIONS);
+    curl.multi_setopt(p->multi, CURLMOPT_MAX_HOST_CONNECTIONS, (long)POSTS_HOST_MAX);
     return p;
 }
 

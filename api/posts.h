@@ -8,6 +8,9 @@
 
 #include "common/buf.h"
 
+/* To one host at a time. More wait in libcurl, where their time for an answer runs already. */
+#define POSTS_HOST_MAX 4
+
 struct posts;
 
 /* Needs libcurl loaded. receivers: MILLRACE_CALLBACK_HOSTS, borrowed. */

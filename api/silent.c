@@ -41,6 +41,13 @@ bool silent_is(struct silent *s, const char *url, int64_t now_ms)
     return false;
 }
 
+bool silent_is_same_host(const char *url, const char *other)
+{
+    char host[SILENT_BYTES], others[SILENT_BYTES];
+
+    return read_host(url, host) && read_host(other, others) && strcmp(host, others) == 0;
+}
+
 void silent_note(struct silent *s, const char *url, bool has_answered, int64_t now_ms)
 {
     char host[SILENT_BYTES];

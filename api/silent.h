@@ -22,6 +22,9 @@ struct silent {
  * of that. */
 bool silent_is(struct silent *s, const char *url, int64_t now_ms);
 
+/* Whether both name the same host and port. */
+bool silent_is_same_host(const char *url, const char *other);
+
 /* What came of a call. */
 void silent_note(struct silent *s, const char *url, bool has_answered, int64_t now_ms);
 

@@ -6,13 +6,15 @@ from __future__ import annotations
 import http.server
 import json
 import threading
+import time
 from typing import Any
 
 
 class Receiver:
-    """Keeps what it gets; answers with the statuses in `answers`, one after the other, and then with 204."""
+    """Keeps what it gets; answers with the statuses in `answers`, one after the other, and then with 204.
+    Each answer takes so many seconds."""
 
-    def __init__(self, *answers: int, headers: dict[str, str] | None = None) -> None:
+    def __init__(self, *answers: int, headers: dict[str, str] | None = None, seconds: float = 0) -> None:
         self.got: list[tuple[dict[str, str], bytes]] = []
         statuses = list(answers)
         kept = self.got
@@ -22,6 +24,7 @@ class Receiver:
 
             def do_POST(self) -> None:  # noqa: N802
                 kept.append((dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
+                time.sleep(seconds)
                 self.send_response(statuses.pop(0) if statuses else 204)
                 for name, value in (headers or {}).items():
                     self.send_header(name, value)

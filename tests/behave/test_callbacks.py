@@ -99,12 +99,24 @@ def test_a_receiver_that_fails_half_of_the_time_hears_of_each_end(fleet: Any) ->
         assert sorted(body["id"] for body in receiver.bodies()) == sorted(jobs) and len(receiver.got) == 20 + 15
 
 
+def test_a_slow_receiver_hears_of_each_end_once(fleet: Any) -> None:
+    """Five jobs end together. The fifth callback waits for its turn, and then has its full 15 seconds."""
+    with Receiver(seconds=8) as receiver:
+        group = fleet.call("POST", "/groups").json()["id"]
+        jobs = [fleet.submit("spin", seconds=0, delay=600, group=group, callback=receiver.url) for _ in range(5)]
+        fleet.call("DELETE", f"/groups/{group}")
+        for job in jobs:
+            assert "error" not in called(fleet, job)["called"]
+        assert len(receiver.got) == 5
+
+
 def test_a_host_that_does_not_answer_keeps_no_other_waiting(fleet: Any) -> None:
     """It takes connections, and then is silent."""
     with socket.create_server(("127.0.0.1", 0)) as silent, Receiver() as receiver:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}/"
-        first = fleet.submit("hash", b"x", iterations=1, callback=url)
+        first, *others = (fleet.submit("hash", b"x", iterations=1, callback=url) for _ in range(6))
         assert "Timeout" in eventually(lambda: fleet.job(first).get("called"), deadline=40)["error"]
+        assert all(called(fleet, job)["called"]["next"] for job in others), "also those that waited for their turn"
         second = fleet.submit("hash", b"x", iterations=1, callback=url)
         assert "other callbacks" in called(fleet, second)["called"]["error"]
         assert "error" not in called(fleet, fleet.submit("hash", b"x", iterations=1, callback=receiver.url))["called"]
