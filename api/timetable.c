@@ -64,10 +64,9 @@ static void on_submitted(void *ctx, const struct outcome *outcome)
 {
     struct turn *t = ctx;
 
-    if (outcome->err == ERR_STORE_DOWN || outcome->err == ERR_BROKER_DOWN || outcome->err == ERR_UNKNOWN_OUTCOME)
-        turn_free(t); /* it is taken again soon, with the same key */
-    else
-        turn_end(t, outcome->err ? "" : outcome->id, outcome->err ? outcome->detail : "");
+    if (err_class(outcome->err) == ERR_CLASS_TRANSIENT || outcome->err == ERR_UNKNOWN_OUTCOME)
+        t->next_ms = t->due_ms; /* it is taken again soon, with the same key */
+    turn_end(t, outcome->err ? "" : outcome->id, outcome->err ? outcome->detail : "");
 }
 
 static void submit_turn(struct turn *t)

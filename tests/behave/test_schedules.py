@@ -156,6 +156,23 @@ def test_a_job_that_can_no_longer_be_submitted_says_why(fleet: Any) -> None:
     assert "iterations" in eventually(lambda: look(fleet, schedule).get("note"))
 
 
+def test_a_time_at_which_redis_is_full_stays_due(fleet: Any) -> None:
+    """The job travels alone: one in a bundle has no record that could be refused."""
+    schedule = made(fleet, job={"kind": "spin", "params": {"seconds": 0, "deadline": 600}})
+    redis = fleet.servers.store()
+    key, limit = f"schedule:{schedule['id']}", redis.config_get("maxmemory")["maxmemory"]
+    try:
+        change = redis.pipeline().hset(key, "due", 1000).zadd("schedules", {schedule["id"]: 1000})
+        change.config_set("maxmemory", 1).execute()
+        assert "maxmemory" in eventually(lambda: look(fleet, schedule).get("note"))
+    finally:
+        redis.config_set("maxmemory", limit)
+    assert look(fleet, schedule)["next"].startswith("1970")
+    redis.zadd("schedules", {schedule["id"]: 1000})  # as after 20 s
+    seen = eventually(lambda: (seen := look(fleet, schedule))["runs"] and seen)
+    assert seen["next"] == schedule["next"] and "note" not in seen
+
+
 @pytest.mark.parametrize(("document", "code", "word"), [
     ({"cron": "60 * * * *"}, "bad-parameter", "minute"),
     ({"cron": "0 0 31 2 *"}, "bad-parameter", "never"),
