@@ -19,6 +19,7 @@
 #include "kinds/kind.h"
 
 #define PAGE 32
+#define ENDS_MAX 1000000        /* as in set.lua */
 #define AGAIN_MS 250            /* between two looks whether more jobs have ended */
 #define BASE64_BYTES (48 << 10) /* read for a piece of text; a multiple of 3 */
 #define TAR_BYTES 512           /* of a block */
@@ -49,7 +50,7 @@ struct results {
     bool            is_last;          /* there are no more ends */
     bool            is_over;          /* and all was made */
     bool            is_broken;
-    void           *told;   /* ids of jobs that ran again after an end, as they have several: a tree of search.h */
+    void           *told;   /* id and last end of jobs that may have several ends: a tree of search.h */
     void           *stream; /* of the entry that is sent; NULL: it has not begun */
     uint64_t        read, size;
     struct buf      out;
@@ -120,15 +121,18 @@ static void put_head(struct part *e, const struct record *record)
 
 static int compare(const void *a, const void *b) { return strcmp(a, b); }
 
-/* A job that ran again has more than one end: only the first of them counts here, as each gives what is there now. */
+/* A job that ran again has more than one end, and each gives what is there now: that is told once. */
 static bool was_told(struct results *s, const struct record *record)
 {
-    char  *id;
-    void **found;
+    struct buf end = {0};
+    char      *id;
+    void     **found;
 
     if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))
         return false;
-    id = xstrdup(record->id);
+    buf_printf(&end, "%s %lld", record->id, (long long)record->finished_ms);
+    id = xstrdup(end.data);
+    buf_free(&end);
     found = tsearch(id, &s->told, compare);
     if (*found == id)
         return false;
@@ -390,6 +394,13 @@ static void close_out(void *ctx) { let_go(ctx); }
 
 /* ---- the call ------------------------------------------------------------------------------------ */
 
+/* A group remembers only so many ends (set.lua); the order of the submits has all jobs. */
+static bool has_lost_ends(const struct store_group *group)
+{
+    return group->ends >= ENDS_MAX ||
+           group->ends < group->jobs[JOB_COMPLETED] + group->jobs[JOB_FAILED] + group->jobs[JOB_CANCELLED];
+}
+
 static void on_group(void *ctx, const struct store_reply *reply)
 {
     struct request    *r = ctx;
@@ -403,6 +414,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
     } else if (reply->answer != STORE_OK) {
         answer_store_trouble(r, reply->answer);
     } else {
+        s->is_ordered = s->is_ordered || has_lost_ends(reply->group);
         s->holders++;
         request_answer_stream(r, 200, s->is_tar ? "application/x-tar" : "application/x-ndjson", -1, &source);
     }

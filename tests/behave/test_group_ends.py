@@ -141,6 +141,43 @@ def test_a_job_that_runs_again_comes_when_it_has_ended_again(working_fleet):
         assert [json.loads(line)["id"] for line in lines] == [again]
 
 
+def test_a_job_that_is_retried_after_its_line_gets_another_one(working_fleet):
+    fleet = working_fleet
+    group = make(fleet)
+    job, = submit(fleet, group, BAD_IMAGE)
+    fleet.wait_end(job)
+    with fleet.call("GET", f"/groups/{group}/results?follow=1", stream=True, timeout=30) as answer:
+        lines = answer.iter_lines(chunk_size=1)
+        for _ in range(2):
+            assert json.loads(next(lines))["id"] == job
+            assert fleet.call("POST", f"/jobs/{job}/retry").status_code == 202
+        close(fleet, group)
+        assert [json.loads(line)["id"] for line in lines] == [job]
+
+
+def test_no_result_is_missing_of_a_group_that_has_forgotten_ends(working_fleet):
+    fleet = working_fleet
+    group = make(fleet)
+    jobs = submit(fleet, group, hashes(1, 50))
+    close(fleet, group)
+    ended(fleet, group)
+    fleet.servers.store().xtrim(f"set-ends:{group}", 40, approximate=False)  # as beyond a million
+    assert [line["id"] for line in results(fleet, group)] == jobs
+
+
+def test_results_that_are_no_longer_kept_leave_a_line_and_no_file(working_fleet):
+    fleet = working_fleet
+    group = make(fleet)
+    gone, kept = submit(fleet, group, hashes(1, 2))
+    close(fleet, group)
+    ended(fleet, group)
+    assert fleet.call("DELETE", f"/jobs/{gone}/result").ok
+    assert {line["id"]: "result" in line for line in results(fleet, group)} == {gone: False, kept: True}
+    answer = fleet.call("GET", f"/groups/{group}/results", headers={"Accept": "application/x-tar"})
+    with tarfile.open(fileobj=io.BytesIO(answer.content)) as tar:
+        assert tar.getnames() == [kept]
+
+
 def test_results_come_in_the_order_of_the_submits(working_fleet):
     fleet = working_fleet
     group = make(fleet)
@@ -172,6 +209,20 @@ def test_a_download_whose_gateway_dies_is_an_error_and_can_be_continued(working_
             next(lines)
     fleet.call("DELETE", f"/jobs/{jobs[50]}")
     assert got + [line["id"] for line in results(fleet, group, params={**params, "after": got[-1]})] == jobs
+
+
+def test_a_tar_whose_gateway_dies_between_two_files_is_an_error(working_fleet):
+    """What has come by then would pass as a whole tar."""
+    fleet = working_fleet
+    group, dying = make(fleet), fleet.start_gateway()
+    job, = submit(fleet, group, hashes(1, 1))
+    with fleet.call("GET", f"/groups/{group}/results?follow=1", dying, headers={"Accept": "application/x-tar"},
+                    stream=True) as answer:
+        pieces = answer.iter_content(1024)
+        assert next(pieces).startswith(job.encode())
+        dying.kill9()
+        with pytest.raises(requests.exceptions.ChunkedEncodingError):
+            list(pieces)
 
 
 def test_results_come_as_a_tar(working_fleet):
