@@ -92,8 +92,12 @@ int keep_room(struct slot *s)
     k->writer = NULL;
     k->number++;
     blob_name_result(name, s->delivery->msg->id, k->number, k->fence);
-    if (strlen(name) >= CHECKPOINT_BYTES || blob_create(blobs_of(s), name, -1, 0, &k->writer, &why))
+    if (strlen(name) >= CHECKPOINT_BYTES)
         return -1;
+    if (blob_create(blobs_of(s), name, -1, 0, &k->writer, &why)) {
+        log_event(EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", name), LOG_TEXT("reason", why.detail));
+        return -1;
+    }
     return blob_writer_fd(k->writer);
 }
 
@@ -134,6 +138,10 @@ void keep_written(struct slot *s, const struct frame_kept *kept)
 
     k->is_asked = false;
     k->writer = NULL;
+    if (writer && !kept->is_new)
+        log_event(
+            EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", blob_writer_name(writer)),
+            LOG_TEXT("reason", "it could not be written: the disk is full, or the folder too large or not readable"));
     if (!writer || !kept->is_new || !outcome_is_checksum(kept->sum)) {
         blob_abort(writer);
         return;

@@ -42,8 +42,12 @@ BROKEN = STUCK.replace("time.sleep(3600)", "sys.exit(75)")
 # Each run adds a megabyte.
 GROW = 'cd "$MILLRACE_STATE"; n=$(ls | wc -l); [ $n = 2 ] && exec echo grown; head -c 1000000 /dev/zero > $n; exit 85'
 
+# The first run leaves 3 MB and never ends by itself. The next one tells what it has found.
+LARGE = 'cd "$MILLRACE_STATE"; [ -e n ] && exec wc -c n; head -c 3000000 /dev/zero > ../n; mv ../n n; exec sleep 3600'
+
 COMMANDS = {
     "grow": {"argv": ["/bin/sh", "-c", GROW], "input": "none"},
+    "large": {"argv": ["/bin/sh", "-c", LARGE], "input": "none"},
     "count": {"argv": ["/usr/bin/python3", "-c", COUNT, "{state}", "{end}"], "input": "none",
               "parameters": {"end": {"pattern": "[0-9]+"}}},
     "stuck": {"argv": ["/usr/bin/python3", "-c", STUCK], "input": "none"},
@@ -145,6 +149,32 @@ def test_on_a_full_disk_the_last_state_stays(fleet, small_disk):
     fleet.call("POST", f"/jobs/{job}/retry")
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "grown\n"
     assert ends(fleet, job) == ["pause", "error", "pause", "completed"]
+
+
+def test_a_state_without_room_is_logged_and_kept_when_there_is_room(fleet, small_disk):
+    ballast = pathlib.Path(small_disk, "ballast")
+    ballast.write_bytes(bytes(2_000_000))
+    worker = fleet.start_worker(MILLRACE_BLOB_DIR=pathlib.Path(small_disk, "blobs"))
+    job = fleet.submit("command", command="large")
+    assert job in eventually(lambda: worker.events("state-not-kept"), deadline=30)[0]["blob"]
+    ballast.unlink()
+    eventually(lambda: fleet.servers.store().hget(f"job:{job}", "marked"), deadline=30)
+    assert (fleet.job(job)["state"], fleet.job(job)["attempt"]) == ("in-progress", 1)
+    fleet.call("DELETE", f"/jobs/{job}")
+
+
+def test_a_state_that_cannot_be_unpacked_for_lack_of_room_is_not_lost(fleet, small_disk):
+    worker = fleet.start_worker()
+    job = fleet.submit("command", command="large", attempts=1)
+    eventually(lambda: fleet.servers.store().hget(f"job:{job}", "marked"), deadline=30)
+    worker.kill9()
+    ballast = pathlib.Path(small_disk, "ballast")
+    ballast.write_bytes(bytes(2_000_000))
+    fleet.start_worker(TMPDIR=small_disk)
+    assert fleet.wait_end(job)["error"]["code"] == "disk-full"
+    ballast.unlink()
+    fleet.call("POST", f"/jobs/{job}/retry")
+    assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "3000000 n\n"
 
 
 def test_a_time_limit_costs_what_came_behind_it(fleet):
