@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The kind run: programs that clients send, from the upload to the result, and what they can reach: nothing else."""
 
+import contextlib
 import gzip
 import io
 import json
@@ -13,6 +14,7 @@ import tempfile
 import urllib.parse
 
 import numpy
+import psutil
 import pytest
 
 from harness import eventually, refused
@@ -319,6 +321,33 @@ def test_a_fork_that_is_killed_costs_its_job_alone(fleet):
     failed(fleet, "out-of-memory", arguments=["python3", "-c", code], env="large", attempts=1)
     failed(fleet, "timeout", arguments=["python3", "-c", "while True: pass"], timeout=1, attempts=1)
     assert python(fleet, "print(1)") == "1\n"
+
+
+@pytest.mark.parametrize("victim", ["interpreter", "executor"])
+def test_a_job_runs_again_when_what_is_above_its_fork_is_killed(fleet, victim):
+    """As the kernel may do when memory is short."""
+    def sleeping():
+        with contextlib.suppress(psutil.NoSuchProcess):
+            return [one for one in worker.children(recursive=True) if one.name() == "sleep"]
+    worker, again = psutil.Process(fleet.workers[0].pid), fleet.folder / "shown" / victim
+    code = f"import os; print('whole') if os.path.exists('{again}') else os.execlp('sleep', 'sleep', '600')"
+    job = submit(fleet, "python3", "-c", code, env="large").json()["id"]
+    program, = eventually(sleeping)
+    again.touch()
+    worker.suspend()  # or its next executor would tidy up
+    try:
+        {"interpreter": program.parent(), "executor": program.parent().parent()}[victim].kill()
+        eventually(lambda: fleet.runs() == [] and not program.is_running(), what="nothing is left of the run")
+    finally:
+        worker.resume()
+    record = fleet.wait_end(job)
+    assert (record["state"], record["attempt"]) == ("completed", 2) and fleet.result(job).text == "whole\n"
+
+
+def test_files_in_memory_are_no_larger_than_the_memory_of_the_job(fleet):
+    fill = "head -c 40M /dev/zero > /dev/shm/a; echo one; head -c 40M /dev/zero > /dev/shm/b"
+    failed(fleet, "command-failed", "No space left", arguments=["sh", "-c", fill], memory="64M")
+    assert output(fleet, "sh", "-c", fill).text == "one\n"
 
 
 # ---- what it can reach ------------------------------------------------------------------------

@@ -444,20 +444,29 @@ static bool await_program(pid_t program, int lifeline)
     return has_ended;
 }
 
-/* The same for a fork of the interpreter outside of namespaces, and then ends all that it has started. The interpreter
- * adopts those, and closes `ended` when it has reaped the last. If it was killed they have fallen to the executor,
- * which ends them when we fail. */
-static bool await_fork(pid_t interpreter, int ended, int lifeline, int *status)
+/* The same for a fork of the interpreter, and then ends all that it has started: with the first process of its
+ * namespaces, else one by one. The interpreter closes `ended` when it has reaped the last of its children.
+ *
+ * If it was killed they have fallen to the executor, which ends and reaps them when we fail. Namespaces cannot end
+ * before that, so we wait for them only if the interpreter has told the status, or has died with the executor. */
+static bool await_fork(const struct guard_order *o, const struct program *p, int lifeline, int *status)
 {
-    struct pollfd fds[2] = {{.fd = lifeline}, {.fd = ended, .events = POLLIN}}, closed = {.fd = ended};
+    struct pollfd fds[2] = {{.fd = lifeline}, {.fd = p->ended, .events = POLLIN}}, closed = {.fd = p->ended};
+    const pid_t   executor = o->walls.keepers[1];
+    bool          is_told;
 
     while (poll(fds, 2, -1) < 1)
         continue;
-    for (int wait_ms = 0; poll(&closed, 1, wait_ms) < 1; wait_ms = KILL_AGAIN_MS)
-        tree_kill_below(interpreter);
-    if (read(ended, status, sizeof *status) != (ssize_t)sizeof *status)
+    if (p->pid)
+        kill(p->pid, SIGKILL);
+    for (int wait_ms = 0; !p->pid && poll(&closed, 1, wait_ms) < 1; wait_ms = KILL_AGAIN_MS)
+        tree_kill_below(o->warm->pid);
+    is_told = read(p->ended, status, sizeof *status) == (ssize_t)sizeof *status;
+    if (!is_told && (!p->pid || getppid() == executor))
         _exit(EXIT_FAILURE);
-    return !fds[0].revents;
+    if (p->pid)
+        (void)end_group(p->pid, -1);
+    return is_told && !fds[0].revents;
 }
 
 static void await_end_of(int lifeline)
@@ -482,8 +491,8 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
     close_end(&ends->out);
     close_end(&ends->errors);
     close_end(&ends->progress);
-    if (!report.fault.err && o->warm && !program.pid) {
-        is_whole = await_fork(o->warm->pid, program.ended, ends->lifeline, &report.status);
+    if (!report.fault.err && o->warm) {
+        is_whole = await_fork(o, &program, ends->lifeline, &report.status);
     } else if (!report.fault.err) {
         is_whole = await_program(program.pid, ends->lifeline);
         report.status = end_group(program.pid, program.ended);

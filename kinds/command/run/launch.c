@@ -153,6 +153,7 @@ static enum err start(struct run *r)
     enum err              e = ERR_OK;
 
     room.folder = &r->folder;
+    room.memory_max = r->memory_max;
     if (r->launch->environment)
         order.warm = r->warm = warm_find(r->launch->environment, argv);
     if (r->launch->prepare)

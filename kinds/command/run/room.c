@@ -212,16 +212,17 @@ static enum err show_all(const struct room *r, const char *root, struct fault *w
 
 /* ---- places to write to ------------------------------------------------------------------ */
 
-static enum err make_writable(const char *root, int home, int scratch, struct fault *why)
+static enum err make_writable(const struct room *r, const char *root, int home, int scratch, struct fault *why)
 {
     static const char *const places[] = {"/job", "/tmp", "/dev/shm"};
     const int                folders[] = {home, scratch, -1};
-    char                     path[PATH_BYTES], from[64];
+    char                     path[PATH_BYTES], from[64], options[64];
 
+    snprintf(options, sizeof options, "mode=1777,size=%llu", (unsigned long long)r->memory_max);
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
         snprintf(path, sizeof path, "%s%s", root, places[i]);
         snprintf(from, sizeof from, "/proc/self/fd/%d", folders[i]);
-        if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777")
+        if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, options)
                            : mount(from, path, NULL, MS_BIND, NULL))
             return refuse(why, "opening", places[i]);
     }
@@ -284,7 +285,7 @@ static enum err furnish(const struct room *r, struct fault *why)
     if (!e)
         e = close_all(root, why);
     if (!e)
-        e = make_writable(root, home, scratch, why);
+        e = make_writable(r, root, home, scratch, why);
     if (!e)
         e = show_more(r, root, true, why);
     /* Read-only: root needs no capability to write to /proc/sys. Where parts of ours are hidden, as in a container, the

@@ -17,6 +17,7 @@
 
 #include <limits.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "common/apart.h"
@@ -33,6 +34,7 @@ struct room {
     const char          *program;     /* folder of its files, shown read-only as ROOM_PROGRAM; NULL: none */
     const char          *interpreter; /* absolute path; it is shown with what it was installed with */
     char *const         *folders;     /* absolute paths that are shown, too, read-only; NULL behind the last, or NULL */
+    uint64_t             memory_max;  /* bytes of the files in /dev/shm, which count for no process; > 0 */
 };
 
 /* What every program may read, and the devices that it may write to as well; NULL after the last. */
