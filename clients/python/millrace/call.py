@@ -12,6 +12,8 @@ OUT   a line of JSON, {"cost": S, "calls": [[whether it returned, seconds or nul
 """
 from __future__ import annotations
 
+import functools
+import io
 import json
 import mmap
 import os
@@ -19,9 +21,17 @@ import pickle
 import sys
 import time
 import traceback
+import types
 from typing import Any, NamedTuple
 
 START = time.perf_counter()
+SHARED: dict[int, Any] = {}  # functions and classes, by their addresses: a copy of a call has the same ones
+
+
+class Mapped(mmap.mmap):
+    """The bytes of a large array: shared until the function changes them, and then its own."""
+
+    path: str
 
 
 class Outcome(NamedTuple):
@@ -42,7 +52,7 @@ def main(source: str, target: str) -> None:
         except Exception as error:  # such as a module that is missing here
             outcomes = [failure(error, None)] * head["calls"]
         else:
-            outcomes = [outcome_of(*call) for call in calls]
+            outcomes = [outcome_of(call, len(calls) > 1) for call in calls]
     head = {"cost": cost(outcomes), "calls": [[one.has_returned, one.seconds, len(one.data)] for one in outcomes]}
     with open(target, "wb") as file:
         file.write(json.dumps(head).encode() + b"\n")
@@ -69,14 +79,55 @@ def take_own_cloudpickle(version: str) -> None:
             del sys.modules[name]
 
 
-def mapped(path: str) -> mmap.mmap:
-    """The bytes of a large array: shared until the function changes them, and then its own."""
+def mapped(path: str) -> Mapped:
     with open(path, "rb") as file:
-        return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
+        memory = Mapped(file.fileno(), 0, access=mmap.ACCESS_COPY)
+    memory.path = path
+    return memory
 
 
-def outcome_of(function: Any, args: Any, kwargs: Any) -> Outcome:
+def shared(address: int) -> Any:
+    return SHARED[address]
+
+
+@functools.cache
+def copier() -> Any:
+    """A class of picklers that leave functions and classes where they are."""
+    import cloudpickle  # after take_own_cloudpickle()
+
+    class Copier(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle has no types
+        def reducer_override(self, thing: Any) -> Any:
+            if thing is shared or not isinstance(thing, (type, types.FunctionType)):
+                return NotImplemented
+            SHARED[id(thing)] = thing
+            return shared, (id(thing),)
+    return Copier
+
+
+def copy_of(call: Any) -> Any:
+    """As if it had come alone. Large arrays are mapped again, which copies nothing."""
+    buffers: list[Mapped] = []
+
+    def is_copied(buffer: pickle.PickleBuffer) -> bool:
+        owner: Any = buffer.raw()
+        while owner is not None and not isinstance(owner, Mapped):
+            owner = owner.obj if isinstance(owner, memoryview) else getattr(owner, "base", None)
+        if owner is None or len(owner) != buffer.raw().nbytes:
+            return True
+        buffers.append(mapped(owner.path))
+        return False
+    data = io.BytesIO()
+    copier()(data, protocol=5, buffer_callback=is_copied).dump(call)
+    return pickle.loads(data.getbuffer(), buffers=buffers)
+
+
+def outcome_of(call: Any, has_company: bool) -> Outcome:
+    """Calls of one job may have the same object as an argument, and change it."""
     start, start_cpu = time.perf_counter(), time.process_time()
+    try:
+        function, args, kwargs = copy_of(call) if has_company else call
+    except Exception as error:  # the client sends it again, alone
+        return failure(error, None)
     try:
         data = dumps(function(*args, **kwargs))
     except BaseException as error:  # of any kind: one call does not end the others
