@@ -189,6 +189,46 @@ print(set(sums), len(uploads), table.sum())
 """) == "{200.0} 1 100000.0\n"
 
 
+def test_a_call_does_not_see_what_others_of_its_job_did_to_their_arguments(run, fleet):
+    before = fleet.stats()["jobs"]["accepted"]
+    assert run("""
+import functools, itertools, numpy, millrace
+
+class Counter:
+    count = 0
+
+    def step(self, large, columns, small, seen):
+        self.count += 1
+        seen.append(type(self) is Counter)
+        for array in large, columns, small:
+            array += 1
+        return self.count, *(float(array.max()) for array in (large, columns, small)), *seen
+
+arrays = numpy.zeros(40_000), numpy.zeros((200, 200), order="F"), numpy.zeros(3)
+with millrace.Executor() as fleet:
+    print(set(fleet.map(functools.partial(Counter().step, *arrays), itertools.repeat([], 300))))
+""") == "{(1, 1.0, 1.0, 1.0, True)}\n"
+    assert fleet.stats()["jobs"]["accepted"] - before < 300
+
+
+def test_joblib_in_a_loop_leaves_no_threads_and_connections(run):
+    run("""
+import os, threading, time, joblib, millrace.joblib
+
+def held():
+    return threading.active_count(), len(os.listdir("/proc/self/fd"))
+
+before = held()
+for _ in range(3):
+    with joblib.parallel_backend("millrace"):
+        assert joblib.Parallel(-1)(joblib.delayed(abs)(-i) for i in range(5)) == [0, 1, 2, 3, 4]
+end = time.monotonic() + 30
+while held() != before:
+    assert time.monotonic() < end, (before, held())
+    time.sleep(0.02)
+""")
+
+
 def test_a_grid_search_runs_on_the_fleet(run, fleet):
     before = fleet.stats()["jobs"]["accepted"]
     assert run("""
@@ -304,7 +344,12 @@ def test_a_fleet_that_goes_away_ends_all_calls_and_one_without_workers_is_told(g
     assert {type(error) for error in errors} == {millrace.GatewayAway}
 
 
-def test_cloudpickle_is_named_where_it_is_missing(monkeypatch):
+def test_a_file_that_is_missing_is_said_at_once(fleet, tmp_path):
+    with pytest.raises(FileNotFoundError, match="table.csv"):
+        millrace.Executor(fleet.gateways[0].url, KEY, files=[tmp_path / "table.csv"])
+
+
+def test_cloudpickle_is_named_where_it_is_missing(fleet, monkeypatch):
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     with pytest.raises(ImportError, match="apt install python3-cloudpickle, or pip install cloudpickle"):
-        millrace.program.archive([])
+        millrace.Executor(fleet.gateways[0].url, KEY)

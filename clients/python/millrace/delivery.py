@@ -66,6 +66,10 @@ class Delivery:
         """Whatever runs now ends with JobCancelled, and nothing more can be sent."""
         self._group.cancel()
 
+    def disconnect(self) -> None:
+        """The next job connects again."""
+        self._client.close()
+
     def close(self) -> None:
         with suppress(MillraceError):  # the fleet does all this by itself after a day
             self._arrays.trim(0)

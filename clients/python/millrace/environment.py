@@ -27,6 +27,7 @@ class Environment:
         self._client = client
         self.name = choose(client.call("GET", "/environments").json()["environments"], name)
         self._files = {Path(file) for file in files}
+        program.check(self._files)
         self._sent: set[Path] = set()
         self._modules = 0  # how many this process had imported when it was looked for new files
         self._program = ""

@@ -29,6 +29,7 @@ from .slots import Slots
 T = TypeVar("T")
 AHEAD = 2  # jobs for each slot: one that runs, and the next
 CARRIERS_MIN, CARRIERS_MAX = 4, 500  # the first so that a fleet that grows with its backlog has some
+IDLE_SECONDS = 2  # then a carrier ends: joblib never says that it has done with an executor
 
 
 class Future(concurrent.futures.Future[T]):
@@ -124,14 +125,17 @@ class Executor(concurrent.futures.Executor):
                 self._finish(calls, [Outcome(None, error, None)] * len(calls))
 
     def _next_calls(self) -> list[Waiting]:
-        """Those of the next job; empty when there will be no more."""
+        """Those of the next job; empty when this carrier is to end."""
         self._slots.refresh()
         with self._changed:
             while True:
                 while not self._calls and not self._is_closed:
                     self._idle += 1
-                    self._changed.wait()
+                    is_woken = self._changed.wait(IDLE_SECONDS)
                     self._idle -= 1
+                    if not (is_woken or self._calls or self._is_closed):
+                        self._retire()
+                        return []
                 if not self._calls:
                     return []
                 calls = self._take_calls()
@@ -139,6 +143,12 @@ class Executor(concurrent.futures.Executor):
                     if self._calls:
                         self._wake_carrier()  # the fleet may have more slots by now
                     return calls
+
+    def _retire(self) -> None:
+        """The carrier that calls it; with the last one the connections go."""
+        self._carriers.remove(threading.current_thread())
+        if not self._carriers:
+            self._delivery.disconnect()
 
     def _take_calls(self) -> list[Waiting]:
         """Some of one function, without those that were cancelled."""

@@ -23,6 +23,12 @@ RUNNER = "millrace_call.py"
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
 
 
+def check(paths: Iterable[Path]) -> None:
+    """Raises if archive() would lack something: ImportError, FileNotFoundError."""
+    for path in [_package("cloudpickle"), *paths]:
+        path.stat()
+
+
 def archive(paths: Iterable[Path]) -> bytes:
     """A tar with these files and folders, and what their functions need. It is the same for the same files."""
     files = {RUNNER: Path(__file__).with_name("call.py")}
