@@ -232,6 +232,7 @@ struct chan {
     int              queue;
     bool             is_announced; /* the loop was told that it is ready */
     bool             is_cancelled; /* while STOPPING: the broker was first */
+    bool             owes_cancel;  /* while STOPPING: ours is sent when the consumer is confirmed */
     unsigned         topology;     /* round to wait for */
     int64_t          reopen_ms, closed_ms;
     struct delivery *content; /* owned: the delivery being read, else NULL */

@@ -31,8 +31,7 @@ static bool is_room(const struct broker *b, const struct chan *ch)
     return b->config.has_room && number_of(b, ch) == b->config.channels - 1;
 }
 
-/* Our own tags, so that a cancel may follow a consume without its answer. None is used twice: a quorum queue would
- * count against the new consumer what the old one has not acked. */
+/* No tag is used twice: a quorum queue would count against the new consumer what the old one has not acked. */
 static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, char out[TAG_BYTES])
 {
     snprintf(out, TAG_BYTES, "slot-%d-%llu", number_of(b, ch), (unsigned long long)ch->consumers);
@@ -89,8 +88,7 @@ static void lose(struct broker *b, struct chan *ch)
     ch->state = CHAN_CLOSED;
     if (ch->is_announced)
         say(b, NOTE_LOST, ch, false);
-    ch->is_announced = false;
-    ch->is_cancelled = false;
+    ch->is_announced = ch->is_cancelled = ch->owes_cancel = false;
 }
 
 static void wait_for_topology(struct conn *c, struct chan *ch)
@@ -112,6 +110,15 @@ static void on_close(struct conn *c, struct chan *ch, const amqp_channel_close_t
         ch->topology = control_want_topology(c);
     ch->reopen_ms = b->now_ms - ch->closed_ms < REOPEN_MS ? b->now_ms + REOPEN_MS : b->now_ms;
     ch->closed_ms = b->now_ms;
+}
+
+static void send_cancel(struct broker *b, struct chan *ch)
+{
+    char                tag[TAG_BYTES];
+    amqp_basic_cancel_t cancel = {.consumer_tag = consumer_tag(b, ch, tag)};
+
+    ch->owes_cancel = false;
+    frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
 }
 
 static void on_cancel(struct conn *c, struct chan *ch)
@@ -277,6 +284,8 @@ void consume_on_method(struct conn *c, const struct frame *f)
     } else if (f->method == AMQP_BASIC_CONSUME_OK_METHOD && ch->state == CHAN_STARTING) {
         ch->state = CHAN_CONSUMING;
         say(c->b, NOTE_CONSUMING, ch, false);
+    } else if (f->method == AMQP_BASIC_CONSUME_OK_METHOD && ch->owes_cancel) {
+        send_cancel(c->b, ch);
     } else if (f->method == AMQP_BASIC_CANCEL_OK_METHOD && ch->state == CHAN_STOPPING) {
         if (ch->is_cancelled)
             wait_for_topology(c, ch);
@@ -363,16 +372,18 @@ void consume_get(struct broker *b, int channel, int queue)
     frames_method(conn_of(b), channel + 1, AMQP_BASIC_GET_METHOD, &get);
 }
 
+/* A cancel that reaches a quorum queue of RabbitMQ 3.10 right behind the consume ends the whole connection. */
 void consume_end(struct broker *b, int channel)
 {
-    struct chan        *ch = &b->consumer.chans[channel];
-    char                tag[TAG_BYTES];
-    amqp_basic_cancel_t cancel = {.consumer_tag = consumer_tag(b, ch, tag)};
+    struct chan *ch = &b->consumer.chans[channel];
 
-    if (ch->state != CHAN_STARTING && ch->state != CHAN_CONSUMING)
+    if (ch->state == CHAN_STARTING)
+        ch->owes_cancel = true;
+    else if (ch->state == CHAN_CONSUMING)
+        send_cancel(b, ch);
+    else
         return;
     ch->state = CHAN_STOPPING;
-    frames_method(conn_of(b), channel + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
 }
 
 /* Nothing is sent if the channel that delivered d is gone. */

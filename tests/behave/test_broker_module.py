@@ -311,6 +311,14 @@ def test_broker__a_requeued_delivery_comes_again_and_an_unconsumed_channel_is_id
     assert driver.expect("delivery")["id"] == first["id"]
 
 
+def test_broker__a_consumer_may_be_cancelled_before_it_is_confirmed(servers, make_driver):
+    driver = make_driver(servers).up()
+    for _ in range(20):
+        driver.say("consume 0 hash\nunconsume 0")
+        driver.expect("idle", deadline=5, by_broker=False)
+    assert "lost" not in [event["event"] for event in driver.events]
+
+
 def test_broker__a_channel_closed_by_the_broker_is_lost_and_opened_again(servers, make_driver):
     driver = make_driver(servers, channels=2).up()
     for number in (0, 1):
