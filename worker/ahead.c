@@ -42,6 +42,7 @@ enum step ahead_take_over(struct slot *s)
 {
     struct ahead *a = &s->ahead;
 
+    consumers_slot(s); /* it may never be free for longer than this, and other kinds come by its channel alone */
     consumers_taken(s->worker, a->delivery->channel);
     if (a->is_ackable)
         consumers_adopt(s, a->delivery->channel);

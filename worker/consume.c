@@ -151,7 +151,7 @@ void consumers_slot(struct slot *s)
     struct worker  *w = s->worker;
     struct channel *c = s->channel;
     struct outlook  outlook;
-    int             kind;
+    int             kind, queue;
 
     if (c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING)
         return;
@@ -160,7 +160,10 @@ void consumers_slot(struct slot *s)
         return; /* again when an executor is ready */
     c->state = CHANNEL_STARTING;
     c->idle_ms = mono_ms();
-    c->queue = lanes_next(s, kind, CONSUME_TURN_MS);
+    queue = lanes_next(s, kind, CONSUME_TURN_MS);
+    if (queue != c->queue) /* else its turn goes on: hands that shut again and again would make it last for ever */
+        c->since_ms = 0;
+    c->queue = queue;
     c->kind = kind;
     broker_consume(w->broker, c->number, c->queue);
 }
@@ -290,7 +293,7 @@ void consumers_on_confirmed(void *ctx, int channel, int queue)
         return; /* it is to stop already */
     c->state = CHANNEL_CONSUMING;
     c->queue = queue;
-    c->since_ms = mono_ms();
+    c->since_ms = c->since_ms ? c->since_ms : mono_ms();
     set_served(w, c, true);
 }
 

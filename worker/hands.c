@@ -117,7 +117,8 @@ void hands_abandon(struct worker *w, int queue)
             withdraw(w, h);
 }
 
-/* Hands for single jobs move to where short ones are. One that has just had a message stays. */
+/* Hands for single jobs move to where short ones are. One that has just had a message stays. Each short job calls one
+ * hand only: so a long job sends no more messages back than short ones have left the queue since the last. */
 void hands_want(struct worker *w, int kind, int64_t run_ms)
 {
     int64_t now_ms = mono_ms();
@@ -129,6 +130,7 @@ void hands_want(struct worker *w, int kind, int64_t run_ms)
         h->kind = kind;
         h->is_wanted = true;
         reach_out(w, h);
+        return;
     }
 }
 

@@ -62,7 +62,7 @@ struct channel {
     bool               is_served; /* had a confirmed consumer and is not meant to stop: counts as ready */
     int                kind;      /* consumed, about to be, or last */
     int                queue;     /* of that kind, as the broker numbers them; lanes.c */
-    int64_t            since_ms;  /* when the consumer of this queue was confirmed, mono */
+    int64_t            since_ms;  /* when its first consumer in a row at this queue was confirmed, mono; 0: none yet */
     int64_t            idle_ms;   /* since when its slot has nothing to do, mono */
     struct slot       *slot;
 };

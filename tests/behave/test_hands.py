@@ -3,6 +3,8 @@
 
 import json
 
+import pytest
+
 from harness import eventually
 
 
@@ -28,7 +30,7 @@ def test_what_waits_behind_a_long_job_goes_back_once(fleet, servers):
     before = short_jobs(fleet, 50)  # the long one may pass some of them, which were in hand
     long = fleet.submit("spin", seconds=600)
     behind = short_jobs(fleet, 30)
-    fleet.start_worker(MILLRACE_SLOTS=1)
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_GRACE_SECONDS=0)
     eventually(lambda: fleet.job(long).get("progress"), deadline=30)
     with servers.amqp() as connection:
         channel = connection.channel()
@@ -68,3 +70,35 @@ def test_no_slot_idles_behind_a_message_that_another_has_taken(fleet):
             eventually(lambda: not fleet.stats()["jobs"]["pending"], deadline=30)
         for job in long:
             fleet.call("DELETE", f"/jobs/{job}")
+
+
+@pytest.mark.parametrize(("seconds", "count"), [(0.001, 3000), (0.005, 1200)], ids=["stay full", "shut often"])
+def test_another_kind_has_its_turn_among_short_jobs(fleet, seconds, count):
+    """It is found within 300 ms, and a turn has 100: most of the seconds of work that wait come behind it."""
+    fleet.start_gateway()
+    many = {"kind": "spin", "params": {"seconds": seconds}, "array": f"1-{count}"}
+    assert fleet.call("POST", "/jobs", data=json.dumps(many) + "\n").ok
+    worker = fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_KINDS="spin,hash")
+    eventually(lambda: fleet.stats()["jobs"]["completed"] > 50, deadline=30)
+    record = fleet.wait_end(fleet.submit("hash", b"x", iterations=1, deadline=3600), 60)
+    passed = sum(record["created"] < line["time"] < record["started"] for line in worker.events("job-completed"))
+    assert passed < count * 2 / 3
+    assert not worker.events("broker-connection-lost")
+
+
+def test_short_jobs_between_long_ones_send_few_back(fleet, servers):
+    fleet.start_gateway()
+    for _ in range(10):
+        fleet.submit("spin", seconds=0)
+        fleet.submit("spin", seconds=0.1)
+    last = fleet.submit("spin", seconds=600)
+    for _ in range(15):
+        fleet.submit("spin", seconds=600)
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_GRACE_SECONDS=0)
+    eventually(lambda: fleet.job(last).get("progress"), deadline=30)
+    counts = []
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        while (got := channel.basic_get("millrace.spin"))[0]:
+            counts.append(got[1].headers.get("x-delivery-count", 0))
+    assert sum(counts) <= 10  # one for each short job
