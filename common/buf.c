@@ -69,14 +69,16 @@ void buf_text(struct buf *b, const char *text) { buf_append(b, text, strlen(text
 void buf_vprintf(struct buf *b, const char *fmt, va_list args)
 {
     va_list again;
+    char   *end = buf_reserve(b, 1);
+    size_t  room = b->cap - b->len;
     int     len;
 
     va_copy(again, args);
-    len = vsnprintf(NULL, 0, fmt, args);
-    if (len >= 0) {
+    len = vsnprintf(end, room, fmt, args);
+    if (len >= 0 && (size_t)len >= room)
         vsnprintf(buf_reserve(b, (size_t)len + 1), (size_t)len + 1, fmt, again);
+    if (len >= 0)
         b->len += (size_t)len;
-    }
     va_end(again);
 }
 
@@ -91,16 +93,26 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 
 void buf_json(struct buf *b, const char *text) { buf_json_bytes(b, text, strlen(text)); }
 
+/* How many bytes at the beginning are ASCII that JSON takes as it is. */
+static size_t count_plain(const char *text, const char *end)
+{
+    const char *at = text;
+
+    while (at < end && *at >= ' ' && *at <= '~' && *at != '"' && *at != '\\')
+        at++;
+    return (size_t)(at - text);
+}
+
 void buf_json_bytes(struct buf *b, const char *text, size_t len)
 {
     const char *end = text + len;
 
     buf_append(b, "\"", 1);
     while (text < end) {
-        size_t n = text_character(text, (size_t)(end - text));
+        size_t plain = count_plain(text, end), n = plain ? plain : text_character(text, (size_t)(end - text));
 
         if (*text == '"' || *text == '\\')
-            buf_printf(b, "\\%c", *text);
+            buf_append(b, (char[]){'\\', *text}, 2);
         else if (text_is_control(*text))
             buf_printf(b, "\\u%04x", *text);
         else if (n)

@@ -65,7 +65,9 @@ static void pack_text(struct buf *out, const char *name, const char *value)
 {
     if (!*value)
         return;
-    buf_printf(out, ",\"%s\":", name);
+    buf_text(out, ",\"");
+    buf_text(out, name);
+    buf_text(out, "\":");
     buf_json(out, value);
 }
 
