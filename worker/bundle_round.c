@@ -26,23 +26,44 @@ void bundle_leave_slot(struct bundle *b)
     slot_go(s, STEP_FREE);
 }
 
-/* Writes one more job for the executor. False: there is no room in this round. */
-static bool put_job(struct bundle *b, struct child *c, struct msg *job, uint64_t *in, uint64_t *out)
+/* What the last job of a round asked for. Most have the params of the one before, and JSON is slow to read. */
+struct reading {
+    struct order order;
+    const char  *params; /* borrowed from that job; NULL: it was no small one */
+};
+
+/* Whether the job is a small one; then last has its order. */
+static bool read_small(const struct bundle *b, struct msg *job, struct reading *last)
 {
     struct worker  *w = b->worker;
     struct delivery single = {.msg = job, .kind = b->kind};
-    struct order    order;
+    struct order   *o = &last->order;
     struct fault    why;
-    uint64_t        room = c->config->inline_max - *in, bytes = 0, result;
-    enum err        e = order_read(w->settings, w->lists, &w->share, w->kinds[b->kind], &single, &order, &why);
-    bool is_small = !e && order.result_max <= BUNDLE_RESULT_MAX && !order.is_blob && order.member_count == 1 &&
-                    !order.job.blob_count;
+    bool            is_known = last->params && !job->parent[0] && strcmp(last->params, job->params) == 0;
+    bool            is_small;
+    enum err        e;
 
-    result = is_small ? batch_round(sizeof(struct batch_done)) + batch_round(order.result_max) : 0;
+    if (is_known)
+        e = order_check(w->settings, w->lists, &w->share, w->kinds[b->kind], &single, o, &why);
+    else
+        e = order_read(w->settings, w->lists, &w->share, w->kinds[b->kind], &single, o, &why);
+    is_small = !e && o->result_max <= BUNDLE_RESULT_MAX && !o->is_blob && o->member_count == 1 && !o->job.blob_count;
+    order_free(o);
+    last->params = is_small && !o->is_recut ? job->params : NULL;
+    return is_small;
+}
+
+/* Writes one more job for the executor. False: there is no room in this round. */
+static bool put_job(struct bundle *b, struct child *c, struct reading *last, uint64_t *in, uint64_t *out)
+{
+    struct msg *job = b->jobs[b->next_job];
+    uint64_t    room = c->config->inline_max - *in, bytes = 0, result;
+    bool        is_small = read_small(b, job, last);
+
+    result = is_small ? batch_round(sizeof(struct batch_done)) + batch_round(last->order.result_max) : 0;
     is_small = is_small && result <= child_output_max(c);
     if (is_small && *out + result <= child_output_max(c))
-        bytes = batch_put((char *)child_input(c) + *in, room, &order.job.args, job->body, job->body_len);
-    order_free(&order);
+        bytes = batch_put((char *)child_input(c) + *in, room, &last->order.job.args, job->body, job->body_len);
     if (bytes) {
         b->round[b->round_count++] = job;
         *in += bytes;
@@ -57,12 +78,13 @@ static bool put_job(struct bundle *b, struct child *c, struct msg *job, uint64_t
 
 static void send_round(struct bundle *b)
 {
-    struct child *c = slot_child(b->slot, b->kind);
-    uint64_t      in = 0, out = 0;
+    struct child  *c = slot_child(b->slot, b->kind);
+    struct reading last = {0};
+    uint64_t       in = 0, out = 0;
 
     account_begin(b->slot, c, b->jobs[0]);
     b->round_count = 0;
-    while (b->next_job < b->count && put_job(b, c, b->jobs[b->next_job], &in, &out))
+    while (b->next_job < b->count && put_job(b, c, &last, &in, &out))
         b->next_job++;
     b->limit_ms = mono_ms() + LIMIT_S * 1000;
     if (b->round_count)

@@ -52,8 +52,8 @@ static void cut(const struct share *share, const struct kind_spec *kind, const s
     buf_append(&out->layout, "", 1);
 }
 
-enum err order_read(const struct settings *settings, struct commands *const *lists, const struct share *share,
-                    const struct kind_spec *kind, const struct delivery *d, struct order *out, struct fault *why)
+enum err order_check(const struct settings *settings, struct commands *const *lists, const struct share *share,
+                     const struct kind_spec *kind, const struct delivery *d, struct order *out, struct fault *why)
 {
     const struct limits limits = {.inline_max = (size_t)settings->inline_max,
                                   .side_max = settings->side_max,
@@ -63,15 +63,8 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
                                   .environments = lists[LIST_OF_ENVIRONMENTS]};
     const struct input  in = {d->msg->body, d->msg->body_len, d->msg->refs};
     bool                is_member = d->msg->parent[0] != '\0';
-    enum err            e;
+    enum err            e = ERR_OK;
 
-    *out = (struct order){.is_undecodable = true}; /* until it proves to be readable */
-    if (d->bad.err)
-        return fault_set(why, ERR_UNDECODABLE, "%s", d->bad.detail);
-    e = kind_decode(kind, d->msg, &out->job, why);
-    if (e)
-        return e;
-    out->is_undecodable = false;
     if (in.body_len > limits.inline_max)
         return fault_set(why, ERR_BODY, "the input has %zu bytes; this worker takes %zu", in.body_len,
                          limits.inline_max);
@@ -89,6 +82,21 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
     out->is_blob = !kind->is_open_ended && (is_member || out->result_max > frame_output_max(limits.inline_max));
     cut(share, kind, d, &in, out);
     return out->is_blob || out->member_count > 1 ? refuse_blobs(settings, why) : ERR_OK;
+}
+
+enum err order_read(const struct settings *settings, struct commands *const *lists, const struct share *share,
+                    const struct kind_spec *kind, const struct delivery *d, struct order *out, struct fault *why)
+{
+    enum err e;
+
+    *out = (struct order){.is_undecodable = true}; /* until it proves to be readable */
+    if (d->bad.err)
+        return fault_set(why, ERR_UNDECODABLE, "%s", d->bad.detail);
+    e = kind_decode(kind, d->msg, &out->job, why);
+    if (e)
+        return e;
+    out->is_undecodable = false;
+    return order_check(settings, lists, share, kind, d, out, why);
 }
 
 void order_params(const struct order *o, const struct kind_spec *kind, struct buf *out)

@@ -32,6 +32,12 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
                     const struct kind_spec *kind, const struct delivery *d, struct order *out,
                     struct fault *why) MUST_CHECK;
 
+/* The same without reading the params again. out: read without an error, and not cut, from a message with the same
+ * params and refs. Neither message may be a member. */
+enum err order_check(const struct settings *settings, struct commands *const *lists, const struct share *share,
+                     const struct kind_spec *kind, const struct delivery *d, struct order *out,
+                     struct fault *why) MUST_CHECK;
+
 /* The params of the message from now on, and those of its members ("@MEMBER@" where the number goes). Appended,
  * with a NUL. */
 void order_params(const struct order *o, const struct kind_spec *kind, struct buf *out);

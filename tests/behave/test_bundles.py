@@ -2,10 +2,13 @@
 """Small jobs that travel together: each as if it were alone."""
 
 import hashlib
+import json
 import os
 import re
 import signal
+import struct
 import threading
+import time
 import uuid
 
 import pika
@@ -76,6 +79,34 @@ def test_jobs_that_come_together_travel_together(fleet):
     told = [event for event in worker.events("job-completed") if event["job_id"] in jobs]
     assert len(told) == 400 and len({event["bundle"] for event in told}) < 400
     fleet.assert_adds_up()
+
+
+def test_hashes_of_any_lengths_advance_together(fleet):
+    """More than a pass holds, some with the params of their neighbour."""
+    start_worker(fleet, MILLRACE_SLOTS=1)
+    wanted = [(f"input {i}", 1 + i // 2 * 37 % 500) for i in range(100)] + [("long", 5000), ("", 2049)]
+    lines = [json.dumps({"kind": "hash", "params": {"iterations": rounds}, "input": text}) for text, rounds in wanted]
+    answers = fleet.call("POST", "/jobs", data="\n".join(lines) + "\n").text.splitlines()
+    for answer, (text, rounds) in zip(answers, wanted, strict=True):
+        result = fleet.result(json.loads(answer)["id"], params={"wait": 30})
+        assert result.json()["value"] == digest(text.encode(), rounds)
+    told = eventually(lambda: (lines := fleet.events("job-completed"))[len(wanted):] and lines[-len(wanted):])
+    assert len({event["bundle"] for event in told}) < len(wanted) / 4
+
+
+def test_a_wrong_job_behind_one_with_the_same_params_fails_alone(fleet, servers):
+    start_worker(fleet, MILLRACE_SLOTS=1)
+    inputs = {str(uuid.uuid4()): struct.pack(f"{count}d", *range(2, 2 + count)) for count in (2, 1, 2)}
+    body, now = b"", int(time.time() * 1000)
+    for job, data in inputs.items():
+        head = {"id": job, "created": now, "params": '{"m":1,"k":1,"n":1}', "body": len(data)}
+        packed = json.dumps(head).encode() + b"\n" + data
+        body += b"%d\n" % len(packed) + packed
+    with servers.amqp() as connection:
+        properties = pika.BasicProperties(message_id=str(uuid.uuid4()), delivery_mode=2)
+        connection.channel().basic_publish("", "millrace.matrix.bundles", body, properties)
+    states = [eventually(lambda job=job: fleet.job(job)) and fleet.wait_end(job)["state"] for job in inputs]
+    assert states == ["completed", "failed", "completed"]
 
 
 def test_keys_and_groups_travel_with_them(fleet):

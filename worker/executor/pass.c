@@ -71,3 +71,19 @@ void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS
         }
     }
 }
+
+void pass_run_all(const struct server *x, struct task *tasks, uint32_t count)
+{
+    struct task *going[SEATS_MAX];
+    int          left = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        if (x->pass->begin(&tasks[i]) == ERR_OK)
+            going[left++] = &tasks[i];
+    while (left > 0) {
+        x->pass->stride(going, left);
+        for (int i = left - 1; i >= 0; i--)
+            if (going[i]->output_len)
+                going[i] = going[--left];
+    }
+}

@@ -16,6 +16,9 @@
 #include "kinds/keeper.h"
 #include "worker/executor/jail.h"
 
+#define PASS_PARTS 16 /* jobs of a batch that advance together */
+#define PASS_PART_BYTES (batch_round(sizeof(struct batch_done)) + BATCH_ALIGN) /* with a larger result it fails */
+
 _Noreturn void serve_die(const char *program, const char *what, const char *detail)
 {
     log_open(program, LOG_INFO);
@@ -270,23 +273,54 @@ static uint64_t run_part(uint32_t kind, struct task *task, char *out, uint64_t r
     return done.bytes;
 }
 
+/* The same for several that advance together; each has PASS_PART_BYTES. */
+static uint64_t run_parts(const struct server *x, struct task *tasks, uint32_t count, char *out)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        tasks[i].output = out + i * PASS_PART_BYTES + batch_round(sizeof(struct batch_done));
+        tasks[i].output_max = BATCH_ALIGN;
+    }
+    pass_run_all(x, tasks, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct batch_done done = {
+            .bytes = PASS_PART_BYTES, .output_len = tasks[i].output_len, .is_done = tasks[i].output_len > 0};
+
+        memcpy(out + i * PASS_PART_BYTES, &done, sizeof(done));
+    }
+    return count * PASS_PART_BYTES;
+}
+
+/* How many of the `left` jobs of a batch are computed next. room: for their answers. */
+static uint32_t count_next(const struct server *x, uint32_t kind, uint32_t left, uint64_t room)
+{
+    uint32_t count = left < PASS_PARTS ? left : PASS_PARTS;
+
+    return x->pass && kind == x->pass->kind && count * PASS_PART_BYTES <= room ? count : 1;
+}
+
 /* Several jobs: what there is no room for has no answer. */
 static void run_batch(const struct server *x, const struct frame_job *job)
 {
-    static struct args args;
+    static struct args args[PASS_PARTS];
+    static struct task tasks[PASS_PARTS];
     struct frame_done  done = {.type = FRAME_DONE};
     const char        *in = x->map + frame_input_at();
     char              *out = x->map + frame_output_at(x->hello.inline_max);
     uint64_t           read = 0, room = frame_output_max(x->hello.inline_max);
 
-    for (uint32_t i = 0; i < job->batch; i++) {
-        struct task task = serve_task(x, &args);
-        uint64_t    took = batch_take(in + read, job->input_len - read, &args, &task.input, &task.input_len);
+    for (uint32_t left = job->batch, count; left > 0; left -= count) {
+        count = count_next(x, job->kind, left, room - done.output_len);
+        for (uint32_t i = 0; i < count; i++) {
+            uint64_t took;
 
-        if (!took)
-            serve_die(x->program, "protocol", "a batch that cannot be read");
-        read += took;
-        done.output_len += run_part(job->kind, &task, out + done.output_len, room - done.output_len);
+            tasks[i] = serve_task(x, &args[i]);
+            took = batch_take(in + read, job->input_len - read, &args[i], &tasks[i].input, &tasks[i].input_len);
+            if (!took)
+                serve_die(x->program, "protocol", "a batch that cannot be read");
+            read += took;
+        }
+        done.output_len += count > 1 ? run_parts(x, tasks, count, out + done.output_len)
+                                     : run_part(job->kind, tasks, out + done.output_len, room - done.output_len);
     }
     send_frame(x, &done, sizeof(done));
 }
