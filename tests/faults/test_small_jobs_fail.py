@@ -1,14 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each part dies in a stream of small jobs: some travel in bundles, some wait in a worker's hands."""
 
+import contextlib
 import hashlib
+import json
+import os
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness import eventually
+from proxy import Proxy
 
 JOBS = 400
+
+
+def await_bundles(fleet):
+    """Until the gateway knows of a worker that takes them. Returns how many jobs that took."""
+    first = []
+
+    def is_bundling():
+        first.append(fleet.wait_end(fleet.submit_hash(b"first")))
+        return any("bundle" in line for line in fleet.events("job-completed"))
+    eventually(is_bundling)
+    return len(first)
 
 
 def kill_gateway(fleet):
@@ -35,12 +51,7 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_SLOTS=2)
-    first = []
-
-    def is_bundling():
-        first.append(fleet.wait_end(fleet.submit_hash(b"first")))
-        return any("bundle" in line for line in fleet.events("job-completed"))
-    eventually(is_bundling)
+    first = await_bundles(fleet)
 
     def send(number):
         """Until it is accepted. A job with a deadline travels alone."""
@@ -58,5 +69,129 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     for number, job in enumerate(future.result() for future in sent):
         assert fleet.wait_end(job, 90)["state"] == "completed"
         assert fleet.result(job).json()["value"] == hashlib.sha512(b"%d" % number).hexdigest()
-    assert fleet.stats()["jobs"]["completed"] == JOBS + len(first)
+    assert fleet.stats()["jobs"]["completed"] == JOBS + first
     fleet.assert_adds_up()
+
+
+# ---- at one step of a bundle ----------------------------------------------------------------
+
+
+@pytest.fixture
+def to_broker(servers):
+    proxy = Proxy(servers.amqp_port)
+    yield proxy
+    proxy.close()
+
+
+def send_together(fleet, count=20):
+    """The ids; the input of each job is its place among them."""
+    line = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": f"0-{count - 1}"}
+    answer = fleet.call("POST", "/jobs", data=json.dumps(line) + "\n")
+    return [json.loads(each)["id"] for each in answer.text.splitlines()]
+
+
+def assert_completed_once(fleet, jobs, others):
+    for number, job in enumerate(jobs):
+        eventually(lambda job=job: (fleet.job(job) or {}).get("state") == "completed", deadline=30)
+        assert fleet.result(job).json()["value"] == hashlib.sha512(b"%d" % number).hexdigest()
+        assert fleet.job(job)["losses"] == 0
+    counts = fleet.assert_adds_up()
+    assert counts["accepted"] == counts["completed"] == len(jobs) + others
+
+
+def resume(executor):
+    with contextlib.suppress(ProcessLookupError):  # on a busy machine the time of its bundle may be over
+        os.kill(executor, signal.SIGCONT)
+
+
+def hold_bundles(fleet):
+    """Jobs that a stopped executor has, or that wait for it; and its pid."""
+    executor = fleet.workers[0].executors()[0]
+    os.kill(executor, signal.SIGSTOP)
+    return send_together(fleet), executor
+
+
+def test_gateway_killed_before_the_confirm(fleet, servers, to_broker):
+    """The worker is the first to tell the store of the job."""
+    gateway = fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30000)
+    worker = fleet.start_worker()
+    first = await_bundles(fleet)
+    to_broker.edit = lambda data: b""
+    with ThreadPoolExecutor(1) as client:
+        sent = client.submit(fleet.submit_hash, b"0")
+        try:
+            job = eventually(lambda: worker.events("job-completed")[first:])[0]["job_id"]
+        finally:
+            gateway.kill9()
+    assert sent.exception()
+    fleet.gateways.remove(gateway)
+    fleet.start_gateway()
+    assert_completed_once(fleet, [job], first)
+
+
+def test_no_confirm_comes_for_bundles_that_arrived(fleet, servers, to_broker):
+    """Their jobs go to the outbox, too, and so have two messages each."""
+    fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=500)
+    fleet.start_worker()
+    first = await_bundles(fleet)
+    to_broker.edit = lambda data: b""
+    jobs, executor = hold_bundles(fleet)
+    assert fleet.stats()["outbox"]["count"]
+    to_broker.edit = lambda data: data
+    to_broker.cut()
+    eventually(lambda: not fleet.stats()["outbox"]["count"], deadline=30)
+    resume(executor)
+    assert_completed_once(fleet, jobs, first)
+
+
+def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
+    fleet.start_gateway()
+    worker = fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
+    first = await_bundles(fleet)
+    to_broker.black_hole = True
+    job = fleet.submit_hash(b"0")
+    record = fleet.wait_end(job)
+    worker.kill9()
+    to_broker.cut()
+    second = fleet.start_worker()
+    bundle = worker.events("job-completed", job_id=job)[0]["bundle"]
+    eventually(lambda: servers.store().exists(f"begun:{bundle}"))
+    second.sigterm()
+    assert second.wait(30) == 0 and not second.events("job-completed")
+    assert fleet.job(job) == record
+    assert_completed_once(fleet, [job], first)
+
+
+def test_a_bundle_outlasts_its_executor(fleet):
+    fleet.start_gateway()
+    worker = fleet.start_worker()
+    first = await_bundles(fleet)
+    jobs, executor = hold_bundles(fleet)
+    assert_completed_once(fleet, jobs, first)
+    assert executor not in worker.executors()
+
+
+def test_broker_cut_off_while_a_bundle_is_computed(fleet, servers, to_broker):
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
+    first = await_bundles(fleet)
+    jobs, executor = hold_bundles(fleet)
+    to_broker.cut()
+    resume(executor)
+    assert_completed_once(fleet, jobs, first)
+
+
+def test_store_loses_all_between_accept_and_finish(fleet, servers):
+    """The gateway, which would repeat its accept, is gone, too."""
+    gateway = fleet.start_gateway()
+    fleet.start_worker()
+    await_bundles(fleet)
+    jobs, executor = hold_bundles(fleet)
+    gateway.kill9()
+    fleet.gateways.remove(gateway)
+    servers.store().flushall()
+    resume(executor)
+    fleet.start_gateway()
+    for job in jobs:
+        eventually(lambda job=job: (fleet.job(job) or {}).get("state") == "completed", deadline=30)
+    assert_completed_once(fleet, jobs, fleet.stats()["jobs"]["accepted"] - len(jobs))  # the worker may repeat the first
