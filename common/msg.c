@@ -56,7 +56,7 @@ static int64_t number_of(const struct msg *m, enum job_option option)
 int64_t msg_starts_ms(const struct msg *m)
 {
     int64_t delay_s = number_of(m, JOB_OPTION_delay), not_before = number_of(m, JOB_OPTION_not_before);
-    int64_t delayed = delay_s ? m->created_ms + delay_s * 1000 : 0;
+    int64_t delayed = delay_s && !*m->parent ? m->created_ms + delay_s * 1000 : 0; /* a tile's product has waited */
 
     return delayed > not_before ? delayed : not_before;
 }

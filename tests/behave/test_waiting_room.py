@@ -2,13 +2,17 @@
 """Jobs that may not start yet: delay and not_before."""
 
 import datetime
+import json
+import time
 
+import pika
 import pytest
 
 from cli import Client
 from harness import ROOM, eventually, refused
 from test_audit import audit
 from test_states import queue_length
+from worker_bench import new_id
 
 
 @pytest.fixture(scope="module")
@@ -99,3 +103,17 @@ def test_a_deadline_counts_from_the_submit(fleet):
     job = fleet.submit("image", b"x", delay=1, deadline=2)
     record = fleet.wait_end(job)
     assert record["error"]["code"] == "expired", record
+
+
+def test_the_tiles_of_a_product_do_not_wait_again(fleet):
+    """As if the day had passed: its message is with the workers."""
+    fleet.start_worker(MILLRACE_KINDS="matrix")
+    job, operand = new_id(), {"at": "random", "seed": 1}
+    headers = {"params": json.dumps({"m": 64, "k": 64, "n": 64, "tile_m": 32, "tile_n": 32}),
+               "input": json.dumps({"blobs": [], "A": operand, "B": operand}),
+               "delay": 86400, "created": int(time.time() - 86400) * 1000}
+    with fleet.servers.amqp() as connection:
+        connection.channel().basic_publish("", "millrace.matrix", b"", pika.BasicProperties(
+            message_id=job, type="matrix", delivery_mode=2, headers=headers))
+    eventually(lambda: fleet.job(job))
+    assert fleet.wait_end(job)["state"] == "completed"
