@@ -118,7 +118,7 @@ static void on_again(uv_timer_t *timer)
 static struct answer *answer_for(struct usher *u, const struct msg *m, bool is_small)
 {
     const char    *owner = owner_of(m), *priority = priority_of(m);
-    int            kind = *owner || strcmp(priority, "normal") != 0 ? kind_find(m->kind) : -1;
+    int            kind = u->gw->auth || *owner || strcmp(priority, "normal") != 0 ? kind_find(m->kind) : -1;
     uint64_t       whose = UINT64_C(14695981039346656037);
     const char     head[] = {(char)(1 + kind * 2 + is_small), *priority, 0};
     const char    *parts[] = {head, owner};

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several owners, one fleet: nobody waits behind all jobs of another one."""
 
+import hashlib
 import time
 import uuid
 
@@ -8,7 +9,7 @@ import pika
 import pytest
 
 from harness import eventually
-from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
+from owners import as_owner, completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
 
 
 @pytest.fixture
@@ -71,8 +72,22 @@ def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
 
 
 def test_jobs_that_came_before_any_worker_keep_no_later_owner_waiting(owners):
-    many = submit_many(owners, "ann", 300, seconds=0.2)
+    """Not even bob, whose job was the first in that queue."""
+    submit(owners, "bob", "spin", seconds=0)
+    many = submit_many(owners, "ann", 300, seconds=0.3)
     start_reader(owners)
+    completed(owners, [submit(owners, owner, "spin", seconds=0) for owner in ("bob", "eve")])
+    assert owners.job(many[-1])["state"] == "pending"
+
+
+def test_jobs_of_a_key_without_a_name_keep_no_owner_waiting(owners):
+    with owners.keys.open("a") as keys:
+        keys.write(f"{hashlib.sha256(b'nameless').hexdigest()}  -\n")
+    start_reader(owners)
+    eventually(lambda: owners.call("GET", "/stats", **as_owner(owners, "nameless")).ok, what="a key that is known")
+    wait_for_lanes(owners)
+    submit(owners, "bob", "spin", seconds=0)
+    many = submit_many(owners, "nameless", 300, seconds=0.3)
     completed(owners, [submit(owners, "bob", "spin", seconds=0)])
     assert owners.job(many[-1])["state"] == "pending"
 

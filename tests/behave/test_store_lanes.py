@@ -51,6 +51,26 @@ def test_without_a_worker_that_serves_lanes_all_go_to_the_first(lanes, store):
     assert lanes.look() == "0 0 0"
 
 
+@pytest.mark.parametrize(("owner", "priority", "lane"), [("ann", "normal", 0), ("ann", "low", 1), ("bob", "normal", 1)])
+def test_the_first_stays_an_owners_only_if_no_other_jobs_came_before_a_worker(lanes, store, owner, priority, lane):
+    lanes.pick("ann")
+    fill(store)
+    assert lanes.pick(owner, priority=priority) == 0
+    lanes.told()
+    assert lanes.pick("ann") == lane
+
+
+@pytest.mark.parametrize(("waiting", "lane"), [(0b01, 0), (0b11, 2)])
+def test_the_first_is_nobodys_when_other_lanes_are_moved_into_it(lanes, store, waiting, lane):
+    lanes.told()
+    fill(store)
+    assert [lanes.pick("ann"), lanes.pick("bob")] == [0, 1]
+    store.r.delete(f"lane-readers:{KIND}")
+    lanes.look(waiting=waiting)
+    lanes.told()
+    assert lanes.pick("ann") == lane
+
+
 def test_while_fewer_wait_than_there_are_slots_all_share_the_first(lanes, store):
     lanes.told()
     fill(store, SLOTS - 1)

@@ -162,6 +162,13 @@ local function take(lanes, lane, who)
     return lane
 end
 
+-- Jobs of others than its owner pile up in lane 0. It is nobody's until they are gone, or his next ones would wait for all.
+local function disown_first(lanes)
+    write(lanes, 'owner:0', '')
+    write(lanes, 'weight:0', '1')
+    return 0
+end
+
 local function is_quiet(lanes, who)
     local pending, slots = count_pending(lanes.kind) + who.coming, number(lanes, 'slots')
     if pending < slots or not who.is_small then
@@ -192,14 +199,15 @@ local function choose_shared(lanes, who)
             return lane
         end
     end
-    return 0
+    return disown_first(lanes)
 end
 
 -- Lane 0 gets whatever has no other place, so it is never one that is low or that workers leave alone at a limit.
 local function pick(lanes, who)
     local is_plain = who.priority == 'normal' and not who.is_limited
-    if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then -- it stays with whose jobs began to wait there
-        return is_plain and count_pending(lanes.kind) == 0 and take(lanes, 0, who) or 0
+    if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
+        local is_alone = is_plain and (is_his(lanes, 0, who) or count_pending(lanes.kind) == 0)
+        return is_alone and take(lanes, 0, who) or disown_first(lanes)
     end
     if is_plain and is_his(lanes, 0, who) then
         return take(lanes, 0, who)
@@ -317,6 +325,10 @@ for i = 3, #ARGV, 3 do
             use(lanes, lane)
         end
     end
-    answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. call('EXISTS', 'lane-readers:' .. ARGV[i])
+    local readers = call('EXISTS', 'lane-readers:' .. ARGV[i])
+    if readers == 0 and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
+        disown_first(lanes)
+    end
+    answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. readers
 end
 return {'ok', table.concat(answer, ' ')}
