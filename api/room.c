@@ -200,7 +200,7 @@ static void look(struct guest *g)
     else if (g->taken->bad.err)
         broker_bury(gw->broker, g->taken, g->taken->bad.detail, gw->settings.confirm_ms, on_sent, g);
     else {
-        usher_expect(gw->usher, g->taken->msg, false);
+        usher_expect(gw->usher, g->taken->msg, 0);
         store_due(gw->store, g->taken->msg, on_looked, g);
     }
 }

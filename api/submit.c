@@ -343,6 +343,8 @@ static bool is_small(const struct submit *s)
     return !spill_count(s->spill) && bundles_take(s->gw->bundles, s->kind_id, s->msg, s->work_us, s->result_bytes);
 }
 
+static int64_t small_us(const struct submit *s) { return 1 + (int64_t)s->work_us; }
+
 static void record_job(struct submit *s)
 {
     struct buf  own = {0};
@@ -354,7 +356,7 @@ static void record_job(struct submit *s)
     }
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
-    usher_expect(s->gw->usher, s->msg, is_small(s));
+    usher_expect(s->gw->usher, s->msg, is_small(s) ? small_us(s) : 0);
     store_create(s->gw->store, s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
@@ -385,7 +387,7 @@ static void create(struct submit *s)
     struct msg *m = s->msg;
 
     m->epoch = store_epoch(s->gw->store);
-    if (!may_reuse(s) && is_small(s) && usher_seat_small(s->gw->usher, m)) {
+    if (!may_reuse(s) && is_small(s) && usher_seat_small(s->gw->usher, m, small_us(s))) {
         if (!*m->idempotency)
             m->digest[0] = 0;
         publish(s, true);
@@ -808,7 +810,7 @@ static void on_created(void *ctx, const struct store_reply *reply)
     switch (reply->answer) {
     case STORE_OK:
         s->msg->epoch = reply->epoch;
-        publish(s, is_small(s) && usher_seat_small(s->gw->usher, s->msg));
+        publish(s, is_small(s) && usher_seat_small(s->gw->usher, s->msg, small_us(s)));
         return;
     case STORE_EXISTS:
         answer_existing(s, reply);

@@ -17,6 +17,7 @@
 #define ANSWERS 4096  /* of the store: a newer one takes the place of another that falls on it */
 #define WAIT_MS 8000  /* for a lane to stand; then the job goes to the first one */
 #define AGAIN_MS 50
+#define CROWD_US 10000 /* small jobs that compute for less in all are no reason to ask again */
 
 struct answer {
     uint64_t whose;
@@ -160,7 +161,8 @@ static void on_picked(void *ctx, const struct store_reply *reply)
     free(ask);
 }
 
-static void ask_store(struct usher *u, const struct answer *a, const struct msg *m, bool is_small, struct parcel *taken)
+static void ask_store(struct usher *u, const struct answer *a, const struct msg *m, int64_t small_us,
+                      struct parcel *taken)
 {
     const struct key *key = key_of(u, m);
     struct ask       *ask = xcalloc(1, sizeof *ask);
@@ -169,12 +171,12 @@ static void ask_store(struct usher *u, const struct answer *a, const struct msg 
                               .priority = priority_of(m),
                               .weight = key ? key->weight : 1,
                               .is_admin = key ? key->role == ROLE_ADMIN : !u->gw->auth,
-                              .is_small = is_small,
+                              .small_us = small_us,
                               .coming = a->coming};
 
     *ask = (struct ask){u, a->whose, kind_find(m->kind), taken};
     for (int lane = 1; lane < BROKER_LANES; lane++)
-        pick.mute |= (uint32_t)!confirms(u->gw, ask->kind, lane, is_small) << lane;
+        pick.mute |= (uint32_t)!confirms(u->gw, ask->kind, lane, small_us > 0) << lane;
     store_lane_pick(u->gw->store, &pick, on_picked, ask);
 }
 
@@ -192,9 +194,11 @@ static bool is_due(struct answer *a, bool is_small)
 
 /* Many jobs of one call come before the store has counted any. So that they are not all guests of lane 0, it is asked
  * again whenever their number has doubled. */
-static bool is_crowd(struct answer *a)
+static bool is_crowd(struct answer *a, int64_t small_us)
 {
     a->coming++;
+    if (small_us && a->coming * small_us < CROWD_US)
+        return false;
     return (a->is_guest || !is_known(a)) && (a->coming & (a->coming - 1)) == 0;
 }
 
@@ -211,15 +215,15 @@ enum err usher_check(const struct usher *u, const struct msg *m, struct fault *w
                      (long long)key->slots);
 }
 
-void usher_expect(struct usher *u, const struct msg *m, bool is_small)
+void usher_expect(struct usher *u, const struct msg *m, int64_t small_us)
 {
-    struct answer *a = answer_for(u, m, is_small);
+    struct answer *a = answer_for(u, m, small_us > 0);
 
-    if (a && (is_due(a, is_small) || (!is_small && is_crowd(a))))
-        ask_store(u, a, m, is_small, NULL);
+    if (a && (is_due(a, small_us > 0) || is_crowd(a, small_us)))
+        ask_store(u, a, m, small_us, NULL);
 }
 
-bool usher_seat_small(struct usher *u, struct msg *m)
+bool usher_seat_small(struct usher *u, struct msg *m, int64_t small_us)
 {
     struct answer *a = answer_for(u, m, true);
 
@@ -227,7 +231,7 @@ bool usher_seat_small(struct usher *u, struct msg *m)
     if (!a)
         return true;
     if (is_due(a, true))
-        ask_store(u, a, m, true, NULL);
+        ask_store(u, a, m, small_us, NULL);
     if (a->lane && confirms(u->gw, kind_find(m->kind), a->lane, true))
         m->lane = a->lane;
     return is_known(a) && !a->is_limited && (!m->lane || lanes_stands(u->gw->lanes, kind_find(m->kind), m->lane));
@@ -248,7 +252,7 @@ void usher_send(struct usher *u, struct msg *m, enum broker_target to, broker_pu
     if (is_known(a) && (to != BROKER_FROM_OUTBOX || !a->is_guest)) /* nobody has expected those */
         pass_on(u, p);
     else
-        ask_store(u, a, m, false, p);
+        ask_store(u, a, m, 0, p);
 }
 
 /* ---- life ------------------------------------------------------------------------------ */

@@ -21,12 +21,13 @@ void          usher_free(struct usher *u); /* when the store calls nobody back a
 /* Refuses a job that takes more slots than its sender may have: ERR_PARAM. */
 enum err usher_check(const struct usher *u, const struct msg *m, struct fault *why) MUST_CHECK;
 
-/* This job is about to be sent. Its lane is known when the store has answered what it is asked next. */
-void usher_expect(struct usher *u, const struct msg *m, bool is_small);
+/* This job is about to be sent. Its lane is known when the store has answered what it is asked next.
+ * small_us: what it computes, at least 1; 0: it travels alone. */
+void usher_expect(struct usher *u, const struct msg *m, int64_t small_us);
 
 /* Gives a small job the lane of its bundle. False: it cannot travel in one now, as the lane is not known or does not
  * stand, or as its sender has a limit of slots, which only claims enforce. */
-bool usher_seat_small(struct usher *u, struct msg *m);
+bool usher_seat_small(struct usher *u, struct msg *m, int64_t small_us);
 
 /* As broker_publish, to the lane of this job. If that is new, the job first waits some seconds until it stands. */
 void usher_send(struct usher *u, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);

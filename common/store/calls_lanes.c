@@ -19,7 +19,7 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
     call_text(c, pick->priority);
     call_int(c, pick->weight);
     call_int(c, pick->is_admin);
-    call_int(c, pick->is_small);
+    call_int(c, pick->small_us);
     call_int(c, pick->coming);
     call_int(c, pick->mute);
     call_run(c);

@@ -477,7 +477,7 @@ struct store_pick {
     const char *kind, *owner, *priority;
     int64_t     weight;
     bool        is_admin;
-    bool        is_small; /* the jobs travel in bundles */
+    int64_t     small_us; /* what a job computes, if they travel in bundles; else 0 */
     int64_t     coming;   /* earlier jobs of his that the store has not counted yet */
     uint32_t    mute;     /* a bit for each lane that confirms nothing */
 };

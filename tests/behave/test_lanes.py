@@ -92,6 +92,24 @@ def test_jobs_of_a_key_without_a_name_keep_no_owner_waiting(owners):
     assert owners.job(many[-1])["state"] == "pending"
 
 
+def test_a_flood_of_small_jobs_leaves_the_lane_of_another_owner(owners, servers):
+    """The pace says that jobs take no time, and the worker tells no other."""
+    worker = start_reader(owners)
+    wait_for_lanes(owners)
+    completed(owners, [submit(owners, "bob", "hash", b"x", iterations=1)])
+    worker.sigstop()
+    try:
+        store = servers.store()
+        for readers in "readers:hash", "lane-readers:hash":
+            store.persist(readers)
+        store.hset("pace", mapping={"hash|jobs": 100, "hash|seconds": 0.0001})
+        store.hset("lanes:hash", "until:0", 2**52)
+        submit_many(owners, "ann", 500, "hash", iterations=30_000)
+        assert sum(lane_messages(servers, "millrace.hash.bundles") + lane_messages(servers, "millrace.hash")) > 250
+    finally:
+        worker.sigcont()
+
+
 def test_more_owners_than_lanes_were_made_for_have_their_own(owners, servers):
     names = [f"owner-{number}" for number in range(11)]
     write_keys(owners, **dict.fromkeys(names, ":submit"))

@@ -85,6 +85,7 @@ def test_small_jobs_share_it_as_long_as_they_wait_for_a_moment(lanes, store):
     fill(store, 10)
     store.r.hset("pace", mapping={f"{KIND}|jobs": 100, f"{KIND}|seconds": 0.1})
     assert [lanes.pick(owner, small=1) for owner in ("ann", "bob")] == [0, 0]
+    assert lanes.pick("bob", small=5000, coming=100) == 1  # his take longer than those before
     store.r.hset("pace", f"{KIND}|seconds", 100)
     assert [lanes.pick(owner, small=1) for owner in ("ann", "bob")] == [0, 1]
 

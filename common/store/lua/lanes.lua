@@ -7,9 +7,9 @@
 -- of its own, so that his priorities count against everybody. Next is the share that has spent the least, and in it the lane
 -- that has.
 --
--- lanes(epoch, 'pick', kind, owner, priority, weight, is_admin, is_small, coming, mute): the lane for the next jobs of this
--- owner, and a word: own, guest (of lane 0, as few jobs wait), limited (he has `slots=`). coming: his jobs that are not counted
--- yet. mute: the sum of 2^lane of those that confirm nothing.
+-- lanes(epoch, 'pick', kind, owner, priority, weight, is_admin, small_us, coming, mute): the lane for the next jobs of this
+-- owner, and a word: own, guest (of lane 0, as few jobs wait), limited (he has `slots=`). small_us: what one of them computes;
+-- 0: they are not small. coming: those that are not counted yet. mute: the sum of 2^lane of the lanes that confirm nothing.
 -- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a living worker serves these lanes of these kinds, and
 -- gave them so much of its slots since it last told. waiting: messages that it has seen there, -1: it did not look. Answers
 -- a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED OWNER. share: the first lane of it. cost:
@@ -175,7 +175,8 @@ local function is_quiet(lanes, who)
         return pending < slots
     end
     local pace = call('HMGET', 'pace', lanes.kind .. '|jobs', lanes.kind .. '|seconds')
-    return pace[2] and pending * pace[2] / pace[1] / slots * 1000 < SOON_MS
+    -- The pace is that of earlier jobs, and his may take a thousand times as long.
+    return pace[2] and pending * math.max(pace[2] / pace[1] * 1000, who.small_us / 1000) / slots < SOON_MS
 end
 
 -- Behind the first: the lane that he had last, and the first that is free.
@@ -224,8 +225,9 @@ local function pick(lanes, who)
 end
 
 if what == 'pick' then
-    local who = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] == '1',
-                 coming = ARGV[9], mute = ARGV[10], is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
+    local who = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] ~= '0',
+                 small_us = ARGV[8], coming = ARGV[9], mute = ARGV[10],
+                 is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
     local lane, word = pick(read(ARGV[3]), who)
     return {'ok', lane .. ' ' .. (who.is_limited and 'limited' or word or 'own')}
 end
