@@ -22,7 +22,7 @@ def with_owners(fleet, folder):
     fleet.start_gateway()
     fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=fleet.keys)
     eventually(lambda: fleet.call("GET", "/readyz", **as_owner(fleet, "ann")).json().get("accepts_by") == "broker",
-               what="a gateway that accepts")
+               deadline=40, what="a gateway that accepts")  # it declares its lanes first
     return fleet
 
 
