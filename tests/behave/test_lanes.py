@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Several owners, one fleet: nobody waits behind all jobs of another one."""
 
+import hashlib
 import time
 import uuid
 
@@ -8,7 +9,7 @@ import pika
 import pytest
 
 from harness import eventually
-from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
+from owners import as_owner, completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
 
 
 @pytest.fixture
@@ -71,10 +72,42 @@ def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
 
 
 def test_jobs_that_came_before_any_worker_keep_no_later_owner_waiting(owners):
-    many = submit_many(owners, "ann", 300, seconds=0.2)
+    """Not even bob, whose job was the first in that queue."""
+    submit(owners, "bob", "spin", seconds=0)
+    many = submit_many(owners, "ann", 300, seconds=0.3)
     start_reader(owners)
+    completed(owners, [submit(owners, owner, "spin", seconds=0) for owner in ("bob", "eve")])
+    assert owners.job(many[-1])["state"] == "pending"
+
+
+def test_jobs_of_a_key_without_a_name_keep_no_owner_waiting(owners):
+    with owners.keys.open("a") as keys:
+        keys.write(f"{hashlib.sha256(b'nameless').hexdigest()}  -\n")
+    start_reader(owners)
+    eventually(lambda: owners.call("GET", "/stats", **as_owner(owners, "nameless")).ok, what="a key that is known")
+    wait_for_lanes(owners)
+    submit(owners, "bob", "spin", seconds=0)
+    many = submit_many(owners, "nameless", 300, seconds=0.3)
     completed(owners, [submit(owners, "bob", "spin", seconds=0)])
     assert owners.job(many[-1])["state"] == "pending"
+
+
+def test_a_flood_of_small_jobs_leaves_the_lane_of_another_owner(owners, servers):
+    """The pace says that jobs take no time, and the worker tells no other."""
+    worker = start_reader(owners)
+    wait_for_lanes(owners)
+    completed(owners, [submit(owners, "bob", "hash", b"x", iterations=1)])
+    worker.sigstop()
+    try:
+        store = servers.store()
+        for readers in "readers:hash", "lane-readers:hash":
+            store.persist(readers)
+        store.hset("pace", mapping={"hash|jobs": 100, "hash|seconds": 0.0001})
+        store.hset("lanes:hash", "until:0", 2**52)
+        submit_many(owners, "ann", 500, "hash", iterations=30_000)
+        assert sum(lane_messages(servers, "millrace.hash.bundles") + lane_messages(servers, "millrace.hash")) > 250
+    finally:
+        worker.sigcont()
 
 
 def test_more_owners_than_lanes_were_made_for_have_their_own(owners, servers):
