@@ -39,7 +39,7 @@ static bool read_small(const struct bundle *b, struct msg *job, struct reading *
     struct delivery single = {.msg = job, .kind = b->kind};
     struct order   *o = &last->order;
     struct fault    why;
-    bool            is_known = last->params && !job->parent[0] && strcmp(last->params, job->params) == 0;
+    bool            is_known = last->params && !*job->parent && !*job->refs && strcmp(last->params, job->params) == 0;
     bool            is_small;
     enum err        e;
 
