@@ -37,7 +37,7 @@ class Marks:
         """How far the present attempt has come, once it has told."""
         def told():
             done, marker, fence = self.store.hmget(self.key, "marked", "marker", "fence")
-            return marker == fence and int(done)
+            return int(marker or 0) > 1 and marker == fence and int(done)  # 1: of put(), before any claim
         return eventually(told, deadline=30)
 
 
