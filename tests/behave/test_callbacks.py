@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from harness import BUILD, eventually, refused
+from harness import BUILD, IS_SANITIZED, eventually, refused
 from receiver import Receiver
 
 KEY = "open sesame"
@@ -179,6 +179,7 @@ def test_a_url_of_another_host_is_refused(fleet: Any, url: str, word: str) -> No
     refused(fleet.call("POST", "/groups", json={"callback": url}), 400, "bad-parameter", word)
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 def test_a_name_server_that_is_silent_holds_up_nobody(private_servers: Any, make_fleet: Any) -> None:
     fleet = make_fleet(private_servers, MILLRACE_CALLBACK_HOSTS="hooks.example.com")
     fleet.start_gateway(LD_PRELOAD=f"{BUILD}/libsilent_names.so")

@@ -86,13 +86,15 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     argv[0] = e->argv[0];
     argv[1] = (char *)language->option;
     argv[2] = (char *)language->warm;
-    memcpy(argv + 3, e->modules, modules * sizeof *argv);
+    for (size_t i = 0; i < modules; i++)
+        argv[3 + i] = e->modules[i];
     envp[0] = "PATH=/usr/local/bin:/usr/bin:/bin";
     envp[1] = "LANG=C.UTF-8";
     envp[2] = "OPENBLAS_NUM_THREADS=1"; /* a fork has no other thread than its own */
     envp[3] = "OMP_NUM_THREADS=1";
     envp[4] = "HOME=/nonexistent"; /* nothing that the worker's user has installed for himself */
-    memcpy(envp + 5, e->environment, variables * sizeof *envp);
+    for (size_t i = 0; i < variables; i++)
+        envp[5 + i] = e->environment[i];
     setsid();
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != executor || chdir("/"))
         _exit(EXIT_FAILURE);
