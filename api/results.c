@@ -131,8 +131,7 @@ static bool was_told(struct results *s, const struct record *record)
     if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))
         return false;
     buf_printf(&end, "%s %lld", record->id, (long long)record->finished_ms);
-    id = xstrdup(end.data);
-    buf_free(&end);
+    id = buf_detach(&end);
     found = tsearch(id, &s->told, compare);
     if (*found == id)
         return false;
