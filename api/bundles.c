@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bundles.c - small jobs that arrive while messages wait for their confirms travel in the next message together.
  *
- *   add -> [waits, while PENDING_MAX messages of its queue have no confirm] -> publish -> confirmed: accept all -> told
- *                                                                                  \-> not confirmed: told
+ *   add -> [waits for its shift (shifts.h)] -> publish -> confirmed: accept all -> told
+ *                                                 \-> not confirmed: told
  *
  * Jobs with a key, a group or options get their records just before the publish, by one script for the bundle.
  *
@@ -14,11 +14,11 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/shifts.h"
 #include "common/bundle.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
 
-#define PENDING_MAX 1    /* messages of a kind and lane without a confirm, beyond which jobs wait for each other */
 #define WORK_US_MAX 5000 /* of all jobs of a bundle, by their kind's own reckoning */
 #define LOOK_MS 1000
 #define KNOWN_MS 3000 /* what was heard before is not relied on */
@@ -36,7 +36,7 @@ struct queue { /* of jobs of one kind and lane that wait for company */
     struct rider *first, **last;
     size_t        count, bytes;
     double        work_us;
-    int           pending; /* messages under way */
+    struct shifts shifts;
 };
 
 struct bundle { /* one message under way */
@@ -46,12 +46,14 @@ struct bundle { /* one message under way */
     struct rider   *riders;
     struct msg    **jobs; /* owned: theirs */
     size_t          count;
-    struct buf      body; /* until it is published */
+    size_t          boarded; /* as many as it had at first */
+    struct buf      body;    /* until it is published */
 };
 
 struct bundles {
     struct gateway *gw;
     uv_timer_t      timer;
+    uv_idle_t       turn; /* runs once after jobs came: those of one round of the loop leave together */
     bool            is_stopped;
     char            letters[KIND_COUNT]; /* as readers.lua has them */
     int64_t         heard_ms;            /* mono; 0: nothing yet */
@@ -103,13 +105,16 @@ bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double
 
 /* ---- one message ------------------------------------------------------------------ */
 
-static void send_next(struct bundles *b, int kind, int lane);
+static void send_due(struct bundles *b, int kind, int lane);
 
 /* letters: the store's answers, NULL when it was not asked or did not answer. */
 static void bundle_end(struct bundle *load, enum broker_outcome outcome, const char *letters)
 {
     struct rider *each = load->riders, *next;
+    struct queue *q = &load->bundles->queues[load->kind][load->lane];
 
+    shifts_answered(&q->shifts, load->boarded, q->count);
+    send_due(load->bundles, load->kind, load->lane);
     for (size_t i = 0; each; each = next, i++) {
         next = each->next;
         each->fn(each->ctx, outcome, !letters ? STORE_DOWN : letters[i] == 'a' ? STORE_OK : STORE_GONE);
@@ -146,35 +151,36 @@ static void on_published(void *ctx, enum broker_outcome outcome)
     struct bundles *b = load->bundles;
     int             kind = load->kind, lane = load->lane;
 
-    b->queues[kind][lane].pending--;
+    shifts_confirmed(&b->queues[kind][lane].shifts, load->boarded);
     FAULT_POINT("bundle-accept", 0);
-    if (outcome == BROKER_CONFIRMED)
-        accept_all(load);
-    else
+    if (outcome != BROKER_CONFIRMED) {
         bundle_end(load, outcome, NULL);
-    send_next(b, kind, lane);
+        return;
+    }
+    accept_all(load);
+    send_due(b, kind, lane);
 }
 
 /* Whether it fits beside those that are in. */
-static bool has_room(const struct bundle *load, const struct buf *body, double work_us, const struct rider *p)
+static bool has_room(const struct bundle *load, double work_us, const struct rider *p)
 {
     return !load->count ||
            (load->count < BUNDLE_JOBS_MAX && work_us + p->work_us <= WORK_US_MAX &&
-            body->len + p->msg->body_len + strlen(p->msg->params) + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX);
+            load->body.len + p->msg->body_len + strlen(p->msg->params) + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX);
 }
 
-/* Moves those that travel together, the first and others of its sender, into the bundle, and their jobs into body. */
-static void fill(struct queue *q, struct bundle *load, struct buf *body)
+/* Moves those that travel together, the first and others of its sender, into the bundle. */
+static void fill(struct queue *q, struct bundle *load, size_t most)
 {
     struct rider **last = &load->riders, **at = &q->first, *p;
     double         work_us = 0;
 
-    while ((p = *at)) {
+    while ((p = *at) && load->count < most) {
         if (load->count && !bundle_suits(load->jobs[0], p->msg)) {
             at = &p->next;
             continue;
         }
-        if (!has_room(load, body, work_us, p))
+        if (!has_room(load, work_us, p))
             break;
         *at = p->next;
         q->count--;
@@ -185,7 +191,7 @@ static void fill(struct queue *q, struct bundle *load, struct buf *body)
         *last = p;
         last = &p->next;
         load->jobs[load->count++] = p->msg;
-        bundle_add(body, p->msg);
+        bundle_add(&load->body, p->msg);
     }
     if (!*at)
         q->last = at;
@@ -251,19 +257,21 @@ static void on_recorded(void *ctx, const struct store_reply *reply)
         on_published(load, BROKER_DOWN);
 }
 
-static void send_bundle(struct bundles *b, int kind, int lane)
+/* Returns how many have left. */
+static size_t send_bundle(struct bundles *b, int kind, int lane, size_t most)
 {
     struct queue  *q = &b->queues[kind][lane];
     struct bundle *load = xcalloc(1, sizeof *load);
     struct msg    *unrecorded[BUNDLE_JOBS_MAX];
-    size_t         count = 0;
+    size_t         count = 0, boarded;
 
     load->bundles = b;
     load->kind = kind;
     load->lane = lane;
     load->jobs = xcalloc(q->count < BUNDLE_JOBS_MAX ? q->count : BUNDLE_JOBS_MAX, sizeof(struct msg *));
-    fill(q, load, &load->body);
-    q->pending++;
+    fill(q, load, most);
+    boarded = load->boarded = load->count;
+    shifts_left(&q->shifts, boarded);
     for (const struct rider *p = load->riders; p; p = p->next)
         if (p->left)
             unrecorded[count++] = p->msg;
@@ -271,17 +279,30 @@ static void send_bundle(struct bundles *b, int kind, int lane)
         store_create_all(b->gw->store, unrecorded, count, on_recorded, load);
     else
         publish(load);
+    return boarded;
 }
 
-/* Those that wait leave when there are few messages under way, or enough for a full one. */
-static void send_next(struct bundles *b, int kind, int lane)
+static void send_due(struct bundles *b, int kind, int lane)
 {
     struct queue *q = &b->queues[kind][lane];
-    bool          is_due = q->pending < PENDING_MAX; /* for all: each sender has a bundle of its own */
+    size_t        due = q->count ? shifts_due(&q->shifts, q->count) : 0;
 
-    while (q->count && !b->is_stopped &&
-           (is_due || q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || q->work_us >= WORK_US_MAX))
-        send_bundle(b, kind, lane);
+    while (due && q->count && !b->is_stopped) /* each sender has a bundle of his own */
+        due -= send_bundle(b, kind, lane, due);
+}
+
+static void on_turn(uv_idle_t *turn)
+{
+    uv_idle_stop(turn);
+    for (int kind = 0; kind < KIND_COUNT; kind++)
+        for (int lane = 0; lane < BROKER_LANES && kinds[kind]->work_us; lane++)
+            send_due(turn->data, kind, lane);
+}
+
+/* Then nobody has to wait for company. */
+static bool is_full(const struct queue *q)
+{
+    return q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || (q->count && q->work_us >= WORK_US_MAX);
 }
 
 void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
@@ -295,7 +316,11 @@ void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, sto
     q->count++;
     q->work_us += work_us;
     q->bytes += m->body_len + BUNDLE_JOB_BYTES;
-    send_next(b, kind, m->lane);
+    if (b->is_stopped)
+        return;
+    uv_idle_start(&b->turn, on_turn);
+    for (int lane = m->lane; is_full(q);)
+        send_bundle(b, kind, lane, BUNDLE_JOBS_MAX);
 }
 
 /* ---- life --------------------------------------------------------------------------- */
@@ -308,18 +333,25 @@ struct bundles *bundles_new(struct gateway *gw)
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++)
         q->last = &q->first;
     uv_timer_init(gw->loop, &b->timer);
-    b->timer.data = b;
+    uv_idle_init(gw->loop, &b->turn);
+    b->timer.data = b->turn.data = b;
     uv_timer_start(&b->timer, on_look, 0, LOOK_MS);
     return b;
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
+static void on_turn_closed(uv_handle_t *turn) { free(turn->data); }
+
+static void on_closed(uv_handle_t *timer)
+{
+    uv_close((uv_handle_t *)&((struct bundles *)timer->data)->turn, on_turn_closed);
+}
 
 void bundles_stop(struct bundles *b)
 {
     if (!b)
         return;
     b->is_stopped = true;
+    uv_idle_stop(&b->turn);
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++) {
         struct rider *each = q->first, *next;
 
