@@ -163,6 +163,10 @@ enum err request_each_query(struct request *r,
 /* From body or end only: holds the request, see above. */
 void request_hold(struct request *r);
 
+/* From end only: the answer is a matter of milliseconds, and the request waits for it in a cheaper way. The price:
+ * should its connection break meanwhile, gone comes before the answer. */
+void request_stand_by(struct request *r);
+
 /* From any callback of the loop; nothing happens to a request that is not held. */
 void request_release(struct request *r);
 

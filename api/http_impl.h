@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* http_impl.h - what http.c (the daemon in the loop, the life of a request),
- * incoming.c (its body) and request.c (asking and answering) share; for these alone. */
+ * incoming.c (its body), standby.c (how it waits) and request.c (asking and answering) share; for these alone. */
 #ifndef MILLRACE_HTTP_IMPL_H
 #define MILLRACE_HTTP_IMPL_H
 
@@ -25,6 +25,8 @@ struct route_counts {
     } by_status[STATUS_SLOTS];
 };
 
+enum stance { STANCE_MOVING, STANCE_STANDING, STANCE_SUSPENDED, STANCE_COUNT }; /* of a request */
+
 struct http {
     struct MHD_Daemon  *daemon;
     struct http_config  config;
@@ -33,7 +35,12 @@ struct http {
     uv_idle_t           busy;   /* active while there is more to do: the loop then does not sleep */
     uv_poll_t           voices; /* of clients that were silent in their handshakes; silent_fd has their sockets */
     int                 silent_fd;
-    uv_timer_t          tick; /* idle connections are found by running now and then */
+    uv_timer_t          tick;                  /* idle connections are found by running now and then */
+    uv_timer_t          standby;               /* active while requests stand by and the loop may sleep */
+    int                 stances[STANCE_COUNT]; /* requests in each */
+    int64_t             run_ms;                /* mono: when the last run of libmicrohttpd began */
+    bool                has_ended_one;         /* a request, in that run */
+    int                 busy_runs;             /* in a row that ended no request, and left some that do not wait */
     bool                is_dirty;
     bool                is_quiet; /* quiesced: each answer closes its connection */
     bool                is_refusing;
@@ -81,11 +88,12 @@ struct request {
     bool                   has_rest;    /* some of what came is not unpacked yet: it is suspended until it is */
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */
-    bool                   is_suspended;
-    bool                   is_stream; /* counts in streams */
-    bool                   is_queued; /* response was handed to libmicrohttpd */
-    bool                   is_early;  /* it was sent past libmicrohttpd, which may only drop the body yet */
-    struct talk           *talk;      /* it is being sent so while the handler still gets the body; NULL */
+    enum stance            stance;
+    int64_t                standby_until_ms; /* mono; 0: it is suspended whenever it waits */
+    bool                   is_stream;        /* counts in streams */
+    bool                   is_queued;        /* response was handed to libmicrohttpd */
+    bool                   is_early;         /* it was sent past libmicrohttpd, which may only drop the body yet */
+    struct talk           *talk;             /* it is being sent so while the handler still gets the body; NULL */
     int                    status;
     struct MHD_Response   *response;
     const char            *content_type, *text; /* of a response that is in memory: what it has, borrowed; or NULL */
@@ -128,7 +136,20 @@ int64_t request_wire_length(const struct request *r);
 ssize_t connection_send(struct connection *c, const void *bytes, size_t len);
 void    connection_end(struct connection *c);
 
-/* A suspended request goes on. */
+/* standby.c: the first and the last that happens to a request. */
+void standby_begin(struct request *r);
+void standby_end(struct request *r);
+
+/* One run of libmicrohttpd; sees to it that the next comes in time. */
+void standby_run(struct http *h);
+
+/* Until request_wake nothing more is received for it; small chunks that have been may still be handed out. */
+void request_suspend(struct request *r);
+
+/* For its answer: stands by if it may, or is suspended. */
+void request_wait(struct request *r);
+
+/* One that waits in either way goes on. */
 void request_wake(struct request *r);
 
 /* incoming.c: finds out whether the body is compressed; ERR_MEDIA: in a way that is not taken. */

@@ -123,15 +123,6 @@ void request_add_header(struct request *r, const char *name, const char *value)
     r->headers[r->header_count++].value = xstrdup(value);
 }
 
-void request_wake(struct request *r)
-{
-    if (!r->is_suspended)
-        return;
-    r->is_suspended = false;
-    MHD_resume_connection(r->connection);
-    http_mark_dirty(r->http);
-}
-
 void request_hold(struct request *r)
 {
     if (!r->is_held)
@@ -239,8 +230,7 @@ static ssize_t on_read(void *ctx, uint64_t offset, char *out, size_t len)
     int64_t              got = s->source.read(s->source.ctx, offset, out, len);
 
     if (got == HTTP_SOURCE_IDLE) {
-        MHD_suspend_connection(s->request->connection);
-        s->request->is_suspended = true;
+        request_suspend(s->request);
         return 0;
     }
     if (got < 0 && !s->request->http->certificate) /* MHD_USE_TURBO would keep the client waiting until the timeout */

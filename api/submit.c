@@ -39,19 +39,20 @@
 #define INPUT_TO_COME "{\"blobs\":[\"\"],\"size\":1}" /* stands for the results of others */
 
 struct submit {
-    struct request         *request;
+    struct request         *request; /* NULL: none has brought it, or that has gone */
     struct gateway         *gw;
     const struct kind_spec *kind;
     int                     kind_id;
-    struct args             args;
+    struct args            *args;                /* owned, until the message is made */
     struct wishes           options;             /* owned */
     char                    group[JOB_ID_BYTES]; /* that it is to be a member of, "" of none */
     struct spill           *spill;               /* owned: the blobs of this input */
-    struct body            *body;                /* owned */
+    struct body            *body;                /* owned, as long */
     struct taken            input;               /* owned */
     struct msg             *msg;                 /* owned */
     double                  work_us;             /* that it computes, by its kind's reckoning */
     uint64_t                result_bytes;        /* at most */
+    bool                    is_under_way;        /* all of it is read, and nothing told yet */
     bool                    has_record;          /* made before the message */
     int64_t                 published_us;        /* mono */
     bool                    is_held;             /* in the outbox, not confirmed */
@@ -89,7 +90,7 @@ static enum err set_parameter(void *ctx, const char *name, const char *value, st
         return set_group(s, value, why);
     if (wishes_take(&s->options, name, value, &e, why))
         return e;
-    return args_set(s->kind, &s->args, name, value, why);
+    return args_set(s->kind, s->args, name, value, why);
 }
 
 static enum err set_kind(struct submit *s, const char *name, struct fault *why)
@@ -98,7 +99,8 @@ static enum err set_kind(struct submit *s, const char *name, struct fault *why)
     if (s->kind_id < 0)
         return fault_set(why, ERR_NOT_FOUND, "there is no kind '%.60s'", name);
     s->kind = kinds[s->kind_id];
-    args_init(&s->args);
+    s->args = xmalloc(sizeof *s->args);
+    args_init(s->args);
     return ERR_OK;
 }
 
@@ -109,9 +111,9 @@ static enum err settle_head(struct submit *s, const struct body_head *body, stru
     const char *callback;
 
     if (s->kind_id == KIND_ID_run)
-        e = s->request ? sender_admit(s->request, &s->args, why) : sender_choose(s->gw, &s->args, s->sender, why);
+        e = s->request ? sender_admit(s->request, s->args, why) : sender_choose(s->gw, s->args, s->sender, why);
     if (!e)
-        e = wishes_settle(&s->options, s->kind, &s->gw->limits, &s->args, why);
+        e = wishes_settle(&s->options, s->kind, &s->gw->limits, s->args, why);
     callback = wishes_value(&s->options, JOB_OPTION_callback);
     if (!e && callback)
         e = callback_check(s->gw, callback, why);
@@ -180,7 +182,7 @@ static void submit_body(struct request *r, const char *bytes, size_t len)
 static enum err check_limits(struct submit *s, struct fault *why)
 {
     struct input in = {s->input.body.data, s->input.body.len, s->input.refs.len ? s->input.refs.data : ""};
-    int64_t      timeout = args_common(s->kind, &s->args, "timeout");
+    int64_t      timeout = args_common(s->kind, s->args, "timeout");
 
     if (wishes_value(&s->options, JOB_OPTION_result_of)) {
         if (in.body_len || *in.refs)
@@ -191,20 +193,20 @@ static enum err check_limits(struct submit *s, struct fault *why)
     if (timeout > s->gw->settings.timeout_max_s)
         return fault_set(why, ERR_PARAM, "timeout is %lld seconds; at most %lld are given", (long long)timeout,
                          (long long)s->gw->settings.timeout_max_s);
-    s->work_us = s->kind->work_us ? s->kind->work_us(&s->args, &in) : 0;
-    return s->kind->check(&s->args, &in, &s->gw->limits, &s->result_bytes, why);
+    s->work_us = s->kind->work_us ? s->kind->work_us(s->args, &in) : 0;
+    return s->kind->check(s->args, &in, &s->gw->limits, &s->result_bytes, why);
 }
 
 static enum err finish_input(struct submit *s, struct fault *why)
 {
-    enum err e = body_end(s->body, &s->args, &s->input, why);
+    enum err e = body_end(s->body, s->args, &s->input, why);
 
     if (e)
         return e;
     assert(s->input.refs.len < MSG_REFS_BYTES);
     if (s->input.refs.len)
         buf_append(&s->input.refs, "", 1); /* read as text from here on */
-    e = args_complete(s->kind, &s->args, why);
+    e = args_complete(s->kind, s->args, why);
     return e ? e : check_limits(s, why);
 }
 
@@ -238,8 +240,8 @@ static enum err make_message(struct submit *s, struct fault *why)
 {
     struct msg *m = s->msg = msg_new();
     struct buf  params = {0};
-    int64_t     deadline = args_common(s->kind, &s->args, "deadline");
-    int64_t     attempts = args_common(s->kind, &s->args, "attempts");
+    int64_t     deadline = args_common(s->kind, s->args, "deadline");
+    int64_t     attempts = args_common(s->kind, s->args, "attempts");
     enum err    e;
 
     job_id_new(m->id);
@@ -252,7 +254,7 @@ static enum err make_message(struct submit *s, struct fault *why)
     memcpy(m->group, s->group, sizeof m->group);
     wishes_move(&s->options, m);
     put_sender(s, m);
-    args_to_json(s->kind, &s->args, &params);
+    args_to_json(s->kind, s->args, &params);
     free(m->params);
     m->params = buf_detach(&params);
     m->body_len = s->input.body.len;
@@ -565,6 +567,15 @@ static void refuse_input(struct submit *s, enum err e, const struct fault *why)
     access_use_ends(s->gw, &s->caller, spill_unproven(s->spill), on_usable, s);
 }
 
+/* At once: then the next request gets this memory while it is in the processor's cache. */
+static void end_reading(struct submit *s)
+{
+    body_free(s->body);
+    free(s->args);
+    s->body = NULL;
+    s->args = NULL;
+}
+
 /* All of the input is there. */
 static void submit_whole(struct submit *s)
 {
@@ -573,6 +584,7 @@ static void submit_whole(struct submit *s)
 
     if (!e)
         e = make_message(s, &why);
+    end_reading(s);
     if (e)
         refuse_input(s, e, &why);
     else if (s->msg->options[JOB_OPTION_cores] || s->msg->options[JOB_OPTION_memory])
@@ -588,6 +600,9 @@ static void submit_end(struct request *r)
     if (body_wait(s->body))
         return;
     s->gw->submits++;
+    s->is_under_way = true;
+    if (!spill_count(s->spill))
+        request_stand_by(r);
     submit_whole(s);
 }
 
@@ -595,7 +610,7 @@ static void submit_end(struct request *r)
 
 static void submit_free(struct submit *s)
 {
-    body_free(s->body);
+    end_reading(s);
     spill_free(s->spill);
     buf_free(&s->input.body);
     buf_free(&s->input.refs);
@@ -608,14 +623,15 @@ static void submit_free(struct submit *s)
 
 static void tell(struct submit *s, const struct outcome *outcome)
 {
-    bool is_order = s->is_order;
+    bool is_last_use = s->is_order || !s->request;
 
+    s->is_under_way = false;
     s->gw->submits--;
     if (outcome->err && s->is_admitted)
         quota_release(s->gw, &s->caller, s->msg->id);
     spill_drop(s->spill); /* an earlier request's job has its own */
     s->told(s->ctx, outcome);
-    if (is_order)
+    if (is_last_use)
         submit_free(s);
 }
 
@@ -668,7 +684,13 @@ void submit_tell(struct request *r, const struct outcome *o)
 }
 
 /* Of a call for one job. */
-static void answer(void *ctx, const struct outcome *o) { submit_tell(((struct submit *)ctx)->request, o); }
+static void answer(void *ctx, const struct outcome *o)
+{
+    const struct submit *s = ctx;
+
+    if (s->request)
+        submit_tell(s->request, o);
+}
 
 static void note_accepted(const struct submit *s)
 {
@@ -838,7 +860,15 @@ static void on_created(void *ctx, const struct store_reply *reply)
     }
 }
 
-static void submit_gone(struct request *r) { submit_free(request_state(r)); }
+/* A job whose client has gone goes its way to the end: its message may be out. */
+static void submit_gone(struct request *r)
+{
+    struct submit *s = request_state(r);
+
+    s->request = NULL;
+    if (!s->is_under_way)
+        submit_free(s);
+}
 
 /* ---- one of many ------------------------------------------------------------ */
 
