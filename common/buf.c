@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/numtext.h"
 #include "common/text.h"
 
 static void *or_die(void *p)
@@ -65,6 +66,13 @@ void buf_append(struct buf *b, const void *bytes, size_t len)
 }
 
 void buf_text(struct buf *b, const char *text) { buf_append(b, text, strlen(text)); }
+
+void buf_int(struct buf *b, int64_t value)
+{
+    char *end = buf_reserve(b, NUMTEXT_BYTES);
+
+    b->len += numtext_print_int(value, end);
+}
 
 void buf_vprintf(struct buf *b, const char *fmt, va_list args)
 {

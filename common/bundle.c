@@ -46,8 +46,10 @@ void bundle_add(struct buf *body, const struct msg *job)
     common.kind[0] = common.content_type[0] = common.copy[0] = 0;
     common.epoch = 0;
     common.options[JOB_OPTION_sender] = NULL;
+    buf_reserve(&packed, BUNDLE_JOB_BYTES);
     msg_pack(&common, &packed);
-    buf_printf(body, "%zu\n", packed.len);
+    buf_int(body, (int64_t)packed.len);
+    buf_text(body, "\n");
     buf_append(body, packed.data, packed.len);
     buf_free(&packed);
 }

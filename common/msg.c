@@ -61,20 +61,27 @@ int64_t msg_starts_ms(const struct msg *m)
     return delayed > not_before ? delayed : not_before;
 }
 
+static void pack_name(struct buf *out, const char *name)
+{
+    buf_text(out, ",\"");
+    buf_text(out, name);
+    buf_text(out, "\":");
+}
+
 static void pack_text(struct buf *out, const char *name, const char *value)
 {
     if (!*value)
         return;
-    buf_text(out, ",\"");
-    buf_text(out, name);
-    buf_text(out, "\":");
+    pack_name(out, name);
     buf_json(out, value);
 }
 
 static void pack_integer(struct buf *out, const char *name, int64_t value)
 {
-    if (value)
-        buf_printf(out, ",\"%s\":%lld", name, (long long)value);
+    if (!value)
+        return;
+    pack_name(out, name);
+    buf_int(out, value);
 }
 
 void msg_pack(const struct msg *m, struct buf *out)
@@ -99,7 +106,9 @@ void msg_pack(const struct msg *m, struct buf *out)
         pack_text(out, job_options[i].name, m->options[i] ? m->options[i] : "");
     pack_text(out, "params", m->params);
     pack_text(out, "input", m->refs);
-    buf_printf(out, ",\"body\":%zu}\n", m->body_len);
+    pack_name(out, "body");
+    buf_int(out, (int64_t)m->body_len);
+    buf_text(out, "}\n");
     buf_append(out, m->body, m->body_len);
 }
 

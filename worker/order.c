@@ -2,6 +2,7 @@
 /* order.c - see the header. */
 #include "worker/order.h"
 
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,13 +43,14 @@ static enum err refuse_blobs(const struct settings *settings, struct fault *why)
 static void cut(const struct share *share, const struct kind_spec *kind, const struct delivery *d,
                 const struct input *in, struct order *out)
 {
-    struct args before = out->job.args;
+    char before[offsetof(struct args, text)]; /* a text that is set shows in these, too */
 
     out->member_count = 1;
     if (!kind->split || d->msg->parent[0])
         return;
+    memcpy(before, &out->job.args, sizeof before);
     out->member_count = kind->split(&out->job.args, in, share, &out->layout);
-    out->is_recut = memcmp(&before, &out->job.args, sizeof before) != 0;
+    out->is_recut = memcmp(before, &out->job.args, sizeof before) != 0;
     buf_append(&out->layout, "", 1);
 }
 

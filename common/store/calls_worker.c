@@ -17,7 +17,7 @@ static const char *const class_names[] = {
 static void put_number(struct buf *b, const char *name, int64_t value)
 {
     buf_text(b, name);
-    buf_printf(b, "%lld", (long long)value);
+    buf_int(b, value);
 }
 
 static void put_string(struct buf *b, const char *name, const char *value)
