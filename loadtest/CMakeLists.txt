@@ -10,6 +10,12 @@ target_link_libraries(floor_broker PRIVATE loadtest_tool PkgConfig::librabbitmq 
 add_executable(floor_http floor_http.c)
 target_link_libraries(floor_http PRIVATE loadtest_tool PkgConfig::libmicrohttpd)
 
+foreach(name IN ITEMS floor_gateway floor_worker)
+    add_executable(${name} ${name}.c amqp_link.c records.c)
+    target_link_libraries(${name} PRIVATE loadtest_tool PkgConfig::librabbitmq PkgConfig::hiredis)
+endforeach()
+target_link_libraries(floor_gateway PRIVATE PkgConfig::libmicrohttpd)
+
 add_executable(floor_hash floor_hash.c)
 target_link_libraries(floor_hash PRIVATE loadtest_tool PkgConfig::libcrypto)
 

@@ -88,11 +88,13 @@ void link_confirms(amqp_connection_state_t c)
     must(amqp_get_rpc_reply(c), "confirm.select");
 }
 
-void link_consume(amqp_connection_state_t c, const char *queue)
+void link_consume(amqp_connection_state_t c, amqp_channel_t channel, const char *queue)
 {
-    amqp_basic_qos(c, LINK_CHANNEL, 0, 1, 0);
+    if (channel != LINK_CHANNEL)
+        amqp_channel_open(c, channel);
+    amqp_basic_qos(c, channel, 0, 1, 0);
     must(amqp_get_rpc_reply(c), "qos");
-    amqp_basic_consume(c, LINK_CHANNEL, amqp_cstring_bytes(queue), amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
+    amqp_basic_consume(c, channel, amqp_cstring_bytes(queue), amqp_empty_bytes, 0, 0, 0, amqp_empty_table);
     must(amqp_get_rpc_reply(c), "consume");
 }
 
@@ -105,6 +107,8 @@ void link_publish(amqp_connection_state_t c, const char *queue, amqp_bytes_t bod
     if (rc != AMQP_STATUS_OK)
         tool_die("publish: %s", amqp_error_string2(rc));
 }
+
+bool link_has_more(amqp_connection_state_t c) { return amqp_data_in_buffer(c) || amqp_frames_enqueued(c); }
 
 bool link_read(amqp_connection_state_t c, amqp_frame_t *frame)
 {

@@ -24,11 +24,14 @@ void link_purge(amqp_connection_state_t c, const char *queue);
 /* Switches the channel to publisher confirms. */
 void link_confirms(amqp_connection_state_t c);
 
-/* A consumer with acks and prefetch 1. */
-void link_consume(amqp_connection_state_t c, const char *queue);
+/* A consumer with acks and prefetch 1; any channel but LINK_CHANNEL is opened for it. */
+void link_consume(amqp_connection_state_t c, amqp_channel_t channel, const char *queue);
 
 /* Persistent, mandatory. */
 void link_publish(amqp_connection_state_t c, const char *queue, amqp_bytes_t body);
+
+/* Whether link_read has something without asking the socket. */
+bool link_has_more(amqp_connection_state_t c);
 
 /* Waits for the next frame; false when the connection ended. */
 bool link_read(amqp_connection_state_t c, amqp_frame_t *frame);

@@ -93,7 +93,7 @@ static void take_confirms(struct publisher *p)
 {
     do
         take_confirm(p);
-    while (amqp_data_in_buffer(p->link) && p->outstanding);
+    while (link_has_more(p->link) && p->outstanding);
 }
 
 /* Keeps the window full until jobs are published (0: no limit) or the time is over, then waits for the rest. */
@@ -189,7 +189,7 @@ static void consumers_start(struct consumer *all, long count, const char *url, s
 {
     for (long i = 0; i < count; i++) {
         all[i] = (struct consumer){.link = link_open(url), .flow = flow};
-        link_consume(all[i].link, QUEUE);
+        link_consume(all[i].link, LINK_CHANNEL, QUEUE);
         if (pthread_create(&all[i].thread, NULL, consume, &all[i]) != 0)
             tool_die("cannot start a thread");
     }

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The bare fleet, floor_gateway and floor_worker, on the servers of a rig and under the same load as the product."""
+
+import contextlib
+import urllib.parse
+from collections.abc import Iterator
+
+import drive
+import measure
+from rig import Failed, Rig
+
+
+@contextlib.contextmanager
+def fleet(rig: Rig, way: str = "bundles", has_worker: bool = True) -> Iterator[tuple[int, measure.CpuMeter]]:
+    """Its port, and a meter with the roles of the product's. way: bundles, or alone."""
+    url = urllib.parse.urlsplit(rig.redis_url)
+    if url.scheme != "unix":
+        raise Failed("the bare fleet needs Redis on a socket: give TMPDIR a shorter path")
+    servers = rig.amqp_url, urllib.parse.unquote(url.path), way
+    roles = {role: spent for role, spent in rig.cpu_roles().items() if role in ("broker", "redis")}
+    with contextlib.ExitStack() as programs:
+        gateway = programs.enter_context(drive.Listening("floor_gateway", *servers, rig.queue_type))
+        roles["gateway"] = lambda: measure.own_cpu_seconds(gateway.pid)
+        if has_worker:
+            worker = programs.enter_context(drive.Listening("floor_worker", *servers))
+            roles["worker"] = lambda: measure.own_cpu_seconds(worker.pid)
+            roles["executors"] = lambda: measure.children_cpu_seconds(worker.pid)
+        yield gateway.port, measure.CpuMeter(roles)
