@@ -2,8 +2,9 @@
 /* wide.c - SHA-512 (FIPS 180-4) of 64 bytes with AVX-512: eight chains in the lanes of a vector, and two such groups
  * round by round, so that one computes while the other waits for its results.
  *
- * A digest is the next message word for word, so nothing is swapped or shuffled between two of them. All rounds are
- * unrolled: then the compiler folds what follows from the padding and the initial state.
+ * A digest is the next message word for word, so nothing is swapped or shuffled between two of them. The first rounds
+ * are unrolled: then the compiler folds what follows from the padding and the initial state. The others are a loop,
+ * which is faster than twice the code for the CPU to fetch and decode.
  */
 #include "kinds/hash/run/chains.h"
 
@@ -15,6 +16,8 @@
 #define LANES 8
 #define GROUPS (CHAINS_WIDE / LANES)
 #define ROUNDS 80
+#define FOLDED 32 /* rounds whose schedule has a word of the padding in it */
+#define PERIOD 16 /* rounds after which state and schedule have their names again */
 #define WIDE __attribute__((target("avx512f")))
 #define INLINE static inline __attribute__((always_inline)) WIDE
 
@@ -66,11 +69,11 @@ INLINE words schedule(words w[16], int t)
 }
 
 /* The state does not move from round to round: the names a to h do. */
-INLINE void one_round(words s[8], words w[16], int t)
+INLINE void one_round(words s[8], words w[16], int t, uint64_t constant)
 {
     int   at = ROUNDS - t;
     words a = s[at & 7], e = s[(at + 4) & 7];
-    words sum = s[(at + 7) & 7] + (schedule(w, t) + constants[t]) + LOGIC(CHOICE, e, s[(at + 5) & 7], s[(at + 6) & 7]) +
+    words sum = s[(at + 7) & 7] + (schedule(w, t) + constant) + LOGIC(CHOICE, e, s[(at + 5) & 7], s[(at + 6) & 7]) +
                 parity(turned(e, 14), turned(e, 18), turned(e, 41));
 
     s[(at + 3) & 7] += sum;
@@ -89,9 +92,14 @@ INLINE void digest_again(words digests[GROUPS][8], int groups)
         w[i / 8][i % 8] = digests[i / 8][i % 8];
         w[i / 8][8 + i % 8] = (words){0} + padding[i % 8];
     }
-#pragma GCC unroll 160
-    for (int i = 0; i < ROUNDS * groups; i++)
-        one_round(s[i % groups], w[i % groups], i / groups);
+#pragma GCC unroll 64
+    for (int i = 0; i < FOLDED * groups; i++)
+        one_round(s[i % groups], w[i % groups], i / groups, constants[i / groups]);
+#pragma GCC unroll 1
+    for (int t = FOLDED; t < ROUNDS; t += PERIOD)
+#pragma GCC unroll 32
+        for (int i = 0; i < PERIOD * groups; i++)
+            one_round(s[i % groups], w[i % groups], FOLDED + i / groups, constants[t + i / groups]);
 #pragma GCC unroll 16
     for (int i = 0; i < 8 * groups; i++)
         digests[i / 8][i % 8] = s[i / 8][i % 8] + initial[i % 8];
