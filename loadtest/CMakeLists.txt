@@ -38,3 +38,7 @@ target_link_libraries(floor_product PRIVATE loadtest_large PkgConfig::openblas)
 # What the executor's check takes: measured on the executor's own code.
 add_executable(cost_verify cost_verify.c)
 target_link_libraries(cost_verify PRIVATE loadtest_tool kind_runs PkgConfig::openblas)
+
+# The same for its chains of digests.
+add_executable(cost_chains cost_chains.c)
+target_link_libraries(cost_chains PRIVATE loadtest_tool kind_runs)

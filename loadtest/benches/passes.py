@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, submit to completed."""
+"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, submit to completed.
+
+Told beside: the same two without a fleet, and what the vector units of this CPU allow at most (cost_chains.c).
+"""
 
 import json
 import time
@@ -13,6 +16,7 @@ CHAINS = 16
 ROUNDS = 16_000_000
 INPUT = "millrace"  # as in floor_hash.c
 TIMES = 5
+BARE_TURNS = 100
 
 
 def run(report: Report, options: Any) -> None:
@@ -23,7 +27,12 @@ def run(report: Report, options: Any) -> None:
         for _ in range(options.rounds):
             report.measured("alone", **_chains(rig, 1, digest))
             report.measured("together", **_chains(rig, CHAINS, digest))
+            report.measured("bare", **drive.run("cost_chains", BARE_TURNS))
     report.paired_ratio("iterations_per_second", "together", "alone", "per_second", at_least=TIMES)
+    one, wide, additions = (report.median("bare", f"{name}_ns") for name in ("one", "wide", "additions"))
+    report.fact("bare_one_ns_to_wide", one, wide)
+    report.fact("bare_one_ns_to_additions", one, additions)
+    report.fact("together_ns_to_bare", 1e9 / report.median("together", "per_second"), wide)
 
 
 def _chains(rig: Rig, count: int, digest: str) -> dict[str, float]:
