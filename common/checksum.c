@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
+#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
+#include <xxh_x86dispatch.h> /* the same calls and sums, with the widest vectors of this CPU instead of SSE2 */
+#endif
 
 struct checksum *checksum_new(void)
 {

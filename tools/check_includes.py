@@ -24,7 +24,7 @@ RULES = [
     (r"common/blob/.*", rf"{GROUND}|common/blob/.*", r"uv\.h|openssl/.*|jansson\.h"),
     (r"common/unbundle/.*", rf"{GROUND}|common/(store|broker)/(store|broker)\.h|common/unbundle/.*", r"(?!)"),
     (r"common/curl\.[ch]", GROUND, r"curl/.*"),
-    (r"common/checksum\.c", GROUND, r"xxhash\.h"),
+    (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|tls)\.c", GROUND, r"openssl/.*"),
     (r"common/msg\.[ch]", GROUND, r"jansson\.h"),
     (r"common/.*", GROUND, r"(?!)"),
@@ -55,7 +55,7 @@ RULES = [
     (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle)/(store|record|tally|broker|blob|unbundle)\.h|{SPECS}|worker/[a-z_]+\.h",
      r"uv\.h|jansson\.h"),
 ]
-LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxhash|vips|turbojpeg|zlib)")
+LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")
 
 
 def faults():
