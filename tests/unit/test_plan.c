@@ -158,6 +158,7 @@ static void plan__known_products_get_sensible_tiles(void **state)
     (void)state;
     assert_int_equal(cut_square(2000, 4096 * MIB, 64).count, 1);
     assert_int_equal(cut_square(3600, 4096 * MIB, 64).count, 1);
+    assert_int_equal(cut_square(4000, 4096 * MIB, 2).count, 4); /* it has the flops for five */
     g = cut_square(10000, 4096 * MIB, 2);
     assert_in_range(g.count, 8, 10);
     assert_int_equal(g.count % 2, 0);

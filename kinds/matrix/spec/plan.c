@@ -14,6 +14,7 @@
 #define TILE_FLOPS_LEAST 1.2e10 /* below that no tile is made for the sake of the slots */
 #define TILE_FLOPS_WISH 2.5e10  /* nor are there tiles for every slot when they would be smaller than that */
 #define TILES_PER_SLOT 3        /* of those at least, if the product has the flops for it */
+#define FEW_SLOTS 8             /* two tiles for each of more may be strips: 2 x 17 */
 #define NUMBER_FLOPS 150.0      /* what one number of a tile's A, B or C costs: read or made, written, summed up */
 #define JOB_FLOPS 2e9           /* what a job costs: its message, its records, its blob */
 #define COLUMNS_TRIED 16
@@ -140,7 +141,8 @@ static struct grid finest(const struct plan_task *t)
     return plan_grid(t->m, t->n, ceil_div(t->m, down), ceil_div(t->n, across));
 }
 
-/* How many tiles keep the slots busy without being too small for a job. */
+/* How many tiles keep the slots busy without being too small for a job. Beyond two for each of a few slots no odd ones:
+ * they would become one more for every slot, and each tile packs and checks its operands anew. */
 static int64_t wish(double flops, int slots)
 {
     double most = flops / TILE_FLOPS_WISH, wanted = (double)slots * TILES_PER_SLOT;
@@ -148,6 +150,8 @@ static int64_t wish(double flops, int slots)
     if (slots < 2)
         return 1;
     wanted = wanted < most ? wanted : most;
+    if (slots <= FEW_SLOTS && wanted > 2 * slots)
+        wanted = floor(wanted / slots) * slots;
     return wanted < MATRIX_TILES_MAX / 2 ? (int64_t)wanted : MATRIX_TILES_MAX / 2;
 }
 
