@@ -30,6 +30,11 @@ def own_cpu_seconds(pid):
     return (int(fields[11]) + int(fields[12])) * TICK
 
 
+def system_cpu_seconds(pid):
+    """The system's part of that."""
+    return int(_stat(pid)[12]) * TICK
+
+
 def reaped_cpu_seconds(pid):
     """Of its children that ended and were waited for, and of theirs."""
     fields = _stat(pid)

@@ -3,7 +3,8 @@
 
 hash    rounds for about one second: rounds per second by the record's run_seconds (claim to settle)
 matrix  2,000 x 2,000 and 4,000 x 4,000 from .npy blobs: CPU of the executors, since run_seconds has the disk in it,
-        which is told beside. The larger one is cut into tiles
+        which is told beside. The larger one is cut into tiles. Also told: how much of that CPU the system takes, mostly
+        to put the result into a file, which the bare kernel does not do
 tiny    the largest product that travels inline at the largest MILLRACE_INLINE_MAX, some 4 ms: told, not bound
 verify  the check of a product of 4,000 x 4,000, beside the product
 choice  OpenBLAS's own choice of a kernel against each one it can be told to take, and against BLIS
@@ -49,18 +50,23 @@ def run(report, options):
         _tiny_job(rig, worker)  # the first ones load and touch everything
         for side, product in products.items():
             _matrix_job(rig, worker, product, side)
+        system_seconds = dict.fromkeys(SIDES, 0)  # summed up: one product has too few ticks of the clock
         for _ in range(options.repeats):
             _hash_round(report, rig, worker)
             report.measured("tiny_floor", **_bare_matrix(TINY, threads, 10 * BATCH))
             report.measured("tiny_job", **_tiny_job(rig, worker))
             for side, product in products.items():
                 report.measured(f"matrix_{side}_floor", **_bare_matrix((side,) * 3, threads, SIDES[side]))
+                before = _executors_in_system(worker)
                 report.measured(f"matrix_{side}_job", **_matrix_job(rig, worker, product, side))
+                system_seconds[side] += _executors_in_system(worker) - before
     report.paired_ratio("hash_efficiency", "hash_job", "hash_floor", "rounds_per_second", at_least=EFFICIENCY)
     report.paired_ratio("hash_efficiency_cpu", "hash_job", "hash_floor", "rounds_per_cpu_second", at_least=EFFICIENCY)
     for side in SIDES:
         report.paired_ratio(f"matrix_{side}_cpu_seconds", f"matrix_{side}_job", f"matrix_{side}_floor", "cpu_seconds",
                             at_most=MATRIX_TIMES)
+        report.fact(f"matrix_{side}_system_seconds", system_seconds[side] / options.repeats,
+                    report.median(f"matrix_{side}_floor", "cpu_seconds"))
         report.fact(f"matrix_{side}_run_seconds", report.median(f"matrix_{side}_job", "run_seconds"),
                     report.median(f"matrix_{side}_floor", "run_seconds"))
     report.fact("matrix_efficiency_4_ms", report.median("tiny_job", "products_per_cpu_second"),
@@ -99,6 +105,10 @@ def _hash_job(rig, worker):
 
 def _executors_on_cpu(worker):
     return sum(measure.on_cpu_seconds(child) for child in measure.children(worker.pid))
+
+
+def _executors_in_system(worker):
+    return sum(measure.system_cpu_seconds(child) for child in measure.children(worker.pid))
 
 
 # -- matrix ----------------------------------------------------------------------
