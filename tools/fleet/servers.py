@@ -87,6 +87,7 @@ class RabbitMQ:
             "RABBITMQ_NODE_IP_ADDRESS": address,
             "RABBITMQ_NODE_PORT": str(ports["amqp"]),
             "RABBITMQ_PID_FILE": os.path.join(home, "pid"),
+            "RABBITMQ_SCHEDULER_BIND_TYPE": "u",  # bound to a core, its threads wait behind others while another idles
             "RABBITMQ_SCHEMA_DIR": os.path.join(home, "schema"),
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS":
                 "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
