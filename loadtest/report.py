@@ -57,8 +57,10 @@ class Report:
                 "ratio": value / peer if peer else None, "bound": None, "ok": None})
 
     def _verdict(self, name, value, floor, ratio, judged, what, at_least, at_most):
-        is_ok = judged >= at_least if at_most is None else judged <= at_most
-        bound = f"{what} >= {_number(at_least)}" if at_most is None else f"{what} <= {_number(at_most)}"
+        is_ok = bound = None
+        if at_least is not None or at_most is not None:
+            is_ok = judged >= at_least if at_most is None else judged <= at_most
+            bound = f"{what} >= {_number(at_least)}" if at_most is None else f"{what} <= {_number(at_most)}"
         _print({"bench": self._bench, "summary": name, "value": value, "floor": floor, "ratio": ratio,
                 "bound": bound, "ok": is_ok})
 

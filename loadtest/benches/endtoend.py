@@ -4,13 +4,14 @@
 Floor, in turns with it: the same number of messages published with 64 confirms
 outstanding while two prefetch-1 consumers take and ack them. `grouped` is the same
 with a group and an Idempotency-Key on every job, `alone` with a message for each.
+`bare` and `bare_alone` are the bare fleet under the same load.
 """
 
 import json
 
 import drive
 import measure
-from benches import floor
+from benches import bare, floor
 from rig import QUEUE_TYPES, Rig
 
 JOBS = floor.FLOW_JOBS
@@ -29,15 +30,22 @@ def run(report, options):
             for _ in range(options.rounds):
                 report.measured(f"floor_{queue_type}", **drive.flat(floor.flow(rig, JOBS)))
                 report.measured(f"product_{queue_type}", **_flow(rig))
+                with bare.fleet(rig) as (port, meter):
+                    report.measured(f"bare_{queue_type}", **_load(port, meter))
                 group = json.loads(rig.call("POST", "/groups")[1])["id"]
                 report.measured(f"grouped_{queue_type}", **_flow(rig, f"group={group}"))
                 report.measured(f"alone_{queue_type}", **_flow(rig, "alone"))
+                with bare.fleet(rig, "alone") as (port, meter):
+                    report.measured(f"bare_alone_{queue_type}", **_load(port, meter))
         _judge(report, f"floor_{queue_type}", f"product_{queue_type}", queue_type)
 
 
 def _flow(rig, *more):
-    fields = drive.flat(drive.run("load_submit", rig.port, JOBS, drive.CONNECTIONS, *more,
-                                  meter=measure.CpuMeter(rig.cpu_roles())))
+    return _load(rig.port, measure.CpuMeter(rig.cpu_roles()), *more)
+
+
+def _load(port, meter, *more):
+    fields = drive.flat(drive.run("load_submit", port, JOBS, drive.CONNECTIONS, *more, meter=meter))
     fields["fleet_us"] = sum(fields[f"{role}_us"] for role in ROLES)
     fields["workers_us"] = fields["worker_us"] + fields["executors_us"]
     return fields
@@ -52,3 +60,5 @@ def _judge(report, floor_series, product, queue_type):
     report.bounded(f"fleet_us_per_job_{queue_type}", report.median(product, "fleet_us"), at_most=FLEET_US,
                    floor=report.median(floor_series, "broker_us"))
     report.bounded(f"workers_us_per_job_{queue_type}", report.median(product, "workers_us"), at_most=WORKER_US)
+    report.paired_ratio(f"fleet_us_to_bare_{queue_type}", product, f"bare_{queue_type}", "fleet_us")
+    report.paired_ratio(f"alone_us_to_bare_{queue_type}", f"alone_{queue_type}", f"bare_alone_{queue_type}", "fleet_us")

@@ -6,7 +6,7 @@ one, whose slot has a job that stands still.
 Floor and product take turns on the same servers: a C client with
 64 confirms outstanding, then wrk with 64 keep-alive connections. Load
 generator, gateway, broker and Redis share the machine's cores, as the floor's
-client and its broker do.
+client and its broker do. `bare` is wrk against the gateway of the bare fleet.
 """
 
 import os
@@ -14,7 +14,7 @@ import signal
 
 import drive
 import measure
-from benches import floor
+from benches import bare, floor
 from rig import QUEUE_TYPES, Rig
 
 SIZES = (("tiny", "matrix", floor.TINY_BYTES), ("16k", "hash", floor.LARGE_BYTES))
@@ -45,6 +45,10 @@ def _round(report, rig, options, name, what, size):
     report.measured(f"floor_{rig.queue_type}_{name}", **drive.flat(floor.publish(rig, options.run_seconds, size)))
     report.measured(f"product_{rig.queue_type}_{name}",
                     **drive.flat(drive.wrk(rig.port, what, options.run_seconds, measure.CpuMeter(rig.cpu_roles()))))
+    if name == "tiny":
+        floor.purge(rig)
+        with bare.fleet(rig, has_worker=False) as (port, meter):
+            report.measured(f"bare_{rig.queue_type}", **drive.flat(drive.wrk(port, what, options.run_seconds, meter)))
 
 
 def _judge(report, queue_type, name):
@@ -54,3 +58,5 @@ def _judge(report, queue_type, name):
     report.paired_ratio(f"p99_ms_{queue_type}_{name}", product, floor_series, "p99_ms", at_most=2)
     if name == "tiny":
         report.bounded(f"gateway_us_per_job_{queue_type}", report.median(product, "gateway_us"), at_most=20)
+        report.paired_ratio(f"bare_per_second_{queue_type}", f"bare_{queue_type}", floor_series, "per_second")
+        report.paired_ratio(f"accepted_to_bare_{queue_type}", product, f"bare_{queue_type}", "per_second")
