@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Submits that wait for the broker without being suspended: whatever their clients and others do meanwhile."""
+
+import socket
+import struct
+import time
+import urllib.parse
+
+import pytest
+
+from harness import eventually, thread_states
+
+SUBMIT = b"POST /jobs/hash?iterations=1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 1\r\n\r\nx"
+HEALTH = b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\n%s\r\n"
+
+
+@pytest.fixture
+def fleet(servers, make_fleet):
+    fleet = make_fleet(servers)
+    fleet.start_gateway()
+    fleet.start_worker()
+    fleet.wait_state(fleet.submit_hash(b"first"), "completed")
+    servers.rabbitmq.sigstop()
+    yield fleet
+    servers.rabbitmq.sigcont()
+
+
+def send(fleet, request):
+    url = urllib.parse.urlsplit(fleet.gateways[0].url)
+    client = socket.create_connection((url.hostname, url.port), timeout=20)
+    client.sendall(request)
+    return client
+
+
+def statuses(client, count):
+    heard = b""
+    while heard.count(b"HTTP/1.1 ") < count:
+        piece = client.recv(65536)
+        assert piece, heard
+        heard += piece
+    return [int(answer[:3]) for answer in heard.split(b"HTTP/1.1 ")[1:]]
+
+
+def test_a_job_whose_client_is_reset_goes_its_way_and_holds_up_no_stop(servers, fleet):
+    for i in range(60):
+        with send(fleet, SUBMIT) as client:
+            time.sleep(i % 6 / 1000)  # the reset comes before it is read, and while it stands by
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    servers.rabbitmq.sigcont()
+
+    def are_done():
+        jobs = fleet.assert_adds_up()
+        return 1 < jobs["accepted"] == jobs["completed"]
+    eventually(are_done, deadline=30)
+    fleet.gateways[0].sigterm()
+    assert fleet.gateways[0].wait() == 0
+
+
+def test_a_client_that_has_closed_its_half_is_answered(servers, fleet):
+    with send(fleet, SUBMIT) as client:
+        client.shutdown(socket.SHUT_WR)
+        servers.rabbitmq.sigcont()
+        assert statuses(client, 1) == [202]
+
+
+def test_requests_in_a_row_are_answered_beside_it_and_behind_it(servers, fleet):
+    long_head = HEALTH % (b"X-Filler: " + b"x" * 20_000 + b"\r\n")
+    with send(fleet, SUBMIT + HEALTH % b"" + SUBMIT) as waiting, send(fleet, long_head + HEALTH % b"" * 30) as other:
+        assert statuses(other, 31) == [200] * 31
+        servers.rabbitmq.sigcont()
+        assert statuses(waiting, 3) == [202, 200, 202]
+
+
+@pytest.mark.parametrize("beside", [b"", SUBMIT[:-1]], ids=["alone", "beside half a request"])
+def test_the_gateway_sleeps_while_it_waits(fleet, beside):
+    with send(fleet, beside), send(fleet, SUBMIT) as waiting:
+        assert fleet.call("GET", "/healthz").status_code == 200  # by now it has read both
+        eventually(lambda: set(thread_states(fleet.gateways[0].pid)) == {"S"})
+        with pytest.raises(BlockingIOError):
+            waiting.setblocking(False)
+            waiting.recv(1)
