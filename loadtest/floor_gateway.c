@@ -78,9 +78,10 @@ static struct trip *trip_new(void)
 {
     struct trip *t = malloc(sizeof *t);
 
-    if (!t)
+    if (t)
+        t->count = 0;
+    else
         tool_die("out of memory");
-    t->count = 0;
     return t;
 }
 
@@ -227,11 +228,11 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
     return result;
 }
 
-static _Noreturn void serve(struct MHD_Daemon *daemon)
+static _Noreturn void serve(struct MHD_Daemon *daemon, int store_fd)
 {
     struct pollfd heard[] = {{MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN, 0},
                              {amqp_get_sockfd(gw.broker), POLLIN, 0},
-                             {gw.store->fd, POLLIN, 0}};
+                             {store_fd, POLLIN, 0}};
 
     for (;;) {
         poll(heard, 3, gw.runs ? 0 : -1);
@@ -253,11 +254,13 @@ int main(int argc, char **argv)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct MHD_Daemon *daemon;
+    int                store_fd;
 
     if (argc != 5)
         tool_die("usage: floor_gateway AMQP_URL REDIS_SOCKET bundles|alone quorum|classic");
     gw.broker = link_open(argv[1]);
     gw.store = records_open(argv[2]);
+    store_fd = gw.store->fd;
     gw.is_alone = !strcmp(argv[3], "alone");
     gw.made = (uint64_t)tool_mono_us(); /* beyond those of the one before */
     link_declare(gw.broker, BARE_QUEUE, BARE_QUEUE ".dead", !strcmp(argv[4], "quorum"));
@@ -270,5 +273,5 @@ int main(int argc, char **argv)
         tool_die("cannot listen");
     printf("%d\n", MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port);
     fflush(stdout);
-    serve(daemon);
+    serve(daemon, store_fd);
 }
