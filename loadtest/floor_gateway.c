@@ -20,8 +20,8 @@
 #include "loadtest/tool.h"
 
 #define CONNECTION_BYTES 32768 /* as the gateway gives to each connection */
-#define SHIFT_MIN 24           /* two shifts of 64 connections, as there */
-#define SHIFT_MAX 40
+#define BUNDLE_MAX 64          /* a job of each connection of the load */
+#define PATIENCE_MS 3
 #define RUNS 3 /* of libmicrohttpd, from an answer to the reading of the next request */
 
 struct call {
@@ -38,8 +38,8 @@ struct trip { /* of some calls to a server */
     int              replies; /* that Redis owes it */
     uint64_t         tag;     /* of its message */
     size_t           count;
-    struct call     *calls[SHIFT_MAX];
-    struct bare_job  jobs[SHIFT_MAX];
+    struct call     *calls[BUNDLE_MAX];
+    struct bare_job  jobs[BUNDLE_MAX];
 };
 
 struct line {
@@ -51,7 +51,7 @@ static struct {
     redisContext           *store;
     bool                    is_alone;
     struct call            *waiting, **waiting_end;
-    size_t                  waiting_count;
+    size_t                  waiting_count, expected; /* as many as there were at the last answer */
     struct line             unconfirmed, asked;
     uint64_t                published, made;
     int                     runs; /* that are due */
@@ -109,13 +109,13 @@ static void publish(struct trip *t)
     link_publish(gw.broker, BARE_QUEUE, (amqp_bytes_t){t->count * sizeof *t->jobs, t->jobs});
 }
 
-static void send_shift(void)
+static void send_bundle(bool is_late)
 {
     struct trip *t;
 
-    if (!gw.waiting || gw.unconfirmed.first || (gw.asked.first && gw.waiting_count < SHIFT_MIN))
+    if (!gw.waiting || gw.unconfirmed.first || gw.asked.first || (gw.waiting_count < gw.expected && !is_late))
         return;
-    for (t = trip_new(); gw.waiting && t->count < SHIFT_MAX; gw.waiting = gw.waiting->next, gw.waiting_count--)
+    for (t = trip_new(); gw.waiting && t->count < BUNDLE_MAX; gw.waiting = gw.waiting->next, gw.waiting_count--)
         trip_with(t, gw.waiting);
     if (!gw.waiting)
         gw.waiting_end = &gw.waiting;
@@ -159,6 +159,7 @@ static void go_on(struct trip *t, const redisReply *last)
             nanosleep(&(struct timespec){.tv_nsec = 5000000}, NULL);
         ask(t, RECORD_READ);
     } else {
+        gw.expected = t->count + gw.waiting_count;
         for (size_t i = 0; i < t->count; i++)
             answer(t->calls[i], t->step, last);
         free(t);
@@ -235,7 +236,8 @@ static _Noreturn void serve(struct MHD_Daemon *daemon, int store_fd)
                              {store_fd, POLLIN, 0}};
 
     for (;;) {
-        poll(heard, 3, gw.runs ? 0 : -1);
+        bool is_late = !poll(heard, 3, gw.runs ? 0 : gw.waiting ? PATIENCE_MS : -1) && !gw.runs;
+
         if (heard[1].revents)
             take_confirms();
         if (heard[2].revents)
@@ -243,7 +245,7 @@ static _Noreturn void serve(struct MHD_Daemon *daemon, int store_fd)
         if (heard[0].revents || gw.runs)
             MHD_run(daemon);
         gw.runs -= gw.runs > 0;
-        send_shift();
+        send_bundle(is_late);
         for (int is_done = 0; !is_done;)
             if (redisBufferWrite(gw.store, &is_done) != REDIS_OK)
                 tool_die("Redis: %s", gw.store->errstr);
