@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bundles.c - small jobs that arrive while messages wait for their confirms travel in the next message together.
  *
- *   add -> [waits for its shift (shifts.h)] -> publish -> confirmed: accept all -> told
+ *   add -> [may wait for company (crowd.h)] -> publish -> confirmed: accept all -> told
  *                                                 \-> not confirmed: told
  *
  * Jobs with a key, a group or options get their records just before the publish, by one script for the bundle.
@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/crowd.h"
 #include "api/gateway.h"
-#include "api/shifts.h"
 #include "common/bundle.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
@@ -36,7 +36,7 @@ struct queue { /* of jobs of one kind and lane that wait for company */
     struct rider *first, **last;
     size_t        count, bytes;
     double        work_us;
-    struct shifts shifts;
+    struct crowd  crowd;
 };
 
 struct bundle { /* one message under way */
@@ -53,6 +53,8 @@ struct bundle { /* one message under way */
 struct bundles {
     struct gateway *gw;
     uv_timer_t      timer;
+    uv_timer_t      patience; /* with crowds that do not come back */
+    int             open_handles;
     uv_idle_t       turn; /* runs once after jobs came: those of one round of the loop leave together */
     bool            is_stopped;
     char            letters[KIND_COUNT]; /* as readers.lua has them */
@@ -113,7 +115,7 @@ static void bundle_end(struct bundle *load, enum broker_outcome outcome, const c
     struct rider *each = load->riders, *next;
     struct queue *q = &load->bundles->queues[load->kind][load->lane];
 
-    shifts_answered(&q->shifts, load->boarded, q->count);
+    crowd_answered(&q->crowd, load->boarded, q->count, mono_ms());
     send_due(load->bundles, load->kind, load->lane);
     for (size_t i = 0; each; each = next, i++) {
         next = each->next;
@@ -151,7 +153,7 @@ static void on_published(void *ctx, enum broker_outcome outcome)
     struct bundles *b = load->bundles;
     int             kind = load->kind, lane = load->lane;
 
-    shifts_confirmed(&b->queues[kind][lane].shifts, load->boarded);
+    crowd_confirmed(&b->queues[kind][lane].crowd, load->boarded);
     FAULT_POINT("bundle-accept", 0);
     if (outcome != BROKER_CONFIRMED) {
         bundle_end(load, outcome, NULL);
@@ -170,12 +172,12 @@ static bool has_room(const struct bundle *load, double work_us, const struct rid
 }
 
 /* Moves those that travel together, the first and others of its sender, into the bundle. */
-static void fill(struct queue *q, struct bundle *load, size_t most)
+static void fill(struct queue *q, struct bundle *load)
 {
     struct rider **last = &load->riders, **at = &q->first, *p;
     double         work_us = 0;
 
-    while ((p = *at) && load->count < most) {
+    while ((p = *at)) {
         if (load->count && !bundle_suits(load->jobs[0], p->msg)) {
             at = &p->next;
             continue;
@@ -257,21 +259,20 @@ static void on_recorded(void *ctx, const struct store_reply *reply)
         on_published(load, BROKER_DOWN);
 }
 
-/* Returns how many have left. */
-static size_t send_bundle(struct bundles *b, int kind, int lane, size_t most)
+static void send_bundle(struct bundles *b, int kind, int lane)
 {
     struct queue  *q = &b->queues[kind][lane];
     struct bundle *load = xcalloc(1, sizeof *load);
     struct msg    *unrecorded[BUNDLE_JOBS_MAX];
-    size_t         count = 0, boarded;
+    size_t         count = 0;
 
     load->bundles = b;
     load->kind = kind;
     load->lane = lane;
     load->jobs = xcalloc(q->count < BUNDLE_JOBS_MAX ? q->count : BUNDLE_JOBS_MAX, sizeof(struct msg *));
-    fill(q, load, most);
-    boarded = load->boarded = load->count;
-    shifts_left(&q->shifts, boarded);
+    fill(q, load);
+    load->boarded = load->count;
+    crowd_left(&q->crowd, load->boarded);
     for (const struct rider *p = load->riders; p; p = p->next)
         if (p->left)
             unrecorded[count++] = p->msg;
@@ -279,24 +280,35 @@ static size_t send_bundle(struct bundles *b, int kind, int lane, size_t most)
         store_create_all(b->gw->store, unrecorded, count, on_recorded, load);
     else
         publish(load);
-    return boarded;
 }
+
+static void send_all_due(struct bundles *b)
+{
+    for (int kind = 0; kind < KIND_COUNT; kind++)
+        for (int lane = 0; lane < BROKER_LANES && kinds[kind]->work_us; lane++)
+            send_due(b, kind, lane);
+}
+
+static void on_impatience(uv_timer_t *patience) { send_all_due(patience->data); }
 
 static void send_due(struct bundles *b, int kind, int lane)
 {
     struct queue *q = &b->queues[kind][lane];
-    size_t        due = q->count ? shifts_due(&q->shifts, q->count) : 0;
 
-    while (due && q->count && !b->is_stopped) /* each sender has a bundle of his own */
-        due -= send_bundle(b, kind, lane, due);
+    if (!q->count || b->is_stopped)
+        return;
+    if (crowd_is_due(&q->crowd, q->count, mono_ms())) {
+        while (q->count) /* each sender has a bundle of his own */
+            send_bundle(b, kind, lane);
+    } else if (!q->crowd.unanswered && !uv_is_active((uv_handle_t *)&b->patience)) {
+        uv_timer_start(&b->patience, on_impatience, 1, 0); /* one clock for all queues, so it ticks */
+    }
 }
 
 static void on_turn(uv_idle_t *turn)
 {
     uv_idle_stop(turn);
-    for (int kind = 0; kind < KIND_COUNT; kind++)
-        for (int lane = 0; lane < BROKER_LANES && kinds[kind]->work_us; lane++)
-            send_due(turn->data, kind, lane);
+    send_all_due(turn->data);
 }
 
 /* Then nobody has to wait for company. */
@@ -320,7 +332,7 @@ void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, sto
         return;
     uv_idle_start(&b->turn, on_turn);
     for (int lane = m->lane; is_full(q);)
-        send_bundle(b, kind, lane, BUNDLE_JOBS_MAX);
+        send_bundle(b, kind, lane);
 }
 
 /* ---- life --------------------------------------------------------------------------- */
@@ -334,16 +346,18 @@ struct bundles *bundles_new(struct gateway *gw)
         q->last = &q->first;
     uv_timer_init(gw->loop, &b->timer);
     uv_idle_init(gw->loop, &b->turn);
-    b->timer.data = b->turn.data = b;
+    uv_timer_init(gw->loop, &b->patience);
+    b->timer.data = b->patience.data = b->turn.data = b;
     uv_timer_start(&b->timer, on_look, 0, LOOK_MS);
     return b;
 }
 
-static void on_turn_closed(uv_handle_t *turn) { free(turn->data); }
-
-static void on_closed(uv_handle_t *timer)
+static void on_closed(uv_handle_t *handle)
 {
-    uv_close((uv_handle_t *)&((struct bundles *)timer->data)->turn, on_turn_closed);
+    struct bundles *b = handle->data;
+
+    if (--b->open_handles == 0)
+        free(b);
 }
 
 void bundles_stop(struct bundles *b)
@@ -351,7 +365,6 @@ void bundles_stop(struct bundles *b)
     if (!b)
         return;
     b->is_stopped = true;
-    uv_idle_stop(&b->turn);
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++) {
         struct rider *each = q->first, *next;
 
@@ -361,5 +374,8 @@ void bundles_stop(struct bundles *b)
             free(each);
         }
     }
+    b->open_handles = 3;
     uv_close((uv_handle_t *)&b->timer, on_closed);
+    uv_close((uv_handle_t *)&b->patience, on_closed);
+    uv_close((uv_handle_t *)&b->turn, on_closed);
 }

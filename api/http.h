@@ -11,7 +11,8 @@
  * waits, and may be answered later from any callback of the loop. gone is
  * called exactly once, last. A body that follows an answer is read and dropped;
  * where much of it is still to come the answer leaves at once, and the
- * connection closes behind them.
+ * connection closes behind them. A request that waits is not gone before its
+ * answer, unless it stands by (request_stand_by).
  *
  * A handler that is busy with what has come holds its request: until it is
  * released no more of the body is received (some small chunks that have been
