@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A queue of RabbitMQ, and what its management API says about it, which is older.
+"""The two queues of a kind in RabbitMQ, and what its management API says about them, which is older.
 
 The numbers of a queue reach the API in two steps: every so often the queue
 tells its node (quorum_tick_interval), and every so often a collector takes
@@ -21,42 +21,78 @@ class Job:
         self.kind = kind
         self.begun = None  # when its first run began
 
+    @property
+    def jobs(self):
+        """Those of this message."""
+        return (self,)
+
+
+class Bundle:
+    """Small jobs in one message: a slot computes them in a row."""
+    __slots__ = ("jobs", "seconds")
+
+    def __init__(self, jobs):
+        self.jobs = jobs
+        self.seconds = sum(job.seconds for job in jobs)
+
 
 class Queue:
-    def __init__(self, clock, intervals, name):
+    """counts_bundles: the scaler asks for their queue, too."""
+
+    def __init__(self, clock, intervals, name, counts_bundles):
         dice = clock.dice(f"statistics {name}")
         self._clock = clock
         self._collects_every = intervals.sample_interval
         self._collected_first = dice.random() * self._collects_every
         self._told = deque([(-1.0, 0, 0)])  # (time, ready, unacknowledged), as the queue told its node
         self.ready = deque()
-        self.unacknowledged = 0
+        self.bundles = deque()  # ready, in the second queue
+        self.unacknowledged = 0  # of both
+        self._unacknowledged_bundles = 0
+        self._counts_bundles = counts_bundles
+        self._had_bundle = False  # the two take turns
         self.is_paused = False  # its kind: nobody consumes
         clock.every(intervals.queue_interval, dice.random() * intervals.queue_interval, self._tell)
 
     def _tell(self):
         now, told = self._clock.now, self._told
-        told.append((now, len(self.ready), self.unacknowledged))
+        told.append((now, *self.counted()))
         while told[1][0] <= now - self._collects_every:  # every collection from now on finds a later one
             told.popleft()
 
-    def publish(self, job):
-        self.ready.append(job)
+    def _place(self, message):
+        return self.bundles if isinstance(message, Bundle) else self.ready
+
+    def publish(self, message):
+        self._place(message).append(message)
 
     def take(self):
         self.unacknowledged += 1
-        return self.ready.popleft()
+        self._had_bundle = bool(self.bundles) and not (self._had_bundle and self.ready)
+        self._unacknowledged_bundles += self._had_bundle
+        return (self.bundles if self._had_bundle else self.ready).popleft()
 
-    def acknowledge(self):
+    def acknowledge(self, message):
         self.unacknowledged -= 1
+        self._unacknowledged_bundles -= isinstance(message, Bundle)
 
-    def requeue(self, job):
+    def requeue(self, message):
         """Handed back, or lost with its consumer: it goes where it came from."""
-        self.unacknowledged -= 1
-        self.ready.appendleft(job)
+        self.acknowledge(message)
+        self._place(message).appendleft(message)
 
     def __len__(self):
-        return len(self.ready) + self.unacknowledged
+        return len(self.ready) + len(self.bundles) + self.unacknowledged
+
+    def backlog(self):
+        """Jobs that wait."""
+        return len(self.ready) + sum(len(bundle.jobs) for bundle in self.bundles)
+
+    def counted(self):
+        """(ready, unacknowledged) messages of the queues that the scaler asks for, at this moment."""
+        if self._counts_bundles:
+            return len(self.ready) + len(self.bundles), self.unacknowledged
+        return len(self.ready), self.unacknowledged - self._unacknowledged_bundles
 
     def as_reported(self):
         """(ready, unacknowledged), as the API says at this moment."""

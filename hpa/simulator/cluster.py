@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Puts a cluster together, lets a trace run through it, and measures.
 
-    jobs -> queue -> crew of pods        KEDA, HPA -> deployment -> scheduler -> nodes <- Cluster Autoscaler
+    jobs -> gateway -> queue -> crew of pods     KEDA, HPA -> deployment -> scheduler -> nodes <- Cluster Autoscaler
 """
 
 from array import array
@@ -9,6 +9,7 @@ from array import array
 from simulator import autoscaler, hpa, keda
 from simulator.broker import Queue
 from simulator.clock import Clock, Diary
+from simulator.gateway import Gateway
 from simulator.nodes import Cloud
 from simulator.pods import Crew
 from simulator.replicaset import Deployment
@@ -38,7 +39,7 @@ class Tally:
         self.used += job.seconds * self._cores[job.kind]
 
     def killed(self, job):
-        self.kills += 1
+        self.kills += len(job.jobs)
 
 
 class Sample:
@@ -63,7 +64,7 @@ class Cluster:
         self.scheduler = Scheduler(clock, diary, self.cloud, settings.world)
         self.cloud.on_ready = lambda node: self.scheduler.turn()
         self.scheduler.on_bound = lambda pod: self.crews[pod.workload.kind].begin(pod)
-        self.queues, self.crews, self.deployments = {}, {}, {}
+        self.gateways, self.queues, self.crews, self.deployments = {}, {}, {}, {}
         for kind in kinds:
             self._add(kind)
         for crew in self.crews.values() if pause else ():
@@ -79,9 +80,10 @@ class Cluster:
     def _add(self, kind):
         settings, clock, diary = self.settings, self.clock, self.diary
         workload, scale = settings.workloads[kind], settings.scales[kind]
-        queue = self.queues[kind] = Queue(clock, settings.broker, scale.queue)
+        queue = self.queues[kind] = Queue(clock, settings.broker, scale.queue, scale.counts_bundles)
         crew = self.crews[kind] = Crew(clock, diary, workload, settings.world, queue, self.tally)
         crew.on_gone = self._gone
+        self.gateways[kind] = Gateway(clock, diary, settings.bundles, queue, crew)
         deployment = self.deployments[kind] = Deployment(clock, diary, workload, settings.world, crew, self.scheduler)
         deployment.resize(scale.min)
         metric = keda.reader(queue, scale)
@@ -104,7 +106,7 @@ class Cluster:
 
     def _sample(self):
         nodes = self.cloud.nodes
-        now = Sample(time=self.clock.now, backlog=sum(len(queue.ready) for queue in self.queues.values()),
+        now = Sample(time=self.clock.now, backlog=sum(queue.backlog() for queue in self.queues.values()),
                      busy=sum(crew.busy * crew.cores for crew in self.crews.values()),
                      slots=sum(sum(pod.running_since is not None for pod in deployment.pods) * deployment.workload.slots
                                * deployment.workload.cores for deployment in self.deployments.values()),
@@ -139,7 +141,7 @@ class Cluster:
 
         def arrive(job):
             self.tally.submitted += 1
-            self.crews[job.kind].submit(job)
+            self.gateways[job.kind].submit(job)
         self.clock.run(trace.jobs(), arrive, self._is_over)
         self.samples.append(self._sample())
         return Outcome(self)

@@ -19,7 +19,7 @@ def reader(queue, scale):
 def _reader(queue, scale):
     """What the scaler reads. amqp's passive declare knows ready messages alone, but at once."""
     if scale.protocol == "amqp":
-        return lambda: len(queue.ready)
+        return lambda: queue.counted()[0]
     if scale.excludes_unacknowledged:
         return lambda: queue.as_reported()[0]
     return lambda: sum(queue.as_reported())

@@ -2,7 +2,7 @@
 """Reads the settings of a simulation where they are shipped: a kustomize overlay and hpa/nodes.yaml.
 
 Nothing is copied here. What a manifest leaves open has the value that
-Kubernetes, KEDA, the Cluster Autoscaler, common/settings.def or worker/pod.c give it.
+Kubernetes, KEDA, the Cluster Autoscaler, common/settings.def or the C sources give it.
 """
 
 import contextlib
@@ -18,8 +18,8 @@ import yaml
 
 from simulator import kustomize
 from simulator.hours import hours_of
-from simulator.settings import (Broker, DEFAULT_DOWN, DEFAULT_UP, Flags, Group, Policy, Rules, Scale, Settings,
-                                SettingsError, Workload, checked)
+from simulator.settings import (Broker, Bundles, DEFAULT_DOWN, DEFAULT_UP, Flags, Group, Policy, Rules, Scale,
+                                Settings, SettingsError, Workload, checked)
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NODES = ROOT / "hpa" / "nodes.yaml"
@@ -110,9 +110,17 @@ def _heeds_pauses(name, spec):
 
 
 def _queue_of(metadata):
-    """The first queue of the kind, in which all jobs are here; a pattern stands for that and the others."""
+    """The first queue of the kind, that of single jobs; a pattern stands for that and the others."""
     name = metadata["queueName"]
     return re.sub(r"^\^|\(.*|\\", "", name) if metadata.get("useRegex") == "true" else name
+
+
+def _counts_bundles(metadata):
+    try:
+        return metadata.get("useRegex") == "true" and bool(
+            re.search(metadata["queueName"], _queue_of(metadata) + ".bundles"))
+    except re.error as error:
+        raise ValueError(f"queueName: {error}") from error
 
 
 def scale_of(document):
@@ -132,6 +140,7 @@ def scale_of(document):
     number = metadata.get("value", metadata.get("queueLength"))
     return Scale(_queue_of(metadata), up=_rules(behaviour.get("scaleUp"), DEFAULT_UP),
                  down=_rules(behaviour.get("scaleDown"), DEFAULT_DOWN), heeds_pauses=heeds_pauses,
+                 counts_bundles=_counts_bundles(metadata),
                  **_given(value=None if number is None else float(number), min=spec.get("minReplicaCount"),
                           max=spec.get("maxReplicaCount"), polling=spec.get("pollingInterval"),
                           cooldown=spec.get("cooldownPeriod"), protocol=metadata.get("protocol"),
@@ -148,9 +157,23 @@ def _defaults():
     return dict(re.findall(r'^SETTING\(\w+, .*?"(MILLRACE_\w+)",[^"]*"([^"]*)"', table, re.MULTILINE))
 
 
-def _defined_ms(path, name):
-    """A #define of a C file, in milliseconds."""
-    return int(re.search(rf"^#define {name} ([0-9]+)", (ROOT / path).read_text(encoding="utf-8"), re.MULTILINE)[1])
+def _number(path, before):
+    """What follows this in a source file."""
+    return int(re.search(rf"{before} ([0-9]+)", (ROOT / path).read_text(encoding="utf-8"))[1])
+
+
+def _defined(path, name):
+    return _number(path, f"#define {name}")
+
+
+def _bundles():
+    """A kind has them if it can tell the work of a job."""
+    kinds = {path.relative_to(ROOT / "kinds").parts[0] for path in (ROOT / "kinds").glob("*/**/spec.c")
+             if ".work_us =" in path.read_text(encoding="utf-8")}
+    return Bundles(tuple(sorted(kinds)), work=_defined("api/bundles.c", "WORK_US_MAX") / 1e6,
+                   jobs=_defined("common/bundle.h", "BUNDLE_JOBS_MAX"),
+                   read_for=_number("common/store/lua/beat.lua", "'readers:' .*'PX',") / 1000,
+                   look=_defined("api/stranded.c", "LOOK_MS") / 1000)
 
 
 def _environment(container, maps):
@@ -196,8 +219,8 @@ def workload_of(document, kind, maps):
         tolerations=tuple((item.get("key"), item.get("value") if item.get("operator", "Equal") == "Equal" else None)
                           for item in pod.get("tolerations", ())),
         cost_after=float(env["MILLRACE_POD_COST_SECONDS"]) if tells_cost else None,
-        cost_pause=_defined_ms("worker/pod.c", "BETWEEN_MS") / 1000,
-        cost_hold=_defined_ms("worker/pod.c", "LOWER_AFTER_MS") / 1000)
+        cost_pause=_defined("worker/pod.c", "BETWEEN_MS") / 1000,
+        cost_hold=_defined("worker/pod.c", "LOWER_AFTER_MS") / 1000)
 
 
 # ---- nodes, and who orders them --------------------------------------------
@@ -288,12 +311,12 @@ def settings_of(documents, nodes=NODES):
         raise SettingsError("there is no ScaledObject among the manifests")
     flags = flags_of(documents)
     if not flags:
-        return checked(Settings(scales, workloads, (LAPTOP,), None, _broker(documents)))
+        return checked(Settings(scales, workloads, (LAPTOP,), None, _broker(documents), bundles=_bundles()))
     groups = groups_of(nodes)
     mine = tuple(group for group in groups if any(group.takes(workload) for workload in workloads.values()))
     others = sum(group.min for group in groups if group not in mine)  # they count for --max-nodes-total
     flags = dataclasses.replace(flags, nodes_max=flags.nodes_max - others)
-    return checked(Settings(scales, workloads, mine, flags, _broker(documents)))
+    return checked(Settings(scales, workloads, mine, flags, _broker(documents), bundles=_bundles()))
 
 
 # Where nobody orders nodes there is one, of a size that no manifest says.

@@ -26,7 +26,7 @@ class Pod:
         self.is_deleted = False
         self.is_gone = False
         self.deleted_at = None
-        self.jobs = {}                # job -> when it began here
+        self.jobs = {}                # job, or bundle of them -> when it began here
         self.cost_kept = 0            # slots that its deletion cost still stands for, and how long at least
         self.cost_falls_at = 0.0
         self.is_waiting = False       # it stands in the workload's row for the next message
@@ -42,6 +42,8 @@ class Crew:
         self._cost_after = math.inf if workload.cost_after is None else workload.cost_after
         self._row = deque()  # pods with a free slot; the broker serves them in turn
         self.busy = 0        # slots with a job
+        self._serving = 0    # pods that consume
+        self.serves_until = -math.inf  # when the last of them was deleted; inf while there is one
         self.on_gone = None  # told of each pod that has ended
 
     def submit(self, job):
@@ -58,11 +60,16 @@ class Crew:
         if pod.is_deleted:
             return
         pod.running_since = self._clock.now
+        self._serving += 1
+        self.serves_until = math.inf
         self._join(pod)
         self._deliver()
 
     def end(self, pod, grace=None):
         """SIGTERM. grace: seconds, where less than the pod's own are granted."""
+        if pod.running_since is not None and not pod.is_deleted:
+            self._serving -= 1
+            self.serves_until = math.inf if self._serving else self._clock.now
         pod.is_deleted = True
         pod.deleted_at = self._clock.now
         if not pod.jobs:
@@ -78,15 +85,16 @@ class Crew:
 
     def _deliver(self):
         row, queue, clock = self._row, self._queue, self._clock
-        while row and queue.ready and not queue.is_paused:
+        while row and (queue.ready or queue.bundles) and not queue.is_paused:
             pod = row.popleft()
             pod.is_waiting = False
             if pod.is_deleted:
                 continue
             job = queue.take()
-            if job.begun is None:
-                job.begun = clock.now
-                self._tally.waited(job)
+            for one in job.jobs:
+                if one.begun is None:
+                    one.begun = clock.now
+                    self._tally.waited(one)
             if pod.cost_kept > len(pod.jobs) and pod.cost_falls_at <= clock.now:
                 pod.cost_kept = len(pod.jobs)
             pod.jobs[job] = clock.now
@@ -121,8 +129,9 @@ class Crew:
             return  # it was cut short
         began = pod.jobs.pop(job)
         self.busy -= 1
-        self._queue.acknowledge()
-        self._tally.done(job)
+        self._queue.acknowledge(job)
+        for one in job.jobs:
+            self._tally.done(one)
         if pod.is_deleted:
             if not pod.jobs:
                 self._clock.after(self._world.pod_end, self._leave, pod)

@@ -60,6 +60,7 @@ class Scale:
     down: Rules = DEFAULT_DOWN
     hours: tuple = ()
     heeds_pauses: bool = False
+    counts_bundles: bool = True  # its name is a pattern that their queue matches, too
 
 
 @dataclass(eq=False, frozen=True)
@@ -147,6 +148,17 @@ class Broker:
 
 
 @dataclass(frozen=True)
+class Bundles:
+    """Small jobs that travel in one message. All but `confirm` is read from the sources."""
+    kinds: tuple = ()       # that have any
+    work: float = 0         # of one bundle, at most
+    jobs: int = 1           # likewise
+    read_for: float = 0     # after a worker's last beat gateways take its bundles for read
+    look: float = 1         # between their looks for bundles that nobody reads
+    confirm: float = 0.002  # from a publish to the broker's confirm: jobs that come meanwhile leave together
+
+
+@dataclass(frozen=True)
 class World:
     """What no manifest says."""
     boot_least: float = 60         # EC2: from the order of a node until it is ready
@@ -168,12 +180,13 @@ class Settings:
     flags: Flags = None                            # None: nobody orders nodes, the groups stay at their minimum
     broker: Broker = Broker()
     world: World = World()
+    bundles: Bundles = Bundles()
 
 
 # ---- names, and changes for a trial ----------------------------------------
 
 SECTIONS = {"scale": "scales", "pod": "workloads", "node": "groups", "autoscaler": "flags", "broker": "broker",
-            "world": "world"}
+            "world": "world", "bundles": "bundles"}
 
 
 def _flat(prefix, item):
@@ -200,7 +213,7 @@ def names(settings, kind):
         if group.takes(settings.workloads[kind]):
             yield from _flat("node", group)
             break
-    for section in ("autoscaler", "broker", "world"):
+    for section in ("autoscaler", "broker", "world", "bundles"):
         item = getattr(settings, SECTIONS[section])
         if item is not None:
             yield from _flat(section, item)
@@ -273,7 +286,7 @@ def with_changes(settings, changes):
 ABOVE_ZERO = {"scale.value", "scale.max", "scale.polling", "pod.cpu", "pod.memory", "pod.cores", "pod.slots",
               "pod.job_limit", "node.cores", "node.cpu", "node.memory", "node.zones", "node.pods_max",
               "autoscaler.scan", "broker.queue_interval", "broker.sample_interval", "world.hpa_sync",
-              "world.writes_per_second"}
+              "world.writes_per_second", "bundles.jobs", "bundles.look"}
 WORDS = {"protocol": ("http", "amqp"), "select": ("Max", "Min", "Disabled")}
 ORDERS = (("scale.min", "scale.max"), ("node.min", "node.max"), ("world.boot_least", "world.boot_most"))
 

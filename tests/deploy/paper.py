@@ -47,12 +47,15 @@ class Run:
     def __init__(self, setup, jobs, seed=1):
         self.cluster = Cluster(setup, [KIND], seed, is_explained=True)
         self.queue, self.deployment = self.cluster.queues[KIND], self.cluster.deployments[KIND]
+        self.submit(jobs)
+
+    def submit(self, jobs):
         for job in Jobs(jobs).jobs():
             self.cluster.clock.at(job.arrived, self._submit, job)
 
     def _submit(self, job):
         self.cluster.tally.submitted += 1
-        self.cluster.crews[KIND].submit(job)
+        self.cluster.gateways[KIND].submit(job)
 
     def until(self, condition, deadline=1e5):
         """Runs until the condition holds; the time of that."""

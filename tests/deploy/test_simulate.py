@@ -92,6 +92,7 @@ def test_it_reads_what_is_shipped_and_has_nothing_of_its_own():
         behavior = one["spec"]["advanced"]["horizontalPodAutoscalerConfig"]["behavior"]
         assert scale.up.window == behavior["scaleUp"]["stabilizationWindowSeconds"]
         assert scale.down.window == behavior["scaleDown"]["stabilizationWindowSeconds"]
+        assert scale.counts_bundles
         workload = setup.workloads[kind]
         assert workload.grace == pod.spec["terminationGracePeriodSeconds"]
         assert workload.slots == int(pod.env(rendered("eks"))["MILLRACE_SLOTS"]) and workload.cores == 1.0
@@ -141,6 +142,12 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
     ("k8s/base/settings.env", "MILLRACE_TIMEOUT_SECONDS=1800", "MILLRACE_TIMEOUT_SECONDS=900", "pod.job_limit = 900.0"),
     ("worker/pod.c", "#define BETWEEN_MS 10000", "#define BETWEEN_MS 12000", "pod.cost_pause = 12.0"),
     ("worker/pod.c", "#define LOWER_AFTER_MS 20000", "#define LOWER_AFTER_MS 25000", "pod.cost_hold = 25.0"),
+    ("api/bundles.c", "#define WORK_US_MAX 5000", "#define WORK_US_MAX 7000", "bundles.work = 0.007"),
+    ("api/stranded.c", "#define LOOK_MS 1000", "#define LOOK_MS 2000", "bundles.look = 2.0"),
+    ("common/bundle.h", "JOBS_MAX 256", "JOBS_MAX 99", "bundles.jobs = 99"),
+    ("common/store/lua/beat.lua", "1, 'PX', 5000", "1, 'PX', 6000", "bundles.read_for = 6.0"),
+    ("kinds/hash/spec.c", ".work_us = work_us,", "", "bundles.kinds = ('matrix',)"),
+    ("hpa/scaledobjects.yaml", r"(\..*)?$", "$", "scale.counts_bundles = False"),
     (FLAGS, "unneeded-time=1m", "unneeded-time=3m", "autoscaler.unneeded = 180.0"),
     (FLAGS, "delay-after-add=1m", "delay-after-add=90s", "autoscaler.delay_after_add = 90.0"),
     (FLAGS, "scan-interval=10s", "scan-interval=11s", "autoscaler.scan = 11.0"),
@@ -157,10 +164,8 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
 
 def test_a_changed_manifest_changes_what_is_simulated(tmp_path):
     """A copy of the tree with other values in it."""
-    for folder in ("hpa", "k8s", "common"):
+    for folder in ("hpa", "k8s", "common", "api", "kinds", "worker"):
         shutil.copytree(ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("__pycache__"))
-    (tmp_path / "worker").mkdir()
-    shutil.copy(ROOT / "worker" / "pod.c", tmp_path / "worker")
     expected = set()
     for file, old, new, line in CHANGES:
         path = tmp_path / file
@@ -182,7 +187,7 @@ def test_what_a_manifest_leaves_open_is_what_keda_and_kubernetes_make_of_it():
     scale = manifests.scale_of(scaled_object())
     assert (scale.value, scale.min, scale.max, scale.polling, scale.cooldown) == (20, 0, 100, 30, 300)
     assert scale.up.window == 0 and {policy.type for policy in scale.up.policies} == {"Pods", "Percent"}
-    assert scale.down.window == 300 and scale.up.tolerance == 0.1
+    assert scale.down.window == 300 and scale.up.tolerance == 0.1 and not scale.counts_bundles
 
 
 def with_field(path, value):
@@ -197,6 +202,7 @@ def with_field(path, value):
 
 @pytest.mark.parametrize("document, words", [
     (scaled_object(mode="MessageRate"), "no mode but QueueLength"),
+    (scaled_object(useRegex="true", queueName="q("), "ScaledObject w: .*queueName"),
     (scaled_object(value="many"), "ScaledObject w: .*many"),
     (with_field(["triggers"], []), "ScaledObject w: the simulator knows one trigger of type rabbitmq"),
     (with_field(["triggers", 0, "metadata"], {}), "ScaledObject w: .*queueName"),
