@@ -87,6 +87,18 @@ RULES = {
     'lost_ends': 'a live job without a message is published again from its kept input, or fails',
     'lost_after_queues': 'but only after all queues were seen empty',
     'lost_after_workers': 'and no worker has had a message beside its running jobs since',
+    # hands (hands.py)
+    'hand_has_no_claim': 'a delivery is claimed when a slot turns to it, not when it comes',
+    'hands_give_back': 'what cannot begin soon goes back to its queue',
+    'consumer_goes_first': 'its consumer is cancelled before that',
+    'hands_stay_shut': 'and no hand consumes until the slot is free',
+    'free_slot_opens_hands': 'then those for bundles do again',
+    'shut_hands_forget': 'those for single jobs only after new short ones',
+    'returned_goes_first': "the slot's own consumer is renewed then, so that a bundle comes before the next long job",
+    'short_opens_one_hand': 'a short job opens one hand, not all',
+    'long_opens_no_hand': 'a long one opens none',
+    'ahead_goes_back': 'a job that was claimed with a finish goes back if the slot works on',
+    'claim_goes_back_too': 'its claim is drained before that',
 }
 
 ATTEMPTS_MAX = 2   # transient errors: the second one fails the job

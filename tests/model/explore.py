@@ -17,14 +17,17 @@ The search is breadth first, so the first violation has a shortest history.
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
+hands.py is a small model with states and properties of its own.
 """
 
 import argparse
 import gc
 import sys
 import time
+from types import SimpleNamespace
 from typing import NamedTuple
 
+import hands
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
 from weather import steps
@@ -35,7 +38,7 @@ class Report(NamedTuple):
     states: int
     seconds: float
     broken: str                           # '' when everything held
-    trace: tuple[tuple[str, World], ...]  # the history of what broke: (label, world after it)
+    trace: tuple[tuple[str, str], ...]    # the history of what broke: (label, the records after it)
     is_whole: bool                        # no state was left out
 
 
@@ -80,7 +83,8 @@ def explore(scenario: Scenario, without=(), most: int = 10**9) -> Report:
 
 def search(scenario: Scenario, without, most: int) -> Report:
     began, rules = time.monotonic(), frozenset(RULES) - frozenset(without)
-    worlds = [start(scenario)]
+    model = MODELS[type(scenario)]
+    worlds = [model.start(scenario)]
     number = {worlds[0]: 0}
     came = [(0, '')]                      # the state before, and the step from it
     free = [[]]                           # the states before by a step that is no fault
@@ -88,25 +92,25 @@ def search(scenario: Scenario, without, most: int) -> Report:
     def report(broken='', at=0, is_whole=True):
         trace = []
         while at:
-            trace.append((came[at][1], worlds[at]))
+            trace.append((came[at][1], model.describe(worlds[at])))
             at = came[at][0]
         return Report(len(worlds), time.monotonic() - began, broken, tuple(reversed(trace)), is_whole)
 
     for at, world in enumerate(worlds):   # which grows meanwhile
         if len(worlds) > most:
             return report(is_whole=False)
-        for label, is_fault, after in steps(world, rules):
+        for label, is_fault, after in model.steps(world, scenario, rules):
             to = number.setdefault(after, len(worlds))
             if to == len(worlds):
                 worlds.append(after)
                 came.append((at, label))
                 free.append([])
-                broken = judge(after, scenario)
+                broken = model.judge(after, scenario, rules)
                 if broken:
                     return report(broken, to)
             if not is_fault:
                 free[to].append(at)
-    stuck = first_stuck(worlds, free)
+    stuck = first_stuck([model.is_done(world) for world in worlds], free)
     return report() if stuck is None else report('T: an accepted job can no longer end', stuck)
 
 
@@ -118,9 +122,20 @@ def is_done(world):
     return all(ended(world, job) or ghost.excused[job] or not accepted for job, accepted in enumerate(ghost.accepted))
 
 
-def first_stuck(worlds, free):
+def describe(world):
+    return ', '.join(f'{record.state}, fence {record.fence}' if record else 'no record'
+                     for record in world.redis.records)
+
+
+MODELS = {
+    Scenario: SimpleNamespace(start=start, steps=lambda world, _, rules: steps(world, rules), is_done=is_done,
+                              judge=lambda world, scenario, _: judge(world, scenario), describe=describe),
+    hands.Hands: hands,
+}
+
+
+def first_stuck(reached, free):
     """Walks back from where all jobs have ended; who is not met cannot get there."""
-    reached = [is_done(world) for world in worlds]
     ahead = [at for at, is_reached in enumerate(reached) if is_reached]
     while ahead:
         for before in free[ahead.pop()]:
@@ -139,11 +154,7 @@ def summary(name: str, report: Report) -> str:
 
 def story(report: Report) -> str:
     """The history of a violation, one step a line, with the records after it."""
-    lines = []
-    for n, (label, world) in enumerate(report.trace, 1):
-        records = ', '.join(f'{record.state}, fence {record.fence}' if record else 'no record'
-                            for record in world.redis.records)
-        lines.append(f'{n:4}  {label:<66} {records}')
+    lines = [f'{n:4}  {label:<66} {records}' for n, (label, records) in enumerate(report.trace, 1)]
     return '\n'.join(lines + [f'      {report.broken}'])
 
 

@@ -27,6 +27,7 @@ Not shown by this model, and so not claimed by it:
 - Redis full, byte bounds, pull, dead queue, delivery limits, x-death: not in the model.
 """
 
+from hands import Hands
 from world import Bundle, Scenario
 
 ROLLBACK = {'roll back redis': 1}
@@ -35,6 +36,7 @@ BUNDLE = Bundle()
 KEYED = Bundle(keyed=True)
 DEADLY = Bundle(deadly=True)
 UNREAD = Bundle(read=False)
+HELD_UP = {'hold slot up': 1}
 
 STANDARD = {
     'nothing goes wrong': Scenario({}, 0, requests=(0, 1)),
@@ -106,6 +108,11 @@ STANDARD = {
     'bundle, total loss, records first': Scenario({**FLUSH, 'cancel': 1, 'lose channel': 1, 'lose executor': 1}, 2,
                                                   bundle=KEYED),
     'bundle, Redis is lost twice': Scenario({'roll back redis': 2, 'flush redis': 1}, 2, bundle=BUNDLE),
+    'hands, a row of long jobs': Hands('ssLLLLLLLLb', workers=1),
+    'hands, short and long jobs in turns': Hands('sLsLsLLb', workers=1),
+    'hands, two workers': Hands('sLLLb'),
+    'hands, a worker is killed': Hands('sLLb', {'crash worker': 1}),
+    'hands, a slot is held up': Hands('ssLL', HELD_UP),
 }
 
 NEEDED = {
@@ -170,6 +177,17 @@ NEEDED = {
     'lost_ends': ('T', Scenario({'lose message': 1}, 1)),
     'lost_after_queues': ('M', Scenario({'lose message': 1}, 1)),
     'lost_after_workers': ('M', Scenario({'lose message': 1}, 1)),
+    'hand_has_no_claim': ('H', Hands('sLL', {'crash worker': 1}, workers=1)),
+    'hands_give_back': ('W', Hands('sLL')),
+    'consumer_goes_first': ('D', Hands('sLL', workers=1)),
+    'hands_stay_shut': ('D', Hands('Lb', workers=1)),
+    'free_slot_opens_hands': ('W', Hands('Lb', workers=1)),
+    'shut_hands_forget': ('D', Hands('sLLL', workers=1)),
+    'returned_goes_first': ('D', Hands('LLb', workers=1)),
+    'short_opens_one_hand': ('D', Hands('sLLL', workers=1)),
+    'long_opens_no_hand': ('D', Hands('LLL', workers=1)),
+    'ahead_goes_back': ('W', Hands('ssL', HELD_UP)),
+    'claim_goes_back_too': ('H', Hands('ssL', HELD_UP, workers=1)),
 }
 
 TOGETHER = {
@@ -203,4 +221,6 @@ LIMITS = {
         'C', Scenario({**ROLLBACK, 'expire record': 1, 'cancel': 1}, 3)),
     'a bundle outlives the retention of its ended job and a restart of Redis': (
         '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
+    'a worker is killed while its slot is held up with a claim ahead': (
+        'H', Hands('ssL', {**HELD_UP, 'crash worker': 1}, 2, workers=1)),
 }
