@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The faults of a small model, as hands.py: a state has `spent`, its scenario `faults` and `limit`."""
+"""The faults of the small models, hands.py and counts.py: a state has `spent`, its scenario `faults` and `limit`."""
 
 
 def can(state, scenario, fault):

@@ -99,6 +99,16 @@ RULES = {
     'long_opens_no_hand': 'a long one opens none',
     'ahead_goes_back': 'a job that was claimed with a finish goes back if the slot works on',
     'claim_goes_back_too': 'its claim is drained before that',
+    # those who count messages (counts.py)
+    'audit_counts_bundled_jobs': 'a ready bundle may be the message of as many jobs as one can hold',
+    'audit_counts_again': 'messages are missing only if they are at each count',
+    'audit_drops_moved': 'a job that has moved between the counts is not suspected',
+    'look_asks_both_queues': 'the look for lost messages needs the queue of bundles empty, too',
+    'beat_tells_hands': 'a worker with a delivery in hand is not quiet',
+    'look_compares_consumers': 'the broker had as many consumers as the beats tell of',
+    'look_is_repeated': 'a job is given up when two looks have found it without a message',
+    'bundles_have_own_queue': 'bundles are in a queue that older workers do not read',
+    'scaler_counts_bundles': 'a ScaledObject counts that queue, too; that of an older release does not',
 }
 
 ATTEMPTS_MAX = 2   # transient errors: the second one fails the job

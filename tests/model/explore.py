@@ -17,7 +17,7 @@ The search is breadth first, so the first violation has a shortest history.
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
-hands.py is a small model with states and properties of its own.
+hands.py and counts.py are small models with states and properties of their own.
 """
 
 import argparse
@@ -27,6 +27,7 @@ import time
 from types import SimpleNamespace
 from typing import NamedTuple
 
+import counts
 import hands
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
@@ -131,6 +132,7 @@ MODELS = {
     Scenario: SimpleNamespace(start=start, steps=lambda world, _, rules: steps(world, rules), is_done=is_done,
                               judge=lambda world, scenario, _: judge(world, scenario), describe=describe),
     hands.Hands: hands,
+    counts.Counts: counts,
 }
 
 

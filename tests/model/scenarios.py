@@ -27,6 +27,7 @@ Not shown by this model, and so not claimed by it:
 - Redis full, byte bounds, pull, dead queue, delivery limits, x-death: not in the model.
 """
 
+from counts import Counts
 from hands import Hands
 from world import Bundle, Scenario
 
@@ -37,6 +38,9 @@ KEYED = Bundle(keyed=True)
 DEADLY = Bundle(deadly=True)
 UNREAD = Bundle(read=False)
 HELD_UP = {'hold slot up': 1}
+SINGLES = ((0,), (1,))
+TWO_IN_ONE = ((0, 1),)
+MIXED = ((0,), (1, 2), (3,))
 
 STANDARD = {
     'nothing goes wrong': Scenario({}, 0, requests=(0, 1)),
@@ -113,6 +117,15 @@ STANDARD = {
     'hands, two workers': Hands('sLLLb'),
     'hands, a worker is killed': Hands('sLLb', {'crash worker': 1}),
     'hands, a slot is held up': Hands('ssLL', HELD_UP),
+    'audit, bundles and hands': Counts('audit', MIXED, {'meet delivery': 1, 'give back': 1, 'stall': 1}, 3),
+    'audit, a delivery at each count': Counts('audit', MIXED, {'meet delivery': 3}, 3, are_short=True),
+    'audit, an old worker and a stranger': Counts('audit', MIXED, {'meet delivery': 1, 'stall': 1}, is_old=True,
+                                                  has_stranger=True),
+    'look, bundles and hands': Counts('look', MIXED, {'lose message': 1, 'give back': 2, 'stall': 2}, 3),
+    'look, the worker is lost': Counts('look', MIXED, {'lose worker': 1, 'give back': 1, 'stall': 1}, 3),
+    'look, an old worker and a stranger': Counts('look', MIXED, {'stall': 2}, is_old=True, has_stranger=True),
+    'keda, from zero': Counts('keda', MIXED, {'lose worker': 1, 'give back': 1}),
+    'keda, from zero, an old worker': Counts('keda', MIXED, {'lose worker': 1}, is_old=True),
 }
 
 NEEDED = {
@@ -188,6 +201,14 @@ NEEDED = {
     'long_opens_no_hand': ('D', Hands('LLL', workers=1)),
     'ahead_goes_back': ('W', Hands('ssL', HELD_UP)),
     'claim_goes_back_too': ('H', Hands('ssL', HELD_UP, workers=1)),
+    'audit_counts_bundled_jobs': ('A', Counts('audit', ((0,), (1, 2)), {'give back': 1})),
+    'audit_counts_again': ('A', Counts('audit', SINGLES, {'meet delivery': 1})),
+    'audit_drops_moved': ('A', Counts('audit', SINGLES, {'meet delivery': 2}, are_short=True)),
+    'look_asks_both_queues': ('M', Counts('look', MIXED, {'give back': 1})),
+    'beat_tells_hands': ('M', Counts('look', TWO_IN_ONE, {'stall': 2})),
+    'look_compares_consumers': ('M', Counts('look', SINGLES, {'stall': 2}, has_stranger=True)),
+    'look_is_repeated': ('M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 1})),
+    'bundles_have_own_queue': ('N', Counts('keda', TWO_IN_ONE, is_old=True)),
 }
 
 TOGETHER = {
@@ -196,6 +217,7 @@ TOGETHER = {
     ('members_count_early', 'visits_see_ended'): ('N', Scenario(FLUSH, 1, members=1)),
     ('remade_waits', 'cancelled_begins_anew'): ('T', Scenario(FLUSH, 1, members=1)),
     ('stale_claims_again', 'settle_accepts_rollback'): ('N', Scenario(ROLLBACK, 1)),
+    ('scaler_counts_bundles', 'unread_taken_apart'): ('T', Counts('keda', MIXED)),
 }
 
 LARGE = {
@@ -223,4 +245,12 @@ LIMITS = {
         '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
     'a worker is killed while its slot is held up with a claim ahead': (
         'H', Hands('ssL', {**HELD_UP, 'crash worker': 1}, 2, workers=1)),
+    'a delivery is held through all counts of an audit': (
+        'A', Counts('audit', TWO_IN_ONE, {'meet delivery': 2, 'stall': 1}, 3)),
+    'each count of an audit meets another delivery, and a job waits behind a long one': (
+        'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
+    'a stranger keeps a delivery without a consumer through two looks': (
+        'M', Counts('look', SINGLES, {'cancel consumer': 1, 'stall': 2}, 3, has_stranger=True)),
+    'a gateway keeps a stranded bundle through two looks, and a worker starts with as many consumers': (
+        'M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 2}, 3)),
 }
