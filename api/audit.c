@@ -216,10 +216,24 @@ static void check_again(struct audits *a)
 
 /* ---- the oldest jobs ------------------------------------------------------------------------ */
 
+/* Jobs whose messages the broker does not count any more, and that have no lease yet. */
+static int64_t count_held(const struct audits *a, int kind)
+{
+    const json_t *worker;
+    size_t        i;
+    int64_t       count = 0;
+
+    json_array_foreach(json_object_get(a->books, "workers"), i, worker)
+    {
+        count += audit_number(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
+    }
+    return count;
+}
+
 /* Of a bundle nobody but who reads it knows how many jobs it has: it may be the message of as many as one may hold. */
 static int64_t ready_with_bundles(const struct audits *a, int kind)
 {
-    int64_t ready = a->balance.ready[kind], most = ready + a->bundles[kind] * BUNDLE_JOBS_MAX;
+    int64_t ready = a->balance.ready[kind], most = ready + a->bundles[kind] * BUNDLE_JOBS_MAX + count_held(a, kind);
 
     if (ready < 0 || a->balance.bare[kind] <= ready)
         return ready;

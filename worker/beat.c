@@ -120,11 +120,12 @@ static void write_samples(const struct worker *w, const struct numbers *n, struc
     buf_append(out, "", 1);
 }
 
-/* How many consumers there are at the kind's queue, and for how long no message of it but those of running jobs. */
+/* How many consumers there are at the kind's queue, for how long no message of it but those of running jobs, and how
+ * many jobs are here without a claim, at most. */
 static void write_queue(const struct worker *w, int kind, struct buf *out)
 {
     int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->held_ms[kind];
-    int     consumers = hands_consuming(w, kind);
+    int     consumers = hands_consuming(w, kind), held = hands_count_held(w, kind) + bundles_count_held(w, kind);
 
     for (const struct slot *s = w->slots; s; s = s->next) {
         consumers += s->channel->state == CHANNEL_CONSUMING && s->channel->kind == kind;
@@ -132,10 +133,10 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
             quiet_ms = 0;
     }
     /* An older gateway does not know of lanes, and must not take what waits there for lost. */
-    if (hands_hold(w, kind) || bundles_are_held(w, kind) || lanes_are_many(w, kind))
+    if (held || lanes_are_many(w, kind))
         quiet_ms = 0;
-    buf_printf(out, "%s\"%s\":{\"consumers\":%d,\"quiet_ms\":%" PRId64 "}", kind ? "," : "", w->kind_names[kind],
-               consumers, quiet_ms);
+    buf_printf(out, "%s\"%s\":{\"consumers\":%d,\"quiet_ms\":%" PRId64 ",\"held\":%d}", kind ? "," : "",
+               w->kind_names[kind], consumers, quiet_ms, held);
 }
 
 static void write_self(const struct worker *w, struct buf *out)

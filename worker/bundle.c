@@ -175,12 +175,14 @@ void bundles_give_back(struct worker *w)
     }
 }
 
-bool bundles_are_held(const struct worker *w, int kind)
+int bundles_count_held(const struct worker *w, int kind)
 {
+    int count = 0;
+
     for (const struct bundle *b = w->bundles; b; b = b->next)
         if (b->kind == kind)
-            return true;
-    return false;
+            count += b->count ? (int)b->count : 1; /* one that cannot be read has none */
+    return count;
 }
 
 void bundles_free(struct worker *w)

@@ -15,6 +15,7 @@
 
 #include <stdlib.h>
 
+#include "common/bundle.h"
 #include "common/clock.h"
 
 #define HOLD_MS 20
@@ -79,8 +80,10 @@ static void withdraw(struct worker *w, struct hand *h)
 static void give_back(struct worker *w, struct hand *h)
 {
     withdraw(w, h);
-    if (h->held)
+    if (h->held) {
+        beat_held(w, h->kind);
         broker_nack(w->broker, h->held, true);
+    }
     delivery_free(h->held);
     h->held = NULL;
     h->is_wanted = false;
@@ -353,12 +356,18 @@ int hands_consuming(const struct worker *w, int kind)
     return count;
 }
 
-bool hands_hold(const struct worker *w, int kind)
+/* A bundle is not read before its turn: it counts as a full one. */
+int hands_count_held(const struct worker *w, int kind)
 {
-    for (int i = 0; i < w->hand_count; i++)
-        if (w->hands[i].kind == kind && w->hands[i].held)
-            return true;
-    return false;
+    int count = 0;
+
+    for (const struct hand *h = w->hands; h < w->hands + w->hand_count; h++)
+        if (h->kind == kind && h->held)
+            count += h->is_single ? 1 : BUNDLE_JOBS_MAX;
+    for (const struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+        if (s->waiting && lanes_kind(w, s->waiting) == kind)
+            count += lanes_is_bundle(w, s->waiting) ? BUNDLE_JOBS_MAX : 1;
+    return count;
 }
 
 void hands_free(struct worker *w)

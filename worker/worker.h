@@ -450,7 +450,7 @@ void hands_on_confirmed(struct worker *w, int hand);
 void hands_on_idle(struct worker *w, int hand, bool by_broker);
 void hands_on_delivery(struct worker *w, int hand, struct delivery *taken);
 int  hands_consuming(const struct worker *w, int kind);
-bool hands_hold(const struct worker *w, int kind);
+int  hands_count_held(const struct worker *w, int kind); /* jobs that wait for a slot, at most */
 void hands_free(struct worker *w);
 /* The message that a free slot would get, if it is a single job of this kind in its first delivery: owned. Else NULL.
  */
@@ -491,7 +491,7 @@ void bundle_on_ended(struct slot *s, const struct child *c); /* an executor of t
 void bundles_channel_lost(struct worker *w, int channel);
 void bundles_tick(struct worker *w, int64_t now_ms);
 void bundles_give_back(struct worker *w);
-bool bundles_are_held(const struct worker *w, int kind);
+int  bundles_count_held(const struct worker *w, int kind);
 void bundles_free(struct worker *w);
 /* ---- pause.c ---- */
 /* Whether jobs of this kind of ours are taken. */

@@ -156,6 +156,18 @@ def test_an_executor_that_is_killed_costs_no_job(fleet):
     fleet.assert_adds_up()
 
 
+def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
+    worker = start_worker(fleet, MILLRACE_SLOTS=1)
+    os.kill(worker.executors()[0], signal.SIGSTOP)
+    job = fleet.submit("hash", b"held", iterations=2)
+    eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == 0 and
+               fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1, what="the worker's word")
+    report = fleet.call("GET", "/audit").json()
+    assert report["ok"] and report["kinds"]["hash"]["messages"] == 1, report
+    os.kill(worker.executors()[0], signal.SIGCONT)
+    check_results(fleet, {job: b"held"})
+
+
 def leave_waiting(fleet, count):
     """Jobs whose bundles wait: their worker is gone, and until gateways know that some seconds pass."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)

@@ -101,6 +101,7 @@ RULES = {
     'claim_goes_back_too': 'its claim is drained before that',
     # those who count messages (counts.py)
     'audit_counts_bundled_jobs': 'a ready bundle may be the message of as many jobs as one can hold',
+    'audit_counts_held': 'the audit counts the jobs that a worker says it holds without a claim',
     'audit_counts_again': 'messages are missing only if they are at each count',
     'audit_drops_moved': 'a job that has moved between the counts is not suspected',
     'look_asks_both_queues': 'the look for lost messages needs the queue of bundles empty, too',

@@ -38,6 +38,7 @@ class Audit(NamedTuple):
     is_due: bool = True
     missing: int = 0
     oldest: tuple[int, ...] = ()
+    held: int = 0                 # jobs in the hand at the worker's last beat
 
 
 class Look(NamedTuple):
@@ -175,7 +176,7 @@ def count(state, rules):
     singles, bundles = queues(state, rules)
     bare, audit = jobs_in(state, 'pending'), state.audit
     most = len(singles) + len(bundles) * (BUNDLE_JOBS_MAX if 'audit_counts_bundled_jobs' in rules else 1)
-    missing = max(0, len(bare) - most)
+    missing = max(0, len(bare) - most - (audit.held if 'audit_counts_held' in rules else 0))
     if audit.counts:
         missing = min(missing, audit.missing)
         oldest = tuple(job for job in audit.oldest if job in bare or 'audit_drops_moved' not in rules)
@@ -191,7 +192,8 @@ def count(state, rules):
 def audit_steps(state, scenario, rules):
     if not state.audit.is_due:
         for is_fault, after in seconds_later(state, scenario, rules):
-            yield 'time: a second passes', is_fault, after._replace(audit=state.audit._replace(is_due=True))
+            held = 0 if scenario.is_old else len(state.hand)
+            yield 'time: a second passes', is_fault, after._replace(audit=state.audit._replace(is_due=True, held=held))
     elif not is_held(state) or can(state, scenario, 'meet delivery'):
         label, after = count(pay(state, 'meet delivery') if is_held(state) else state, rules)
         yield f'audit: counts, {label}', is_held(state), after

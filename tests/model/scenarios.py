@@ -202,6 +202,7 @@ NEEDED = {
     'ahead_goes_back': ('W', Hands('ssL', HELD_UP)),
     'claim_goes_back_too': ('H', Hands('ssL', HELD_UP, workers=1)),
     'audit_counts_bundled_jobs': ('A', Counts('audit', ((0,), (1, 2)), {'give back': 1})),
+    'audit_counts_held': ('A', Counts('audit', TWO_IN_ONE, {'meet delivery': 2, 'stall': 1}, 3)),
     'audit_counts_again': ('A', Counts('audit', SINGLES, {'meet delivery': 1})),
     'audit_drops_moved': ('A', Counts('audit', SINGLES, {'meet delivery': 2}, are_short=True)),
     'look_asks_both_queues': ('M', Counts('look', MIXED, {'give back': 1})),
@@ -245,8 +246,6 @@ LIMITS = {
         '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
     'a worker is killed while its slot is held up with a claim ahead': (
         'H', Hands('ssL', {**HELD_UP, 'crash worker': 1}, 2, workers=1)),
-    'a delivery is held through all counts of an audit': (
-        'A', Counts('audit', TWO_IN_ONE, {'meet delivery': 2, 'stall': 1}, 3)),
     'each count of an audit meets another delivery, and a job waits behind a long one': (
         'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
     'a stranger keeps a delivery without a consumer through two looks': (
