@@ -6,9 +6,10 @@
  *
  * Jobs with a key, a group or options get their records just before the publish, by one script for the bundle.
  *
- * A job alone leaves at once. Bundles are in a queue that older workers do not read, so there are none while no living
- * worker takes them (they say so in their beats, and gateways look each second); nor while memory in Redis is short, as
- * these jobs have no record before their message. Then every job has a message of its own, as in submit.c.
+ * Where it is quiet a job leaves at once. Bundles are in a queue that older workers do not read, so there are none
+ * while no living worker takes them (they say so in their beats, and gateways look each second); nor while memory in
+ * Redis is short, as these jobs have no record before their message. Then every job has a message of its own, as in
+ * submit.c.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -265,7 +265,7 @@ const struct schema gateway_schemas[] = {
             {"output?", "flag", "It shows what commands print."}, {"jobs?", "Running[]", "What runs now."})},
     {"WorkerQueue", "How a worker takes jobs of a kind.",
      FIELDS({"consumers", "integer", ""}, {"quiet_ms", "integer", "Since it last held one."},
-            {"held?", "integer", "Jobs that it has without a claim, at most."})},
+            {"held?", "integer", "Jobs without a claim; an unread bundle counts as full."})},
     {"Running", "A job in a slot.",
      FIELDS({"slot", "integer", "From 0."}, {"id", "id", ""}, {"kind", "Kind", ""}, {"since", "time", ""})},
     {"Stats", "Numbers of the fleet as it is now.",

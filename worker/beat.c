@@ -121,7 +121,7 @@ static void write_samples(const struct worker *w, const struct numbers *n, struc
 }
 
 /* How many consumers there are at the kind's queue, for how long no message of it but those of running jobs, and how
- * many jobs are here without a claim, at most. */
+ * many jobs wait here or are in bundles, without a claim. */
 static void write_queue(const struct worker *w, int kind, struct buf *out)
 {
     int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->held_ms[kind];
