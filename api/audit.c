@@ -216,7 +216,8 @@ static void check_again(struct audits *a)
 
 /* ---- the oldest jobs ------------------------------------------------------------------------ */
 
-/* Jobs whose messages the broker does not count any more, and that have no lease yet. */
+/* Jobs whose messages the broker does not count any more, and that have no lease yet. Only a word said since the
+ * audit began counts: a worker that has died is listed for some seconds more. */
 static int64_t count_held(const struct audits *a, int kind)
 {
     const json_t *worker;
@@ -225,7 +226,10 @@ static int64_t count_held(const struct audits *a, int kind)
 
     json_array_foreach(json_object_get(a->books, "workers"), i, worker)
     {
-        count += audit_number(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
+        const char *id = json_string_value(json_object_get(worker, "id"));
+
+        if (audit_number(json_object_get(a->books, "beats"), id) > a->since_ms)
+            count += audit_number(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
     }
     return count;
 }

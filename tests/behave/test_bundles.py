@@ -177,6 +177,26 @@ def leave_waiting(fleet, count):
     return jobs
 
 
+def test_the_last_word_of_a_killed_worker_hides_no_loss_from_the_audit(fleet, servers):
+    worker = start_worker(fleet, MILLRACE_SLOTS=1)
+    os.kill(worker.executors()[0], signal.SIGSTOP)
+    job = fleet.submit("hash", b"lost", iterations=2)
+    eventually(lambda: fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1 and
+               fleet.stats()["queues"]["hash"]["ready"] == 0, what="the worker's word")
+    worker.kill9()
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        eventually(lambda: channel.queue_purge(QUEUE).method.message_count, what="the bundle is back")
+    assert [each["id"] for each in fleet.call("GET", "/audit").json()["exceptions"]] == [job]
+
+
+def test_a_crowd_that_does_not_come_back_holds_up_nobody(fleet):
+    start_worker(fleet)
+    jobs = submit_many(fleet, 330, clients=32)
+    jobs[fleet.submit("hash", b"last", iterations=2)] = b"last"
+    check_results(fleet, jobs)
+
+
 def test_the_numbers_of_the_fleet_have_the_jobs_of_bundles_that_wait(fleet, servers):
     jobs = leave_waiting(fleet, 50)
     eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == len(jobs), what="all of them")

@@ -3,7 +3,7 @@
 -- stats(epoch): ok and one JSON text, all of one moment.
 local now = clock()
 local states = {'accepted', 'pending', 'in-progress', 'retrying', 'completed', 'failed', 'cancelled'}
-local kinds, jobs, hist, workers = {}, {}, {}, {}
+local kinds, jobs, hist, workers, beats = {}, {}, {}, {}, {} -- beats: worker -> when it last spoke
 local counts = call('HGETALL', 'count')
 for i = 1, #counts, 2 do
     local state, kind = string.match(counts[i], '^([^:]*):(.*)$')
@@ -36,8 +36,10 @@ for i = 1, #fields, 2 do
     hist[name] = hist[name] or {}
     hist[name][bucket] = tonumber(fields[i + 1])
 end
-for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
-    workers[#workers + 1] = call('GET', 'worker:' .. name) or nil
+local spoken = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
+for i = 1, #spoken, 2 do
+    workers[#workers + 1] = call('GET', 'worker:' .. spoken[i]) or nil
+    beats[spoken[i]] = tonumber(spoken[i + 1])
 end
 
 -- Slots that the jobs between two scores take, as job_options_slots counts them. Of more than SAMPLE jobs the first
@@ -74,4 +76,5 @@ for _, kind in ipairs({'command', 'run'}) do
 end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
-    '},"workers":[' .. table.concat(workers, ',') .. '],"histograms":' .. cjson.encode(hist) .. '}'}
+    '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) ..
+    ',"histograms":' .. cjson.encode(hist) .. '}'}
