@@ -333,6 +333,7 @@ static enum MHD_Result request_queue(struct request *r)
     if (r->is_queued)
         return MHD_YES;
     r->is_queued = true;
+    log_flush(); /* also a line that was written in this very run */
     return MHD_queue_response(r->connection, (unsigned)r->status, r->response);
 }
 
