@@ -7,13 +7,14 @@ target_link_libraries(loadtest_tool PUBLIC m)
 add_executable(floor_broker floor_broker.c amqp_link.c)
 target_link_libraries(floor_broker PRIVATE loadtest_tool PkgConfig::librabbitmq Threads::Threads)
 
-add_executable(floor_http floor_http.c)
+add_executable(floor_http floor_http.c listener.c)
 target_link_libraries(floor_http PRIVATE loadtest_tool PkgConfig::libmicrohttpd)
 
 foreach(name IN ITEMS floor_gateway floor_worker)
     add_executable(${name} ${name}.c amqp_link.c records.c)
     target_link_libraries(${name} PRIVATE loadtest_tool PkgConfig::librabbitmq PkgConfig::hiredis)
 endforeach()
+target_sources(floor_gateway PRIVATE listener.c)
 target_link_libraries(floor_gateway PRIVATE PkgConfig::libmicrohttpd)
 
 add_executable(floor_hash floor_hash.c)

@@ -7,8 +7,6 @@
  *
  * Usage: floor_gateway AMQP_URL REDIS_SOCKET bundles|alone quorum|classic. Prints its port; runs until it is killed.
  */
-#include <microhttpd.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,11 +14,11 @@
 #include <time.h>
 
 #include "loadtest/amqp_link.h"
+#include "loadtest/listener.h"
 #include "loadtest/records.h"
 #include "loadtest/tool.h"
 
-#define CONNECTION_BYTES 32768 /* as the gateway gives to each connection */
-#define BUNDLE_MAX 64          /* a job of each connection of the load */
+#define BUNDLE_MAX 64 /* a job of each connection of the load */
 #define PATIENCE_MS 3
 #define RUNS 3 /* of libmicrohttpd, from an answer to the reading of the next request */
 
@@ -254,9 +252,7 @@ static _Noreturn void serve(struct MHD_Daemon *daemon, int store_fd)
 
 int main(int argc, char **argv)
 {
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    struct MHD_Daemon *daemon;
-    int                store_fd;
+    int store_fd;
 
     if (argc != 5)
         tool_die("usage: floor_gateway AMQP_URL REDIS_SOCKET bundles|alone quorum|classic");
@@ -264,16 +260,7 @@ int main(int argc, char **argv)
     gw.store = records_open(argv[2]);
     store_fd = gw.store->fd;
     gw.is_alone = !strcmp(argv[3], "alone");
-    gw.made = (uint64_t)tool_mono_us(); /* beyond those of the one before */
     link_declare(gw.broker, BARE_QUEUE, BARE_QUEUE ".dead", !strcmp(argv[4], "quorum"));
-    link_purge(gw.broker, BARE_QUEUE);
     link_confirms(gw.broker);
-    daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_TURBO, 0, NULL, NULL, on_access, NULL, MHD_OPTION_SOCK_ADDR,
-                              (struct sockaddr *)&at, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
-                              MHD_OPTION_END);
-    if (!daemon)
-        tool_die("cannot listen");
-    printf("%d\n", MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port);
-    fflush(stdout);
-    serve(daemon, store_fd);
+    serve(listener_start(on_access, NULL), store_fd);
 }

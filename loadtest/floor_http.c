@@ -5,15 +5,11 @@
  * been read, the same 202 of the size of the gateway's answer. Prints the port
  * it listens on; runs until it is killed.
  */
-#include <microhttpd.h>
-#include <netinet/in.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "loadtest/tool.h"
+#include "loadtest/listener.h"
 
-#define CONNECTION_BYTES 32768 /* as the gateway gives to each connection */
 #define ID "00000000-0000-7000-8000-000000000000"
 
 static const char body[] = "{\"id\":\"" ID "\",\"kind\":\"matrix\",\"state\":\"pending\","
@@ -51,18 +47,9 @@ static void serve(struct MHD_Daemon *daemon)
 
 int main(void)
 {
-    struct sockaddr_in   at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct MHD_Response *response = MHD_create_response_from_buffer(strlen(body), (void *)body, MHD_RESPMEM_PERSISTENT);
-    struct MHD_Daemon   *daemon;
 
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/json");
     MHD_add_response_header(response, MHD_HTTP_HEADER_LOCATION, "/jobs/" ID);
-    daemon = MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_TURBO, 0, NULL, NULL, on_access, response, MHD_OPTION_SOCK_ADDR,
-                              (struct sockaddr *)&at, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
-                              MHD_OPTION_END);
-    if (!daemon)
-        tool_die("cannot listen");
-    printf("%d\n", MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port);
-    fflush(stdout);
-    serve(daemon);
+    serve(listener_start(on_access, response));
 }
