@@ -320,7 +320,8 @@ static bool is_full(const struct queue *q)
 
 void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
 {
-    struct queue *q = &b->queues[kind][m->lane];
+    int           lane = m->lane;
+    struct queue *q = &b->queues[kind][lane];
     struct rider *p = xcalloc(1, sizeof *p);
 
     *p = (struct rider){.msg = m, .work_us = work_us, .left = left, .fn = fn, .ctx = ctx};
@@ -332,7 +333,7 @@ void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, sto
     if (b->is_stopped)
         return;
     uv_idle_start(&b->turn, on_turn);
-    for (int lane = m->lane; is_full(q);)
+    while (is_full(q))
         send_bundle(b, kind, lane);
 }
 

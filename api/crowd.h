@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* crowd.h - when the small jobs of one queue leave.
  *
- * A message costs the servers as much as twenty tiny jobs in it. Many clients send their next job as soon as the last
+ * A message costs the servers far more than a tiny job in it. Many clients send their next job as soon as the last
  * is accepted; if the first who is back left alone, he would stay out of step, and each round would take two messages.
  * So after a crowd the next message waits until as many are here again, for CROWD_MS at most. Few wait for nobody.
  */

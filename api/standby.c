@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* standby.c - how a request waits: suspended, or, if its answer is a matter of milliseconds, standing by.
  *
- * To suspend a connection and to resume it takes three system calls, a seventh of all that a tiny job costs the
- * gateway. One that stands by is left to libmicrohttpd, which asks for its answer in every run, and wants the next run
+ * To suspend a connection and to resume it takes three system calls, which every tiny job would pay.
+ * One that stands by is left to libmicrohttpd, which asks for its answer in every run, and wants the next run
  * at once. It does not tell for whose sake. So the loop sleeps all the same only where nothing else is seen to move,
  * and then for STANDBY_MS at most. Beside an upload or a download, and with TLS, whose buffers hide what has come,
  * nobody stands by.
