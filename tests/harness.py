@@ -240,10 +240,7 @@ class Servers:
         self.redis.wait_ready()
         self.rabbitmq.wait_ready()
         self.store().flushall()
-        try:
-            clear_broker(self)
-        except pika.exceptions.AMQPError:
-            self.renew_broker()
+        self._clear_broker()
 
     def empty(self, is_used=False):
         """As clear(), but the queues stay: making them again costs more than most tests. For programs that have ended, or,
@@ -256,12 +253,18 @@ class Servers:
         try:
             empty_broker(self, is_used)
         except pika.exceptions.ChannelClosedByBroker:  # a queue is missing, such as all of them before the first test
+            self._clear_broker()
+
+    def _clear_broker(self):
+        try:
             clear_broker(self)
+        except pika.exceptions.AMQPError:
+            self.renew_broker()
 
     def renew_broker(self):
-        """Without what it had. Quorum queues deleted in the moment after a restart in which their dead-letter workers
-        start take the supervisor of those workers with them (3.10 lets it restart once in 5 s): from then on every
-        declaration with at-least-once dead lettering ends in an internal error, until the node starts again."""
+        """Without what it had. A quorum queue that is deleted while its dead-letter worker starts, just after its
+        declaration or a restart, takes the supervisor of those workers with it (3.10 lets it restart once in 5 s): from then
+        on every declaration with at-least-once dead lettering ends in an internal error, until the node starts again."""
         self.rabbitmq.process.kill()
         shutil.rmtree(self.rabbitmq.program.env["RABBITMQ_MNESIA_BASE"])
         self.rabbitmq.start()
@@ -282,17 +285,19 @@ def empty_broker(servers, is_used):
 
 
 def clear_broker(servers):
-    """Deletes every durable thing of ours. A vhost per test would be cleaner, but one takes 1-2 s."""
+    """Deletes every durable thing of ours. A vhost per test would be cleaner, but one takes 1-2 s.
+
+    The declaration at the end fails if that has broken the broker (see renew_broker). Its queue stays until the next
+    time: deleting it at once is one of the ways to break it, and nothing would notice."""
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in queues() + ["millrace.sample"] + lanes():
+    for queue in queues() + ["millrace.sample", "trial"] + lanes():
         channel.queue_delete(queue)  # deleting what does not exist is no error
     for exchange in ["millrace.dead"] + DELAYS:
         channel.exchange_delete(exchange)
-    channel.queue_declare("millrace.trial", durable=True, arguments={
+    channel.queue_declare("trial", durable=True, arguments={
         "x-queue-type": "quorum", "x-overflow": "reject-publish",
         "x-dead-letter-exchange": "", "x-dead-letter-strategy": "at-least-once"})
-    channel.queue_delete("millrace.trial")
     connection.close()
 
 
