@@ -110,6 +110,7 @@ void bundle_run(struct slot *s, int kind, struct delivery *taken)
     struct bundle *b = xcalloc(1, sizeof *b);
 
     *b = (struct bundle){.next = w->bundles, .worker = w, .delivery = taken, .kind = kind, .began_ms = mono_ms()};
+    b->turn = ++w->bundle_turns;
     w->bundles = b;
     if (taken->bad.err || bundle_read(taken->msg, w->kind_names[kind], &b->jobs, &b->count, &taken->bad)) {
         bundle_bury(b);

@@ -30,8 +30,8 @@ struct bundle {
     struct msg       **alone; /* owned array: to be sent on alone */
     size_t             alone_count;
     int64_t            began_ms, run_ms, limit_ms;
-    bool               is_repeated; /* FINISH: an answer was lost, so what was completed before may have been by us */
-    int64_t            again_ms;    /* > 0: a server did not answer, the step is done again then */
+    int64_t            turn;     /* its number in this worker: a job may be in two, and is told of by one */
+    int64_t            again_ms; /* > 0: a server did not answer, the step is done again then */
 };
 
 /* bundle.c */

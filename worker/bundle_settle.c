@@ -80,7 +80,7 @@ static void tell_finished(const struct bundle *b, const char *letters)
         const struct msg *m = b->done[i];
         int64_t           wait_ms = now_ms - b->run_ms - m->created_ms;
 
-        if (letters[i] != 'a' && !(letters[i] == 'o' && b->is_repeated))
+        if (letters[i] != 'a' && letters[i] != 'o')
             continue;
         account_end(w, m, b->results[i].len);
         beat_wait(w, b->kind, (double)wait_ms / 1000);
@@ -102,7 +102,6 @@ static void on_finished(void *ctx, const struct store_reply *reply)
     if (b->worker->phase == PHASE_ENDED)
         return;
     if (reply->answer != STORE_OK || reply->data_len != b->done_count) {
-        b->is_repeated = true;
         bundle_stall(b);
         return;
     }
@@ -115,6 +114,7 @@ void bundle_finish(struct bundle *b)
     const struct kind_spec *kind = b->worker->kinds[b->kind];
     struct store_batch      batch = batch_of(b, b->done, b->done_count);
     struct store_run        run = {.owner = b->owner,
+                                   .turn = b->turn,
                                    .content_type = kind->result_type,
                                    .run_ms = mono_ms() - b->began_ms,
                                    .with_pull = kind->is_pulled};

@@ -251,6 +251,7 @@ struct worker {
     bool                 are_hands_shut;
     uv_timer_t           hold_timer;
     struct bundle       *bundles;           /* owned: all that are not settled */
+    int64_t              bundle_turns;      /* how many there have been */
     int                  served_count;      /* channels that are served */
     int64_t              ready[KIND_COUNT]; /* waiting messages as last heard, less those taken since; -1: unknown */
     int64_t             *depths;            /* owned: the same by queue; 0: none, or not looked at */

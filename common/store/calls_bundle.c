@@ -93,8 +93,11 @@ void store_accept_all(struct store *s, const struct store_batch *batch, store_fn
 void store_finish_all(struct store *s, const struct store_batch *batch, const struct store_done *done,
                       const struct store_run *run, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, "finish", batch, fn, ctx);
+    char         what[32];
+    struct call *c;
 
+    snprintf(what, sizeof what, "finish %lld", (long long)run->turn);
+    c = call_about(s, what, batch, fn, ctx);
     call_int(c, s->config.retention_ms);
     call_text(c, run->owner);
     call_int(c, run->run_ms);

@@ -445,7 +445,7 @@ void store_create_all(struct store *s, struct msg *const *jobs, size_t count, st
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx);
 
 /* These were computed, by nobody's claim: completes those that have not ended. OK with a letter for each in data: a
- * completed, o and b completed before by this owner or another one, g not; DOWN. */
+ * completed, o and b completed before by this run or another one, g not; DOWN. */
 struct store_done {
     const void *bytes;
     size_t      len;
@@ -453,6 +453,7 @@ struct store_done {
 };
 struct store_run {
     const char *owner, *content_type;
+    int64_t     turn;      /* tells the runs of one owner apart */
     int64_t     run_ms;    /* since the first of them began */
     bool        with_pull; /* the kind is handed out by pull */
 };

@@ -33,9 +33,9 @@ class Bundle:
         jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job))]
         return self._call("accept", *jobs, *known)
 
-    def finish(self, *known, result="r" * 64):
+    def finish(self, *known, result="r" * 64, turn=None):
         jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job), result, "")]
-        return self._call("finish", DAY, "w1", 1, "text/plain", 1, *jobs, *known)
+        return self._call(f"finish {turn}" if turn else "finish", DAY, "w1", 1, "text/plain", 1, *jobs, *known)
 
     def _call(self, what, *more):
         """The letters and the fence, which a replay says again."""
@@ -102,6 +102,13 @@ def test_members_of_groups_move_together_and_count_once(store, order):
 def test_a_new_job_that_is_in_a_bundle_twice_counts_once(store):
     job = Job(store)
     assert Bundle(store, job, job).accept()[0] == "aa" and store.stats()["jobs"]["accepted"] == 1
+
+
+def test_one_place_of_one_turn_has_completed_a_job_however_often_it_asks(store):
+    job = Job(store)
+    bundle = Bundle(store, job, job)
+    assert [bundle.finish(turn=turn)[0] for turn in (1, 2, 1, 2, None)] == ["ab", "bb", "ob", "bb", "oo"]
+    assert store.stats()["jobs"]["completed"] == 1
 
 
 def test_records_are_made_together_only_where_nothing_is_to_be_decided(store, pending):

@@ -5,15 +5,19 @@ import contextlib
 import hashlib
 import json
 import os
+import re
 import signal
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+import pika
 import pytest
 
 from harness import eventually
 from proxy import Proxy
 
 JOBS = 400
+FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # what Redis answers to the finish of a bundle of one job
 
 
 def await_bundles(fleet):
@@ -159,6 +163,28 @@ def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
     second.sigterm()
     assert second.wait(30) == 0 and not second.events("job-completed")
     assert fleet.job(job) == record
+    assert_completed_once(fleet, [job], first)
+
+
+def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, servers):
+    with contextlib.closing(Proxy(servers.redis_port)) as to_store, servers.amqp() as connection:
+        fleet.start_gateway()
+        worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
+        first = await_bundles(fleet)
+        store, job, channel = servers.store(), str(uuid.uuid4()), connection.channel()
+        now = store.time()[0] * 1000
+        packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"
+        swallowed = []
+        to_store.edit = lambda data: swallowed.append(data) or b""
+        for _ in range(2):
+            channel.basic_publish("", "millrace.hash.bundles", f"{len(packed)}\n{packed}", pika.BasicProperties(
+                message_id=str(uuid.uuid4()), type="hash.bundles", headers={"created": now, "epoch": int(store.get("epoch"))}))
+        eventually(lambda: len(FINISHED.findall(b"".join(swallowed))) >= 2, what="the answers to both")
+        to_store.edit = lambda data: data
+        to_store.cut()
+        eventually(lambda: worker.events("job-completed", job_id=job))
+        worker.sigterm()
+        assert worker.wait(30) == 0 and len(worker.events("job-completed", job_id=job)) == 1
     assert_completed_once(fleet, [job], first)
 
 

@@ -8,6 +8,8 @@
 -- result, verified, ..): these were computed, without a claim. Those that have ended meanwhile stay as they are. All
 -- others are completed now, also where somebody else runs them by another message. Answers a letter for each:
 -- a completed; completed before, o by this owner, b by another one; g not completed.
+-- 'finish TURN' in place of 'finish': o only if it was by this turn of this owner, whose answer was lost. A job may be in
+-- two bundles of one owner, and so he knows which of them has to tell of it.
 -- bundle(epoch, 'begin', id): a worker is about to compute a bundle that was delivered before. `refused` when that was said
 -- before: then its jobs go on alone, as one of them may end whoever computes it.
 --
@@ -24,7 +26,8 @@
 local ARGV, unpack = ARGV, unpack
 local YOUNG_MS = 60000
 local BEGUN_MS = 300000
-local what, kind, sender = ARGV[2], ARGV[5], ARGV[6] ~= '' and ARGV[6] or nil
+local what, turn = string.match(ARGV[2], '(%a*) ?(.*)')
+local kind, sender = ARGV[5], ARGV[6] ~= '' and ARGV[6] or nil
 local now, us = clock()
 
 if what == 'begin' then
@@ -33,6 +36,7 @@ end
 
 local is_lost = ARGV[3] ~= ARGV[1] -- what Redis knew of them may be lost
 local is_young = now - ARGV[4] < YOUNG_MS
+local keys, letters = {}, {} -- of all jobs; of those that are done with
 local jobs, ended, listed, pulled, told = {}, {}, {}, {}, {}
 local by_group = {} -- id -> what is to be written for its members
 local sent_by = sender and {'sender', sender} or {}
@@ -126,7 +130,7 @@ local function write_result(key, id, attempt, result, ...)
         where, value = 'kind', kind -- nothing more
     end
     call('HSET', key, 'state', 'completed', 'finished', finished, 'started', started, 'attempt', attempt, 'fence', fence,
-         'owner', owner, 'type', media, 'bytes', string.format('%d', #result), where, value, ...)
+         'owner', owner, 'turn', turn, 'type', media, 'bytes', string.format('%d', #result), where, value, ...)
 end
 
 local function complete(key, id, attempt, result, verified, ...)
@@ -137,6 +141,20 @@ local function complete(key, id, attempt, result, verified, ...)
     end
 end
 
+-- Of a completed job. If it is in the bundle twice, only its first place has completed it.
+local function is_own(key)
+    local r = call('HMGET', key, 'owner', 'turn')
+    if turn == '' then
+        return r[1] == owner
+    end
+    for n = 1, #letters do
+        if keys[n] == key then
+            return false
+        end
+    end
+    return r[1] == owner and r[2] == turn
+end
+
 -- Any job, in any state.
 local function finish_alone(key, id, created, max, born, result, verified, wins)
     local r = call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'forgotten')
@@ -145,7 +163,7 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then
-        return state ~= 'completed' and 'g' or call('HGET', key, 'owner') == owner and 'o' or 'b'
+        return state ~= 'completed' and 'g' or is_own(key) and 'o' or 'b'
     end
     if not state or state == 'failed' then
         local b = read_born(created, max, born)
@@ -223,12 +241,11 @@ local function write(command, key, list)
     end
 end
 
-local letters, first, width = {}, what == 'accept' and 7 or 12, what == 'accept' and 4 or 6
+local first, width = what == 'accept' and 7 or 12, what == 'accept' and 4 or 6
 local known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
 if known then
     fence = ARGV[#ARGV]
 end
-local keys = {}
 for i = first, #ARGV - width + 1, width do
     keys[#keys + 1] = 'job:' .. ARGV[i]
 end

@@ -15,6 +15,7 @@
 --                   idem, digest   Idempotency-Key, SHA-256 of the request; absent without a key
 --                   queued    became pending again (drain, retry); absent: when it was created
 --                   fence, copy, owner, started, lease (held until), attempt   of the last claim
+--                   turn      of a job that a bundle has completed: which bundle of its owner that was
 --                   away      1: the owner has lost its delivery and computes on
 --                   progress  0 to 1
 --                   mark, marked   from where it can go on: 64 bytes and a number, how far that is; of the kind's own
