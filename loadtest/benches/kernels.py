@@ -4,7 +4,8 @@
 hash    rounds for about one second: rounds per second by the record's run_seconds (claim to settle)
 matrix  2,000 x 2,000 and 4,000 x 4,000 from .npy blobs: CPU of the executors, since run_seconds has the disk in it,
         which is told beside. The larger one is cut into tiles. Also told: how much of that CPU the system takes, mostly
-        to put the result into a file, which the bare kernel does not do
+        to put the result into a file, which the bare kernel does not do; and `least`: the bare kernel on the same
+        tiles, as many at a time, and that writing, with no check and no checksum
 tiny    the largest product that travels inline at the largest MILLRACE_INLINE_MAX, some 4 ms: told, not bound
 verify  the check of a product of 4,000 x 4,000, beside the product
 choice  OpenBLAS's own choice of a kernel against each one it can be told to take, and against BLIS
@@ -13,6 +14,8 @@ choice  OpenBLAS's own choice of a kernel against each one it can be told to tak
 import array
 import json
 import os
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import drive
 import large
@@ -25,6 +28,8 @@ INLINE_MAX = 4_194_304
 TINY = (724, 362, 724)  # m, k, n: operands and result just fit INLINE_MAX
 BATCH = 8  # tiny products per measurement
 SIDES = {2_000: 4, 4_000: 1}  # and how often the bare kernel multiplies them
+TILE_SIDE = 2_000
+PIECE_BYTES = 512 << 10  # that a job writes at one time
 MATRIX_TIMES = 1.05  # of the bare kernel's CPU
 SLOTS = 2  # so that each has one thread of a machine with two CPUs
 EFFICIENCY = 0.97
@@ -56,7 +61,10 @@ def run(report, options):
             report.measured("tiny_floor", **_bare_matrix(TINY, threads, 10 * BATCH))
             report.measured("tiny_job", **_tiny_job(rig, worker))
             for side, product in products.items():
-                report.measured(f"matrix_{side}_floor", **_bare_matrix((side,) * 3, threads, SIDES[side]))
+                bare = _bare_matrix((side,) * 3, threads, SIDES[side])
+                report.measured(f"matrix_{side}_floor", **bare)
+                multiplied = _bare_tiles(side, threads) if side > TILE_SIDE else bare["cpu_seconds"]
+                report.measured(f"matrix_{side}_least", cpu_seconds=multiplied + _bare_write(rig, side))
                 before = _executors_in_system(worker)
                 report.measured(f"matrix_{side}_job", **_matrix_job(rig, worker, product, side))
                 system_seconds[side] += _executors_in_system(worker) - before
@@ -65,6 +73,7 @@ def run(report, options):
     for side in SIDES:
         report.paired_ratio(f"matrix_{side}_cpu_seconds", f"matrix_{side}_job", f"matrix_{side}_floor", "cpu_seconds",
                             at_most=MATRIX_TIMES)
+        report.paired_ratio(f"matrix_{side}_least", f"matrix_{side}_least", f"matrix_{side}_floor", "cpu_seconds")
         report.fact(f"matrix_{side}_system_seconds", system_seconds[side] / options.repeats,
                     report.median(f"matrix_{side}_floor", "cpu_seconds"))
         report.fact(f"matrix_{side}_run_seconds", report.median(f"matrix_{side}_job", "run_seconds"),
@@ -118,6 +127,26 @@ def _bare_matrix(sides, threads, calls):
     return {"gflops": line["gflops"], "core": line["core"], "run_seconds": line["seconds_per_call"],
             "cpu_seconds": line["cpu_seconds"] / line["calls"],
             "products_per_cpu_second": line["calls"] / line["cpu_seconds"]}
+
+
+def _bare_tiles(side, threads):
+    """CPU seconds for all tiles of a product, while every slot has one."""
+    each = (side // TILE_SIDE) ** 2 // SLOTS
+    with ThreadPoolExecutor(SLOTS) as slots:
+        runs = [slots.submit(_bare_matrix, (TILE_SIDE, side, TILE_SIDE), threads, each) for _ in range(SLOTS)]
+    return each * sum(run.result()["cpu_seconds"] for run in runs)
+
+
+def _bare_write(rig, side):
+    """CPU seconds for a file as large as the product. It stays, as results do: the next one needs other pages."""
+    piece = os.urandom(PIECE_BYTES)
+    with open(large.file_of(rig, f"written-{time.monotonic_ns()}"), "wb", buffering=0) as file:
+        before = time.thread_time()
+        for _ in range(8 * side * side // PIECE_BYTES):
+            file.write(piece)
+        seconds = time.thread_time() - before
+        os.fsync(file.fileno())
+    return seconds
 
 
 def _put_operands(rig, side):
