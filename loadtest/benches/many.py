@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A long queue: what lists and the audit cost, and what other clients notice of the audit.
 
-Small requests run beside the audit, and for as long without it.
+Small requests run beside the audit, and for as long without it. Submits are measured in turns with a second fleet, whose
+queue is short. No worker runs, so each job has a message of its own.
 """
 
 import json
@@ -31,8 +32,6 @@ def run(report: Report, options: Any) -> None:
     for queue_type in options.queue_types(("quorum",)):
         with Rig(queue_type) as rig:
             rig.start_gateway()
-            drive.run("load_submit", rig.port, FEW, drive.CONNECTIONS, "nowait")
-            _submits(report, rig, options, "submit_few")
             report.measured("fill", **drive.run("load_submit", rig.port, jobs, drive.CONNECTIONS, "nowait",
                                                 seconds=FILL_SECONDS))
             _lists(report, rig, options)
@@ -40,16 +39,20 @@ def run(report: Report, options: Any) -> None:
                 time.sleep(SETTLE_SECONDS)
             for _ in range(options.rounds):
                 _audit(report, rig, jobs)
-            _submits(report, rig, options, "submit_many")
-    report.ratio("submit_p99_ms", report.median("submit_many", "p99_ms"), report.median("submit_few", "p99_ms"),
-                 at_most=SUBMIT_P99)
+            _submits(report, rig, options)
+    report.paired_ratio("submit_p99_ms", "submit_many", "submit_few", "p99_ms", at_most=SUBMIT_P99)
+    report.fact("fill_p99_ms", report.median("fill", "p99_ms"), report.median("submit_few", "p99_ms"))
     report.bounded("audit_redis_us_per_job", report.median("audit", "redis_us"), at_most=AUDIT_US)
     report.paired_ratio("p99_ms_beside_audit", "beside_audit", "beside_nothing", "p99_ms", at_most=P99)
 
 
-def _submits(report: Report, rig: Rig, options: Any, name: str) -> None:
-    for _ in range(options.rounds):
-        report.measured(name, **drive.run("load_submit", rig.port, FEW // 2, drive.CONNECTIONS, "nowait"))
+def _submits(report: Report, rig: Rig, options: Any) -> None:
+    with Rig(rig.queue_type) as short:
+        short.start_gateway()
+        drive.run("load_submit", short.port, FEW, drive.CONNECTIONS, "nowait")
+        for _ in range(options.rounds):
+            for name, port in ("submit_few", short.port), ("submit_many", rig.port):
+                report.measured(name, **drive.run("load_submit", port, FEW // 2, drive.CONNECTIONS, "nowait"))
 
 
 def _lists(report: Report, rig: Rig, options: Any) -> None:
