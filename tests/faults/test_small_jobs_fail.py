@@ -17,6 +17,7 @@ from harness import eventually
 from proxy import Proxy
 
 JOBS = 400
+QUEUE = "millrace.hash.bundles"
 FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # what Redis answers to the finish of a bundle of one job
 
 
@@ -166,26 +167,80 @@ def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
     assert_completed_once(fleet, [job], first)
 
 
-def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, servers):
-    with contextlib.closing(Proxy(servers.redis_port)) as to_store, servers.amqp() as connection:
-        fleet.start_gateway()
-        worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
-        first = await_bundles(fleet)
-        store, job, channel = servers.store(), str(uuid.uuid4()), connection.channel()
-        now = store.time()[0] * 1000
-        packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"
-        swallowed = []
-        to_store.edit = lambda data: swallowed.append(data) or b""
-        for _ in range(2):
-            channel.basic_publish("", "millrace.hash.bundles", f"{len(packed)}\n{packed}", pika.BasicProperties(
-                message_id=str(uuid.uuid4()), type="hash.bundles", headers={"created": now, "epoch": int(store.get("epoch"))}))
-        eventually(lambda: len(FINISHED.findall(b"".join(swallowed))) >= 2, what="the answers to both")
+def publish_bundle(servers, job):
+    """One of one job, whose input is 0, as docs/protocol.md has it. Returns its id."""
+    store, bundle = servers.store(), str(uuid.uuid4())
+    now = store.time()[0] * 1000
+    packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"
+    with servers.amqp() as connection:
+        connection.channel().basic_publish("", QUEUE, f"{len(packed)}\n{packed}", pika.BasicProperties(
+            message_id=bundle, type="hash.bundles", headers={"created": now, "epoch": int(store.get("epoch"))}))
+    return bundle
+
+
+def lose_two_answers(servers, to_store, job):
+    """To the finishes of two bundles of this job. False: the worker gave up on the store before the second one."""
+    swallowed = []
+    to_store.edit = lambda data: swallowed.append(data) or b""
+    try:
+        for count in 1, 2:
+            publish_bundle(servers, job)
+            eventually(lambda count=count: len(FINISHED.findall(b"".join(swallowed))) >= count, deadline=3)
+        return True
+    except AssertionError:
+        return False
+    finally:
         to_store.edit = lambda data: data
         to_store.cut()
-        eventually(lambda: worker.events("job-completed", job_id=job))
+
+
+def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, servers):
+    with contextlib.closing(Proxy(servers.redis_port)) as to_store:
+        fleet.start_gateway()
+        worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
+        await_bundles(fleet)
+
+        def staged():
+            job = str(uuid.uuid4())
+            is_staged = lose_two_answers(servers, to_store, job)
+            eventually(lambda: worker.events("job-completed", job_id=job), deadline=30)
+            return is_staged and job
+        job = eventually(staged, deadline=60, what="two answers that are lost")
         worker.sigterm()
         assert worker.wait(30) == 0 and len(worker.events("job-completed", job_id=job)) == 1
+    assert fleet.result(job).json()["value"] == hashlib.sha512(b"0").hexdigest()
+    fleet.assert_adds_up()
+
+
+def test_the_jobs_of_a_bundle_that_has_ended_two_workers_go_on_alone(fleet, servers):
+    """Then the losses of each are counted, and the one that is to blame fails."""
+    fleet.start_gateway()
+    worker = fleet.start_worker()
+    first = await_bundles(fleet)
+    fleet.gateways[0].sigstop()  # it would take apart what no worker reads
+    worker.stop()
+    job = str(uuid.uuid4())
+    servers.store().set(f"begun:{publish_bundle(servers, job)}", 1)  # what the second worker leaves
+    with servers.amqp() as connection:  # it goes back when this ends
+        channel = connection.channel()
+        eventually(lambda: channel.basic_get(QUEUE)[0])
+    worker = fleet.start_worker()
+    completed = eventually(lambda: worker.events("job-completed", job_id=job))
+    fleet.gateways[0].sigcont()
+    assert "bundle" not in completed[0]
     assert_completed_once(fleet, [job], first)
+
+
+@pytest.mark.parametrize("kill", [kill_broker, kill_store])
+def test_server_killed_while_a_bundle_is_computed(private_servers, make_fleet, kill):
+    fleet = make_fleet(private_servers)
+    fleet.start_gateway()
+    fleet.start_worker()
+    first = await_bundles(fleet)
+    jobs, executor = hold_bundles(fleet)
+    kill(fleet)
+    resume(executor)
+    assert_completed_once(fleet, jobs, first)
 
 
 def test_a_bundle_outlasts_its_executor(fleet):
