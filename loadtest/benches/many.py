@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A long queue: what lists and the audit cost, and what other clients notice of the audit.
 
-Small requests run beside the audit, and for as long without it. Submits are measured in turns with a second fleet, whose
-queue is short. No worker runs, so each job has a message of its own.
+Small requests run beside the audit, and for as long without it. Submits are measured in turns with a second fleet,
+whose queue is short. No worker runs, so each job has a message of its own.
 """
 
 import json
