@@ -77,6 +77,7 @@ def test_jobs_that_come_together_travel_together(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=2)
     jobs = submit_many(fleet, 400)
     check_results(fleet, jobs)
+    eventually(lambda: {event["job_id"] for event in worker.events("job-completed")} >= set(jobs), what="the log")
     told = [event for event in worker.events("job-completed") if event["job_id"] in jobs]
     assert len(told) == 400 and len({event["bundle"] for event in told}) < 400
     fleet.assert_adds_up()

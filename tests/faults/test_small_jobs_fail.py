@@ -156,10 +156,10 @@ def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
     to_broker.black_hole = True
     job = fleet.submit_hash(b"0")
     record = fleet.wait_end(job)
+    bundle = eventually(lambda: worker.events("job-completed", job_id=job))[0]["bundle"]
     worker.kill9()
     to_broker.cut()
     second = fleet.start_worker()
-    bundle = worker.events("job-completed", job_id=job)[0]["bundle"]
     eventually(lambda: servers.store().exists(f"begun:{bundle}"))
     second.sigterm()
     assert second.wait(30) == 0 and not second.events("job-completed")
