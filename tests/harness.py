@@ -488,6 +488,17 @@ class Fleet:
                 return record
             assert left > 0, f"not terminal within {deadline} s: {record}"
 
+    def await_bundles(self):
+        """Until the gateway knows of a worker that takes them. Returns how many jobs that took."""
+        jobs = []
+
+        def is_bundling():
+            jobs.append(self.submit_hash(b"first"))
+            self.wait_state(jobs[-1], "completed")
+            return any("bundle" in line for line in self.events("job-completed", job_id=jobs[-1]))
+        eventually(is_bundling, what="bundles")
+        return len(jobs)
+
     def result(self, job, gateway=None, **more):
         answer = self.call("GET", f"/jobs/{job}/result", gateway, **more)
         assert answer.status_code == 200, f"result of {job}: {answer.status_code} {answer.text}"

@@ -34,16 +34,9 @@ def fleet(servers, make_fleet):
     return fleet
 
 
-def is_bundling(fleet):
-    """Whether the gateway knows of a worker that takes bundles: then no record comes before the message."""
-    job = fleet.submit("hash", b"first", iterations=1)
-    fleet.wait_state(job, "completed")
-    return any(event["job_id"] == job and "bundle" in event for event in fleet.events("job-completed"))
-
-
 def start_worker(fleet, **settings):
     worker = fleet.start_worker(**settings)
-    eventually(lambda: is_bundling(fleet), what="bundles")
+    fleet.await_bundles()
     return worker
 
 

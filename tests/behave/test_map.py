@@ -147,8 +147,7 @@ def test_every_file_has_its_result_under_its_name(fleet, folders):
 def test_small_files_travel_in_bundles(fleet, folders):
     dataset, output = folders
     fill(dataset, 200)
-    eventually(lambda: fleet.wait_end(fleet.submit_hash(b"first")) and
-               any("bundle" in line for line in fleet.events("job-completed")), what="a gateway that knows of the worker")
+    fleet.await_bundles()
     run_map(fleet, dataset, output, "-k", "hash", "-p", "iterations=1")
     members = {line["job_id"] for line in fleet.events("job-started", group=journal(output, "group")[0][0])}
     bundles = [line["bundle"] for line in fleet.events("job-completed") if line["job_id"] in members and "bundle" in line]

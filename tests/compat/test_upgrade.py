@@ -233,17 +233,12 @@ def test_a_fleet_is_upgraded_under_load_and_back_again(fleet, old, about, tmp_pa
 def test_bundles_that_wait_when_the_workers_go_back_are_run_by_the_old_ones(fleet, old):
     fleet.start_gateway()
     worker = fleet.start_worker()
-    jobs = []
-
-    def is_bundling():
-        jobs.append(fleet.wait_end(fleet.submit_hash(b"first"))["id"])
-        return any("bundle" in line for line in worker.events("job-completed"))
-    eventually(is_bundling)
+    first = fleet.await_bundles()
     worker.sigstop()
-    jobs += [fleet.submit_hash(b"%d" % number) for number in range(20)]
+    jobs = [fleet.submit_hash(b"%d" % number) for number in range(20)]
     worker.kill9()
     fleet.build = old
     fleet.start_worker()
     assert {fleet.wait_end(job, DEADLINE)["state"] for job in jobs} == {"completed"}
     assert fleet.events("bundle-taken-apart")
-    assert_nothing_lost_or_doubled(fleet, len(jobs))
+    assert_nothing_lost_or_doubled(fleet, first + len(jobs))

@@ -21,17 +21,6 @@ QUEUE = "millrace.hash.bundles"
 FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # what Redis answers to the finish of a bundle of one job
 
 
-def await_bundles(fleet):
-    """Until the gateway knows of a worker that takes them. Returns how many jobs that took."""
-    first = []
-
-    def is_bundling():
-        first.append(fleet.wait_end(fleet.submit_hash(b"first")))
-        return any("bundle" in line for line in fleet.events("job-completed"))
-    eventually(is_bundling)
-    return len(first)
-
-
 def kill_gateway(fleet):
     fleet.gateways[0].kill9()
     fleet.gateways[0].start()
@@ -56,7 +45,7 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_SLOTS=2)
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
 
     def send(number):
         """Until it is accepted. A job with a deadline travels alone."""
@@ -120,7 +109,7 @@ def test_gateway_killed_before_the_confirm(fleet, servers, to_broker):
     """The worker is the first to tell the store of the job."""
     gateway = fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30000)
     worker = fleet.start_worker()
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     to_broker.edit = lambda data: b""
     with ThreadPoolExecutor(1) as client:
         sent = client.submit(fleet.submit_hash, b"0")
@@ -138,7 +127,7 @@ def test_no_confirm_comes_for_bundles_that_arrived(fleet, servers, to_broker):
     """Their jobs go to the outbox, too, and so have two messages each."""
     fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=500)
     fleet.start_worker()
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     to_broker.edit = lambda data: b""
     jobs, executor = hold_bundles(fleet)
     assert fleet.stats()["outbox"]["count"]
@@ -152,7 +141,7 @@ def test_no_confirm_comes_for_bundles_that_arrived(fleet, servers, to_broker):
 def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
     fleet.start_gateway()
     worker = fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     to_broker.black_hole = True
     job = fleet.submit_hash(b"0")
     record = fleet.wait_end(job)
@@ -198,7 +187,7 @@ def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, serv
     with contextlib.closing(Proxy(servers.redis_port)) as to_store:
         fleet.start_gateway()
         worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
-        await_bundles(fleet)
+        fleet.await_bundles()
 
         def staged():
             job = str(uuid.uuid4())
@@ -216,7 +205,7 @@ def test_the_jobs_of_a_bundle_that_has_ended_two_workers_go_on_alone(fleet, serv
     """Then the losses of each are counted, and the one that is to blame fails."""
     fleet.start_gateway()
     worker = fleet.start_worker()
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     fleet.gateways[0].sigstop()  # it would take apart what no worker reads
     worker.stop()
     job = str(uuid.uuid4())
@@ -236,7 +225,7 @@ def test_server_killed_while_a_bundle_is_computed(private_servers, make_fleet, k
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
     fleet.start_worker()
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     jobs, executor = hold_bundles(fleet)
     kill(fleet)
     resume(executor)
@@ -246,7 +235,7 @@ def test_server_killed_while_a_bundle_is_computed(private_servers, make_fleet, k
 def test_a_bundle_outlasts_its_executor(fleet):
     fleet.start_gateway()
     worker = fleet.start_worker()
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     jobs, executor = hold_bundles(fleet)
     assert_completed_once(fleet, jobs, first)
     assert executor not in worker.executors()
@@ -255,7 +244,7 @@ def test_a_bundle_outlasts_its_executor(fleet):
 def test_broker_cut_off_while_a_bundle_is_computed(fleet, servers, to_broker):
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
-    first = await_bundles(fleet)
+    first = fleet.await_bundles()
     jobs, executor = hold_bundles(fleet)
     to_broker.cut()
     resume(executor)
@@ -266,7 +255,7 @@ def test_store_loses_all_between_accept_and_finish(fleet, servers):
     """The gateway, which would repeat its accept, is gone, too."""
     gateway = fleet.start_gateway()
     fleet.start_worker()
-    await_bundles(fleet)
+    fleet.await_bundles()
     jobs, executor = hold_bundles(fleet)
     gateway.kill9()
     fleet.gateways.remove(gateway)
