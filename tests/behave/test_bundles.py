@@ -153,22 +153,25 @@ def test_an_executor_that_is_killed_costs_no_job(fleet):
 
 def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
+    jobs = {}
 
     def audit_while_held():
         """None if the time of the bundle was over before, as on a busy machine."""
         executor = worker.executors()[0]
         os.kill(executor, signal.SIGSTOP)
         job = fleet.submit("hash", b"held", iterations=2)
+        jobs[job] = b"held"
         eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == 0 and
                    fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1, what="the worker's word")
         report = fleet.call("GET", "/audit").json()
         is_held = executor in worker.executors()
         with contextlib.suppress(ProcessLookupError):
             os.kill(executor, signal.SIGCONT)
-        check_results(fleet, {job: b"held"})
+        fleet.wait_end(job)
         return report if is_held else None
     report = eventually(audit_while_held, deadline=60)
     assert report["ok"] and report["kinds"]["hash"]["messages"] == 1, report
+    check_results(fleet, jobs)
 
 
 def leave_waiting(fleet, count):

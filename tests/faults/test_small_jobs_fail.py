@@ -188,16 +188,20 @@ def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, serv
         fleet.start_gateway()
         worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
         fleet.await_bundles()
+        jobs = []
 
         def staged():
             job = str(uuid.uuid4())
+            jobs.append(job)
             is_staged = lose_two_answers(servers, to_store, job)
             eventually(lambda: worker.events("job-completed", job_id=job), deadline=30)
-            return is_staged and job
-        job = eventually(staged, deadline=60, what="two answers that are lost")
+            return is_staged
+        eventually(staged, deadline=60, what="two answers that are lost")
         worker.sigterm()
-        assert worker.wait(30) == 0 and len(worker.events("job-completed", job_id=job)) == 1
-    assert fleet.result(job).json()["value"] == hashlib.sha512(b"0").hexdigest()
+        assert worker.wait(30) == 0
+    for job in jobs:
+        assert len(worker.events("job-completed", job_id=job)) == 1
+        assert fleet.result(job).json()["value"] == hashlib.sha512(b"0").hexdigest()
     fleet.assert_adds_up()
 
 
