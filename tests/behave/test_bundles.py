@@ -275,9 +275,12 @@ def test_the_jobs_of_a_dead_bundle_are_listed_and_run_when_it_is_replayed(fleet,
     jobs = leave_waiting(fleet, 60)
     with servers.amqp() as connection:
         channel = connection.channel()
+        rejected = 0
         while (got := channel.basic_get(QUEUE))[0]:
             channel.basic_nack(got[0].delivery_tag, requeue=False)
-        letters = eventually(lambda: fleet.call("GET", "/dead").json()["dead"], what="dead bundles")
+            rejected += 1
+        letters = eventually(lambda: len(dead := fleet.call("GET", "/dead").json()["dead"]) == rejected and dead,
+                             what="all dead bundles")
     biggest = max(letters, key=lambda letter: len(letter["jobs"]))
     assert set(biggest["jobs"]) <= set(jobs) and len(biggest["jobs"]) > 1 and biggest["kind"] == "hash"
     cancelled, *others = biggest["jobs"]
