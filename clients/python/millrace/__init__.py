@@ -6,6 +6,6 @@ from .executor import Executor
 from .group import Group
 from .job import Job
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = ["Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed", "MillraceError", "Refused",
            "WrongPython"]
