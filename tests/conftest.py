@@ -25,6 +25,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from harness import Fleet, Servers  # noqa: E402
+import cpu_times  # noqa: E402
 
 LOG_LINES = 60  # of each process, the last ones
 
@@ -32,6 +33,10 @@ LOG_LINES = 60  # of each process, the last ones
 # that they start.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(cpu_times)
 
 
 def pytest_addoption(parser):
