@@ -25,6 +25,19 @@ local function may(...)
     return is_known and is_allowed
 end
 
+-- From 8.6.2 on, Redis raises an error unless the number of arguments fits the command. Three come first: older
+-- versions do not check the number, and may crash on fewer arguments than the command has keys.
+local function may_use(command)
+    local arguments = {'job:', 'job:', 'job:', 'job:'}
+    for _, count in ipairs({3, 2, 1, 4, 0}) do
+        local is_known, is_allowed = pcall(redis.acl_check_cmd, command, unpack(arguments, 1, count))
+        if is_known then
+            return is_allowed
+        end
+    end
+    return false
+end
+
 -- Rules for ACL SETUSER, '' when there is nothing to add.
 local function lacking()
     for key in string.gmatch(KEYS_USED, '%S+') do
@@ -34,7 +47,7 @@ local function lacking()
     end
     local rules = ''
     for command in string.gmatch(COMMANDS, '%S+') do
-        if not may(command, 'job:', 'job:', 'job:') then
+        if not may_use(command) then
             rules = rules .. ' +' .. string.lower(command)
         end
     end
