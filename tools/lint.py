@@ -3,6 +3,9 @@
 
 tools/lint_old.txt lists the files that are older than the linters; they are checked only when
 given as FILE. A finding is one line, FILE:LINE: what is wrong, and makes the exit status 1.
+
+The findings of the slow linters are cached by the content of their input, in ~/.cache/millrace/lint.
+All checkouts of a user share that folder, and it may be deleted at any time.
 """
 
 import argparse
@@ -11,17 +14,19 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build" / "release"
-CACHE = BUILD / "lint"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "millrace" / "lint"
+PAGE = ROOT / "api" / "page"
 OLD = ROOT / "tools" / "lint_old.txt"
 SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell", ".yaml": "YAML", ".yml": "YAML"}
 SHEBANG = re.compile(r"#!.*\b(?:(python3)|(?:ba|da)?sh)\b")
@@ -31,7 +36,7 @@ LOCATION = re.compile(r"(.+?):\d+:")
 
 class Command(NamedTuple):
     words: list[str]
-    source: Path | None = None  # of C: the findings are cached until its preprocessed text changes
+    content: Callable[[], bytes] | None = None  # all that the linter reads; None: its findings are not cached
 
 
 def main() -> int:
@@ -64,7 +69,7 @@ def all_files() -> Iterator[Path]:
 
 def languages(path: Path) -> set[str]:
     """The languages of CHECKS that a file is written in."""
-    name = SUFFIXES.get(path.suffix)
+    name = "page" if path.parent == PAGE and path.suffix == ".js" else SUFFIXES.get(path.suffix)
     if not path.suffix:
         with path.open(errors="replace") as file:
             if script := SHEBANG.match(file.readline(100)):
@@ -87,13 +92,13 @@ def findings(paths: list[Path]) -> list[str]:
 def is_about(line: str, wanted: set[str]) -> bool:
     """Whether a line is about one of the files, rather than about an old header that one of them includes."""
     location = LOCATION.match(line)
-    return not location or location[1] in wanted
+    return not location or location[1] in wanted or not location[1].endswith((".c", ".h", ".def"))
 
 
 def run(command: Command) -> list[str]:
     """The findings, or why the linter itself failed."""
-    words, source = command
-    cached = CACHE / digest(words, source) if source and source.is_relative_to(ROOT) else None
+    words, content = command
+    cached = CACHE / digest(words, content()) if content else None
     if cached and cached.exists():
         return cached.read_text().splitlines()
     ended = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
@@ -108,16 +113,29 @@ def run(command: Command) -> list[str]:
     return located
 
 
-def digest(words: list[str], source: Path) -> str:
-    """Changes with whatever the findings depend on."""
-    rules = (ROOT / ".clang-tidy").read_bytes()
-    return hashlib.sha256(repr(words).encode() + rules + preprocessed(source)).hexdigest()
+def digest(words: list[str], content: bytes) -> str:
+    """Changes with whatever the findings depend on, but not with the place of the checkout."""
+    everything = repr(words).encode() + program_digest(words[0]) + content
+    return hashlib.sha256(everything.replace(bytes(ROOT), b"")).hexdigest()
 
 
 @cache
-def preprocessed(source: Path) -> bytes:
-    words = [*compiler(source), "-E", "-C", str(source)]  # -C: a comment may silence a finding
-    return subprocess.run(words, capture_output=True, check=False).stdout
+def program_digest(name: str) -> bytes:
+    return hashlib.sha256(Path(shutil.which(name) or name).read_bytes()).digest()
+
+
+@cache
+def source_content(source: Path) -> bytes:
+    """The hash of a C source with all that it includes. Comments count, since one may silence a finding, and so do
+    macros that are not used."""
+    words = [*compiler(source), "-E", "-C", "-dD", "-fno-working-directory", str(source)]
+    preprocessed = subprocess.run(words, capture_output=True, check=False).stdout.replace(bytes(ROOT), b"")
+    return hashlib.sha256((ROOT / ".clang-tidy").read_bytes() + source.read_bytes() + preprocessed).digest()
+
+
+def page_content() -> bytes:
+    paths = sorted([*PAGE.glob("*.js"), *(ROOT / "tests" / "page").iterdir()])
+    return b"\0".join(bytes(path) + b"\0" + path.read_bytes() for path in paths if path.is_file())
 
 
 def compiler(source: Path) -> list[str]:
@@ -150,12 +168,18 @@ def by_folder(words: list[str], files: list[Path]) -> Iterator[Command]:
 
 def by_source(words: list[str], files: list[Path]) -> Iterator[Command]:
     for source in sources_of(files):
-        yield Command([*words, shown(source)], source)
+        yield Command([*words, shown(source)], partial(source_content, source))
 
 
 def by_compiler(words: list[str], files: list[Path]) -> Iterator[Command]:
     for source in sources_of(files):
-        yield Command([*compiler(source), *words, shown(source)], source)
+        yield Command([*compiler(source), *words, shown(source)], partial(source_content, source))
+
+
+def whole_page(words: list[str], files: list[Path]) -> Iterator[Command]:
+    """Its modules import each other."""
+    if files:
+        yield Command(words, page_content)
 
 
 def sources_of(files: list[Path]) -> list[Path]:
@@ -198,6 +222,7 @@ CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], li
     ("typed Python", by_folder, [
         "mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--follow-imports=silent",
         "--disable-error-code=import", "--scripts-are-modules", f"--cache-dir={CACHE}/mypy"]),
+    ("page", whole_page, [f"{ROOT}/tools/lint_page.sh"]),
     ("YAML", at_once, ["yamllint", "--format=parsable", "-d", "{extends: relaxed, rules: {line-length: disable}}"]),
 ]
 

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""New files are clean, and every linter of tools/lint.py finds a fault that is its own."""
+"""Every linter of tools/lint.py finds a fault that is its own, and its cache hides none."""
+import json
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +12,8 @@ LINT = Path(__file__).resolve().parents[2] / "tools" / "lint.py"
 sys.path.insert(0, str(LINT.parent))
 
 import lint as linters  # noqa: E402
+
+pytestmark = pytest.mark.part("packages")  # tests of a tool, not of the product
 
 LICENCE = "/* SPDX-License-Identifier: Apache-2.0 */\n"
 GOOD = {
@@ -41,8 +45,8 @@ int same(int n)
 }
 
 
-def lint(*files):
-    ended = subprocess.run([sys.executable, LINT, *files], capture_output=True, text=True, check=False)
+def lint(*files, program=LINT):
+    ended = subprocess.run([sys.executable, program, *files], capture_output=True, text=True, check=False)
     return ended.returncode, ended.stdout + ended.stderr
 
 
@@ -50,12 +54,6 @@ def written(folder, files):
     for name, text in files.items():
         (folder / name).write_text(text)
     return [folder / name for name in files]
-
-
-@pytest.mark.timeout(1800)  # ten minutes of CPU without the cache, beside the other tests
-def test_new_files_are_clean():
-    status, output = lint()
-    assert status == 0, f"./run lint\n{output}"
 
 
 def test_good_files__no_findings_even_if_they_include_a_bad_header(tmp_path):
@@ -84,6 +82,43 @@ def bad(tmp_path_factory):
 ])
 def test_a_bad_file__the_finding_of_each_linter(bad, place, rule):
     assert any(line.startswith(place) and rule in line for line in bad), "\n".join(bad)
+
+
+def checkout(folder, *copied):
+    """A checkout with the linter, the good and bad files, and these parts of ours. Returns its linter."""
+    (folder / "tools").mkdir(parents=True)
+    (folder / "build" / "release").mkdir(parents=True)
+    for name in ".clang-format", ".clang-tidy", ".gitignore", "tools/lint.py", "tools/lint_old.txt", *copied:
+        (shutil.copytree if (linters.ROOT / name).is_dir() else shutil.copy)(linters.ROOT / name, folder / name)
+    written(folder, {**GOOD, **BAD})
+    command = {"directory": str(folder), "file": f"{folder}/good.c", "command": f"cc -I{folder} -o good.o -c good.c"}
+    (folder / "build" / "release" / "compile_commands.json").write_text(json.dumps([command]))
+    return folder / "tools" / "lint.py"
+
+
+def test_the_cache__serves_another_checkout_until_an_included_file_differs(tmp_path, monkeypatch):
+    def entries():
+        return {path: path.stat().st_mtime_ns for path in (tmp_path / "cache" / "millrace" / "lint").iterdir()}
+
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    first, second = tmp_path / "first", tmp_path / "second"
+    assert lint(first / "good.c", program=checkout(first)) == (0, "no findings\n")
+    before, program = entries(), checkout(second)
+    assert lint(second / "good.c", program=program) == (0, "no findings\n")
+    assert entries() == before != {}
+    (second / "good.h").write_text(LICENCE)
+    status, output = lint(second / "good.c", program=program)
+    assert status == 1 and "good.c:5:" in output and "-Wmissing-prototypes" in output
+
+
+@pytest.mark.skipif(not shutil.which("npm"), reason="npm is not installed")
+def test_a_bad_script_of_the_page__the_finding_of_each_checker(tmp_path):
+    program = checkout(tmp_path, "tools/lint_page.sh", "api/page", "tests/page")
+    (tmp_path / "api" / "page" / "bad.js").write_text("export var  n = (1).length;\n")
+    status, output = lint(tmp_path / "api" / "page" / "bad.js", program=program)
+    assert status == 1
+    for finding in "TS2339", "no-var", "[warn] page/bad.js":
+        assert finding in output, output
 
 
 def test_an_old_file_that_was_moved__the_list_is_wrong(tmp_path, monkeypatch, capsys):
