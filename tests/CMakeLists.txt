@@ -1,5 +1,5 @@
 # The tests in C: a program per file, known to ctest. Those in Python are found
-# by pytest; tools/run_tests.py runs both.
+# by pytest; tools/suite runs both.
 foreach(folder IN ITEMS unit fuzz behave chaos)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})

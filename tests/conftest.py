@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixtures of the system tests, and the logs of a test that failed.
 
-    servers          shared by the tests of a process, empty at the start of each
+    servers          shared by the tests of a process, empty at the start of each;
+                     the queues of an earlier test may still be declared
+    bare_servers     the same without any queue
     private_servers  for a test that breaks servers and wants nobody to notice
     fleet            a Fleet on `servers`, with nothing running yet
     make_fleet       makes a Fleet on other servers, or with other settings
@@ -26,6 +28,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from harness import Fleet, Servers  # noqa: E402
 import cpu_times  # noqa: E402
+import selection  # noqa: E402
 
 LOG_LINES = 60  # of each process, the last ones
 
@@ -35,23 +38,9 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
-def pytest_configure(config):
-    config.pluginmanager.register(cpu_times)
-
-
-def pytest_addoption(parser):
-    parser.addoption("--only", default="", help="only tests whose file or name contains this")
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config, items):
-    """Tests that share something made once per file stay in one process; all others go to whichever is free."""
-    config.hook.pytest_deselected(items=[item for item in items if config.getoption("only") not in item.nodeid])
-    items[:] = [item for item in items if config.getoption("only") in item.nodeid]
-    for item in items:
-        scopes = {fixture.scope for fixtures in item._fixtureinfo.name2fixturedefs.values() for fixture in fixtures}
-        if "module" in scopes:
-            item.add_marker(pytest.mark.xdist_group(item.path.stem))
+def pytest_addoption(pluginmanager):
+    for plugin in cpu_times, selection:
+        pluginmanager.register(plugin)
 
 
 @pytest.fixture(scope="session")
@@ -63,6 +52,12 @@ def _shared_servers():
 
 @pytest.fixture
 def servers(_shared_servers):
+    _shared_servers.reset()
+    return _shared_servers
+
+
+@pytest.fixture
+def bare_servers(_shared_servers):
     _shared_servers.clear()
     return _shared_servers
 
@@ -103,7 +98,7 @@ def make_fleet(tmp_path, request):
 @pytest.fixture(scope="module")
 def standing_servers(_shared_servers):
     """For tests that leave each other in peace: emptied once for the file. None of its tests may take `servers`."""
-    _shared_servers.clear()
+    _shared_servers.reset()
     return _shared_servers
 
 

@@ -62,7 +62,8 @@ def patience():
 
 def eventually(condition, deadline=10.0, every=0.02, what=None):
     """Returns the first true answer of condition(), asked again until deadline seconds of a quiet machine are over.
-    An exception that is not an AssertionError or a requests error goes through."""
+    An exception that is not an AssertionError or a requests error goes through. A long wait asks less often, since
+    50 requests a second cost a tenth of a core."""
     start = time.monotonic()
     answer = None
     while True:
@@ -74,7 +75,7 @@ def eventually(condition, deadline=10.0, every=0.02, what=None):
             answer = error
         if time.monotonic() > start + deadline * patience():
             raise AssertionError(f"not within {deadline} s: {what or condition}; last answer: {answer!r}")
-        time.sleep(every)
+        time.sleep(max(every, min(0.2, (time.monotonic() - start) / 20)))
 
 
 def thread_states(pid):
@@ -173,6 +174,16 @@ class Broker(Server):
     def __init__(self, rabbitmq):
         super().__init__(rabbitmq.node, rabbitmq.is_ready)
         self._is_settled = rabbitmq.is_settled
+        self.quorum_folders = rabbitmq.quorum_folders
+        self.is_disturbed = False  # a test did more to it than gateways and workers do
+
+    def start(self):
+        self.is_disturbed = True
+        super().start()
+
+    def sigstop(self):
+        self.is_disturbed = True
+        super().sigstop()
 
     def tool(self, name):
         """The path of a program that came with this RabbitMQ, to be run in the environment of .program."""
@@ -224,6 +235,7 @@ class Servers:
 
     def amqp(self):
         """A new pika connection; the caller closes it."""
+        self.rabbitmq.is_disturbed = True
         return pika.BlockingConnection(pika.URLParameters(self.amqp_url))
 
     def store(self):
@@ -232,6 +244,21 @@ class Servers:
 
     def clear(self):
         """As new for the next test: no queue, no exchange, no key of ours. Starts what a test left dead."""
+        self._revive()
+        self.store().flushall()
+        self._clear_broker()
+
+    def reset(self):
+        """As clear(), but the usual queues stay if the last test only used them. To delete and declare them costs
+        0.7 CPU seconds, more than most tests."""
+        self._revive()
+        if self.rabbitmq.is_disturbed or len(self.rabbitmq.quorum_folders()) != len([*queues(), TRIAL]):
+            self.clear()
+        else:
+            self.empty()
+        self.rabbitmq.is_disturbed = False
+
+    def _revive(self):
         for server in (self.epmd, self.rabbitmq, self.redis):
             if server.is_alive():
                 server.sigcont()
@@ -239,8 +266,6 @@ class Servers:
                 server.start()
         self.redis.wait_ready()
         self.rabbitmq.wait_ready()
-        self.store().flushall()
-        self._clear_broker()
 
     def empty(self, is_used=False):
         """As clear(), but the queues stay: making them again costs more than most tests. For programs that have ended, or,
@@ -291,16 +316,17 @@ def clear_broker(servers):
     time: deleting it at once is one of the ways to break it, and nothing would notice."""
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in queues() + ["millrace.sample", "trial"] + lanes():
+    for queue in queues() + ["millrace.sample", TRIAL] + lanes():
         channel.queue_delete(queue)  # deleting what does not exist is no error
     for exchange in ["millrace.dead"] + DELAYS:
         channel.exchange_delete(exchange)
-    channel.queue_declare("trial", durable=True, arguments={
+    channel.queue_declare(TRIAL, durable=True, arguments={
         "x-queue-type": "quorum", "x-overflow": "reject-publish",
         "x-dead-letter-exchange": "", "x-dead-letter-strategy": "at-least-once"})
     connection.close()
 
 
+TRIAL = "trial"
 DELAYS = [f"millrace.delay.{2 ** k}" for k in range(10)]
 ROOM = [f"millrace.due.{2 ** k}" for k in range(10)] + ["millrace.due"]
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]

@@ -22,28 +22,48 @@ jobs:
     container:
       image: debian:12
       options: --privileged # the tests of pages and packages make hosts of their own
-    timeout-minutes: 40
+    timeout-minutes: 60
     steps:
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # tests/compat builds older versions
           persist-credentials: false
-      - run: ./run test
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none # on PATH is enough: the tests take the newest servers, kubectl and Terraform from conda-forge
+      - run: .ci/run
       - run: ./run demo
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        if: always()
+        with:
+          name: test-times
+          path: build/results
 
-  # With the long forms, on the newest servers, and under the sanitizers.
-  everything:
+  # The parts that .ci/run leaves out.
+  part:
     if: github.event_name != 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [servers, sanitizers, systems, long]
     runs-on: ubuntu-24.04
     container:
       image: debian:12
       options: --privileged # the tests of pages and packages make hosts of their own
-    timeout-minutes: 240
+    timeout-minutes: 45
     steps:
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # tests/compat builds older versions
           persist-credentials: false
-      - run: ./run test --all
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none # on PATH is enough: the tests take the newest servers, kubectl and Terraform from conda-forge
+      - run: ./run test --part ${{ matrix.part }}
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        if: always()
+        with:
+          name: test-times-${{ matrix.part }}
+          path: build/results

@@ -7,7 +7,7 @@ import socket
 import numpy
 import pytest
 
-from harness import LONG, eventually, refused
+from harness import eventually, refused
 
 LIMIT = 262144
 HASH_MAX = 16 << 20
@@ -387,7 +387,7 @@ def test_clients_cannot_take_the_descriptors_that_the_servers_need(private_serve
     eventually(lambda: fleet.call("GET", "/readyz").status_code == 200, deadline=20)
 
 
-@pytest.mark.skipif(not LONG, reason="takes half a minute; runs with --all")
+@pytest.mark.part("long")
 def test_a_client_that_dribbles_is_cut_off(standing_servers, make_fleet):
     import time
 

@@ -15,7 +15,7 @@ import numpy
 import pytest
 import requests
 
-from harness import LONG, refused
+from harness import refused
 
 DATA = b"one line of a file\n" * 50
 OCTETS = {"Content-Type": "application/octet-stream"}
@@ -207,7 +207,7 @@ def test_a_target_may_be_a_whole_url(fleet):
         assert ask(connection, "http://other.example/stats").startswith("HTTP/1.1 403")
 
 
-@pytest.mark.skipif(not LONG, reason="takes 70 s; runs with --all")
+@pytest.mark.part("long")
 def test_times_fit_proxies_that_give_up_after_a_minute(fleet):
     """Waits end before it, idle connections after it."""
     took = []

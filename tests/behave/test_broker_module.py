@@ -102,6 +102,12 @@ class Driver:
 
 
 @pytest.fixture
+def servers(bare_servers):
+    """The module under test declares the queues."""
+    return bare_servers
+
+
+@pytest.fixture
 def make_driver(tmp_path):
     drivers = []
 

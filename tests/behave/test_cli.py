@@ -29,7 +29,7 @@ KEY = "correct-horse-battery"
 @pytest.fixture(scope="module")
 def fleet(_shared_servers, tmp_path_factory):
     """One for all tests of this file: none of them breaks it."""
-    _shared_servers.clear()
+    _shared_servers.reset()
     folder = tmp_path_factory.mktemp("fleet")
     fleet = Fleet(_shared_servers, folder)
     keys = folder / "keys"

@@ -107,8 +107,8 @@ def test_looking_changes_neither_order_nor_count(fleet, channel):
 
 
 @pytest.mark.parametrize("queue_type", ["quorum", "classic"])
-def test_hundreds_keep_their_order_whatever_is_looked_at_or_taken_out(make_fleet, servers, channel, queue_type):
-    fleet = make_fleet(servers, MILLRACE_QUEUE_TYPE=queue_type)
+def test_hundreds_keep_their_order_whatever_is_looked_at_or_taken_out(make_fleet, bare_servers, channel, queue_type):
+    fleet = make_fleet(bare_servers, MILLRACE_QUEUE_TYPE=queue_type)
     fleet.start_gateway()
     sent = [send(channel, QUEUE, b"x") for _ in range(1100)]
     eventually(lambda: dead(fleet)["count"] == 1100)

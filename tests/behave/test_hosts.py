@@ -18,6 +18,8 @@ import host
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 from lacking import LANDLOCK
 
+pytestmark = pytest.mark.part("packages")
+
 ADDRESS = "192.0.2.1"
 INVENTORY = """\
 [servers]

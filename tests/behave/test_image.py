@@ -128,12 +128,13 @@ def test_what_is_thin_may_be_made_much_smaller(image, format, side):
         assert image(body, "thumbnail:1").size == (1, 1)
 
 
-@pytest.mark.parametrize("source", FORMATS)
+def with_modes(formats, but):
+    return [(format, mode) for format in formats for mode in ("L", "RGB", "RGBA") if (format, mode) != but]
+
+
+@pytest.mark.parametrize("source, mode", with_modes(FORMATS, but=("JPEG", "RGBA")))  # JPEG has no transparency
 @pytest.mark.parametrize("target", FORMATS)
-@pytest.mark.parametrize("mode", ["L", "RGB", "RGBA"])
 def test_every_format_becomes_every_other(image, source, target, mode):
-    if source == "JPEG" and mode == "RGBA":
-        pytest.skip("JPEG has no transparency")
     before = draw(mode=mode)
     out = image(save(before, source), f"convert:{target.lower()}")
     assert out.format == target
@@ -143,11 +144,8 @@ def test_every_format_becomes_every_other(image, source, target, mode):
     assert distance(out.convert(want.mode), want) < (4 if target in ("JPEG", "WEBP") else 1)
 
 
-@pytest.mark.parametrize("format", LOSSLESS)
-@pytest.mark.parametrize("mode", ["L", "RGB", "RGBA"])
+@pytest.mark.parametrize("format, mode", with_modes(LOSSLESS, but=("WEBP", "L")))  # WebP has no gray
 def test_turns_flips_and_crops_keep_each_pixel(image, format, mode):
-    if format == "WEBP" and mode == "L":
-        pytest.skip("WebP has no gray")
     before = draw(97, 51, mode, noise=20)
     for ops, want in [("rotate:90", before.transpose(Image.ROTATE_270)), ("rotate:180", before.transpose(Image.ROTATE_180)),
                       ("rotate:270", before.transpose(Image.ROTATE_90)), ("rotate:-90", before.transpose(Image.ROTATE_90)),

@@ -17,7 +17,7 @@ import psutil
 import pytest
 import requests
 
-from harness import LONG, REPOSITORY, eventually
+from harness import REPOSITORY, eventually
 from local import Local, environment
 
 LOADTEST = os.path.join(REPOSITORY, "loadtest")
@@ -55,7 +55,7 @@ def elastic(tmp_path):
 
 @pytest.mark.parametrize("length", [
     pytest.param(12, id="short"),
-    pytest.param(60, id="minute", marks=pytest.mark.skipif(not LONG, reason="only under ./run test --all")),
+    pytest.param(60, id="minute", marks=pytest.mark.part("long")),
 ])
 def test_load__a_burst_is_served_whole_by_workers_that_come_and_go(elastic, tmp_path, length):
     expected = BURST_PER_MINUTE * length // 60

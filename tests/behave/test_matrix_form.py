@@ -53,6 +53,7 @@ def refusal(probe, *parts, **options):
     return detail
 
 
+@pytest.mark.long_form
 def test_numpys_files_come_back_in_every_version_type_and_order(probe):
     dice = random.Random(20261121)
     places = set()
@@ -218,6 +219,7 @@ def test_large_files_pass_as_they_are(probe):
     assert same(taken.operands()[0], a) and same(taken.operands()[1], b)
 
 
+@pytest.mark.long_form
 def test_what_is_taken_of_mutated_files_numpy_reads_alike(probe):
     """NumPy takes more; what is taken here must be what NumPy sees."""
     dice = random.Random(8)

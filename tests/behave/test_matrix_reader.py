@@ -217,12 +217,14 @@ def test_documents_as_windows_saves_them(probe, encoding):
     assert [operand.tolist() for operand in taken.operands()] == [[[1, 2.5]], [[3], [4]]]
 
 
+@pytest.mark.long_form
 def test_documents_at_random_read_as_python_reads_them(probe):
     dice = random.Random(20261120)
     for _ in range(ROUNDS):
         assert expect_like_python(probe, write_document(dice))
 
 
+@pytest.mark.long_form
 def test_mutated_documents_end_as_in_python(probe):
     dice = random.Random(7)
     taken = 0
@@ -231,6 +233,7 @@ def test_mutated_documents_end_as_in_python(probe):
     assert taken > ROUNDS // 10  # some mutations do no harm
 
 
+@pytest.mark.long_form
 def test_numbers_beyond_memory_go_into_blobs(probe):
     """A limit of a few numbers: what is spilled is the same, and so is what stays."""
     dice = random.Random(11)
@@ -245,6 +248,7 @@ def test_numbers_beyond_memory_go_into_blobs(probe):
     assert len(places) == 2
 
 
+@pytest.mark.long_form
 def test_operands_that_are_objects_read_as_python_reads_them(probe):
     dice = random.Random(12)
     places = set()

@@ -18,6 +18,8 @@ sys.path.insert(0, os.path.join(REPOSITORY, "loadtest"))
 from peers import table  # noqa: E402
 from peers.stack import CeleryRig  # noqa: E402
 
+pytestmark = pytest.mark.part("packages")  # they test the benchmarks' peers, not the product
+
 MODULES = "celery", "fastapi", "gunicorn", "msgpack", "redis", "ujson", "uvicorn"
 
 

@@ -3,8 +3,8 @@
 from test_states import QUICK
 
 
-def test_classic_queues_carry_the_same_life(make_fleet, servers):
-    fleet = make_fleet(servers, MILLRACE_QUEUE_TYPE="classic", **QUICK)
+def test_classic_queues_carry_the_same_life(make_fleet, bare_servers):
+    fleet = make_fleet(bare_servers, MILLRACE_QUEUE_TYPE="classic", **QUICK)
     fleet.start_gateway()
     fleet.start_worker()
     assert fleet.wait_end(fleet.submit_hash(b"x", 3))["state"] == "completed"

@@ -132,6 +132,7 @@ def dress(dice, array):
     return (text.getvalue() + end * dice.randrange(3)).encode(dice.choice(["utf-8", "utf-8-sig", "cp1252", "utf-16"]))
 
 
+@pytest.mark.long_form
 def test_random_tables_come_back_in_memory_and_in_blobs(probe):
     dice = random.Random(20261222)
     for _ in range(ROUNDS):
@@ -146,6 +147,7 @@ def test_random_tables_come_back_in_memory_and_in_blobs(probe):
         assert taken.places() == (("blob", "blob") if 8 * (m * k + k * n) > limit else ("body", "body"))
 
 
+@pytest.mark.long_form
 def test_any_bytes_have_one_end_however_they_are_cut(probe):
     """The probe ends when two ways of cutting differ."""
     dice = random.Random(20261223)

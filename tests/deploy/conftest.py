@@ -11,12 +11,25 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import network  # noqa: E402
 from manifests import ROOT, rendered  # noqa: E402
 
 
 @pytest.fixture
 def cluster(request):
     return rendered(request.param)
+
+
+@pytest.fixture(scope="module")
+def loopback_only(tmp_path_factory):
+    """Runs the tests of a file in an empty network namespace, so that a cloud's client cannot reach the cloud."""
+    reason = network.why_not_here()
+    if reason:
+        pytest.skip(f"network namespaces cannot be made: {reason}")
+    machine = network.Machine("offline", "127.0.0.1", tmp_path_factory.mktemp("network"))
+    with network.inside(machine):
+        yield
+    machine.holder.kill()
 
 
 @pytest.fixture(scope="session")

@@ -14,6 +14,8 @@ from manifests import ROOT, rendered
 
 AWS = ROOT / "deploy" / "aws"
 
+pytestmark = pytest.mark.usefixtures("loopback_only")
+
 
 @pytest.fixture(scope="module")
 def root(tmp_path_factory):

@@ -11,7 +11,7 @@ import subprocess
 import pytest
 import yaml
 
-from harness import LONG, eventually
+from harness import eventually
 from local import Local
 from manifests import ROOT
 
@@ -20,7 +20,7 @@ SCRIPTS = [ROOT / "deploy" / "first-job", *sorted((ROOT / "deploy" / "ci").iterd
 SCHEMAS = pathlib.Path(os.environ.get("MILLRACE_SCHEMAS", ROOT.parent / "shared" / "schemas"))
 ACTIONLINT = "actionlint@2.0.6"
 NEWER_THAN_IT = re.compile(r'^(label "ubuntu-24\.04" is unknown|undefined variable "vars")')
-CALLS = re.compile(r"^(\./run (test( --all)?|demo)|deploy/ci/[a-z-]+( \S+)*"
+CALLS = re.compile(r"^(\.ci/run|\./run (test --part \$\{\{ matrix\.part \}\}|demo)|deploy/ci/[a-z-]+( \S+)*"
                    r"|kind create cluster --wait 180s --image kindest/node:v1\.\d+\.\d+@sha256:[0-9a-f]{64}"
                    r"|apt-get update && apt-get install -y git)$")  # git: the checkout needs it for the history
 
@@ -120,7 +120,7 @@ def test_the_first_job_is_computed_from_nothing(fleet):
     assert json.loads(ended.stdout) == {"C": [[19, 22], [43, 50]]}
 
 
-@pytest.mark.skipif(not LONG, reason="./run bench installs what benchmarks want: with --all")
+@pytest.mark.part("long")  # ./run bench installs the packages of the benchmarks
 def test_a_burst_finds_workers_come_and_go_and_nothing_lost(fleet, tmp_path):
     eventually(lambda: not fleet.workers(), deadline=60, what="no workers left")
     ended = run("ci/burst", fleet.url, str(tmp_path), "--seconds", "6", "--rate", "120")

@@ -19,10 +19,10 @@ import pytest
 import yaml
 
 import terraform
-from harness import LONG, free_port
+from harness import free_port
 from manifests import ROOT
 
-pytestmark = pytest.mark.skipif(not LONG, reason="minutes with an imitation of AWS: with --all")
+pytestmark = [pytest.mark.part("systems"), pytest.mark.usefixtures("loopback_only")]
 
 USER_DATA_MAX = 16384  # bytes, before base64
 
@@ -82,7 +82,7 @@ class Cloud:
 
 
 @pytest.fixture(scope="module")
-def cloud(tmp_path_factory):
+def cloud(loopback_only, tmp_path_factory):
     if not shutil.which("moto_server"):
         pytest.skip("moto_server is not installed")
     made = Cloud(tmp_path_factory.mktemp("cloud"))

@@ -6,6 +6,8 @@ import pytest
 
 import terraform
 
+pytestmark = pytest.mark.usefixtures("loopback_only")
+
 
 @pytest.fixture(scope="module")
 def root(tmp_path_factory):

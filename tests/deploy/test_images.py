@@ -14,7 +14,7 @@ import pytest
 import requests
 
 from checkout import clone
-from harness import LONG, REPOSITORY, eventually, free_port
+from harness import REPOSITORY, eventually, free_port
 from plain import mirror
 
 DOCKER = Path(REPOSITORY, "docker")
@@ -45,8 +45,6 @@ class Buildah:
 
 @pytest.fixture(scope="module")
 def buildah(tmp_path_factory):
-    if not LONG:
-        pytest.skip("takes ten minutes; runs with --all")
     if not shutil.which("buildah") or not shutil.which("debootstrap"):
         pytest.skip("needs buildah and debootstrap")
     folder = tmp_path_factory.mktemp("images")
@@ -83,6 +81,7 @@ def size(root):
 
 
 @pytest.mark.parametrize("image", IMAGES)
+@pytest.mark.part("systems")
 def test_an_image_adds_no_more_to_its_base_than_promised(buildah, image):
     _, base = buildah.mounted(BASE)
     container, root = buildah.mounted(image)
@@ -113,6 +112,7 @@ class Container:
             self.process.kill()
 
 
+@pytest.mark.part("systems")
 def test_the_images_run_a_job(buildah, servers, tmp_path):
     blobs = tmp_path / "blobs"
     blobs.mkdir()
@@ -141,6 +141,7 @@ def test_the_images_run_a_job(buildah, servers, tmp_path):
 
 
 @pytest.mark.parametrize("image", IMAGES)
+@pytest.mark.part("systems")
 def test_each_library_of_an_image_is_there(buildah, image):
     container, root = buildah.mounted(image)
     for program in sorted(root.glob("usr/bin/millrace-*")):

@@ -44,7 +44,12 @@ def world(tmp_path_factory):
     made.close()
 
 
-@pytest.mark.parametrize("name", RUNNING)
+def with_marks(name):
+    has_long_block = "<!-- not run in short tests:" in (ROOT / name).read_text(encoding="utf-8")
+    return pytest.param(name, marks=[pytest.mark.long_form] if has_long_block else [])
+
+
+@pytest.mark.parametrize("name", map(with_marks, RUNNING))
 def test_page__does_what_it_shows(name, world):
     shown = to_run(name)
     ran = world.run(name.replace("/", "-"), shown, with_fleet=name != "README.md")

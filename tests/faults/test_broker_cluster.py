@@ -3,9 +3,9 @@
 import pytest
 
 from cluster import start_cluster, stop_cluster
-from harness import LONG, eventually
+from harness import eventually
 
-pytestmark = pytest.mark.skipif(not LONG, reason="three brokers: with --all")
+pytestmark = pytest.mark.part("long")
 
 
 @pytest.fixture

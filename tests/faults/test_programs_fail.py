@@ -208,6 +208,7 @@ def test_gateway_ends_in_order_on_sigterm(fleet):
 # ---- everything at once ------------------------------------------------------------------------
 
 
+@pytest.mark.long_form
 def test_two_thousand_jobs_over_four_workers_that_are_killed_at_random(servers, make_fleet):
     """At the end accepted = completed, each result right, none handed out twice."""
     fleet = make_fleet(servers, MILLRACE_LOSSES_MAX=1000)

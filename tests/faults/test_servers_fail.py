@@ -373,6 +373,7 @@ class Load(threading.Thread):
 
 
 @pytest.mark.parametrize("victim", ["rabbitmq", "redis"])
+@pytest.mark.long_form
 def test_a_server_killed_and_restarted_under_load_loses_nothing(servers, make_fleet, victim):
     fleet = make_fleet(servers, **HURRY)
     fleet.start_gateway()

@@ -113,14 +113,23 @@ class RabbitMQ:
         declaration (seen with 3.10). A node killed before comes back with a
         queue that has no leader, for ever, and without its messages.
         """
-        data = os.path.join(self.node.env["RABBITMQ_MNESIA_BASE"], self.node.env["RABBITMQ_NODENAME"], "quorum",
-                            self.node.env["RABBITMQ_NODENAME"])
         try:
-            with open(os.path.join(data, "names.dets"), "rb") as file:
+            with open(os.path.join(self._quorum_data(), "names.dets"), "rb") as file:
                 names = file.read()
-            return all(entry.name.encode() in names for entry in os.scandir(data) if entry.is_dir())
+            return all(name.encode() in names for name in self.quorum_folders())
         except FileNotFoundError:
             return True  # no quorum queue yet
+
+    def quorum_folders(self):
+        """The names of the folders in its data, one for each quorum queue."""
+        try:
+            return [entry.name for entry in os.scandir(self._quorum_data()) if entry.is_dir()]
+        except FileNotFoundError:
+            return []
+
+    def _quorum_data(self):
+        node = self.node.env["RABBITMQ_NODENAME"]
+        return os.path.join(self.node.env["RABBITMQ_MNESIA_BASE"], node, "quorum", node)
 
 
 def _needed_plugins(server, links):

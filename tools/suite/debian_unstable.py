@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The servers of Debian's unstable suite, for ./run test --all.
+"""The servers of Debian's unstable suite, for machines without micromamba.
 
 apt fetches them with lists and a cache of its own, and nothing is installed:
-the packages are unpacked below build/servers, together with the C library and
-all else that they need. What comes out are folders of programs, to be named in
-MILLRACE_TEST_SERVERS (tests/harness.py).
+the packages are unpacked into a folder, together with the C library and all
+else that they need.
 """
 
 import glob
 import os
 import shlex
 import shutil
-import subprocess
+
+from suite.download import call
 
 SUITE = "sid"
 MIRROR = "http://deb.debian.org/debian"
@@ -30,22 +30,18 @@ APT::Sandbox::User "";
 """
 
 
-class Unavailable(Exception):
-    """There are no such servers here; says why, in a line."""
-
-
-def fetch(folder: str) -> dict[str, str]:
-    """Returns {names with versions: folder of programs}, made anew."""
+def fetch(folder: str) -> dict[str, tuple[str, str]]:
+    """For each store: its version and RabbitMQ's, and a new folder with their programs. Raises Unavailable."""
     packages = _download(os.path.join(folder, "apt"))
     root = os.path.join(folder, "root")
     shutil.rmtree(root, ignore_errors=True)
     for package in packages:
-        _call(["dpkg-deb", "--extract", package, root])
+        call(["dpkg-deb", "--extract", package, root])
     system = System(root)
     made = {}
     for store in STORES:
         names = ", ".join(f"{name} {_version(name, packages)}" for name in (BROKER, store))
-        made[names] = system.programs(os.path.join(folder, store), store)
+        made[store] = names, system.programs(os.path.join(folder, store), store)
     return made
 
 
@@ -58,9 +54,9 @@ def _download(folder: str) -> list[str]:
     _write(sources, f"Types: deb\nURIs: {MIRROR}\nSuites: {SUITE}\nComponents: main\nSigned-By: {KEYS}\n")
     _write(config, APT_CONFIG.format(folder=folder, sources=sources, status=status))
     env = {**os.environ, "APT_CONFIG": config, "LC_ALL": "C"}
-    _call(["apt-get", "update", "-qq", "--error-on=any"], env)
-    _call(["apt-get", "autoclean", "-qq"], env)  # removes what is no longer the newest
-    _call(["apt-get", "install", "-qq", "--yes", "--no-install-recommends", "--download-only", BROKER, *STORES], env)
+    call(["apt-get", "update", "-qq", "--error-on=any"], env)
+    call(["apt-get", "autoclean", "-qq"], env)  # removes what is no longer the newest
+    call(["apt-get", "install", "-qq", "--yes", "--no-install-recommends", "--download-only", BROKER, *STORES], env)
     return sorted(glob.glob(os.path.join(folder, "cache/archives/*.deb")))
 
 
@@ -104,12 +100,6 @@ class System:
 def _script(path: str, *lines: str) -> None:
     _write(path, "\n".join(("#!/bin/sh", *lines, "")))
     os.chmod(path, 0o755)
-
-
-def _call(command: list[str], env: dict[str, str] | None = None) -> None:
-    done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise Unavailable(f"{command[0]} {command[1]}: {' '.join(done.stderr.split())}")
 
 
 def _write(path: str, text: str) -> None:

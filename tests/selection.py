@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A pytest plugin that chooses the tests of a run, and says which of them share a process.
+
+    @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
+    @pytest.mark.long_form    it also runs in the part `long`, where harness.LONG is true
+
+A test without a mark belongs to `product`, or to `packages` if it lies in tests/deploy.
+"""
+
+from pathlib import Path
+
+import pytest
+
+PARTS = ("product", "packages", "systems", "long")
+DEPLOY = Path(__file__).with_name("deploy")
+
+
+def pytest_addoption(parser):
+    parser.addoption("--only", default="", help="only tests whose file or name contains this")
+    parser.addoption("--part", action="append", choices=PARTS, help="only tests of this part; may be repeated")
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "part(name): the part of the suite that the test belongs to")
+    config.addinivalue_line("markers", "long_form: the test also runs in the part long")
+
+
+def parts_of(item):
+    mark = item.get_closest_marker("part")
+    part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
+    if part not in PARTS:
+        raise pytest.UsageError(f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
+    return {part, "long"} if item.get_closest_marker("long_form") else {part}
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config, items):
+    """Tests that share something made once per file stay in one process; all others go to whichever is free."""
+    parts, pattern = set(config.getoption("part") or PARTS), config.getoption("only")
+    chosen = {item: None for item in items if parts & parts_of(item) and pattern in item.nodeid}
+    config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
+    items[:] = chosen
+    for item in items:
+        scopes = {fixture.scope for fixtures in item._fixtureinfo.name2fixturedefs.values() for fixture in fixtures}
+        if "module" in scopes:
+            item.add_marker(pytest.mark.xdist_group(item.path.stem))

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Programs from conda-forge, installed by micromamba below build/conda. Nothing else on the machine changes, apart
+from micromamba's cache of downloads."""
+
+import json
+import shutil
+from functools import cache
+from pathlib import Path
+
+from suite.download import Unavailable, call
+
+HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
+# Programs that tests need and Debian 12 lacks or has in too old a version, and their packages.
+PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto"}
+
+
+def is_available() -> bool:
+    return shutil.which("micromamba") is not None
+
+
+@cache
+def install(package: str) -> Path:
+    """A new environment with the newest version of the package. Raises Unavailable."""
+    prefix = HOME / package
+    shutil.rmtree(prefix, ignore_errors=True)
+    call(["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels",
+          "--channel", "conda-forge", package])
+    return prefix
+
+
+def version(package: str) -> str:
+    records = (json.loads(path.read_text()) for path in (install(package) / "conda-meta").glob(f"{package}-*.json"))
+    return next(record["version"] for record in records if record["name"] == package)
+
+
+def provide(programs: tuple[str, ...]) -> list[str]:
+    """Folders to append to PATH for those programs that are not installed. A program that cannot be had is left out,
+    and its tests skip themselves with its name."""
+    folders = []
+    for program in programs:
+        if is_available() and not shutil.which(program):
+            try:
+                folders.append(str(install(PACKAGES[program]) / "bin"))
+            except Unavailable as reason:
+                print(f"no {program} from conda-forge: {reason}", flush=True)
+    return folders

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of the test suite. A part is a list of runs, and a run is one call of pytest, of ctest or of both."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Run:
+    marks: tuple[str, ...] = ("product",)  # the Python tests that are marked as these parts (tests/selection.py)
+    places: tuple[str, ...] = ("",)  # and lie in these files or folders of tests/
+    has_c_tests: bool = False
+    preset: str = "release"
+    newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
+    packages: tuple[str, ...] = ()  # sections of tools/packages.txt that it needs in addition
+    programs: tuple[str, ...] = ()  # taken from conda-forge unless they are installed (conda.py)
+
+
+def behave(*names: str) -> tuple[str, ...]:
+    return tuple(f"behave/test_{name}.py" for name in names)
+
+
+def on_newest_servers(places: tuple[str, ...]) -> list[Run]:
+    return [Run(places=places, newest_store=store) for store in ("redis-server", "valkey-server")]
+
+
+EACH_KIND = behave("each_kind")
+BROKER_AND_STORE = EACH_KIND + behave(
+    "queue_type", "broker_module", "dead", "protocol", "servers", "after", "bundles", "lanes", "waiting_room",
+    "store_acts", "store_audit", "store_blobs", "store_bundles", "store_groups", "store_lanes", "store_list",
+    "store_schedules", "store_scripts", "store_sets", "store_states")
+CLOUD_TOOLS = ("kubectl", "terraform")
+
+QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
+BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"))]
+PARTS = {
+    "product": [Run(has_c_tests=True)],
+    "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=CLOUD_TOOLS),
+                 *on_newest_servers(EACH_KIND)],
+    "servers": on_newest_servers(BROKER_AND_STORE),
+    # The other folders break servers, or start no program of ours.
+    "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan"),
+                   Run(places=(), has_c_tests=True, preset="tsan")],
+    "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server"))],
+    "long": [Run(marks=("long",), packages=("bench",), programs=CLOUD_TOOLS)],
+}

@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The skips that ./run test --strict accepts. Any other skip means that the machine lacks something, and fails."""
+
+from dataclasses import replace
+
+from suite.outcomes import Outcome
+
+# How the message of the skip begins, and why the test cannot run on every build server.
+ACCEPTED = {
+    "grafana is not installed": "neither Debian nor conda-forge has it",
+    "loki is not installed": "neither Debian nor conda-forge has it",
+    "alloy is not installed": "neither Debian nor conda-forge has it",
+    "terraform finds no provider": "the tests fetch no providers, and no package has a current one",
+    "no schemas:": "the schemas belong to other projects and are not in the repository",
+}
+
+
+def judged(outcome: Outcome) -> Outcome:
+    """The same outcome, or a failure in place of a skip that is not accepted."""
+    if outcome.verdict != "skipped" or outcome.reason.startswith(tuple(ACCEPTED)):
+        return outcome
+    reason = f"{outcome.reason} (a skip that tools/suite/skips.py does not list)"
+    return replace(outcome, verdict="failed", reason=reason)
