@@ -4,6 +4,7 @@
     cli         what `./run up`, `down` and `demo` understand
     supervisor  keeps the programs of one fleet alive, and takes them down
     scaler      how many workers there should be
+    keys        the gateway's copy of the user's key file, kept up to date
     servers     how a private RabbitMQ and Redis are started
     folder      the data folder: lock, ports and names that survive a restart
     process     one child process, from fork to the last signal

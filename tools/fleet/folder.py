@@ -4,6 +4,7 @@
     DIR/lock         held (flock) while a supervisor runs; the kernel lets go when it dies
     DIR/state.json   ports and names that a restart keeps, and the processes of now
     DIR/password     of the servers: other users of this machine reach them, too
+    DIR/gateway-keys follows MILLRACE_API_KEY_FILE, and adds the scaler's key
     DIR/rabbitmq/    queues, cookie, generated configuration
     DIR/redis/       the append-only file
     DIR/tls/         an authority and its certificate for the gateway, with --tls

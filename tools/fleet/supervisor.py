@@ -9,12 +9,9 @@ the second ends everything at once. Should the supervisor itself be killed, the
 kernel kills its children (process.py), and the next `up` looks after the rest.
 """
 
-import codecs
-import hashlib
 import http.client
 import json
 import os
-import secrets
 import select
 import signal
 import socket
@@ -25,6 +22,7 @@ import time
 from fleet import logs, process, senders
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
+from fleet.keys import KeyMirror
 from fleet.lines import short
 from fleet.pool import Keeper, Pool
 from fleet.process import Program
@@ -55,7 +53,7 @@ class Supervisor:
         self._signals = 0
         self._is_recorded = True  # who runs
         self._servers = []
-        self._key = None
+        self._keys = None  # a KeyMirror, if the gateway requires keys
         self._offered = {}  # settings that let this user send programs
         listen = os.environ.get("MILLRACE_LISTEN", "127.0.0.1")
         self._host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(listen, listen)
@@ -154,7 +152,8 @@ class Supervisor:
         self._offered = senders.settings(self._folder, self._options.port, os.environ)
         env.update(self._offered)
         if env.get("MILLRACE_API_KEY_FILE"):
-            env["MILLRACE_API_KEY_FILE"] = self._add_own_key(env["MILLRACE_API_KEY_FILE"])
+            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"))
+            env["MILLRACE_API_KEY_FILE"] = self._keys.path
         return env
 
     def _make_certificate(self):
@@ -165,21 +164,6 @@ class Supervisor:
             return Authority(self._folder.file("tls")).issue("gateway", ",".join(dict.fromkeys(names)))[:2]
         except subprocess.CalledProcessError as error:
             raise Refused(f"no certificate: {error.stderr.decode(errors='replace').strip()}") from None
-
-    def _add_own_key(self, path):
-        """The scaler reads /stats too: a copy of the user's keys, with one more made for this run."""
-        self._key = secrets.token_hex(32)
-        try:
-            with open(path, "rb") as file:
-                saved = file.read()
-        except OSError as error:
-            raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
-        form = "utf-16" if saved.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
-        keys = saved.decode(form, errors="replace")
-        copy = self._folder.file("keys")
-        with open(os.open(copy, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
-            file.write(f"{keys}\nlocal-scaler:{hashlib.sha256(self._key.encode()).hexdigest()}\n")
-        return copy
 
     def _is_ready(self):
         return all(worker.is_ready() for worker in self._pool.workers) and self._get("/readyz") is not None
@@ -224,6 +208,8 @@ class Supervisor:
         return self._keepers + (self._pool.workers if self._pool else [])
 
     def _step(self):
+        if self._keys:
+            self._keys.refresh(self._say)
         now = time.monotonic()
         changed = [keeper.step(now, self._say) for keeper in self._keepers]
         if self._pool:
@@ -247,7 +233,7 @@ class Supervisor:
         """The document at path, or None. No proxy, no patience: supervision must go on."""
         connection = self._connection()
         try:
-            headers = {"Authorization": f"Bearer {self._key}"} if self._key else {}
+            headers = {"Authorization": f"Bearer {self._keys.scaler_key}"} if self._keys else {}
             connection.request("GET", path, headers=headers)
             answer = connection.getresponse()
             body = answer.read()

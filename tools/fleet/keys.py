@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the gateway's copy of the user's key file up to date.
+
+The scaler needs a key for /stats, and the user's file is not ours to change. So the gateway reads a copy with one more
+line. That line comes last, so the line numbers in the gateway's messages are those of the user's file.
+"""
+
+import codecs
+import contextlib
+import hashlib
+import os
+import secrets
+from collections.abc import Callable
+
+from fleet.folder import Refused
+from fleet.senders import write_private
+
+
+class KeyMirror:
+    """The copy at `path` of the key file `source`, with a line for `scaler_key`."""
+
+    def __init__(self, source: str, path: str) -> None:
+        self.path = path
+        self.scaler_key = secrets.token_hex(32)
+        self._source = source.strip()  # as the daemons read their settings
+        self._copied: bytes | None = None
+        if os.path.realpath(self._source) == os.path.realpath(path):
+            raise Refused(f"MILLRACE_API_KEY_FILE: ./run up writes {path} itself; keep your keys in another file")
+        try:
+            self._copy()
+        except OSError as error:
+            raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
+
+    def refresh(self, say: Callable[[str], None]) -> None:
+        """Copies the file if it has changed. If that fails, removes the copy, so that the gateway logs it too."""
+        if os.path.exists(self._source) and not os.path.isfile(self._source):
+            return  # a pipe can be read only once
+        try:
+            self._copy()
+        except OSError as error:
+            if self._copied is not None:
+                say(f"MILLRACE_API_KEY_FILE: {error}; the previous keys stay valid")
+            self._copied = None
+            with contextlib.suppress(OSError):
+                os.unlink(self.path)
+
+    def _copy(self) -> None:
+        with open(self._source, "rb") as file:
+            saved = file.read()
+        if saved != self._copied:
+            digest = hashlib.sha256(self.scaler_key.encode()).hexdigest()
+            write_private(self.path, f"{_decode(saved)}\nlocal-scaler:{digest}:read\n")
+            self._copied = saved
+
+
+def _decode(saved: bytes) -> str:
+    """Detects the encoding by the rules of common/textfile.c."""
+    encoding = "utf-8"
+    if saved.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        encoding = "utf-16"
+    elif len(saved) >= 2 and saved[:2].count(0) == 1:
+        encoding = "utf-16-le" if saved[0] else "utf-16-be"
+    return saved.decode(encoding, errors="replace")
