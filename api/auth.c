@@ -19,12 +19,16 @@
 #define HEX_BYTES KEY_HASH_DIGITS
 #define DIGEST_BYTES 32
 #define MARK_BYTES KEY_MARK_BYTES
+#define POSTPONED_MAX 3 /* so that a file that is rewritten all the time is read, too */
 
 struct auth {
     int         count;
     struct key *keys; /* owned */
     const char *setting, *path;
-    struct stat seen; /* the file as it was last read; zero: it was none */
+    struct stat seen;      /* the file as it was last read; zero: it was none */
+    struct stat last;      /* the file at the last look */
+    int         postponed; /* looks in a row that found the file still changing */
+    unsigned    flags;     /* for keyfile_read */
 };
 
 static void digest(const struct digest_part *parts, int count, unsigned char raw[static DIGEST_BYTES])
@@ -76,7 +80,7 @@ static enum err read_keys(struct auth *a, struct fault *why)
 
     if (stat(a->path, &a->seen))
         memset(&a->seen, 0, sizeof a->seen);
-    e = keyfile_read(a->setting, a->path, &keys, &count, why);
+    e = keyfile_read(a->setting, a->path, a->flags, &keys, &count, why);
     if (e)
         return e;
     for (int i = 0; i < count; i++)
@@ -87,14 +91,16 @@ static enum err read_keys(struct auth *a, struct fault *why)
     return ERR_OK;
 }
 
-enum err auth_load(const char *setting, const char *path, struct auth **out, struct fault *why)
+enum err auth_load(const char *setting, const char *path, unsigned flags, struct auth **out, struct fault *why)
 {
     struct auth *a = xcalloc(1, sizeof *a);
     enum err     e;
 
     a->setting = setting;
     a->path = path;
+    a->flags = flags;
     e = read_keys(a, why);
+    a->flags |= KEYFILE_MAY_BE_EMPTY; /* the last key can be revoked, too */
     if (e)
         auth_free(a);
     else
@@ -124,6 +130,11 @@ void auth_look(struct auth *a)
 
     if (!a || (!stat(a->path, &now) && !S_ISREG(now.st_mode)) || is_same(&now, &a->seen)) /* a pipe is read once */
         return;
+    if (!is_same(&now, &a->last) && a->postponed++ < POSTPONED_MAX) {
+        a->last = now; /* it may be half written, and a line that is cut after its hash is an admin key */
+        return;
+    }
+    a->postponed = 0;
     if (read_keys(a, &why))
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
     else
@@ -152,7 +163,7 @@ void auth_put_slots(const struct auth *a, struct buf *out)
     const char *before = "";
 
     buf_text(out, "{");
-    for (int i = a->count - 1; i >= 0; i--) { /* of two keys with one name the first counts */
+    for (int i = a->count - 1; i >= 0; i--) { /* keys with one name have the same value */
         if (!a->keys[i].slots)
             continue;
         buf_text(out, before);

@@ -14,12 +14,14 @@ struct buf;
 struct auth;
 struct key; /* keyfile.h */
 
-/* Reads the key file. setting: that names it, for sentences; both are kept. ERR_CONFIG. */
-enum err auth_load(const char *setting, const char *path, struct auth **out, struct fault *why) MUST_CHECK;
+/* Reads the key file. setting: that names it, for sentences; both are kept. flags: as for keyfile_read.
+ * ERR_CONFIG. */
+enum err auth_load(const char *setting, const char *path, unsigned flags, struct auth **out,
+                   struct fault *why) MUST_CHECK;
 void     auth_free(struct auth *a); /* accepts NULL */
 
-/* Reads the file again if it has changed; if it cannot be read any more, the keys of before stay, and the log says so.
- * Accepts NULL. */
+/* Reads the file again once it has changed and then stayed the same from one call to the next. A file without keys
+ * revokes all of them. If it cannot be read, the previous keys stay and the log says so. Accepts NULL. */
 void auth_look(struct auth *a);
 
 /* The key that a request shows, also one that has expired; borrowed until auth_look, NULL: none of ours. authorization:

@@ -36,14 +36,21 @@ struct key {
     int64_t       expires_ms; /* wall; 0: never */
     int64_t       weight;     /* of its owner, where slots are shared out */
     int64_t       slots;      /* that the jobs of its owner may have at a time; 0: any */
+    int           line;       /* in the file, from 1 */
 };
 
 /* "submit", ..; static. */
 const char *role_name(enum role role);
 
-/* Reads all lines of a file, one key at least. setting: that names the file, for sentences. *keys: owned, *count of
- * them; keys_free releases them. ERR_CONFIG. */
-enum err keyfile_read(const char *setting, const char *path, struct key **keys, int *count,
+enum keyfile_flag {
+    KEYFILE_MAY_BE_EMPTY = 1, /* a file without keys is not an error */
+    KEYFILE_PROGRAMS_ONLY =
+        2, /* the keys only admit programs: roles and limits that nothing would enforce are errors */
+};
+
+/* Reads all keys of a file, in its order. setting: the one that names the file, for messages. flags: keyfile_flag.
+ * *keys: owned, *count of them; keys_free releases them. ERR_CONFIG, with the line. */
+enum err keyfile_read(const char *setting, const char *path, unsigned flags, struct key **keys, int *count,
                       struct fault *why) MUST_CHECK;
 void     keys_free(struct key *keys, int count);
 

@@ -16,6 +16,7 @@
 
 #include "api/auth.h"
 #include "api/gateway.h"
+#include "api/keyfile.h"
 #include "api/lanes.h"
 #include "api/usher.h"
 #include "api/pieces.h"
@@ -31,7 +32,7 @@
 #include "kinds/command/spec/list.h"
 
 #define STOP_MAX_MS 10000 /* for submits and long answers under way; beyond it they are cut */
-#define KEYS_LOOK_MS 1000
+#define KEYS_LOOK_MS 250  /* a change takes two to four looks */
 #define LARGE_BYTES                                                                                                    \
     (512 << 10)               /* pieces of bodies have more; buffers of blobs, which come and go all the time, less    \
                                */
@@ -292,9 +293,10 @@ static enum err read_keys(struct gateway *gw, struct fault *why)
     enum err               e = ERR_OK;
 
     if (*s->api_key_file)
-        e = auth_load("MILLRACE_API_KEY_FILE", s->api_key_file, &gw->auth, why);
+        e = auth_load("MILLRACE_API_KEY_FILE", s->api_key_file, 0, &gw->auth, why);
     if (!e && *s->program_key_file)
-        e = auth_load("MILLRACE_PROGRAM_KEY_FILE", s->program_key_file, &gw->senders, why);
+        e = auth_load("MILLRACE_PROGRAM_KEY_FILE", s->program_key_file, gw->auth ? 0 : KEYFILE_PROGRAMS_ONLY,
+                      &gw->senders, why);
     return e;
 }
 

@@ -127,6 +127,18 @@ static int append_all(int fd, size_t max, bool (*is_enough)(const struct buf *te
 
 int read_to_end(int fd, size_t max, struct buf *out) { return append_all(fd, max, NULL, out); }
 
+/* Callers take the text as a C string, so they would never see what follows a NUL. */
+static enum err check_no_nul(const struct buf *text, const char *name, struct fault *why)
+{
+    int line = 1;
+
+    if (strlen(text->data) == text->len)
+        return ERR_OK;
+    for (const char *at = text->data; *at; at++)
+        line += *at == '\n';
+    return fault_set(why, ERR_CONFIG, "%.180s, line %d: a NUL byte; save the file as UTF-8 text", name, line);
+}
+
 enum err textfile_read_from(int fd, const char *name, size_t max, struct buf *out, struct fault *why)
 {
     int fault = read_to_end(fd, max, out);
@@ -134,7 +146,7 @@ enum err textfile_read_from(int fd, const char *name, size_t max, struct buf *ou
     if (fault)
         return refuse(name, strerror(fault), why);
     textfile_plain(out);
-    return ERR_OK;
+    return check_no_nul(out, name, why);
 }
 
 enum err textfile_read(const char *path, size_t max, struct buf *out, struct fault *why)

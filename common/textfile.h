@@ -15,7 +15,7 @@
 #include "common/buf.h"
 
 /* Reads the file into out, which is empty, with a NUL behind it that is not counted; the caller frees it in any case.
- * ERR_CONFIG, with the path: it cannot be read, or has more than max bytes. */
+ * ERR_CONFIG, with the path: it cannot be read, has more than max bytes, or has a NUL. */
 enum err textfile_read(const char *path, size_t max, struct buf *out, struct fault *why) MUST_CHECK;
 
 /* The same of a descriptor, which stays open; name: for the sentence. */

@@ -78,6 +78,24 @@ def test_a_broken_file_keeps_the_old_keys(fleet, keys):
     refused(call(fleet, "ann"), 401, "no-key")
 
 
+def test_the_last_key_can_be_revoked(fleet, keys):
+    read_again(fleet, keys, "# " + keys.line("ann", "submit"))
+    refused(call(fleet, "ann"), 401, "no-key")
+    refused(fleet.call("GET", "/stats"), 401, "no-key")
+    read_again(fleet, keys, keys.line("ann", "submit"))
+    assert call(fleet, "ann").status_code == 200
+
+
+def test_rights_after_the_output_of_sha256sum_hold(fleet, keys):
+    digest = {name: hashlib.sha256(f"key-of-{name}".encode()).hexdigest() for name in ("ann", "bob", "old", "adam")}
+    read_again(fleet, keys, f"ann:{digest['ann']}  -:submit", f"{digest['bob']}  bob:submit",
+               f"old:{digest['old']}  -:admin:expires=2020-01-01", f"adam:{digest['adam']}  -")
+    for name in "ann", "bob":
+        refused(call(fleet, name, path="/audit"), 403, "not-allowed", "submit")
+    refused(call(fleet, "old"), 401, "no-key", "expired")
+    assert call(fleet, "adam", "POST", "/session").json()["role"] == "admin"
+
+
 def test_a_key_expires(fleet, keys):
     today = datetime.datetime.now(datetime.timezone.utc).date()
     yesterday, tomorrow = (today + datetime.timedelta(days=days) for days in (-1, 1))

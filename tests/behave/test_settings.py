@@ -72,6 +72,14 @@ def test_a_line_that_is_no_key_is_named(tmp_path):
     assert "keys, line 3: not NAME:SHA256HEX" in said
 
 
+def test_a_program_key_with_a_role_that_may_not_send_is_refused(tmp_path):
+    (tmp_path / "keys").write_text(f"ann:{ANN}:read\n")
+    env = {"MILLRACE_PORT": "0", "MILLRACE_PROGRAM_KEY_FILE": str(tmp_path / "keys")}
+    assert "keys, line 1: every key of this file" in str(first_event("millrace-api", "gateway-started", **env))
+    env["MILLRACE_API_KEY_FILE"] = env["MILLRACE_PROGRAM_KEY_FILE"]  # as in Kubernetes; roles are enforced then
+    assert first_event("millrace-api", "gateway-started", **env)["event"] == "gateway-started"
+
+
 def test_arguments_are_refused():
     ended = subprocess.run([os.path.join(BUILD, "millrace-api"), "--port=1"], capture_output=True, text=True, timeout=20)
     assert ended.returncode == 2 and "--port=1" in ended.stderr
