@@ -17,6 +17,13 @@ static struct address from_v4(const void *bytes)
     return a;
 }
 
+static bool is_v4(const struct address *address)
+{
+    static const unsigned char prefix[V4_BITS / 8] = {[10] = 0xff, [11] = 0xff};
+
+    return memcmp(address->bytes, prefix, sizeof prefix) == 0;
+}
+
 bool network_read(const char *text, struct network *out)
 {
     char          host[INET6_ADDRSTRLEN];
@@ -36,7 +43,8 @@ bool network_read(const char *text, struct network *out)
     }
     bits = slash ? url_number(slash + 1, slash + strlen(slash), 128 - before) : 128 - before;
     out->bits = before + bits;
-    return bits >= 0;
+    /* ::ffff:10.0.0.0/8 would cover all of IPv4, because its bits count from the start of the IPv6 address. */
+    return bits >= 0 && (out->bits >= V4_BITS || !is_v4(&out->first));
 }
 
 bool address_of(const struct sockaddr *from, struct address *out)
@@ -50,10 +58,10 @@ bool address_of(const struct sockaddr *from, struct address *out)
 
 void address_format(const struct address *address, char out[ADDRESS_TEXT_BYTES])
 {
-    static const unsigned char v4[12] = {[10] = 0xff, [11] = 0xff};
-    bool                       is_v4 = memcmp(address->bytes, v4, sizeof v4) == 0;
-
-    inet_ntop(is_v4 ? AF_INET : AF_INET6, address->bytes + (is_v4 ? sizeof v4 : 0), out, ADDRESS_TEXT_BYTES);
+    if (is_v4(address))
+        inet_ntop(AF_INET, address->bytes + V4_BITS / 8, out, ADDRESS_TEXT_BYTES);
+    else
+        inet_ntop(AF_INET6, address->bytes, out, ADDRESS_TEXT_BYTES);
 }
 
 bool network_has(const struct network *network, const struct address *address)

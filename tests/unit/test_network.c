@@ -38,12 +38,14 @@ static void a_network__has_the_addresses_that_agree_in_its_bits(void **state)
     assert_true(has("0.0.0.0/0", "1.2.3.4"));
     assert_false(has("0.0.0.0/0", "2a00::1"));
     assert_true(has("::/0", "1.2.3.4"));
+    assert_true(has("::ffff:10.0.0.0/104", "10.2.3.4"));
 }
 
 static void what_is_no_network__is_refused(void **state)
 {
-    static const char *const texts[] = {"",           "localhost", "10.0.0",      "10.0.0.0/33", "10.0.0.0/",
-                                        "10.0.0.0/x", "::/129",    "10.0.0.0/-1", "010.0.0.1x",  "[::1]"};
+    static const char *const texts[] = {"",           "localhost",  "10.0.0",           "10.0.0.0/33",
+                                        "10.0.0.0/",  "10.0.0.0/x", "::/129",           "10.0.0.0/-1",
+                                        "010.0.0.1x", "[::1]",      "::ffff:10.0.0.0/8"};
     struct network           network;
 
     (void)state;
