@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/buf.h"
 #include "common/textfile.h"
@@ -48,15 +49,21 @@ void ignore_add(struct ignore *i, const char *line, const char *base)
     i->rules[i->count++] = rule;
 }
 
-void ignore_read(struct ignore *i, const char *file, const char *base)
+enum err ignore_read(struct ignore *i, const char *file, const char *base, struct fault *why)
 {
     struct buf   text = {0};
-    struct fault why;
+    struct stat  s;
+    struct fault inner;
+    enum err     e = ERR_OK;
 
-    if (textfile_read(file, FILE_MAX, &text, &why) == ERR_OK)
-        for (char *line = text.data; line && *line; line += strcspn(line, "\n"), line += *line == '\n')
-            ignore_add(i, line, base);
+    if (stat(file, &s) || !S_ISREG(s.st_mode))
+        return ERR_OK;
+    if (textfile_read(file, FILE_MAX, &text, &inner))
+        e = fault_set(why, ERR_IO, "%s. Nothing was sent: the files that it leaves out may be secret", inner.detail);
+    for (char *line = text.data; !e && *line; line += strcspn(line, "\n"), line += *line == '\n')
+        ignore_add(i, line, base);
     buf_free(&text);
+    return e;
 }
 
 static bool is_part(const char *pattern, size_t pattern_len, const char *part, size_t len)

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/err.h"
+
 struct ignore_rule {
     char *base;    /* owned: of the folder that has the file, "" or "a/b/" */
     char *pattern; /* owned: without "!" and the slashes at its ends */
@@ -20,8 +22,8 @@ struct ignore {
     size_t              count;
 };
 
-/* Adds the patterns of a file, if it is there; base: as above. */
-void ignore_read(struct ignore *i, const char *file, const char *base);
+/* Adds the patterns of a file, if it is there; base: as above. ERR_IO: it is there and cannot be read. */
+enum err ignore_read(struct ignore *i, const char *file, const char *base, struct fault *why) MUST_CHECK;
 
 /* Adds one line of such a file. */
 void ignore_add(struct ignore *i, const char *line, const char *base);

@@ -113,7 +113,7 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     if (!stream)
         e = depth > DEPTH_MAX ? fault_set(p->why, ERR_PARAM, "%.300s lies too deep", path) : refuse(p, path);
     if (stream && depth)
-        ignore_read(&p->ignore, ignored, base);
+        e = ignore_read(&p->ignore, ignored, base, p->why);
     while (stream && !e && (entry = readdir(stream)))
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             e = add_entry(p, path, entry->d_name, name, from_top, depth);
@@ -144,11 +144,12 @@ static size_t top_of(const char *path)
     return strlen(path);
 }
 
-/* Reads the files that hold for a folder, from the top down. Returns the folder as seen from there; owned. */
-static char *read_above(struct packing *p, const char *folder)
+/* Reads the files that hold for a folder, from the top down. *seen: the folder as seen from there; owned. */
+static enum err read_above(struct packing *p, const char *folder, char **seen)
 {
-    char  *real = realpath(folder, NULL), *seen;
-    size_t top = real ? top_of(real) : 0;
+    char    *real = realpath(folder, NULL);
+    size_t   top = real ? top_of(real) : 0;
+    enum err e = ERR_OK;
 
     for (size_t at = top; real; at += 1 + strcspn(real + at + 1, "/")) {
         char *file, *base;
@@ -157,15 +158,15 @@ static char *read_above(struct packing *p, const char *folder)
             asprintf(&base, "%.*s%s", at > top ? (int)(at - top) - 1 : 0, real + top + (at > top),
                      at > top ? "/" : "") < 0)
             abort();
-        ignore_read(&p->ignore, file, base);
+        e = ignore_read(&p->ignore, file, base, p->why);
         free(file);
         free(base);
-        if (!real[at])
+        if (e || !real[at])
             break;
     }
-    seen = xstrdup(real && real[top] ? real + top + 1 : "");
+    *seen = xstrdup(real && real[top] ? real + top + 1 : "");
     free(real);
-    return seen;
+    return e;
 }
 
 /* As the program finds it: "./a//b" is "a/b", "." nothing, "../b" and "/a/b" are "b". */
@@ -203,8 +204,9 @@ static enum err add_path(struct packing *p, const char *path)
     } else if (!S_ISDIR(s.st_mode)) {
         e = fault_set(p->why, ERR_PARAM, "%.300s is neither a file nor a folder", path);
     } else {
-        from_top = read_above(p, path);
-        e = add_folder(p, path, name, from_top, 0);
+        e = read_above(p, path, &from_top);
+        if (!e)
+            e = add_folder(p, path, name, from_top, 0);
         free(from_top);
         ignore_free(&p->ignore);
     }

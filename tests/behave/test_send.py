@@ -113,6 +113,17 @@ def test_what_gitignore_leaves_out_stays_here(fleet, here):
     assert set(listed(here / "a")) == {f".{name[3:]}" for name in expected if name.startswith("./a/")}
 
 
+@pytest.mark.parametrize("folder", [".", "inner"])
+@pytest.mark.parametrize("text, reason", [(b"*.log\n\0\n.env\n", "line 2: a NUL"),
+                                          (b"#" * (2 << 20) + b"\n.env\n", "too large")], ids=["nul", "large"])
+def test_nothing_is_sent_if_a_gitignore_cannot_be_read(fleet, here, folder, text, reason):
+    (here / folder).mkdir(exist_ok=True)
+    (here / folder / ".gitignore").write_bytes(text)
+    (here / folder / ".env").write_text("secret")
+    said = millrace(fleet, here, "run", "--with", ".", "--", "true", status=5)
+    assert ".gitignore" in said and reason in said
+
+
 def test_what_is_wrong_is_said_before_anything_is_sent(fleet, here):
     assert "stands behind" in millrace(fleet, here, "run", status=2)
     assert "No such file" in millrace(fleet, here, "run", "--with", "no.py", "--", "true", status=5)
