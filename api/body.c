@@ -10,6 +10,7 @@
 #include "api/form.h"
 #include "api/gateway.h"
 #include "api/query.h"
+#include "common/blobname.h"
 
 struct body {
     struct body_head        head;
@@ -27,6 +28,7 @@ struct body {
     struct spilled         *blob;       /* raw, beyond that; belongs to spill */
     char                    named[JOB_ID_BYTES]; /* the blob that is the input, and came before it; "": none */
     uint64_t                raw_bytes;
+    bool                    expects_results; /* of other jobs, as its input */
 };
 
 /* ---- the head ------------------------------------------------------------------ */
@@ -223,12 +225,24 @@ static enum err take_document(struct body *b, const char *bytes, size_t len, str
     return e;
 }
 
+/* Results of any size may come in a blob, so the kind must take a blob of raw bytes. */
+enum err body_expect_results(struct body *b, struct fault *why)
+{
+    if (!b->kind->raw_max)
+        return fault_set(why, ERR_BODY,
+                         "jobs of kind %s cannot take results as their input; use after in place of result_of to "
+                         "wait for other jobs",
+                         b->kind->name);
+    b->expects_results = true;
+    return ERR_OK;
+}
+
 enum err body_refer(struct body *b, const char *blob, struct fault *why)
 {
     char   nothing;
     size_t got;
 
-    if (b->intake || !b->kind->takes_body)
+    if (b->intake || !b->kind->raw_max)
         return fault_set(why, ERR_BODY, "jobs of kind %s take no blob as their input", b->kind->name);
     if (!query_id(blob, b->named))
         return fault_set(why, ERR_NO_BLOB, "there is no blob '%.60s': an id is a UUID", blob);
@@ -310,6 +324,8 @@ enum err body_end(struct body *b, struct args *args, struct taken *out, struct f
             buf_printf(&taken.refs, "{\"blobs\":[\"%s\"],\"size\":%llu}", b->blob ? spilled_name(b->blob) : b->named,
                        (unsigned long long)b->raw_bytes);
     }
+    if (!e && b->expects_results && (taken.body.len || taken.refs.len))
+        e = fault_set(why, ERR_BODY, "with result_of the job has its input, so there can be no body");
     if (!e && b->kind->refer)
         e = refer(b, args, &taken, why);
     if (e) {
@@ -319,6 +335,14 @@ enum err body_end(struct body *b, struct args *args, struct taken *out, struct f
         *out = taken;
     }
     return e;
+}
+
+/* The name is longer than a real name and size together, so the real references fit wherever these do. */
+enum err body_preview_results(const struct body *b, struct args *args, struct taken *out, struct fault *why)
+{
+    *out = (struct taken){0};
+    buf_printf(&out->refs, "{\"blobs\":[\"%0*d\"],\"size\":1}", BLOB_NAME_BYTES - 1, 0);
+    return b->kind->refer ? refer(b, args, out, why) : ERR_OK;
 }
 
 void body_free(struct body *b)

@@ -36,7 +36,6 @@
 
 #define NO_GROUP "there is no such group, or it ended and has expired"
 #define NO_OTHER "after names a job or group that is not there, or ended and has expired"
-#define INPUT_TO_COME "{\"blobs\":[\"\"],\"size\":1}" /* stands for the results of others */
 
 struct submit {
     struct request         *request; /* NULL: none has brought it, or that has gone */
@@ -119,6 +118,8 @@ static enum err settle_head(struct submit *s, const struct body_head *body, stru
         e = callback_check(s->gw, callback, why);
     if (!e)
         e = body_new(body, s->gw, s->kind, s->spill, &s->body, why);
+    if (!e && wishes_value(&s->options, JOB_OPTION_result_of))
+        e = body_expect_results(s->body, why);
     return e;
 }
 
@@ -179,22 +180,30 @@ static void submit_body(struct request *r, const char *bytes, size_t len)
 
 /* ---- the whole ---------------------------------------------------------- */
 
-static enum err check_limits(struct submit *s, struct fault *why)
+/* input: its refs end with a NUL, if it has any. */
+static enum err check_limits(struct submit *s, const struct taken *input, struct fault *why)
 {
-    struct input in = {s->input.body.data, s->input.body.len, s->input.refs.len ? s->input.refs.data : ""};
+    struct input in = {input->body.data, input->body.len, input->refs.len ? input->refs.data : ""};
     int64_t      timeout = args_common(s->kind, s->args, "timeout");
-
-    if (wishes_value(&s->options, JOB_OPTION_result_of)) {
-        if (in.body_len || *in.refs)
-            return fault_set(why, ERR_BODY, "with result_of the job has its input, so there can be no body");
-        in.refs = INPUT_TO_COME;
-    }
 
     if (timeout > s->gw->settings.timeout_max_s)
         return fault_set(why, ERR_PARAM, "timeout is %lld seconds; at most %lld are given", (long long)timeout,
                          (long long)s->gw->settings.timeout_max_s);
     s->work_us = s->kind->work_us ? s->kind->work_us(s->args, &in) : 0;
     return s->kind->check(s->args, &in, &s->gw->limits, &s->result_bytes, why);
+}
+
+/* The message of a job with result_of names only the blobs of its parameters. work.lua adds the results later. */
+static enum err check_with_results(struct submit *s, struct fault *why)
+{
+    struct taken preview;
+    enum err     e = body_preview_results(s->body, s->args, &preview, why);
+
+    buf_append(&preview.refs, "", 1);
+    if (!e)
+        e = check_limits(s, &preview, why);
+    buf_free(&preview.refs);
+    return e;
 }
 
 static enum err finish_input(struct submit *s, struct fault *why)
@@ -207,7 +216,11 @@ static enum err finish_input(struct submit *s, struct fault *why)
     if (s->input.refs.len)
         buf_append(&s->input.refs, "", 1); /* read as text from here on */
     e = args_complete(s->kind, s->args, why);
-    return e ? e : check_limits(s, why);
+    if (e)
+        return e;
+    if (wishes_value(&s->options, JOB_OPTION_result_of))
+        return check_with_results(s, why);
+    return check_limits(s, &s->input, why);
 }
 
 enum err submit_copy_header(const struct request *r, const char *name, char *out, size_t room, struct fault *why)

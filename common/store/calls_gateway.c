@@ -244,8 +244,8 @@ void store_work(struct store *s, const char *id, store_fn *fn, void *ctx)
 
     call_int(c, s->config.retention_ms);
     call_int(c, s->config.kept_max);
-    if (*id)
-        call_text(c, id);
+    call_text(c, id);
+    call_int(c, s->config.inline_max);
     call_run(c);
 }
 

@@ -131,6 +131,7 @@ struct store_config {
     int64_t     attempts_max; /* of records that are made here */
     int64_t     losses_max;
     int64_t     kept_max;   /* bytes of all inputs that are kept for failed jobs */
+    int64_t     inline_max; /* bytes of the largest body of a message; for store_work */
     int64_t     slot_bytes; /* memory that one slot of this worker gives */
 
     /* The url is that of a replica, for store_read alone. It is up while it follows its primary; it makes no epoch,

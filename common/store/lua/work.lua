@@ -1,6 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- work(epoch, retention, kept_max[, id]): a step of a long work over many jobs. Redis serves nobody else during a
+-- work(epoch, retention, kept_max[, id[, inline_max]]): a step of a long work over many jobs. An id of '' means no id.
+-- inline_max: the largest body, in bytes, that workers accept in a message. Redis serves nobody else during a
 -- script, so such a work is done in steps of a millisecond or two. Redis also has how far it has come, so that any
 -- gateway can make the next step. Who has made one names the work and makes the next one. Without an id it is a work
 -- that no gateway has gone on with for HELD_MS, if there is any. Answers ok, whether there are more steps (1 or 0), and the
@@ -17,8 +18,8 @@
 local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, ACT_STEP, ACT_LOOK = 500, 100, 100, 100, 1000
 local LOOK_STEP = 50
-local JOINED_JOBS, JOINED_BYTES = 1000, 262144 -- whose results are joined here; more are left to join.lua
-local JOINED_FOR_LOOK = 20 -- results take as long as a look
+local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- that are joined here; more are left to join.lua
+local JOINED_FOR_LOOK, BYTES_FOR_LOOK = 20, 262144 -- so many results, or bytes of them, take as long as a look
 local KNOWN_US = 3600000000 -- after a loss of data, jobs are known again by then, or not at all
 local SETTLED_US = 60000000 -- in a younger epoch a job may run whose claim was lost: its worker will say so
 local now, us = clock()
@@ -265,16 +266,33 @@ local function jobs_of(ids)
     return jobs
 end
 
+-- A message that waits for results has no body yet.
+local function with_body(packed, body)
+    return string.sub(packed, 1, -1 - #'0}\n') .. #body .. '}\n' .. body
+end
+
+-- The message with this blob as its body. The blobs that it names already, such as a program, keep their indexes.
+local function with_blob(packed, name, bytes)
+    local message = cjson.decode(packed)
+    local head = string.match(packed, message.input and '^(.*),"input":"' or '^(.*),"body":')
+    local refs = cjson.decode(message.input or '{}')
+    refs.blobs = refs.blobs or {}
+    refs.body, refs.size = #refs.blobs, tonumber(bytes)
+    table.insert(refs.blobs, name)
+    return head .. ',"input":' .. cjson.encode(cjson.encode(refs)) .. ',"body":0}\n'
+end
+
 -- The message with the results of these as its input: the blob of a single one, all in one text, or the blob in which a
 -- gateway has joined them. nil: a gateway has to do that first. nil, which one and why: that cannot be.
 local function with_results(id, packed, ids)
-    local head = string.sub(packed, 1, -1 - #'"body":0}\n')
-    local refs, wrong = unpack(call('HMGET', 'job:' .. id, 'joined', 'join-error'))
+    local joined, wrong = unpack(call('HMGET', 'job:' .. id, 'joined', 'join-error'))
     call('HDEL', 'job:' .. id, 'joined', 'join-error')
     if wrong then
         return nil, string.match(wrong, '^(%S+) (.*)$')
     end
-    local jobs, texts, bytes = refs and {} or jobs_of(ids), {}, 0
+    joined = joined and cjson.decode(joined)
+    local jobs, texts = joined and {} or jobs_of(ids), {}
+    local blob, bytes = joined and joined.blobs[1], joined and joined.size or 0
     looked = looked + #jobs / JOINED_FOR_LOOK
     for i, other in ipairs(jobs) do
         local result, why = rare().result_of(other)
@@ -283,17 +301,20 @@ local function with_results(id, packed, ids)
         end
         bytes = bytes + result.bytes
         if result.blob and #jobs == 1 then
-            refs = '{"blobs":["' .. result.blob .. '"],"size":' .. result.bytes .. '}'
-            ties().tie_blobs(id, refs, '+inf')
+            blob = result.blob
+            ties().tie_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
         elseif result.blob or bytes > JOINED_BYTES or #jobs > JOINED_JOBS then
             return nil
         end
         texts[i] = result.text
     end
-    if refs then
-        return head .. '"input":' .. cjson.encode(refs) .. ',"body":0}\n'
+    if not blob or bytes == 0 then -- workers refuse an empty blob, also for kinds that take an empty body
+        looked = looked + bytes / BYTES_FOR_LOOK
+        return with_body(packed, table.concat(texts))
     end
-    return head .. '"body":' .. bytes .. '}\n' .. table.concat(texts)
+    -- A foreign producer may have written anything into `input`. The worker then rejects the unchanged message.
+    local is_readable, changed = pcall(with_blob, packed, blob, bytes)
+    return is_readable and changed or packed
 end
 
 -- It waits for nobody any more, and neither does its message: so that is not kept out of the work queue again.
@@ -383,10 +404,11 @@ end
 
 -- ---- which ---------------------------------------------------------------------------------------
 
-if ARGV[4] and not call('ZSCORE', 'works', ARGV[4]) then
-    return {'ok', 0, ARGV[4]} -- another gateway has ended it
+local named = ARGV[4] ~= '' and ARGV[4]
+if named and not call('ZSCORE', 'works', named) then
+    return {'ok', 0, named} -- another gateway has ended it
 end
-local id = ARGV[4] or call('EXISTS', 'looks') == 1 and 'look' or
+local id = named or call('EXISTS', 'looks') == 1 and 'look' or
     call('ZRANGEBYSCORE', 'works', '-inf', now, 'LIMIT', 0, 1)[1]
 if not id and us - ARGV[1] > SETTLED_US and call('ZCOUNT', 'deadlines', '-inf', now) > 0 then
     id = 'expire'

@@ -205,12 +205,21 @@ static enum err read_refs(const json_t *doc, const struct args *args, const stru
     return e ? e : check_names(out, why);
 }
 
+/* Gateways of version 0.2.0 pass a result as {"blobs":[ID],"size":N}, without saying that this blob is the body. */
+static void mark_lone_blob_as_body(json_t *doc)
+{
+    if (json_object_size(doc) == 2 && json_object_get(doc, "size") &&
+        json_array_size(json_object_get(doc, "blobs")) == 1)
+        json_object_set_new(doc, "body", json_integer(0));
+}
+
 enum err sent_read(const struct args *args, const struct input *in, struct sent *out, struct fault *why)
 {
     json_t  *doc = *in->refs ? json_loads(in->refs, JSON_REJECT_DUPLICATES, NULL) : json_object();
     enum err e;
 
     *out = (struct sent){0};
+    mark_lone_blob_as_body(doc);
     e = json_is_object(doc) ? read_refs(doc, args, in, out, why) : refuse_refs(why);
     json_decref(doc);
     return e;
