@@ -225,17 +225,7 @@ static enum err take_document(struct body *b, const char *bytes, size_t len, str
     return e;
 }
 
-/* Results of any size may come in a blob, so the kind must take a blob of raw bytes. */
-enum err body_expect_results(struct body *b, struct fault *why)
-{
-    if (!b->kind->raw_max)
-        return fault_set(why, ERR_BODY,
-                         "jobs of kind %s cannot take results as their input; use after in place of result_of to "
-                         "wait for other jobs",
-                         b->kind->name);
-    b->expects_results = true;
-    return ERR_OK;
-}
+void body_expect_results(struct body *b) { b->expects_results = true; }
 
 enum err body_refer(struct body *b, const char *blob, struct fault *why)
 {

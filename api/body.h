@@ -44,9 +44,8 @@ bool body_wait(struct body *b);
 /* All has come and is read: *out is the caller's. Parameters that the body itself defines are put into args. */
 enum err body_end(struct body *b, struct args *args, struct taken *out, struct fault *why) MUST_CHECK;
 
-/* For a job with result_of, before any of the body is read. ERR_BODY: the kind takes no such input. From here on,
- * body_end refuses a body that brings an input of its own. */
-enum err body_expect_results(struct body *b, struct fault *why) MUST_CHECK;
+/* For a job with result_of: body_end then refuses a body that brings an input of its own. */
+void body_expect_results(struct body *b);
 
 /* After body_end of such a job: its input as it will be if the results come in a blob, for the kind's check. The name
  * of that blob is made up. *out is the caller's, also after an error. */

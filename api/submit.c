@@ -118,8 +118,6 @@ static enum err settle_head(struct submit *s, const struct body_head *body, stru
         e = callback_check(s->gw, callback, why);
     if (!e)
         e = body_new(body, s->gw, s->kind, s->spill, &s->body, why);
-    if (!e && wishes_value(&s->options, JOB_OPTION_result_of))
-        e = body_expect_results(s->body, why);
     return e;
 }
 
@@ -208,19 +206,25 @@ static enum err check_with_results(struct submit *s, struct fault *why)
 
 static enum err finish_input(struct submit *s, struct fault *why)
 {
-    enum err e = body_end(s->body, s->args, &s->input, why);
+    bool     has_results = wishes_value(&s->options, JOB_OPTION_result_of);
+    enum err e;
 
-    if (e)
-        return e;
+    if (has_results)
+        body_expect_results(s->body);
+    e = body_end(s->body, s->args, &s->input, why);
     assert(s->input.refs.len < MSG_REFS_BYTES);
     if (s->input.refs.len)
         buf_append(&s->input.refs, "", 1); /* read as text from here on */
-    e = args_complete(s->kind, s->args, why);
+    if (!e)
+        e = args_complete(s->kind, s->args, why);
+    if (has_results && !s->kind->raw_max) /* results may come in a blob. An earlier error keeps its released code */
+        return fault_set(why, e ? e : ERR_BODY,
+                         "jobs of kind %s cannot take results as their input; use after in place of result_of to "
+                         "wait for other jobs",
+                         s->kind->name);
     if (e)
         return e;
-    if (wishes_value(&s->options, JOB_OPTION_result_of))
-        return check_with_results(s, why);
-    return check_limits(s, &s->input, why);
+    return has_results ? check_with_results(s, why) : check_limits(s, &s->input, why);
 }
 
 enum err submit_copy_header(const struct request *r, const char *name, char *out, size_t room, struct fault *why)

@@ -251,8 +251,8 @@ class Kind(typing.NamedTuple):
     size_max: int = HASH_MAX + 1  # larger inputs are left out, to save time
 
 
-def no_results(kind):
-    return Problem("refused", "bad-body", f"kind {kind} cannot take results as their input")
+def no_results(kind, code):
+    return Problem("refused", code, f"kind {kind} cannot take results as their input")
 
 
 def rejected(source, code, detail):
@@ -276,7 +276,7 @@ def expect_image(source, data):
 
 def expect_product(source, data):
     if source in RESULTS:
-        return no_results("matrix")
+        return no_results("matrix", "bad-parameter")  # the released code: m, k and n are missing
     a, b = operands(data)
     if source == "line" and len(json.dumps({"A": a.tolist(), "B": b.tolist()})) > LINE_MAX:
         return LONG_LINE
@@ -297,7 +297,7 @@ def expect_raw_product(source, data):
 
 def expect_spin(source, data):
     if source in RESULTS:
-        return no_results("spin")
+        return no_results("spin", "bad-body")
     if source == "blob":
         return Problem("refused", "bad-body", "kind spin take no blob")
     if data or source == "form":
