@@ -41,7 +41,7 @@ def _of_program(program: str, entry: ElementTree.Element) -> list[Outcome]:
     if entry.get("status") != "run" and not any(case.verdict == "failed" for case in cases):
         failure = entry.find("failure")
         message = failure.get("message") if failure is not None else None
-        cases.append(Outcome(program, "", "failed", message or entry.get("status", "")))
+        cases.append(Outcome(program, "", "failed", str(message or entry.get("status"))))
     if not cases:  # a program without cases of its own, such as a replayed corpus
         cases.append(Outcome(program, "", "passed"))
     # ctest times only the whole program, so its first case carries that time.
