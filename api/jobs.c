@@ -41,7 +41,8 @@ void answer_no_job(struct request *r, const char *id)
     if (job_id_is_valid(id) && job_id_wall_ms(id) < store_epoch(gw->store) / 1000)
         request_fail(r, ERR_NOT_FOUND,
                      "there is no such job; Redis was restarted or lost its data after this id was made: a job that "
-                     "is still queued will be known again as soon as a worker takes it");
+                     "is still queued will be known again as soon as a worker takes it, one that waits for a retry "
+                     "or a later start within 512 s more");
     else
         request_fail(r, ERR_NOT_FOUND, "there is no such job, or its record has expired");
 }

@@ -439,7 +439,7 @@ def test_what_ends_before_the_lost_parent_is_back_is_not_lost(store, group):
     store.lose_all()
     assert store.finish(running, b"", 0, CHECK % 7, "b", 1) == "ok"
     done = finish_member(store, waiting)
-    assert store.record(members[0])["parent"] == group.parent.id and group.state() is None
+    assert store.record(members[0])["parent"] == group.parent.id and group.state() == "in-progress"
     assert 0 < store.ttl(f"sealed:{group.parent.id}") <= DAY
     group.split()
     assert store.ttl(f"sealed:{group.parent.id}") == store.ttl(f"group:{group.parent.id}") == -1

@@ -14,6 +14,7 @@ The search is breadth first, so the first violation has a shortest history.
   G  a parent ends once, completed only with the results of all its members, failed only by one of them
   K  a job does not live again once its key or its group has given it up
   R  a replay brings back what the store had accepted, and nothing else
+  V  the parent of a live member has a record, so clients can see it
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
@@ -52,6 +53,8 @@ def judge(world: World, scenario: Scenario) -> str:
     counts = dict(zip(COLUMNS, redis.counts))
     if counts['accepted'] != sum(redis.counts[1:]) or any(counts[state] != live.count(state) for state in LIVE):
         return 'E: the counters do not add up'
+    if redis.group and redis.records[0] is None and not scenario.is_old and any(state in LIVE for state in live):
+        return 'V: a member is live, and its parent is unknown'
     for job, record in enumerate(redis.records):
         if ghost.cancelled[job] and record and record.state == 'completed':
             return f'C: job {job} was cancelled and completed'
@@ -84,6 +87,8 @@ def explore(scenario: Scenario, without=(), most: int = 10**9) -> Report:
 
 def search(scenario: Scenario, without, most: int) -> Report:
     began, rules = time.monotonic(), frozenset(RULES) - frozenset(without)
+    if isinstance(scenario, Scenario) and scenario.is_old:
+        rules -= {'member_restores_parent'}
     model = MODELS[type(scenario)]
     worlds = [model.start(scenario)]
     number = {worlds[0]: 0}

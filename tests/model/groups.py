@@ -16,6 +16,7 @@ from contract import (  # noqa: F401  (some for those who import them from here)
 
 PARENT = 0
 CANCELLED = -1      # in the place of a fence: the claim has cancelled a member
+PARTIAL = Record('in-progress', True, remade=True)      # a lost parent, as one of its members restores it
 
 
 def member_of(group, job):
@@ -49,6 +50,14 @@ def is_over(redis, rules, job, record):
 def make(redis, job):
     """A member's record and its outbox entry."""
     return enter(move(redis, job, (redis.records[job] or Record())._replace(state='pending', counted=True)), job)
+
+
+def restore_parent(before, after, rules, job):
+    """A member whose record a script has just made from its message brings its lost parent back, without an owner."""
+    is_remade = is_member(after, job) and before.records[job] is None and after.records[job] is not None
+    if is_remade and after.records[PARENT] is None and 'member_restores_parent' in rules:
+        return move(after, PARENT, PARTIAL)
+    return after
 
 
 def release(redis):
@@ -122,7 +131,7 @@ def member_ended(redis, rules, job, before):
     if record.state == 'failed':
         counts = group.known and turn == group.round and not group.sealed[number]
         return end(redis, 'failed') if counts and parent and parent.state in LIVE else redis
-    if parent is None and 'members_count_early' not in rules:
+    if parent in (None, PARTIAL) and 'members_count_early' not in rules:
         return redis
     redis, is_new = seal(redis, rules, number, record.fence)
     if not group.known or parent is None or not is_new:
@@ -147,7 +156,9 @@ def claim(redis, rules, message, owner, second):
     base = redis
     if record is None and message.epoch != redis.epoch:
         record = Record('pending', True, remade=True)
-        base = move(redis, job, record)
+        base = restore_parent(redis, move(redis, job, record), rules, job)
+    elif job == PARENT and record == PARTIAL:       # it has no owner that could be lost
+        base = move(redis, job, record._replace(state='pending'))
     if job != PARENT:
         if record and record.state not in TERMINAL and is_over(redis, rules, job, record):
             return move(base, job, record._replace(state='cancelled', counted=True)), 'terminal', CANCELLED
@@ -159,6 +170,7 @@ def claim(redis, rules, message, owner, second):
 
 def renew(redis, rules, job, fence, claimed, owner, copy, detached):
     after, answer = contract.renew(redis, rules, job, fence, claimed, owner, copy, detached)
+    after = restore_parent(redis, after, rules, job)
     if answer == 'ok' and is_member(redis, job) and is_over(after, rules, job, after.records[job]):
         return move(after, job, after.records[job]._replace(state='cancelled')), 'cancelled'
     return after, answer
@@ -166,6 +178,8 @@ def renew(redis, rules, job, fence, claimed, owner, copy, detached):
 
 def settle(redis, rules, job, fence, claimed, outcome, replayed=False):
     after, answer = contract.settle(redis, rules, job, fence, claimed, outcome, replayed)
+    if not (replayed and outcome == 'completed'):
+        after = restore_parent(redis, after, rules, job)
     if is_member(redis, job) and after is not redis and after.records[job].state in ('completed', 'failed'):
         after = member_ended(after, rules, job, redis.records[job])
     return after, answer
@@ -175,7 +189,8 @@ def drain(redis, rules, job, fence, claimed):
     record, _ = contract.hold(redis, rules, job, fence, claimed, 0, 0)
     if record is not None and record.split and record.state == 'in-progress':
         return move(redis, job, record._replace(owner=0, copy=0, lease=False, detached=False)), 'ok'
-    return contract.drain(redis, rules, job, fence, claimed)
+    after, answer = contract.drain(redis, rules, job, fence, claimed)
+    return restore_parent(redis, after, rules, job), answer
 
 
 def cancel(redis, rules, job, replayed=False):

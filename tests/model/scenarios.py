@@ -167,7 +167,8 @@ NEEDED = {
     'member_counts_once': ('G', Scenario({'permanent error': 1, 'retry': 1}, 2, members=2)),
     'parent_ends_by_state': ('G', Scenario({'cancel': 1}, 1, members=2, workers=1)),
     'lost_members_made_again': ('N', Scenario(FLUSH, 1, members=1, workers=1)),
-    'visits_see_ended': ('N', Scenario({**FLUSH, 'permanent error': 1}, 2, members=1)),
+    'visits_see_ended': ('T', Scenario({**FLUSH, 'permanent error': 1}, 2, members=1)),
+    'member_restores_parent': ('V', Scenario({**FLUSH, 'crash worker': 1}, 2, members=1, workers=1)),
     'visit_is_no_loss': ('G', Scenario({}, 0, members=1, workers=1)),
     'split_in_ring': ('N', Scenario(ROLLBACK, 1, members=1, workers=1)),
     'member_cancel_in_ring': ('N', Scenario({**ROLLBACK, 'cancel': 1}, 2, members=1, workers=1)),
@@ -216,7 +217,7 @@ TOGETHER = {
     ('transition_before_publish', 'defer_duplicates'): ('N', Scenario({'transient error': 1}, 1)),
     ('drain_keeps_fence', 'fence_from_time'): ('1', Scenario({'drain': 1}, 1)),
     ('members_count_early', 'visits_see_ended'): ('N', Scenario(FLUSH, 1, members=1)),
-    ('remade_waits', 'cancelled_begins_anew'): ('T', Scenario(FLUSH, 1, members=1)),
+    ('remade_waits', 'cancelled_begins_anew'): ('T', Scenario(FLUSH, 1, members=1, is_old=True)),
     ('stale_claims_again', 'settle_accepts_rollback'): ('N', Scenario(ROLLBACK, 1)),
     ('scaler_counts_bundles', 'unread_taken_apart'): ('T', Counts('keda', MIXED)),
 }

@@ -110,6 +110,7 @@ class Scenario(NamedTuple):
     window: int = 2                       # how many of them are let go at a time
     bundle: Optional[Bundle] = None       # the jobs travel in one message
     waits: bool = False                   # they have a delay
+    is_old: bool = False                  # workers of release 0.2.0, whose members restore no parent
 
 
 def start_group(scenario: Scenario) -> World:
@@ -235,6 +236,8 @@ def write(world, redis):
                 world = mark(world, 'results', store.PARENT, frozenset())       # so is its parent's
         if redis.group is not None and job == store.PARENT:
             world = judge_parent(world, before.records[job], record)
+            if record == store.PARTIAL and world.ghost.ended[job]:
+                world = mark(world, 'excused', job)     # its message may be gone: then it ends as message-lost
         world = mark(world, 'ended', job, record.state in TERMINAL)
     return world
 

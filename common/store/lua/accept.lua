@@ -20,5 +20,7 @@ if r[1] == 'unconfirmed' then
     call('HSET', key, 'state', 'pending')
     count_in(id, r[2], r[3], r[4], r[5])
     place(id, r[2], r[3], r[5])
+elseif r[5] and ARGV[4] then
+    ties().fill_in(id, ARGV[4])
 end
 return 'ok'

@@ -40,8 +40,11 @@ end
 
 local parent, is_split
 if is_tied then
-    local group = call('HMGET', key, 'parent', 'total')
+    local group = call('HMGET', key, 'parent', 'total', 'partial')
     parent, is_split = group[1], group[2] and state == 'in-progress'
+    if group[3] then
+        ties().fill_in(id, ARGV[9])
+    end
     if ties().is_over(id) then
         ties().cancel(id, cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}

@@ -14,6 +14,7 @@
 --
 -- Keys. Those of tiles have 'group' and 'member' in their names, as released programs know them. Tiles have numbers from 0.
 --   job:PARENT   also total (of the tiles), done (those with a result), layout (split's)
+--                partial: 1 while the record has only what a tile's message says of it (restore_parent)
 --   job:TILE     also parent, member (its number); remade: the record was lost once, so that
 --                a missing parent may come back as well; resent: when `split` last sent it again while it was in-progress
 --   group:PARENT hash: total, round (how often a person has retried it), next (all tiles
@@ -88,12 +89,15 @@ ties = function()
         end
     end
 
-    -- The same for a record made again from what its message says.
+    -- The same for a record made again from what its message says. born.is_replay: by a replayed finish.
     function t.tie_again(id, born)
         local is_tied = born.refs and t.tie_blobs(id, born.refs, '+inf')
         if born.parent then
             call('HSET', 'job:' .. id, 'ties', 1, 'parent', born.parent, 'member', born.member, 'remade', 1)
             is_tied = '1'
+            if not born.is_replay then -- that tile may have completed the parent, whose message is then gone
+                t.restore_parent(born)
+            end
         end
         return born.group and groups().count_again(id, born.group) or is_tied
     end
@@ -264,6 +268,41 @@ ties = function()
     end
 
     -- ---- the parent ---------------------------------------------------------------
+
+    -- Makes the lost parent of a restored tile visible to clients: its own message may stay in a delay queue for half a
+    -- minute, and then behind a backlog. tile: the tile's `born`, which has the parent's kind, blobs and options.
+    function t.restore_parent(tile)
+        local id, key, now = tile.parent, 'job:' .. tile.parent, (clock())
+        local p = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
+        if p[1] == 'unconfirmed' then -- rolled back to before the confirm; the tile proves that the message arrived
+            call('HSET', key, 'state', 'pending')
+            count_in(id, p[2], p[3], p[4], p[5])
+            place(id, p[2], p[3], p[5])
+        elseif call('EXISTS', key) == 0 then
+            rare().recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1, deadline = 0,
+                                 idem = '', sender = tile.sender, refs = tile.refs, options = tile.options},
+                            'in-progress', RUNNING + now)
+            call('HSET', key, 'ties', 1, 'partial', 1, 'started', now)
+        end
+    end
+
+    -- Adds to a partial record what only the parent's own message has. born: JSON. The deadline is left out, because
+    -- the job has started.
+    function t.fill_in(id, born)
+        local key = 'job:' .. id
+        local p = call('HMGET', key, 'partial', 'state', 'kind')
+        if not p[1] or is_end(p[2]) then
+            return
+        end
+        local b = cjson.decode(born)
+        call('HDEL', key, 'partial')
+        call('HSET', key, 'created', b.created)
+        call('ZADD', 'jobs', math.min(b.created, (clock())), id)
+        rare().restore_key(id, b)
+        if b.group and groups().count_again(id, b.group) then
+            groups().place(id, call('ZSCORE', 'ix:' .. p[3], id))
+        end
+    end
 
     -- Writes how far it is; completes it when that is all, it is in-progress and has not ended by anything else.
     -- Returns whether it has.

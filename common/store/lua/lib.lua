@@ -236,8 +236,10 @@ local function hold(id, fence, claimed, born, wins)
     end
     local b = cjson.decode(born)
     if not state then
+        b.is_replay = wins
         rare().recreate(id, b, 'in-progress', RUNNING + b.started)
     else
+        ties().fill_in(id, born)
         if state == 'unconfirmed' then
             count_in(id, r[3], call('HGET', key, 'created'), r[4], r[7])
         elseif state == 'failed' then

@@ -12,6 +12,7 @@ if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
     return 'gone'
 end
 if state and state ~= 'unconfirmed' then
+    ties().fill_in(id, ARGV[4])
     return 'ok'
 end
 if (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then

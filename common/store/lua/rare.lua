@@ -312,6 +312,14 @@ rare = function()
         end
     end
 
+    -- Gives a restored job its Idempotency-Key back, unless another job has taken it since.
+    function t.restore_key(id, b)
+        if b.idem ~= '' then
+            call('HSET', 'job:' .. id, 'idem', b.idem, 'digest', b.digest)
+            call('SET', 'idem:' .. b.idem, id, 'NX')
+        end
+    end
+
     -- Makes a lost record again, counted, in this state, with its score in ix:. A mark (pulled) survives.
     -- Returns its `ties`.
     function t.recreate(id, b, state, score)
@@ -322,10 +330,7 @@ rare = function()
             call('HSET', key, 'deadline', b.deadline)
             call('ZADD', 'deadlines', b.deadline, id)
         end
-        if b.idem ~= '' then
-            call('HSET', key, 'idem', b.idem, 'digest', b.digest)
-            call('SET', 'idem:' .. b.idem, id, 'NX')
-        end
+        t.restore_key(id, b)
         if b.sender then
             call('HSET', key, 'sender', b.sender)
         end
