@@ -4,10 +4,12 @@
 import os
 import subprocess
 
-from cluster import connect, greets, start_cluster
+import pika
+
+from cluster import greets, start_cluster
 from fleet.folder import Folder
 from fleet.servers import RabbitMQ
-from harness import Broker, Running, eventually
+from harness import Broker, Running, eventually, patience
 
 ENOUGH = 0.6  # of the machine's memory; what the broker may take before it blocks who publishes
 
@@ -53,15 +55,18 @@ class Brokers:
 
     def delete(self, queue):
         """With whatever is in it."""
-        with connect(self.port) as connection:
+        seconds = 30 * patience()
+        address = pika.ConnectionParameters("127.0.0.1", self.port, socket_timeout=seconds, stack_timeout=2 * seconds)
+        with pika.BlockingConnection(address) as connection:
             connection.channel().queue_delete(queue)
 
     def set_memory(self, node, watermark=ENOUGH):
         """The part of the machine's memory from which on the node takes no messages."""
         program = node.program
         tool = os.path.join(os.path.dirname(program.argv[0]), "rabbitmqctl")
-        subprocess.run([tool, "-n", program.env["RABBITMQ_NODENAME"], "set_vm_memory_high_watermark", str(watermark)],
-                       env=program.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=90, check=False)
+        words = [tool, "-n", program.env["RABBITMQ_NODENAME"], "set_vm_memory_high_watermark", str(watermark)]
+        eventually(lambda: subprocess.run(words, env=program.env, capture_output=True, check=False).returncode == 0,
+                   deadline=90, what=f"the broker's memory limit set to {watermark}")
 
     def close(self):
         for running in (*self.nodes, self.epmd):

@@ -10,7 +10,7 @@ from client import Client, Unanswered
 from harness import patience
 from hit_programs import Busy
 from ledger import Ledger
-from loads import LOADS, User
+from loads import User
 from plan import BURST_SECONDS, plan
 
 USERS = 10
@@ -27,31 +27,30 @@ class Struck:
 
 
 class Burst:
-    def __init__(self, stage, seed, number, faults):
-        self.stage, self.seed, self.number = stage, seed, number
+    def __init__(self, stage, seed, number, faults, loads):
+        self.stage, self.seed, self.number, self._loads = stage, seed, number, loads
         self.ledger = Ledger()
         self.struck = []
         self._faults = {fault.name: fault for fault in faults}
         self._over = threading.Event()
-        self._last_mono = float("inf")
+        self._waiting_since = float("inf")  # monotonic; for the last answers
 
     def run(self):
         """Load and faults, then all is well again. Returns the check."""
+        # After a loss of data, late copies of the last burst's messages may still be counted as new jobs.
+        before = None if self.stage.has_forgotten() else self.stage.counts()
         self.stage.lost.clear()
-        before = self.stage.counts()
         threads = [threading.Thread(target=self._use, args=(number,), daemon=True) for number in range(USERS)]
         threads.append(threading.Thread(target=self._pull, daemon=True))
         for thread in threads:
             thread.start()
         self._strike_all()
         self._over.set()
-        # A client that hears of a lost message sends its job again: `millrace map` does.
-        wait_seconds = GIVE_UP_SECONDS + (LOST_SECONDS if self.stage.lost else 0)
-        self._last_mono = time.monotonic() + wait_seconds * min(patience(), 3)
         self.stage.heal()
+        self._waiting_since = time.monotonic()
         for thread in threads:
             thread.join()
-        check = Check(self.stage, self.ledger, self._client("check"), before)
+        check = Check(self.stage, self.ledger, self.seed.dice(self.number, "client", "check"), before)
         check.run()
         return check
 
@@ -59,12 +58,17 @@ class Burst:
 
     def _client(self, *names):
         dice = self.seed.dice(self.number, "client", *names)
-        return Client(self.stage.urls, dice, lambda: time.monotonic() > self._last_mono)
+        return Client(self.stage.urls, dice, self._is_given_up)
+
+    def _is_given_up(self):
+        # A client that hears of a lost message sends its job again: `millrace map` does.
+        seconds = GIVE_UP_SECONDS + (LOST_SECONDS if self.stage.lost else 0)
+        return time.monotonic() > self._waiting_since + seconds * patience()
 
     def _use(self, number):
         dice = self.seed.dice(self.number, "user", number)
         user = User(self._client(number), dice, self.ledger, self.stage)
-        functions, weights = zip(*LOADS)
+        functions, weights = zip(*self._loads)
         while not self._over.is_set():
             load, = dice.choices(functions, weights)
             try:

@@ -5,10 +5,12 @@ import contextlib
 import glob
 import os
 import signal
+import time
 
 from hit_programs import Busy
 
 QUEUES = ("hash", "matrix", "spin")
+REPLAYED_SECONDS = 5  # programs replay their writes of so long; of older ones they know as little as dead programs
 
 
 @contextlib.contextmanager
@@ -79,8 +81,8 @@ def broker_in_the_minority(stage, dice):
 @on("broker")
 def queue_deleted(stage, dice):
     kind = dice.choice(QUEUES)
-    stage.losing("queue-deleted", kind=kind)
-    stage.broker.delete(f"millrace.{kind}")
+    with stage.losing("queue-deleted", kind=kind):
+        stage.broker.delete(f"millrace.{kind}")
     yield
 
 
@@ -89,8 +91,8 @@ def queue_deleted(stage, dice):
 
 @on("store")
 def store_killed(stage, _):
-    stage.losing("store-killed")
-    stage.store.primary.kill9()
+    with stage.losing("store-killed"):
+        stage.store.kill()
     yield
     stage.store.primary.start()
     stage.store.primary.wait_ready()
@@ -105,7 +107,8 @@ def store_frozen(stage, _):
 
 @on("store")
 def store_emptied(stage, _):
-    stage.losing("store-emptied", jobs=set(stage.store.empty()))
+    with stage.losing("store-emptied") as loss:
+        loss.jobs = set(stage.store.empty())
     yield
 
 
@@ -119,10 +122,14 @@ def store_full(stage, _):
 @on("store")
 def store_failed_over(stage, _):
     """The last writes of the primary are lost."""
-    stage.store.lag()
+    since = stage.store.lag()
     yield
-    stage.losing("store-failed-over")
-    stage.store.fail_over()
+    with stage.losing("store-failed-over") as loss:
+        loss.began, loss.jobs = since, set(stage.store.client().zrange("outbox", 0, -1))
+        stage.store.primary.kill9()
+        if time.time() - since > REPLAYED_SECONDS:  # a slow machine has stretched the lag
+            loss.dead = {"gateway", "worker"}
+        stage.store.fail_over()
 
 
 # ---- the disk -----------------------------------------------------------------------------
@@ -143,6 +150,6 @@ def blob_truncated(stage, dice):
     names = [path for path in glob.glob(f"{stage.blobs}/??/*") if not path.endswith(".sum")]
     with contextlib.suppress(FileNotFoundError, IndexError):  # it may be removed meanwhile, or there is none
         path = dice.choice(sorted(names))
-        stage.losing("blob-truncated", blob=os.path.basename(path))
-        os.truncate(path, os.path.getsize(path) // 2)
+        with stage.losing("blob-truncated", blob=os.path.basename(path)):
+            os.truncate(path, os.path.getsize(path) // 2)
     yield

@@ -3,7 +3,7 @@
 
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 LIVE = ("pending", "in-progress", "retrying")  # a job in one of these states has not ended
 
@@ -16,7 +16,7 @@ class Job:
     kind: str
     value: object = None  # of a hash the one that pullCompleted gives; of others whether the result's bytes are right
     ends: tuple = ("completed",)  # how it may end
-    sent: float = field(default_factory=time.time)
+    sent: float = 0.0  # time.time() before its first request
     done: float = 0.0  # when a client heard of its end
     ran: bool = False  # a worker's log says that it had ended
 

@@ -10,11 +10,14 @@ import time
 import psutil
 
 from fleet.process import children_of
+from harness import patience
+from report import Finding
 
 DESCRIPTORS = 24  # that a program at rest may have more than when it was first at rest: of executors that rest, too
 GROWTH = 1.5  # memory, against the first time
 GROWTH_BYTES = 32 << 20
 DRAFT_SECONDS = 900  # a blob that somebody still writes is younger
+CLEAN_SECONDS = 15  # programs clean up after a job has ended, and after their start
 ROWS = 20  # of the series, from which on a trend can be told
 
 
@@ -27,7 +30,16 @@ class Leftovers:
         self._series = []  # (keys of Redis that do not expire, bytes of all programs)
 
     def look(self):
-        return [*self._strangers(), *self._files(), *self._growth()]
+        """The findings that last."""
+        start = time.monotonic()
+        while left := [*self._strangers(), *self._files(), *self._growth()]:
+            if time.monotonic() > start + CLEAN_SECONDS * patience():
+                break
+            time.sleep(0.2)
+        keys = self._stage.store.client().info("keyspace")["db0"]
+        memory = sum(psutil.Process(member.running.pid).memory_info().rss for member in self._stage.members)
+        self._series.append((keys["keys"] - keys["expires"], memory))
+        return [Finding("left over", text) for text in left]
 
     def _strangers(self):
         """Orphans are adopted by this process."""
@@ -50,18 +62,14 @@ class Leftovers:
                 yield f"a half-written blob is left: {path}"
 
     def _growth(self):
-        total = 0
         for member in self._stage.members:
             process = psutil.Process(member.running.pid)
             descriptors, memory = process.num_fds(), process.memory_info().rss
-            total += memory
             before = self._first.setdefault(process, (descriptors, memory))
             if descriptors > before[0] + DESCRIPTORS:
                 yield f"{member.usual.name} has {descriptors} descriptors at rest; it had {before[0]}"
             if memory > before[1] * GROWTH + GROWTH_BYTES:
                 yield f"{member.usual.name} has {memory} bytes of memory at rest; it had {before[1]}"
-        keys = self._stage.store.client().info("keyspace")["db0"]
-        self._series.append((keys["keys"] - keys["expires"], total))
 
     def trend(self):
         """Whether what is kept for good is constant: the last quarter of the run against the second."""
@@ -72,4 +80,4 @@ class Leftovers:
             before, after = statistics.median(values[quarter:2 * quarter]), statistics.median(values[-quarter:])
             print(f"{name}: {before:,.0f} in the second quarter, {after:,.0f} in the last")
             if after > before * GROWTH:
-                yield f"{name}: too many"
+                yield Finding("keeps growing", name)

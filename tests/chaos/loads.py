@@ -41,13 +41,14 @@ class User:
         params |= self.dice.choice(PRIORITIES)
         path = (path or f"/jobs/{kind}") + "?" + "&".join(f"{name}={text}" for name, text in params.items())
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
+        sent = time.time()
         answer = self.client.ask("POST", path, body, idempotency_key=self.name(), content_type=media)
         if answer.status in (404, 409) and "group" in params and self.stage.has_forgotten():
             return None
         if answer.status != 202:
             self.ledger.surprises.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None
-        return self.ledger.promise(Job(answer.json()["id"], kind, value, ends))
+        return self.ledger.promise(Job(answer.json()["id"], kind, value, ends, sent))
 
     def hash(self, iterations=1, **more):
         data = self.name().encode()
@@ -85,13 +86,13 @@ def hashes(user):
 
 def hash_without_key(user):
     """Whoever gets no answer does not know whether there is a job."""
-    data = user.name().encode()
+    data, sent = user.name().encode(), time.time()
     try:
         answer = user.client.ask_once("POST", "/jobs/hash?iterations=1", data)
     except Unanswered:
         user.ledger.unanswered += 1
         return
-    user.ledger.promise(Job(answer.json()["id"], "hash", sha512(data)))
+    user.ledger.promise(Job(answer.json()["id"], "hash", sha512(data), sent=sent))
 
 
 def large_hash(user):

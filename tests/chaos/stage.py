@@ -10,6 +10,7 @@ as it was. `lost` is what faults have destroyed, by which a job may be excused.
 import contextlib
 import hashlib
 import json
+import math
 import os
 import subprocess
 import threading
@@ -22,7 +23,7 @@ import requests
 import links
 from brokers import Brokers
 from client import OWNERS
-from harness import BUILD, Fleet, eventually
+from harness import BUILD, Fleet, eventually, patience
 from plan import STRIKES
 from stores import Stores
 
@@ -65,11 +66,13 @@ class Loss:
     """What a fault has destroyed: the only things for which a job may be excused."""
 
     fault: str
-    at: float  # time.time()
+    began: float  # time.time()
+    at: float = math.inf  # by then it had happened
     jobs: set = field(default_factory=set)
     dead: set = field(default_factory=set)  # gateway, worker: some died in the same seconds, and what they knew, too
     kind: str = ""
     blob: str = ""
+    replay_seconds: float = 0.0  # how long programs may take to replay what was lost
 
 
 class Stage:
@@ -154,11 +157,16 @@ class Stage:
         for role, members in (("gateway", self.gateways), ("worker", self.workers)):
             times = [at for member in members for at in member.deaths]
             for loss in self.lost:
-                if any(abs(at - loss.at) < SAME_SECONDS for at in times):
+                if any(loss.began - SAME_SECONDS < at < loss.at + loss.replay_seconds for at in times):
                     loss.dead.add(role)
 
+    @contextlib.contextmanager
     def losing(self, fault, **what):
-        self.lost.append(Loss(fault, time.time(), **what))
+        """Encloses the step that destroys something. The loss is listed first, since a client may notice it at once."""
+        loss = Loss(fault, time.time(), **what)
+        self.lost.append(loss)
+        yield loss
+        loss.at, loss.replay_seconds = time.time(), SAME_SECONDS * patience()
 
     def has_forgotten(self):
         """Whether Redis has lost anything in this burst."""

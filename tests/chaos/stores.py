@@ -2,12 +2,15 @@
 """A Redis and its replica, which may take over without the last writes."""
 
 import os
+import time
 
 import redis
 
 from fleet.folder import Folder
 from fleet.servers import Redis
 from harness import Server, eventually
+
+RUNNING = 1e13  # in the index of a kind, jobs that have started have at least this score
 
 # Atomically: who had ended, whose message was in Redis alone, and then nothing is left.
 EMPTY = """
@@ -58,13 +61,29 @@ class Stores:
         """All data is lost. Returns the ids of jobs that nothing can make known again."""
         return self.client().eval(EMPTY, 0)
 
+    def progress(self):
+        """Id -> progress of the hashes that run. No other job of a run computes for long."""
+        client = self.client()
+        return {job: client.hget(f"job:{job}", "progress") for job in client.zrangebyscore("ix:hash", RUNNING, "+inf")}
+
+    def kill(self):
+        """Kills the primary without a loss. While a slow disk is busy with an fsync, Redis would hold writes back."""
+        client = self.client()
+        client.config_set("appendfsync", "no")  # until its restart
+        client.ping()
+        self.primary.kill9()
+
     def lag(self):
-        """The replica hears nothing from now on."""
+        """The replica hears nothing from now on. Returns a time.time() up to which it has all writes."""
+        since, offset = time.time(), self.client().info("replication")["master_repl_offset"]
+        follower = redis.Redis(port=self._ports[1 - self._first])
+        eventually(lambda: follower.info("replication")["master_repl_offset"] >= offset, deadline=30,
+                   what="a replica that has caught up")
         self._stream.set("frozen", True)
+        return since
 
     def fail_over(self):
-        """The primary dies, and the replica takes over with what it has heard. The old one becomes its replica."""
-        self.primary.kill9()
+        """The replica takes over from the dead primary with what it has heard. The old one becomes its replica."""
         self._first = 1 - self._first
         self.client().replicaof("NO", "ONE")
         for link in self.links:

@@ -1,72 +1,156 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two minutes of chaos; and with --all, whether it finds bugs that are planted in a copy of the product."""
+"""One minute of chaos with a fixed seed. In the part `long`: a random seed, and bugs that the chaos has to find."""
 
+import contextlib
 import os
+import random
 import re
 import shutil
 import subprocess
 import sys
+from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
-
-from harness import BUILD, LONG, REPOSITORY
+from harness import BUILD, REPOSITORY
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-TARGETS = ("chaos-api", "chaos-worker", "millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")
-SEED = os.environ.get("MILLRACE_TEST_SEED", "1")
+FIXED_SEED = "8"  # its first bursts empty Redis, fail it over and kill the broker; none deletes a queue, which is slow
+UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
+LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
 
-# name -> (file, what is there, what takes its place) ..
+
+@dataclass(frozen=True)
+class Bug:
+    """A change of the sources, the faults and loads that expose it, and the problem that it causes."""
+
+    faults: str
+    loads: str
+    problem: str  # a pattern for the last two columns of the file of findings
+    changes: tuple  # (file, what is there, what takes its place), ..
+
+
 BUGS = {
-    "ack-before-settle": [("worker/attempt.c", "    log_start(s);\n    if (w->phase",
-                           "    log_start(s);\n    if (s->is_ackable)\n        broker_ack(w->broker, s->delivery);\n"
-                           "    s->is_ackable = false;\n    if (w->phase")],
-    "fence-ignored": [("common/store/lua/lib.lua", "if r[2] == fence then", "if r[2] == fence or state then")],
-    "confirm-ignored": [("api/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
-                         "    if (outcome != BROKER_RETURNED)\n        store_accept")],
-    "outbox-not-relayed": [("api/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||")],
-    "tile-counted-twice": [  # one that was lost and ran again
-        ("common/store/lua/group.lua", "local is_new = t.seal(parent, number, fence) == 1",
-         "local is_new = t.seal(parent, number, fence) == 1\n        call('HINCRBY', 'group:' .. parent, 'seen', "
-         "call('HGET', 'job:' .. id, 'attempt') == '1' and 1 or 2)"),
-        ("common/store/lua/group.lua", "call('HLEN', 'sealed:' .. parent), tonumber(g[1])",
-         "math.min(tonumber(g[1]), tonumber(call('HGET', 'group:' .. parent, 'seen') or 0)), tonumber(g[1])")],
+    "ack-before-settle": Bug(
+        "worker-killed", "spin", LOST + r"\tspin \S+ attempt=[1-9]",  # a job that had started has no message
+        (("worker/attempt.c", "    log_start(s);\n    if (w->phase",
+          "    log_start(s);\n    if (s->is_ackable)\n        broker_ack(w->broker, s->delivery);\n"
+          "    s->is_ackable = false;\n    if (w->phase"),)),
+    "fence-ignored": Bug(
+        "worker-frozen,worker-stopped,link-cut", "spin", r"completed twice\tspin",
+        (("common/store/lua/lib.lua", "if r[2] == fence then", "if r[2] == fence or state then"),)),
+    "confirm-ignored": Bug(
+        "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
+        (("api/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
+          "    if (outcome != BROKER_RETURNED)\n        store_accept"),)),
+    "outbox-not-relayed": Bug(
+        "none", "tiles,followed", r"messages stay in the outbox\t",
+        (("api/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),
+    "tile-counted-twice": Bug(  # one that was lost and ran again: its product completes without another one
+        "worker-killed-at-step", "tiles,spin", r"result: \d+\tmatrix",
+        (("common/store/lua/group.lua", "local is_new = t.seal(parent, number, fence) == 1",
+          "local is_new = t.seal(parent, number, fence) == 1\n        call('HINCRBY', 'group:' .. parent, 'seen', "
+          "call('HGET', 'job:' .. id, 'attempt') == '1' and 1 or 2)"),
+         ("common/store/lua/group.lua", "call('HLEN', 'sealed:' .. parent), tonumber(g[1])",
+          "math.min(tonumber(g[1]), tonumber(call('HGET', 'group:' .. parent, 'seen') or 0)), tonumber(g[1])"))),
 }
 
 
-def chaos(build, folder, *options):
-    """The ended run, whose output is one text."""
-    env = {**os.environ, "MILLRACE_BUILD": build, "TMPDIR": str(folder)}
-    return subprocess.run([sys.executable, CHAOS, *options], env=env, check=False, stdout=subprocess.PIPE,
+def run(*words, **env):
+    """The ended program, whose output is one text."""
+    return subprocess.run(words, env={**os.environ, **env}, check=False, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True)
 
 
-def test_two_minutes(tmp_path):
-    ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", SEED)
+def chaos(build, folder, *options):
+    return run(sys.executable, CHAOS, *options, MILLRACE_BUILD=str(build), TMPDIR=str(folder))
+
+
+def findings(ended):
+    """The text of the file whose path the run has printed."""
+    named = re.search(r"^findings: (.*)$", ended.stdout, re.MULTILINE)
+    return Path(named[1]).read_text(encoding="utf-8") if named else ""
+
+
+def assert_no_problem(ended):
     assert ended.returncode == 0, ended.stdout[-20000:]
-    assert re.search(r"^\d+ jobs, \d+ faults of \d+ kinds$", ended.stdout, re.MULTILINE)
+    assert re.search(r"^[1-9]\d* jobs, [1-9]\d* faults of \d+ kinds$", ended.stdout, re.MULTILINE), ended.stdout
+    excused = re.findall(r"^excused: (\d+) jobs", ended.stdout, re.MULTILINE)
+    assert sum(map(int, excused)) == len(findings(ended).splitlines())
+    assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"
 
 
-@pytest.mark.skipif(not LONG, reason="builds the product with each bug: with --all")
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("bug", BUGS)
-def test_a_planted_bug_is_found_within_five_minutes(bug, tmp_path):
-    ended = chaos(build_with(BUGS[bug], str(tmp_path / "source")), tmp_path, "--minutes", "5")
-    assert ended.returncode == 1 and "\nagain: ./run chaos" in ended.stdout, ended.stdout[-20000:]
+def test_one_minute_with_a_fixed_seed(tmp_path):
+    """Without programs of the release before, which would have to be built first."""
+    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "1", "--seed", FIXED_SEED, "--without", "release-before"))
 
 
-def build_with(changes, source):
-    """The folder with the programs of a copy of the sources that was changed."""
-    shutil.copytree(REPOSITORY, source, ignore=shutil.ignore_patterns("build", ".git"), symlinks=True)
-    for name, old, new in changes:
-        path = os.path.join(source, name)
-        with open(path, encoding="utf-8") as file:
-            text = file.read()
+@pytest.mark.part("long")
+@pytest.mark.timeout(1800)
+def test_two_minutes_with_a_random_seed(tmp_path, capsys):
+    seed = os.environ.get("MILLRACE_TEST_SEED") or str(random.SystemRandom().randrange(10**9))
+    with capsys.disabled():
+        print(f"\nchaos: MILLRACE_TEST_SEED={seed} repeats this run", file=sys.stderr)
+    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", seed))
+
+
+# ---- planted bugs -------------------------------------------------------------------------
+
+
+def changed(source, bug):
+    """Path -> text of the files below source that the bug changes."""
+    texts = {}
+    for name, old, new in bug.changes:
+        path = Path(source, name)
+        text = texts.get(path) or path.read_text(encoding="utf-8")
         assert text.count(old) == 1, f"{name} has changed: {old!r} is no place for a bug any more"
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text.replace(old, new))
-    build = os.path.join(source, "build")
-    for words in (["cmake", "-G", "Ninja", "-S", source, "-B", build, "-DCMAKE_BUILD_TYPE=Debug"],
-                  ["cmake", "--build", build, "--target", *TARGETS]):
-        ended = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        texts[path] = text.replace(old, new)
+    return texts
+
+
+@pytest.mark.parametrize("name", BUGS)
+def test_the_sources_still_have_the_place_for_a_bug(name):
+    assert changed(REPOSITORY, BUGS[name])
+
+
+@pytest.fixture(scope="module")
+def copy(tmp_path_factory):
+    """A copy of the sources with a configured build folder. Each bug recompiles only what it and the last one touch."""
+    source = tmp_path_factory.mktemp("planted") / "source"
+    shutil.copytree(REPOSITORY, source, ignore=shutil.ignore_patterns("build", ".git"), symlinks=True)
+    ended = run("cmake", "-G", "Ninja", "-S", source, "-B", source / "build", "-DCMAKE_BUILD_TYPE=Debug")
+    assert ended.returncode == 0, ended.stdout[-4000:]
+    for name in UNCHANGED:
+        (source / "build" / name).symlink_to(Path(BUILD, name))
+    return source
+
+
+@contextlib.contextmanager
+def planted(source, bug):
+    """The build folder of the copy, whose gateway and worker have the bug."""
+    texts = changed(source, bug)
+    originals = {path: path.read_text(encoding="utf-8") for path in texts}
+    try:
+        for path, text in texts.items():
+            path.write_text(text, encoding="utf-8")
+        ended = run("cmake", "--build", source / "build", "--target", "chaos-api", "chaos-worker")
         assert ended.returncode == 0, ended.stdout[-4000:]
-    return build
+        yield source / "build"
+    finally:
+        for path, text in originals.items():
+            path.write_text(text, encoding="utf-8")
+
+
+@pytest.mark.part("long")
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("name", BUGS)
+def test_a_planted_bug_is_found_by_the_problem_that_it_causes(name, copy, tmp_path):
+    """A run ends with the first burst that has a problem, usually one of the first three."""
+    bug = BUGS[name]
+    with planted(copy, bug) as build:
+        ended = chaos(build, tmp_path, "--minutes", "10", "--seed", FIXED_SEED, "--faults", bug.faults,
+                      "--loads", bug.loads)
+    print(ended.stdout[-20000:])
+    assert ended.returncode == 1 and "\nagain: ./run chaos" in ended.stdout
+    assert re.search(rf"^\d+\tproblem\t{bug.problem}", findings(ended), re.MULTILINE), findings(ended)[:4000]

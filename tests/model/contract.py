@@ -60,7 +60,7 @@ RULES = {
     'visits_see_ended': 'a visit counts what members did before their lost parent was back',
     'members_count_early': 'a member that completes before its lost parent is back counts, too',
     'remade_waits': 'a member made from its message runs, though its parent is missing',
-    'member_restores_parent': 'a member made from its message makes its missing parent, too; a replayed finish does not',
+    'member_restores_parent': 'a member made from its message makes its missing parent, but for a replayed finish',
     'visit_is_no_loss': 'a claim of a parent between two visits counts no loss',
     'split_in_ring': 'a split is in the ring',
     'member_cancel_in_ring': 'so is the cancel of a member whose parent has ended',
