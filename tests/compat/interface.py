@@ -2,7 +2,8 @@
 """Lists the interfaces of a version: names that other people's programs use, and what must stay the same about them.
 
 Most names come from tables in the source. The client prints its verbs and options. For the parameters of a call a
-gateway is asked: it knows a name if it answers differently than to a name that does not exist.
+gateway is asked: it knows a name if it answers differently than to a name that does not exist. The names that are
+tried come from its /openapi.json.
 """
 
 import csv
@@ -10,18 +11,17 @@ import os
 import re
 import shlex
 import subprocess
-from typing import Any, Dict, Iterable, List, Optional, Set
+from typing import Any, Dict, Iterable, List, Optional
 
 import requests
 
 ROUTE = re.compile(r'^ *\{"([A-Z]+)", *"([^"]+)"', re.MULTILINE)
-WORD = re.compile(r'"([a-z][a-z0-9_]{0,23})"')
 UNKNOWN = "no_such_name"
 ID = "019b0000-0000-7000-8000-000000000000"
 VALUES = ("~", "1", ID)  # a known parameter changes the answer for at least one of these
 # Parameters and bodies without which a call is refused before it looks at others.
 REQUIRED = {"PUT /enqueue": "iterations=1", "POST /jobs/hash": "iterations=1", "POST /jobs/spin": "seconds=0",
-            "POST /jobs/command": "command=upper", "POST /jobs/matrix": "m=1&k=1&n=1"}
+            "POST /jobs/command": "command=upper", "POST /jobs/matrix": "m=1&k=1&n=1", "POST /jobs/run": "arg=true"}
 BODIES = {"PUT /enqueue": b"x", "POST /jobs/hash": b"x", "POST /jobs/command": b"x", "POST /jobs/matrix": bytes(16),
           "PUT /blobs": b"x"}
 
@@ -62,8 +62,9 @@ def _verbs(programs: str) -> Dict[str, Dict[str, Any]]:
 class Gateway:
     """Finds out which parameters the calls of a running gateway know."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, key: str) -> None:
         self._url, self._session = url, requests.Session()
+        self._session.headers["Authorization"] = f"Bearer {key}"
         self._ids = {"/jobs/*": self._make("/jobs/spin?seconds=0"), "/groups/*": self._make("/groups?name=x")}
 
     def _make(self, path: str) -> str:
@@ -76,9 +77,16 @@ class Gateway:
         query = "&".join(filter(None, (REQUIRED.get(call), f"{name}={value}")))
         url = f"{self._url}{path.replace('*', ID)}?{query}"
         with self._session.request(method, url, data=BODIES.get(call), timeout=60, stream=True) as answer:
-            media = answer.headers.get("Content-Type")
-            text = "" if media == "text/event-stream" else answer.text  # that one has no end
-        return answer.status_code, text.replace(f"'{name}'", "") if media == "application/problem+json" else ""
+            is_problem = answer.headers.get("Content-Type") == "application/problem+json"
+            text = answer.text if is_problem else ""  # other answers may be streams without an end
+        return answer.status_code, text.replace(f"'{name}'", "")
+
+    def described(self) -> Dict[str, List[str]]:
+        """Call -> its query parameters, as /openapi.json lists them."""
+        paths = self._session.get(self._url + "/openapi.json").json()["paths"]
+        return {f"{method.upper()} {path.replace('{id}', '*')}":
+                sorted(each["name"] for each in call.get("parameters", ()) if each["in"] == "query")
+                for path, calls in paths.items() for method, call in calls.items()}
 
     def known(self, call: str, names: Iterable[str]) -> List[str]:
         """Those of the names that are parameters of the call."""
@@ -95,25 +103,14 @@ def _calls(tree: str) -> List[str]:
     return calls + [f"POST /jobs/{kind}" for kind in kinds if kind != "sample"]  # a kind of the tests
 
 
-def _words(tree: str) -> List[str]:
-    """All quoted words in the sources of gateway and kinds. Every parameter is one of them."""
-    found: Set[str] = set()
-    for folder in ("api", "kinds"):
-        for path, _, names in os.walk(os.path.join(tree, folder)):
-            for name in names:
-                if name.endswith(".c"):
-                    found.update(WORD.findall(_read(path, name)))
-    return sorted(found)
-
-
 # ---- all of it ------------------------------------------------------------------------
 
 
-def of(tree: str, programs: str, url: str, old: Optional[Interface] = None) -> Interface:
+def of(tree: str, programs: str, gateway: Gateway, old: Optional[Interface] = None) -> Interface:
     """The interface of the sources in tree, the programs built from them, and a gateway that runs. With an old
-    interface, only its parameters are tried; otherwise all words of the sources."""
-    gateway, words = Gateway(url), () if old else _words(tree)
-    calls = {call: gateway.known(call, old["calls"].get(call, ()) if old else words) for call in _calls(tree)}
+    interface, only its parameters are tried; otherwise those that the gateway describes."""
+    names = old["calls"] if old else gateway.described()
+    calls = {call: gateway.known(call, names.get(call, ())) for call in _calls(tree)}
     settings = _rows(tree, "SETTING", "common", "settings.def")
     return {
         "calls": calls,

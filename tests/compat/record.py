@@ -4,9 +4,11 @@
 
 Builds the version's programs from its commit, makes them store something of every kind in every state, kills them as a
 power cut does, and writes what is left into vVERSION/ (see recording.py), with the version's own answers about it.
-COMMIT adds a new version to versions.txt; it may be HEAD.
+COMMIT adds a new version to versions.txt; it may be HEAD. The steps use features of the newest version, so an older one
+cannot be recorded again.
 
 Each unfinished job has a twin that this version completes. Its result is the one that later versions must compute.
+features.py has the steps for keys, bundles, lanes, waiting jobs, schedules, programs and checkpoints.
 """
 
 import io
@@ -27,17 +29,20 @@ from PIL import Image
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
+import features  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402
+from stored import request  # noqa: E402
 
 INLINE_MAX = 1024  # the smallest value: more than this is "large", so that recordings stay small
-COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
+COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]},
+            "resume": {"argv": ["/bin/sh", "-c", features.RESUMING]}}
 ITERATIONS = 60000  # for each file of `map`: about 20 ms
 FILES = 8
-SUCCEEDING = ("hash", "hash-blob", "matrix", "matrix-blobs", "matrix-tiles", "image", "command", "spin")
+SUCCEEDING = ("hash", "hash-alone", "hash-blob", "matrix", "matrix-blobs", "matrix-tiles", "image", "command", "spin")
 JSON = "application/json"
 
 
@@ -63,10 +68,6 @@ def picture() -> bytes:
     return file.getvalue()
 
 
-def request(method: str, path: str, body: bytes = b"", media: str = "application/octet-stream") -> Dict[str, str]:
-    return {"method": method, "path": path, "type": media, "body": recording.text_of(body)}
-
-
 def make_requests() -> Dict[str, Dict[str, str]]:
     """By name: SUCCEEDING, and one whose job fails. Products are exact on every CPU: operands are whole numbers, or
     random ones that are multiplied by 1."""
@@ -75,6 +76,7 @@ def make_requests() -> Dict[str, Dict[str, str]]:
     tiled = {"A": {"random": {"rows": 12, "cols": 12, "seed": 7}}, "B": numpy.eye(12, dtype=int).tolist()}
     return {
         "hash": request("PUT", "/enqueue?iterations=7", b"a few bytes"),
+        "hash-alone": request("PUT", f"/enqueue?iterations={ITERATIONS}", b"too much work for a bundle"),
         "hash-blob": request("PUT", "/enqueue?iterations=2", b"more than travels in a message. " * 33),
         "matrix": request("POST", product + "attempts=3", b'{"A":[[1,2],[3,4]],"B":[[5,6],[7,8]]}', JSON),
         "matrix-blobs": request("POST", product + "attempts=3", form(A=whole, B=whole),
@@ -93,9 +95,10 @@ def make_requests() -> Dict[str, Dict[str, str]]:
 class Recorder:
     """Runs the old programs. Its methods are the steps of a recording, in their order."""
 
-    def __init__(self, servers: Any, folder: str, programs: str, settings: Dict[str, str]) -> None:
-        self.servers, self.folder, self.programs = servers, folder, programs
-        self.fleet = Fleet(servers, folder, **settings)
+    def __init__(self, servers: Any, folder: str, programs: str, draft: str) -> None:
+        self.servers, self.folder, self.programs, self.draft = servers, folder, programs, draft
+        self.fleet = Fleet(servers, folder, MILLRACE_INLINE_MAX=INLINE_MAX, MILLRACE_LOG="debug",
+                           **stored.settings(draft))
         self.fleet.build = programs
         self.requests = make_requests()
         self.jobs: List[Dict[str, Any]] = []
@@ -103,15 +106,16 @@ class Recorder:
         self.results: Dict[str, Any] = {}  # by name of the request
         self.more: Dict[str, Any] = {}
 
-    def submit(self, name: str, ends: str, group: str = "", key: Optional[str] = None, **params: Any) -> str:
+    def submit(self, name: str, ends: str, group: str = "", key: Optional[str] = None, sender: Optional[str] = None,
+               **params: Any) -> str:
         """Sends a request and notes the job. ends: the state in which it must end, whichever version runs it."""
         if group:
             params["group"] = self.groups[group]
         more = "".join(f"&{param}={value}" for param, value in params.items())
-        answer = stored.send(self.fleet, self.requests[name], more, key)
+        answer = stored.send(self.fleet, self.requests[name], more, key, sender)
         assert answer.status_code == 202, answer.text
         job = str(answer.json()["id"])
-        self.jobs.append({"id": job, "name": name, "ends": ends, "more": more, "key": key})
+        self.jobs.append({"id": job, "name": name, "ends": ends, "more": more, "key": key, "sender": sender})
         return job
 
     def make_group(self, name: str) -> None:
@@ -160,12 +164,12 @@ class Recorder:
         eventually(lambda: not self.fleet.stats()["queues"]["hash"]["ready"] and
                    not self.fleet.stats()["jobs"]["in-progress"], 30, what="the end of the jobs that map had sent")
 
-    def submit_stuck(self, worker: Any, ends: str, **params: Any) -> str:
+    def submit_stuck(self, worker: Any, name: str = "hash-alone", **params: Any) -> str:
         """A job that stays in progress, because the worker's only executor is stopped."""
         self.stopped = eventually(lambda: [pid for pid in worker.executors()
                                            if worker.events("executor-ready", executor_pid=pid)], 30)[0]
         os.kill(self.stopped, signal.SIGSTOP)
-        job = self.submit("hash", ends, **params)
+        job = self.submit(name, "completed", **params)
         self.fleet.wait_state(job, "in-progress")
         return job
 
@@ -173,7 +177,7 @@ class Recorder:
         """Its executor is killed. It fails, and keeps its input for a retry."""
         self.fleet.workers[0].stop()
         worker = self.fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_LOSSES_MAX=0)
-        self.more["lost"] = self.submit_stuck(worker, "completed")
+        self.more["lost"] = self.submit_stuck(worker)
         os.kill(self.stopped, signal.SIGKILL)
         self.fleet.wait_state(self.more["lost"], "failed")
         worker.stop()
@@ -188,56 +192,95 @@ class Recorder:
         done, total = map(int, record.hmget(f"job:{job}", "done", "total"))
         assert 0 < done < total, f"{done} of {total} tiles were done: record again"
 
-    def leave_unfinished(self) -> None:
-        """Jobs that are retrying, in progress, pending, cancelled and in the outbox. Then everything is killed."""
-        self.fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=100)
+    def start_hashing(self, kinds: str = "hash", **settings: Any) -> Any:
+        """A worker that takes one job and no other beside it."""
+        return self.fleet.start_worker(MILLRACE_KINDS=kinds, MILLRACE_PASS_JOBS=1, **settings)
+
+    def control_products(self, verb: str) -> None:
+        assert self.fleet.call("POST", f"/kinds/matrix/{verb}").status_code == 200
+
+    def leave_running(self) -> None:
+        """A job in progress and one that is retrying. The first one's worker stays, so gateways make bundles."""
         self.make_group("open")
-        self.make_group("closed")
-        blocked = self.fleet.start_worker(MILLRACE_KINDS="hash")
-        self.submit_stuck(blocked, "completed", group="open", key="stuck")
-        hasty = self.fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_TIMEOUT_SECONDS=1,
-                                        MILLRACE_BACKOFF_BASE_SECONDS=16)
-        self.more["retrying"] = self.submit_stuck(hasty, "completed")
+        self.control_products("pause")  # or the worker would finish the tiles
+        self.submit_stuck(self.start_hashing("hash,matrix"), group="open", key="stuck")
+        self.control_products("resume")
+        hasty = self.start_hashing(MILLRACE_TIMEOUT_SECONDS=1, MILLRACE_BACKOFF_BASE_SECONDS=64)
+        self.more["retrying"] = self.submit_stuck(hasty)
         self.fleet.wait_state(self.more["retrying"], "retrying")
         hasty.stop()
+
+    def leave_pending(self) -> None:
+        """Jobs that are pending, and one that is cancelled."""
+        self.make_group("closed")
         for name in SUCCEEDING:
             self.submit(name, "completed", group="closed", key=f"wait-{name}", deadline=86400)
         self.submit("hash", "completed", group="open", attempts=2)
         self.fleet.call("POST", f"/groups/{self.groups['closed']}/close")
         cancelled = self.submit("hash", "cancelled", group="open")
         assert self.fleet.call("DELETE", f"/jobs/{cancelled}").status_code == 202
+
+    def cut_power(self) -> str:
+        """A last job goes to the outbox. Then everything is killed. Returns that job."""
         self.servers.rabbitmq.sigstop()
-        held = self.submit("hash", "completed", key="outbox")
+        held = self.submit("hash-alone", "completed", key="outbox")
         assert self.servers.store().exists(f"ob:{held}")
         self.kill_everyone()
         self.servers.rabbitmq.sigcont()
+        return held
 
     def kill_everyone(self) -> None:
         for running in self.fleet.gateways + self.fleet.workers:
             running.kill9()
         self.fleet.gateways, self.fleet.workers = [], []
 
-    def answer(self, draft: str) -> None:
+    def answer(self) -> None:
         """Loads the recording and asks the version itself about it."""
         self.servers.clear()
         self.fleet.blob_dir = os.path.join(self.folder, "loaded")
-        recording.load(self.servers, self.fleet.blob_dir, draft)
-        self.fleet.start_gateway()
-        recording.write_json(os.path.join(draft, "answers.json"), stored.answers(self.fleet, draft))
+        recording.load(self.servers, self.fleet.blob_dir, self.draft)
+        stored.start_gateways(self.fleet, self.draft)
+        recording.write_json(os.path.join(self.draft, "answers.json"), stored.answers(self.fleet, self.draft))
 
 
-def write_recording(recorder: Recorder, version: versions.Version, draft: str) -> None:
-    """All steps."""
-    recorder.fleet.start_gateway()
+def fill_and_dump(recorder: Recorder) -> None:
+    """All steps, up to the files with what the servers held."""
+    added = features.Features(recorder)
+    stored.start_gateways(recorder.fleet, recorder.draft)
     recorder.fleet.start_worker()
     recorder.finish_jobs()
+    added.finish_jobs()
     recorder.bury_messages()
     recorder.interrupt_map()
     recorder.lose_a_job()
     recorder.cut_half()
+    stored.start_gateways(recorder.fleet, recorder.draft)
     declared = recording.topology(recorder.servers)
-    recorder.leave_unfinished()
-    recording.dump(recorder.servers, declared, recorder.fleet.blob_dir, draft)
+    recorder.leave_running()
+    added.leave_checkpoints()
+    recorder.leave_pending()
+    added.fill_bundles_and_lanes()
+    recorder.control_products("pause")
+    added.leave_waiting()
+    added.ask_with_each_key()
+    outage_end_ms = added.leave_schedules()
+    held = recorder.cut_power()
+    recording.dump_broker(recorder.servers, declared, held, recorder.draft)
+    eventually(lambda: time.time() * 1000 > outage_end_ms, 300, every=0.5)
+    recording.dump_data(recorder.servers, recorder.fleet.blob_dir, recorder.draft)
+
+
+def check_no_local_path(draft: str, *paths: str) -> None:
+    for folder, _, names in os.walk(draft):
+        for name in names:
+            with open(os.path.join(folder, name), "rb") as file:
+                content = file.read()
+            assert not any(os.fsencode(path) in content for path in paths), f"{name} has a path of this machine"
+
+
+def write_recording(recorder: Recorder, version: versions.Version) -> None:
+    draft = recorder.draft
+    fill_and_dump(recorder)
     stored.keep_map(recorder.folder, os.path.join(draft, "map"))
     messages = recording.read_json(os.path.join(draft, "broker.json"))["messages"]
     assert any(".delay." in message["queue"] and message["properties"]["message_id"] == recorder.more["retrying"]
@@ -246,9 +289,11 @@ def write_recording(recorder: Recorder, version: versions.Version, draft: str) -
         "made_ms": int(time.time() * 1000), "commit": version.commit, "inline_max": INLINE_MAX,
         "requests": recorder.requests, "results": recorder.results, "jobs": recorder.jobs, "groups": recorder.groups,
         **recorder.more})
-    recorder.answer(draft)
-    recording.write_json(os.path.join(draft, "interface.json"), interface.of(
-        versions.tree(version), recorder.programs, recorder.fleet.gateways[0].url))
+    recorder.answer()
+    gateway = interface.Gateway(recorder.fleet.gateways[1].url, stored.key_of("root"))
+    recording.write_json(os.path.join(draft, "interface.json"),
+                         interface.of(versions.tree(version), recorder.programs, gateway))
+    check_no_local_path(draft, recorder.folder, recorder.servers.path, versions.REPOSITORY + os.sep)
 
 
 def record(version: versions.Version) -> None:
@@ -257,12 +302,11 @@ def record(version: versions.Version) -> None:
     draft = os.path.join(folder, "recording")
     os.mkdir(draft)
     recording.write_json(os.path.join(draft, "commands.json"), COMMANDS)
+    features.write_files(draft)
     servers = Servers()
-    recorder = Recorder(servers, folder, programs, {
-        "MILLRACE_INLINE_MAX": str(INLINE_MAX), "MILLRACE_COMMANDS_FILE": os.path.join(draft, "commands.json"),
-        "MILLRACE_LOG": "debug"})
+    recorder = Recorder(servers, folder, programs, draft)
     try:
-        write_recording(recorder, version, draft)
+        write_recording(recorder, version)
         for name in os.listdir(version.folder) if os.path.isdir(version.folder) else ():
             if name.startswith("client"):  # written by hand
                 shutil.copy(os.path.join(version.folder, name), os.path.join(draft, name))
@@ -282,6 +326,8 @@ def find_version(name: str, commit: str) -> versions.Version:
     """The version of this name, which is new if there is a commit."""
     known = {version.name: version for version in versions.versions()}
     if not commit:
+        if name in list(known)[:-1]:
+            sys.exit(f"version {name} lacks features that this script records; use record.py of an older commit")
         return known[name] if name in known else sys.exit(f"no version {name}; to add it: record.py {name} COMMIT")
     found = versions.git("rev-parse", "--verify", commit + "^{commit}")
     if found.returncode or name in known:

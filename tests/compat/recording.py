@@ -20,11 +20,13 @@ from typing import Any, Dict, List
 import pika  # type: ignore
 import redis
 
+from harness import eventually  # type: ignore
+
 # Times in records, messages and scores are ms since 1970. Scores of ix: add 1 or 2 x 10^13 (common/store/lua/lib.lua).
 # The time in a worker's name, after a dash, is not one of them.
 TIME = re.compile(r"(?<![0-9a-f.-])[12]?[0-9]{13}(?![0-9a-f.])")
 ADDED = 10 ** 13
-RANGE_MS = 40 * 86400 * 1000  # a number this close to the time of the recording is a time
+RANGE_MS = 3000 * 86400 * 1000  # a number this close to the recording is a time; leap days may be 8 years apart
 PROPERTIES = ("content_type", "headers", "delivery_mode", "message_id", "type", "correlation_id", "timestamp")
 CTL = ("/usr/lib/rabbitmq/bin/rabbitmqctl", "/opt/rabbitmq/sbin/rabbitmqctl")
 
@@ -138,12 +140,24 @@ def topology(servers: Any) -> Dict[str, Rows]:
     return {name: definitions[name] for name in ("exchanges", "queues", "bindings")}
 
 
+def is_delay(queue: str) -> bool:
+    """Whether messages leave this queue by themselves after some seconds."""
+    return queue.startswith(("millrace.delay.", "millrace.due."))
+
+
+def _wait_unused(channel: Any, queue: str) -> None:
+    """Messages that an ended program held are back in the queue when its consumers are gone."""
+    eventually(lambda: not channel.queue_declare(queue, passive=True).method.consumer_count, 30,
+               what=f"no consumer of {queue}")
+
+
 def take_messages(servers: Any, queues: Rows) -> Rows:
     """Takes all messages out of these queues, delay queues first because their messages move on."""
     messages = []
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in sorted((each["name"] for each in queues), key=lambda name: (".delay." not in name, name)):
+    for queue in sorted((each["name"] for each in queues), key=lambda name: (not is_delay(name), name)):
+        _wait_unused(channel, queue)
         method, properties, body = channel.basic_get(queue, auto_ack=True)
         while method:
             kept = {name: getattr(properties, name) for name in PROPERTIES if getattr(properties, name) is not None}
@@ -155,6 +169,18 @@ def take_messages(servers: Any, queues: Rows) -> Rows:
     return messages
 
 
+def _publish(channel: Any, exchange: str, key: str, message: Dict[str, Any]) -> None:
+    channel.basic_publish(exchange, key, bytes_of(message["body"]), pika.BasicProperties(**message["properties"]),
+                          mandatory=True)
+
+
+def _moved(message: Dict[str, Any], clock: Clock) -> Dict[str, Any]:
+    """The body of a bundle has the times of its jobs. Any other body is a job's input."""
+    properties = {**message["properties"], "headers": clock.move(message["properties"]["headers"])}
+    is_bundle = properties.get("type", "").endswith(".bundles")
+    return {"properties": properties, "body": clock.move(message["body"]) if is_bundle else message["body"]}
+
+
 def load_broker(servers: Any, broker: Dict[str, Rows], clock: Clock) -> None:
     connection = servers.amqp()
     channel = connection.channel()
@@ -163,24 +189,40 @@ def load_broker(servers: Any, broker: Dict[str, Rows], clock: Clock) -> None:
         channel.exchange_declare(each["name"], each["type"], durable=True, arguments=each["arguments"])
     for each in broker["queues"]:
         channel.queue_declare(each["name"], durable=True, arguments=each["arguments"])
+        if ".lane." in each["name"]:  # Servers.empty() leaves these
+            _wait_unused(channel, each["name"])
+            channel.queue_purge(each["name"])
     for each in broker["bindings"]:
         channel.queue_bind(each["destination"], each["source"], each["routing_key"])
     for message in broker["messages"]:
         exchange = message["queue"] if ".delay." in message["queue"] else ""
-        properties = {**message["properties"], "headers": clock.move(message["properties"]["headers"])}
-        channel.basic_publish(exchange, message["key"], bytes_of(message["body"]), pika.BasicProperties(**properties),
-                              mandatory=True)
+        _publish(channel, exchange, message["key"], _moved(message, clock))
     connection.close()
+
+
+def end_delays(servers: Any, folder: str) -> None:
+    """Moves the messages of all delay queues to where the broker would send them up to 512 seconds later."""
+    queues = [each for each in read_json(os.path.join(folder, "broker.json"))["queues"] if is_delay(each["name"])]
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for message in take_messages(servers, queues):
+            _publish(channel, "", message["key"] if ".delay." in message["queue"] else "millrace.due", message)
 
 
 # ---- all of it -----------------------------------------------------------------------
 
 
-def dump(servers: Any, declared: Dict[str, Rows], blobs: str, folder: str) -> None:
-    """Saves what the servers and the blob directory hold, and takes the messages out of the broker. No program may be
-    using them. declared: from topology()."""
-    messages = take_messages(servers, declared["queues"])
+def dump_broker(servers: Any, declared: Dict[str, Rows], unconfirmed: str, folder: str) -> None:
+    """Takes all messages out of the broker and saves them. No program may be running. declared: from topology().
+    The job `unconfirmed` is left out, so that only the outbox has it: a frozen broker reads it when it continues."""
+    messages = [each for each in take_messages(servers, declared["queues"])
+                if each["properties"].get("message_id") != unconfirmed]
     write_json(os.path.join(folder, "broker.json"), {**declared, "messages": messages})
+
+
+def dump_data(servers: Any, blobs: str, folder: str) -> None:
+    """Saves what Redis and the blob directory hold. No program may be running."""
     write_json(os.path.join(folder, "store.json"), dump_store(servers.redis_port))
     for path, _, names in os.walk(blobs):
         for name in names if os.path.basename(path) != "tmp" else ():

@@ -14,13 +14,55 @@ import recording
 TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z")
 RECORDED = "/recorded"  # replaces the path of the folder in which a run of map was recorded
 ENDED = ("completed", "failed", "cancelled")
+SCHEDULED = "scheduled"  # label of the jobs that a schedule makes after the recording was loaded
 
 
-def send(fleet: Any, request: Dict[str, str], more: str = "", key: Optional[str] = None) -> Any:
+def settings(folder: str) -> Dict[str, str]:
+    """The settings that name a recording's lists of commands and environments."""
+    files = {"MILLRACE_COMMANDS_FILE": "commands.json", "MILLRACE_ENVIRONMENTS_FILE": "environments.json"}
+    paths = {name: os.path.join(folder, file) for name, file in files.items()}
+    return {name: path for name, path in paths.items() if os.path.exists(path)}
+
+
+def start_gateways(fleet: Any, folder: str) -> None:
+    """The first gateway needs no key. If the recording has a key file, a second one uses it."""
+    keys = os.path.join(folder, "keys.txt")
+    fleet.start_gateway(wait=False)
+    if os.path.exists(keys):
+        fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys)
+    for gateway in fleet.gateways:
+        gateway.wait_ready(60)
+
+
+def key_of(name: str) -> str:
+    return f"test-key-of-{name}"
+
+
+def call_as(fleet: Any, sender: Optional[str], method: str, path: str, headers: Optional[Dict[str, str]] = None,
+            **more: Any) -> Any:
+    """A call with the key of this sender, at the gateway with keys. Without a sender it goes to the other gateway."""
+    if sender:
+        more["gateway"], headers = fleet.gateways[1], {**(headers or {}), "Authorization": f"Bearer {key_of(sender)}"}
+    return fleet.call(method, path, headers=headers, **more)
+
+
+def request(method: str, path: str, body: bytes = b"", media: str = "application/octet-stream") -> Dict[str, str]:
+    """A request as a recording keeps it."""
+    return {"method": method, "path": path, "type": media, "body": recording.text_of(body)}
+
+
+def send(fleet: Any, call: Dict[str, str], more: str = "", key: Optional[str] = None,
+         sender: Optional[str] = None) -> Any:
     """Sends a request of a recording. more: further query parameters, each after an &. key: the Idempotency-Key."""
-    headers = {"Content-Type": request["type"], **({"Idempotency-Key": key} if key else {})}
-    body = recording.bytes_of(request["body"])
-    return fleet.call(request["method"], request["path"] + more, data=body, headers=headers)
+    headers = {"Content-Type": call["type"], **({"Idempotency-Key": key} if key else {})}
+    body = recording.bytes_of(call["body"])
+    return call_as(fleet, sender, call["method"], call["path"] + more, headers, data=body)
+
+
+def listed(fleet: Any, query: str = "") -> Dict[str, Any]:
+    """GET /jobs, without the jobs that a schedule may add at any moment."""
+    page = fleet.call("GET", f"/jobs?limit=1000{query}").json()
+    return {**page, "jobs": [job for job in page["jobs"] if job.get("label") != SCHEDULED]}
 
 
 def pull_again(fleet: Any) -> List[Dict[str, str]]:
@@ -36,9 +78,10 @@ def _pixels(content: bytes) -> Any:
 def is_result(about: Dict[str, Any], name: str, answer: Any) -> bool:
     """Whether the answer is the recorded result of this request, byte by byte. Of images the pixels are compared:
     another release of the image library may compress them differently."""
-    old = recording.bytes_of(about["results"][name]["body"])
+    result = {**about["results"], **about.get("expected", {})}[name]
+    old = recording.bytes_of(result["body"])
     is_same = answer.content == old or (name == "image" and _pixels(answer.content) == _pixels(old))
-    return answer.status_code == 200 and answer.headers["Content-Type"] == about["results"][name]["type"] and is_same
+    return answer.status_code == 200 and answer.headers["Content-Type"] == result["type"] and is_same
 
 
 # ---- answers ---------------------------------------------------------------------------
@@ -54,11 +97,21 @@ def _timeless(value: Any) -> Any:
     return TIME.sub("TIME", value) if isinstance(value, str) else value
 
 
+def _ask(fleet: Any, sender: str, method: str, path: str) -> Dict[str, Any]:
+    """Status and content of an answer, without the sentences for people."""
+    answer = call_as(fleet, sender, method, path, {"Accept": "application/json"})
+    content = {name: value for name, value in answer.json().items() if name not in ("title", "detail", "says")}
+    return {"status": answer.status_code, "content": _timeless(content)}
+
+
 def answers(fleet: Any, folder: str) -> Dict[str, Any]:
     """What a gateway answers about a recording, by path. No worker may have run yet."""
     about = recording.read_json(os.path.join(folder, "about.json"))
     paths = [f"/groups/{group}{more}" for group in about["groups"].values() for more in ("", "/ends?after=0")]
-    found = {path: _timeless(fleet.call("GET", path).json()) for path in (*paths, "/jobs?limit=1000", "/dead")}
+    found = {path: _timeless(fleet.call("GET", path).json()) for path in (*paths, "/dead")}
+    found["/jobs?limit=1000"] = _timeless(listed(fleet))
+    for sender, method, path in about.get("questions", ()):
+        found[f"{method} {path} as {sender}"] = _ask(fleet, sender, method, path)
     for job in about["jobs"]:
         answer = fleet.call("GET", f"/jobs/{job['id']}/result")
         found[f"/jobs/{job['id']}/result"] = {

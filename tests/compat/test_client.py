@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import interface  # noqa: E402
 import recording  # noqa: E402
+import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import BUILD, REPOSITORY  # noqa: E402
 
@@ -18,6 +19,8 @@ WHAT_TO_DO = """
 
 Other people's programs rely on this. Keep the old form beside the new one, and give a new meaning a new name.
 docs/compatibility.md has the rules."""
+
+KEY = "of-its-time"  # an admin's, in client.keys of each version
 
 # "Changed on purpose" in docs/compatibility.md has the reasons. Of a program: what it expects, and what it gets now.
 ON_PURPOSE = ["setting MILLRACE_IDLE_SECONDS: its default was 60, is 75"]
@@ -30,13 +33,17 @@ def version(request):
 
 
 @pytest.fixture
-def fleet(make_fleet, servers, version):
-    """Its programs get every setting that the version knew, with the default of that time; addresses excepted."""
+def fleet(make_fleet, standing_servers, version):
+    """Its programs get every setting that the version knew, with the default of that time; addresses excepted. The
+    queues stay between the tests."""
+    standing_servers.empty()
     old = recording.read_json(os.path.join(version.folder, "interface.json"))["settings"]
     settings = {name: row["default"] for name, row in old.items()
                 if row["default"] and row["unit"] not in ("url", "port")}
-    fleet = make_fleet(servers, **settings, MILLRACE_COMMANDS_FILE=os.path.join(version.folder, "commands.json"))
-    fleet.start_gateway()
+    fleet = make_fleet(standing_servers, **settings, **stored.settings(version.folder))
+    gateway = fleet.start_gateway(wait=False, MILLRACE_CALLBACK_HOSTS="127.0.0.1",
+                                  MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
+    gateway.wait_ready(60)
     fleet.start_worker(MILLRACE_SLOTS=2)
     return fleet
 
@@ -54,24 +61,34 @@ def with_what_changed(path, name, folder):
     return str(copy)
 
 
+def run_program(fleet, version, program, folder, client, sources):
+    """client: the folder with the program `millrace`. sources: the tree with the Python package."""
+    path = with_what_changed(os.path.join(version.folder, program), f"v{version.name}/{program}", folder)
+    env = {**os.environ, "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_AMQP_URL": fleet.servers.amqp_url,
+           "MILLRACE_API_KEY": KEY, "PATH": f"{client}:{os.environ['PATH']}",
+           "PYTHONPATH": os.path.join(sources, "clients", "python")}
+    interpreter = "/usr/bin/python3" if program.endswith(".py") else "/bin/sh"
+    ended = subprocess.run([interpreter, path], env=env, cwd=folder, capture_output=True, text=True, timeout=600)
+    assert ended.returncode == 0, ended.stdout + ended.stderr + WHAT_TO_DO
+    fleet.assert_adds_up(fleet.start_gateway())
+
+
 @pytest.mark.parametrize("program", ["client.py", "client.sh"])
 def test_a_program_written_for_the_version_works(fleet, version, program, tmp_path):
-    path = os.path.join(version.folder, program)
-    if not os.path.exists(path):
-        pytest.skip(f"version {version.name} has no {program}: it added nothing for it")
-    path = with_what_changed(path, f"v{version.name}/{program}", tmp_path)
-    with_keys = fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
-    env = {**os.environ, "MILLRACE_URL": with_keys.url, "MILLRACE_AMQP_URL": fleet.servers.amqp_url,
-           "MILLRACE_API_KEY": "of-its-time", "PATH": f"{BUILD}:{os.environ['PATH']}"}
-    interpreter = "/usr/bin/python3" if program.endswith(".py") else "/bin/sh"
-    ended = subprocess.run([interpreter, path], env=env, cwd=tmp_path, capture_output=True, text=True, timeout=600)
-    assert ended.returncode == 0, ended.stdout + ended.stderr + WHAT_TO_DO
-    fleet.assert_adds_up()
+    run_program(fleet, version, program, tmp_path, BUILD, REPOSITORY)
+
+
+@pytest.mark.part("packages")
+@pytest.mark.parametrize("program", ["client.py", "client.sh"])
+@pytest.mark.parametrize("version", versions.versions()[-1:], indirect=True, ids=lambda version: f"v{version.name}")
+def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, program, tmp_path):
+    run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 
 def test_all_names_of_the_version_exist_and_mean_the_same(fleet, version):
     old = recording.read_json(os.path.join(version.folder, "interface.json"))
-    breaks = interface.breaks(old, interface.of(REPOSITORY, BUILD, fleet.gateways[0].url, old))
+    gateway = interface.Gateway(fleet.gateways[0].url, KEY)
+    breaks = interface.breaks(old, interface.of(REPOSITORY, BUILD, gateway, old))
     breaks = [each for each in breaks if each not in ON_PURPOSE]
     assert not breaks, f"Since version {version.name}:\n" + "\n".join(breaks) + WHAT_TO_DO
 

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a released version stored opens whole: jobs, messages, blobs, groups, keys, and unfinished runs of `map`.
 
-Each test loads the version's recording (record.py) into today's servers, as if its fleet had just lost its power."""
+From version 2 on also bundles, lanes, waiting jobs, schedules, programs and checkpoints. Each test loads the version's
+recording (record.py) into today's servers, as if its fleet had just lost its power."""
 
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -15,7 +17,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import recording  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
-from harness import BUILD, eventually  # noqa: E402
+from harness import BUILD, TERMINAL, eventually  # noqa: E402
 
 WHAT_TO_DO = """
 
@@ -23,8 +25,10 @@ Today's programs must read what released versions stored. Read the old form too,
 docs/compatibility.md has the rules."""
 
 
-@pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
-def version(request):
+@pytest.fixture(scope="module", params=versions.versions(), ids=lambda version: f"v{version.name}")
+def version(request, standing_servers):
+    """The queues stay between the tests of one version: declaring them is most of the cost."""
+    standing_servers.clear()
     return request.param
 
 
@@ -34,13 +38,19 @@ def about(version):
 
 
 @pytest.fixture
-def fleet(make_fleet, servers, version, about):
-    """The loaded recording and a gateway. No worker yet."""
-    fleet = make_fleet(servers, MILLRACE_INLINE_MAX=about["inline_max"],
-                       MILLRACE_COMMANDS_FILE=os.path.join(version.folder, "commands.json"))
-    recording.load(servers, fleet.blob_dir, version.folder)
-    fleet.start_gateway()
+def loaded(make_fleet, standing_servers, version, about):
+    """The loaded recording, and no program yet."""
+    standing_servers.empty()
+    fleet = make_fleet(standing_servers, MILLRACE_INLINE_MAX=about["inline_max"], **stored.settings(version.folder))
+    recording.load(standing_servers, fleet.blob_dir, version.folder)
     return fleet
+
+
+@pytest.fixture
+def fleet(loaded, version):
+    """The loaded recording and its gateways. No worker yet."""
+    stored.start_gateways(loaded, version.folder)
+    return loaded
 
 
 def with_what_changed(old, new):
@@ -61,49 +71,125 @@ def test_the_gateway_answers_as_the_version_did(fleet, version):
     assert not differences, "\n".join(differences[:20]) + WHAT_TO_DO
 
 
-def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, servers):
+def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, version):
     """No released version before 0.2.0 has indexed ended jobs. A gateway does that soon after its start."""
     def listed(query):
-        return [(job["state"], job["id"]) for job in fleet.call("GET", f"/jobs?limit=1000{query}").json()["jobs"]]
-    jobs, store = listed(""), servers.store()
+        return [(job["state"], job["id"]) for job in stored.listed(fleet, query)["jobs"]]
+    jobs, store = listed(""), fleet.servers.store()
     for _ in range(2):
         for state in {state for state, _ in jobs}:
             assert listed(f"&state={state}") == [job for job in jobs if job[0] == state], WHAT_TO_DO
-        eventually(lambda: store.exists("unlisted") and not store.exists("works"))
+        eventually(lambda: (version.is_since(2) or store.exists("unlisted")) and not store.exists("works"))
 
 
-def test_a_repeated_request_gives_the_stored_job(fleet, about):
+def test_a_repeated_request_gives_the_stored_job(fleet, version, about):
     for job in about["jobs"]:
         if job["key"]:
-            answer = stored.send(fleet, about["requests"][job["name"]], job["more"], job["key"])
+            answer = stored.send(fleet, about["requests"][job["name"]], job["more"], job["key"], job.get("sender"))
             assert answer.status_code == 202 and answer.json()["id"] == job["id"], (job, answer.text + WHAT_TO_DO)
     other = stored.send(fleet, {**about["requests"]["hash"], "body": "other bytes"}, "", "done-hash")
     assert other.json()["code"] == "key-reused"
     assert stored.pull_again(fleet) == about["pulled"]
     assert about["pulled"][0] not in fleet.pull()
+    if version.is_since(2):
+        many = about["many"]
+        answer = stored.send(fleet, many["request"], "", many["key"], many["sender"])
+        assert [json.loads(line).get("id") for line in answer.text.splitlines()] == many["ids"], WHAT_TO_DO
+        again = stored.send(fleet, about["requests"]["hash"], "&reuse=1", sender="bob").json()
+        assert (again["id"], again.get("reused")) == (about["reused"], True), WHAT_TO_DO
 
 
-def test_every_job_ends_with_its_result(fleet, about):
-    """Unfinished jobs, a failed one that is retried, and a dead message that is replayed. Groups end, and the audit
-    finds nothing."""
-    fleet.start_worker(MILLRACE_SLOTS=2)
+def finish_jobs(fleet, about):
+    """Unfinished jobs, a failed one that is retried, and a dead message that is replayed."""
     assert fleet.call("POST", f"/jobs/{about['lost']}/retry").status_code == 202
     assert fleet.call("POST", f"/dead/{about['replayed']}/replay").status_code == 202
     for job in about["jobs"]:
-        record = fleet.wait_end(job["id"], 120)
+        record = fleet.job(job["id"]) if job["ends"] == "pending" else fleet.wait_end(job["id"], 120)
         assert record["state"] == job["ends"], (record, WHAT_TO_DO)
         if job["ends"] == "completed":
             assert stored.is_result(about, job["name"], fleet.result(job["id"])), (job, WHAT_TO_DO)
     assert fleet.wait_end(about["replayed"])["state"] == "completed"
+
+
+def assert_all_ended(fleet, about):
+    """Groups end, the counters agree with the records, and the audit finds nothing."""
     for group in about["groups"].values():
         fleet.call("POST", f"/groups/{group}/close")
         seen = fleet.call("GET", f"/groups/{group}?wait=60").json()
         members = [job for job in about["jobs"] if f"group={group}" in job["more"]]
         assert seen["state"] == "ended" and seen["jobs"]["accepted"] == seen["ends"] == len(members), seen
     eventually(lambda: not sum(fleet.assert_adds_up()[state] for state in ("pending", "in-progress", "retrying")), 60)
-    assert fleet.stats()["jobs"]["accepted"] == len(fleet.call("GET", "/jobs?limit=1000").json()["jobs"])
+    eventually(lambda: fleet.stats()["jobs"]["accepted"] == len(fleet.call("GET", "/jobs?limit=1000").json()["jobs"]))
     audit = fleet.call("GET", "/audit").json()
     assert audit["ok"], (audit, WHAT_TO_DO)
+
+
+def check_schedules(fleet, about):
+    """The overdue one makes its job by itself, the others on request. All of them are deleted afterwards."""
+    def call(name, method, more=""):
+        answer = stored.call_as(fleet, "dora", method, f"/schedules/{about['schedules'][name]}{more}")
+        assert answer.ok, answer.text + WHAT_TO_DO
+        return answer.json()
+    jobs = {"overdue": eventually(lambda: call("overdue", "GET").get("last_job"), 60)}
+    for name, state in (("paused", "paused"), ("leap-day", "active")):
+        assert (call(name, "GET")["state"], call(name, "GET")["runs"]) == (state, 0), WHAT_TO_DO
+        jobs[name] = call(name, "POST", "/run")["id"]
+    assert call("paused", "POST", "/resume")["next"].endswith("-02-29T00:00:00.000Z")
+    for name, job in jobs.items():
+        call(name, "DELETE")
+        assert fleet.wait_end(job, 120)["sender"] == "dora"
+        assert stored.is_result(about, name, fleet.result(job)), (name, WHAT_TO_DO)
+
+
+def finish_version_2(fleet, version, about):
+    """finish_jobs() for a recording with the entries of features.py."""
+    assert "paused" in fleet.stats()["queues"]["matrix"], WHAT_TO_DO
+    assert fleet.call("POST", "/kinds/matrix/resume").ok
+    recording.end_delays(fleet.servers, version.folder)  # too early for `soon` and `far`: they must wait again
+    finish_jobs(fleet, about)
+    soon = fleet.job(about["soon"])
+    assert soon["started"] >= soon["not_before"], (soon, WHAT_TO_DO)
+    assert fleet.call("GET", f"/jobs/{about['far']}/why").json()["reason"] == "delayed", WHAT_TO_DO
+    assert fleet.call("DELETE", f"/jobs/{about['far']}").status_code == 202
+    for job in about["resuming"]:
+        assert "resumed_from" in fleet.job(job), (job, WHAT_TO_DO)
+    check_schedules(fleet, about)
+
+
+def finish_everything(fleet, version, about):
+    if version.is_since(2):
+        finish_version_2(fleet, version, about)
+    else:
+        finish_jobs(fleet, about)
+    assert_all_ended(fleet, about)
+
+
+def test_every_job_ends_with_its_result(fleet, version, about):
+    """The gateways start first. No worker reads bundles and lanes yet, so they move those jobs to the plain queues."""
+    if version.is_since(2):
+        eventually(lambda: fleet.events("bundle-taken-apart"), 60)
+    fleet.start_worker(MILLRACE_SLOTS=2)
+    finish_everything(fleet, version, about)
+
+
+def bundled_hashes(version):
+    """The ids in the first queue of bundles. Also checks that the recording has messages in each sort of queue."""
+    messages = recording.read_json(os.path.join(version.folder, "broker.json"))["messages"]
+    queues = {re.sub("^millrace.|.[0-9]+$", "", message["queue"]) for message in messages}
+    assert {"due", "delay", "hash.lane", "hash.bundles", "hash.bundles.lane", "matrix.bundles.lane"} <= queues
+    return [job for message in messages if message["queue"] == "millrace.hash.bundles"
+            for job in re.findall('"id":"([^"]+)"', message["body"])]
+
+
+def test_every_job_ends_with_its_result_if_a_worker_starts_first(loaded, version, about):
+    """Then the worker reads bundles and lanes itself. After an outage it serves a lane only when a gateway has seen
+    messages there."""
+    loaded.start_worker(MILLRACE_SLOTS=2)
+    if version.is_since(2):
+        jobs, store = bundled_hashes(version), loaded.servers.store()
+        eventually(lambda: all(store.hget(f"job:{job}", "state") in TERMINAL for job in jobs), 60)
+    stored.start_gateways(loaded, version.folder)
+    finish_everything(loaded, version, about)
 
 
 def test_an_unfinished_run_of_map_is_resumed(fleet, version, tmp_path):

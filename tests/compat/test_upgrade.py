@@ -21,14 +21,13 @@ import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import BUILD, LONG, TERMINAL, eventually, patience  # noqa: E402
 
-VERSIONS = versions.versions() if LONG else versions.versions()[-1:]
 ROUNDS = 10 if LONG else 1  # that each client completes between two replacements
 FILES = 12  # of a run of map
 DEADLINE = 120.0  # seconds on a quiet machine
 WHAT_TO_DO = "worker and executors of the two versions do not fit: give FRAME_HELLO in worker/frame.h a new number"
 
 
-@pytest.fixture(params=VERSIONS, ids=lambda version: f"v{version.name}")
+@pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
 def version(request):
     return request.param
 
@@ -61,6 +60,7 @@ def test_a_clone_without_the_history_says_how_to_get_it(tmp_path):
 # ---- executors of another version -------------------------------------------------------
 
 
+@pytest.mark.part("packages")
 @pytest.mark.parametrize("is_worker_old", [True, False], ids=["new-executors", "old-executors"])
 def test_executors_replaced_under_a_running_worker_cost_no_job(fleet, old, about, is_worker_old):
     """A package replaces the programs before the worker is restarted. Until then, an executor that starts has the other
@@ -210,6 +210,8 @@ def assert_nothing_lost_or_doubled(fleet, count):
     assert audit["ok"], audit
 
 
+@pytest.mark.part("packages")
+@pytest.mark.long_form
 def test_a_fleet_is_upgraded_under_load_and_back_again(fleet, old, about, tmp_path):
     """Workers and gateways in turn, so that new ones meet old ones in both directions."""
     fleet.build = old
@@ -230,7 +232,9 @@ def test_a_fleet_is_upgraded_under_load_and_back_again(fleet, old, about, tmp_pa
     assert_nothing_lost_or_doubled(fleet, sum(each.count for each in work))
 
 
-def test_bundles_that_wait_when_the_workers_go_back_are_run_by_the_old_ones(fleet, old):
+@pytest.mark.part("packages")
+def test_bundles_that_wait_when_the_workers_go_back_are_run_by_the_old_ones(fleet, version, old):
+    """Workers of version 1 do not read bundles, so the gateway must take them apart."""
     fleet.start_gateway()
     worker = fleet.start_worker()
     first = fleet.await_bundles()
@@ -240,5 +244,5 @@ def test_bundles_that_wait_when_the_workers_go_back_are_run_by_the_old_ones(flee
     fleet.build = old
     fleet.start_worker()
     assert {fleet.wait_end(job, DEADLINE)["state"] for job in jobs} == {"completed"}
-    assert fleet.events("bundle-taken-apart")
+    assert version.is_since(2) or fleet.events("bundle-taken-apart")
     assert_nothing_lost_or_doubled(fleet, first + len(jobs))

@@ -36,6 +36,9 @@ class Version:
         """Where its recordings are."""
         return os.path.join(HERE, f"v{self.name}")
 
+    def is_since(self, number: int) -> bool:
+        return int(self.name) >= number
+
 
 def versions() -> List[Version]:
     """All of versions.txt, the oldest first."""
