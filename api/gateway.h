@@ -77,6 +77,7 @@ struct gateway {
     struct spill      *spills;
     int                writers; /* of blobs, in all spills */
     int                aheads;  /* bodies that the pool reads */
+    int64_t            announced_bytes; /* of bodies whose blobs are not begun yet, space.h */
     bool               is_stopping;
     int                streams_max; /* long answers at one time, as the limit of descriptors allows */
     int                extra_files; /* descriptors of results beyond one for each reader, pieces.h */

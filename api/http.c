@@ -176,7 +176,7 @@ static void cut_connections(struct http *h)
     int64_t now = mono_ms();
 
     for (struct connection *c = h->connections; c; c = c->next) {
-        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest);
+        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest || c->request->space.wait);
 
         if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && talk_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
@@ -366,17 +366,16 @@ static void start_handler(struct request *r)
         request_fail_why(r, &why);
     } else {
         r->has_started = true;
-        if (r->route->handler->start)
-            r->route->handler->start(r);
+        space_start(r);
     }
 }
 
 /* The head has arrived. If the request is suspended here, libmicrohttpd repeats this call when it is resumed. */
 static enum MHD_Result on_head(struct request *r)
 {
-    if (r->is_held)
+    r->is_counting = r->is_held || (!r->is_answered && space_announce(r));
+    if (r->is_counting)
         return suspend(r);
-    r->is_counting = false;
     if (!r->is_answered)
         start_handler(r);
     if (!r->is_misframed && answers_at_once(r))
@@ -405,11 +404,11 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
         bool is_wanted = incoming_take(r, bytes, *len);
 
         *len = 0;
-        if (is_wanted && (r->is_held || r->has_rest))
+        if (is_wanted && (r->is_held || r->has_rest || r->space.wait))
             return suspend(r);
         return is_wanted ? MHD_YES : MHD_NO;
     }
-    if (r->has_rest)
+    if (r->has_rest || r->space.wait)
         return suspend(r);
     r->link->part = IN_ANSWER;
     if (r->is_early)
@@ -446,6 +445,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     if (r->has_started && r->route->handler->gone)
         r->route->handler->gone(r);
     incoming_free(r);
+    space_end(r);
     r->http->streams -= r->is_stream;
     if (r->response)
         MHD_destroy_response(r->response);

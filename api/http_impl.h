@@ -8,6 +8,7 @@
 
 #include "api/caller.h"
 #include "api/http.h"
+#include "api/space.h"
 #include "api/proxies.h"
 #include "api/secure.h"
 
@@ -80,12 +81,13 @@ struct request {
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */
     void                  *state;
-    bool                   is_counting; /* held before its start, until the key's rate is checked */
+    bool                   is_counting; /* held before its start: for the key's rate, or for room for its body */
     bool                   has_started; /* start was called, gone is owed */
     bool                   has_ended;   /* end was called */
     bool                   is_answered; /* response is set */
     struct unpacker       *unpacker;    /* owned: of a compressed body; NULL for others */
     bool                   has_rest;    /* some of what came is not unpacked yet: it is suspended until it is */
+    struct space           space;
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */
     enum stance            stance;

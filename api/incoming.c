@@ -46,6 +46,8 @@ void incoming_set_rest(struct request *r, bool has_rest)
     r->has_rest = has_rest;
 }
 
+static bool is_paused(const struct request *r) { return r->is_held || r->space.wait; }
+
 /* Hands out what can be had in this round; a handler that holds its request gets no more. */
 static void unpack(struct request *r)
 {
@@ -54,11 +56,11 @@ static void unpack(struct request *r)
     int64_t      end_ms = mono_ms() + ROUND_MS;
     struct fault why;
 
-    while (got && total < UNPACKED_BYTES && mono_ms() <= end_ms && !request_is_done(r) && !r->is_held) {
+    while (got && total < UNPACKED_BYTES && mono_ms() <= end_ms && !request_is_done(r) && !is_paused(r)) {
         if (unpacker_read(r->unpacker, piece, sizeof piece, &got, &why))
             request_fail_why(r, &why);
         else if (got)
-            r->route->handler->body(r, piece, got);
+            space_feed(r, piece, got);
         total += got;
     }
     incoming_set_rest(r, got && !request_is_done(r));
@@ -70,7 +72,7 @@ void incoming_go_on(struct http *h)
     for (struct connection *c = h->connections; c && h->rests; c = c->next) {
         struct request *r = c->request;
 
-        if (!r || !r->has_rest || r->is_held)
+        if (!r || !r->has_rest || is_paused(r))
             continue;
         if (h->is_refusing)
             request_fail(r, ERR_BUSY, "this gateway is stopping");
@@ -78,7 +80,7 @@ void incoming_go_on(struct http *h)
             unpack(r);
         if (r->has_rest)
             http_mark_dirty(h);
-        else if (!r->is_held)
+        else if (!is_paused(r))
             request_wake(r);
     }
 }
@@ -114,7 +116,7 @@ bool incoming_take(struct request *r, const char *bytes, size_t len)
     if (request_is_done(r) || !r->route->handler->body)
         return drop(r, len);
     if (!r->unpacker) {
-        r->route->handler->body(r, bytes, len);
+        space_feed(r, bytes, len);
         answer_early(r);
         return true;
     }

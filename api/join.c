@@ -13,6 +13,7 @@
 
 #include "api/gateway.h"
 #include "api/spill.h"
+#include "common/reclaim/reclaim.h"
 
 #define PERIOD_MS 5000
 #define PIECE_BYTES (1 << 20) /* copied at a time; other requests are served in between */
@@ -124,19 +125,13 @@ static enum err copy_piece(struct joiner *j, size_t *copied, struct fault *why)
     return ERR_OK;
 }
 
-static store_fn on_read;
+static store_fn on_read, go_on;
 
-/* The store has answered whether the job still needs it. */
-static void go_on(void *ctx, const struct store_reply *reply)
+static void copy_some(struct joiner *j)
 {
-    struct joiner *j = ctx;
-    struct fault   why;
-    enum err       e = ERR_OK;
+    struct fault why;
+    enum err     e = ERR_OK;
 
-    if (reply->answer != STORE_OK) {
-        rest(j);
-        return;
-    }
     for (size_t copied = 0; !e && j->at < j->count && copied < PIECE_BYTES;)
         e = copy_piece(j, &copied, &why);
     if (e)
@@ -147,6 +142,30 @@ static void go_on(void *ctx, const struct store_reply *reply)
         spill_seal(j->spill, NULL, on_sealed, j);
     else
         store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+}
+
+static void on_reclaimed(void *ctx, bool has_dropped)
+{
+    struct joiner *j = ctx;
+
+    (void)has_dropped;
+    if (j->is_stopped)
+        rest(j);
+    else
+        copy_some(j);
+}
+
+/* The store has answered whether the job still needs it. */
+static void go_on(void *ctx, const struct store_reply *reply)
+{
+    struct joiner *j = ctx;
+
+    if (reply->answer != STORE_OK)
+        rest(j);
+    else if (blob_lack(j->gw->blobs, PIECE_BYTES).with_reserve)
+        reclaim(j->gw->store, j->gw->blobs, 0, PIECE_BYTES, on_reclaimed, j);
+    else
+        copy_some(j);
 }
 
 static void on_read(void *ctx, const struct store_reply *reply)

@@ -230,6 +230,7 @@ static enum err start_store_and_broker(struct gateway *gw, struct fault *why)
                                        .losses_max = s->losses_max,
                                        .kept_max = s->kept_max,
                                        .inline_max = s->inline_max,
+                                       .fetched_max = s->fetched_max,
                                        .tls = tls};
     const struct store_config replica = {.url = s->redis_read_url, .is_replica = true, .tls = tls};
     struct broker_config      broker = {.url = s->amqp_url,

@@ -88,7 +88,8 @@ void record_to_json(const struct gateway *gw, const struct record *r, struct buf
     if (r->result_bytes >= 0) {
         buf_printf(out, ",\"result\":{\"size\":%lld,\"content_type\":", (long long)r->result_bytes);
         buf_json(out, r->content_type);
-        put_time(out, "removed", r->fetched_ms);
+        put_time(out, "fetched", r->fetched_ms);
+        put_time(out, "removed", r->removed_ms);
         buf_text(out, "}");
     }
     if (r->verified && *r->verified)

@@ -332,6 +332,16 @@ static const char *accepted(const struct request *r)
     return accept ? accept : request_header(r, "Accept");
 }
 
+static const char *why_gone(const struct record *record)
+{
+    if (!record->removed_ms)
+        return "the record is still there, its result has expired or was lost";
+    if (record->fetched_ms)
+        return "the record is still there; its result was marked as fetched, and then removed by DELETE, beyond "
+               "MILLRACE_FETCHED_MAX, or to make room";
+    return "the record is still there; its result was removed by DELETE after it was fetched";
+}
+
 static void answer_result(struct request *r, const struct store_reply *reply)
 {
     const struct record *record = reply->record;
@@ -343,10 +353,7 @@ static void answer_result(struct request *r, const struct store_reply *reply)
     if (kind >= 0 && !reply->data)
         pieces = find_pieces(request_gateway(r), reply);
     if (kind < 0 || (!reply->data && !pieces)) {
-        request_fail(r, ERR_RESULT_GONE,
-                     record->fetched_ms
-                         ? "the record is still there; its result was removed by DELETE after it was fetched"
-                         : "the record is still there, its result has expired or was lost");
+        request_fail(r, ERR_RESULT_GONE, why_gone(record));
         return;
     }
     if (read_side(r, &w.side, &why) || (w.side && !kinds[kind]->picture)) {
@@ -456,11 +463,20 @@ static void on_discarded(void *ctx, const struct store_reply *reply)
         answer_job_trouble(r, reply->answer);
 }
 
+/* Version 0.2.0 ignores the parameter and deletes: one call is right for all gateways of a fleet that is upgraded. */
 static void delete_end(struct request *r)
 {
-    const char *id = request_job_id(r);
+    const char  *id = request_job_id(r);
+    int64_t      is_fetched;
+    struct fault why;
 
-    if (id)
+    if (!id)
+        return;
+    if (query_number(r, "fetched", &is_fetched, &why))
+        request_fail_why(r, &why);
+    else if (is_fetched)
+        store_mark_fetched(request_gateway(r)->store, id, on_discarded, r);
+    else
         store_discard(request_gateway(r)->store, id, on_discarded, r);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sweep.c - removes blobs that nobody needs: those that the store knows to be spent within seconds, and such that are
- * older than their time to live and that no job needs.
+ * older than their time to live and that no job needs. Where the directory lacks its reserve, fetched results go too.
  *
  *   every minute: walk through the directory -> ask the store which of the old ones are needed -> remove the others
  *
@@ -16,6 +16,7 @@
 #include "common/blob/blob.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/reclaim/reclaim.h"
 
 #define FIRST_MS 2000 /* behind the start: the store has answered by then */
 #define PERIOD_MS 5000
@@ -153,6 +154,8 @@ static void on_timer(uv_timer_t *timer)
 
     if (s->is_busy || !store_is_up(s->gw->store))
         return;
+    if (blob_lack(s->gw->blobs, 0).with_reserve) /* others fill the disk, too: programs of jobs, the broker */
+        reclaim(s->gw->store, s->gw->blobs, 0, 0, NULL, NULL);
     s->is_busy = true;
     store_spent(s->gw->store, BATCH, on_spent, s);
 }

@@ -23,6 +23,7 @@ RULES = [
     (r"common/blob/remote\.c", rf"{GROUND}|common/blob/.*", r"uv\.h|jansson\.h"),
     (r"common/blob/.*", rf"{GROUND}|common/blob/.*", r"uv\.h|openssl/.*|jansson\.h"),
     (r"common/unbundle/.*", rf"{GROUND}|common/(store|broker)/(store|broker)\.h|common/unbundle/.*", r"(?!)"),
+    (r"common/reclaim/.*", rf"{GROUND}|common/(store|blob)/(store|blob)\.h|common/reclaim/.*", r"(?!)"),
     (r"common/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|tls)\.c", GROUND, r"openssl/.*"),
@@ -44,7 +45,7 @@ RULES = [
     (r"api/pack_page\.c", r"(?!)", r"zlib\.h"),
     (r"api/coding\.c", rf"{GROUND}|api/.*", r"zlib\.h"),
     (r"api/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
-    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle)/(store|record|quota|tally|broker|browse|blob|unbundle)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
+    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(query|replace)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
@@ -52,7 +53,7 @@ RULES = [
      r"seccomp\.h"),
     (r"worker/probe\.c", rf"{GROUND}|worker/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/pod\.c", rf"{GROUND}|worker/pod\.h", r"uv\.h"),
-    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle)/(store|record|tally|broker|blob|unbundle)\.h|{SPECS}|worker/[a-z_]+\.h",
+    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/[a-z_]+\.h",
      r"uv\.h|jansson\.h"),
 ]
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")

@@ -8,7 +8,8 @@
  *
  * All the while the lease is renewed, and the time limit, a cancel and a
  * takeover are obeyed: fetching and sealing may take longer than computing.
- * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods.
+ * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods. Where the disk is
+ * short, RECLAIM comes before RUN or FAIL (space.c).
  */
 #include "worker/worker.h"
 
@@ -34,7 +35,7 @@ static enum step fail(struct slot *s, const struct fault *why)
         beat_unverified(s->worker);
     s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
                            worker_dice(s->worker));
-    return STEP_FAIL;
+    return space_after_failure(s);
 }
 
 void attempt_stop(struct slot *s, enum kill_reason reason)
@@ -176,6 +177,7 @@ enum step attempt_fetch(struct slot *s)
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
     s->others_ms = 0;
+    s->space = SPACE_UNCHECKED;
     s->ride.is_resumed = s->lease.checkpoint.done > 0;
     s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
     if (s->wait_ms < 0)
@@ -229,6 +231,8 @@ enum step attempt_run(struct slot *s)
 
     if (c->state != CHILD_READY) /* ended since the claim */
         return fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
+    if (space_is_short(s))
+        return STEP_RECLAIM;
     if (create_result(s, &why))
         return fail(s, &why);
     usage_begin(s, c);

@@ -414,7 +414,7 @@ static const struct {
     [STEP_BURY] = {enter_bury, STEP_BURY, false},     [STEP_ACK] = {enter_ack, STEP_ACK, false},
     [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},  [STEP_RETURN] = {enter_return, STEP_RETURN, false},
     [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},       [STEP_LENT] = {enter_lent, STEP_LENT, false},
-    [STEP_CARRY] = {stay, STEP_CARRY, false},
+    [STEP_CARRY] = {stay, STEP_CARRY, false},         [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
 };
 
 void slot_go(struct slot *s, enum step step)

@@ -76,6 +76,7 @@ enum step {
     STEP_RUN,    /* the executor computes */
     STEP_KEEP,   /* the program has ended; its state is made durable */
     STEP_SEAL,   /* the result, a blob, is made durable */
+    STEP_RECLAIM, /* fetched results make room for the result */
     STEP_LIST,   /* looks for results of members that are there already */
     STEP_SPLIT,  /* the store makes the members of a group */
     STEP_FINISH, /* the result goes to the store */
@@ -90,6 +91,14 @@ enum step {
     STEP_LENT,   /* the job of another slot takes this one, too */
     STEP_CARRY,  /* its own job has ended; its executor still has those of riders */
     STEP_COUNT
+};
+
+/* space.c: what an attempt knows about room for its result. */
+enum space {
+    SPACE_UNCHECKED,
+    SPACE_CHECKED,  /* room was made, as far as the size is known */
+    SPACE_HOPELESS, /* all fetched results would not be enough */
+    SPACE_MISSED,   /* the attempt has found the disk full */
 };
 
 /* hands.c: a channel beside those of the slots. */
@@ -185,6 +194,7 @@ struct slot {
     struct fault      fault;       /* FAIL: why */
     struct order      order;       /* FETCH to FINISH, COPY of a group's parent: what the message asks for */
     struct goods      goods;       /* FETCH to FINISH */
+    enum space        space;       /* FETCH to FAIL */
     struct frame_done done;        /* SEAL, FINISH: the executor's answer */
     int64_t           claimed_ms;  /* mono; 0: not claimed */
     int64_t           charged_ms;  /* mono: until then the lane of its delivery has paid for the slot */
@@ -357,6 +367,11 @@ void attempt_pass_on(struct slot *s);
 
 /* Ends a job that is in RUN: the attempt fails with this. */
 void attempt_give_up(struct slot *s, const struct fault *why);
+
+/* ---- space.c ---- */
+bool      space_is_short(const struct slot *s); /* before the executor gets the job: RECLAIM has to come first */
+enum step space_after_failure(struct slot *s);  /* s->fault is set: FAIL, or RECLAIM for a full disk */
+enum step space_reclaim(struct slot *s);
 
 /* ---- said.c ---- */
 void said_begin(struct slot *s, const struct child *c); /* the attempt begins to run */

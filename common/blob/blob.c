@@ -47,10 +47,10 @@ void usage_add(struct blob_store *b, int64_t size)
     b->sealed_here.count++;
 }
 
-static void usage_drop(struct blob_store *b, int64_t size)
+void usage_drop(struct blob_store *b, struct blob_usage gone)
 {
-    b->usage.bytes -= size < b->usage.bytes ? size : b->usage.bytes;
-    b->usage.count -= b->usage.count > 0;
+    b->usage.bytes -= gone.bytes < b->usage.bytes ? gone.bytes : b->usage.bytes;
+    b->usage.count -= gone.count < b->usage.count ? gone.count : b->usage.count;
 }
 
 struct blob_usage blob_usage(const struct blob_store *b) { return b->usage; }
@@ -320,7 +320,7 @@ enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
     struct removal *r;
 
     if (!e) {
-        usage_drop(b, size);
+        usage_drop(b, (struct blob_usage){.bytes = size, .count = 1});
         discard(b, &gone);
     }
     if (!b->remote || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))

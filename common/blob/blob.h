@@ -144,6 +144,19 @@ struct blob_usage {
 };
 struct blob_usage blob_usage(const struct blob_store *b);
 
+/* By how much the disk or the quota is too small for more bytes; 0: they fit. The reserve is room for writes that
+ * nobody announces: an eighth of the disk or the quota, at least 1 MiB and at most 256 MiB. */
+struct blob_lack {
+    int64_t bytes, with_reserve;
+};
+struct blob_lack blob_lack(struct blob_store *b, int64_t bytes);
+
+/* e: ERR_IO if the store is closing. */
+typedef void blob_purged_fn(void *ctx, enum err e, struct blob_usage removed);
+
+/* Removes those of these blobs that are in the directory, and answers when the disk has their room back. */
+void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx);
+
 /* Walks through the directory on the pool: names up to `limit` sealed blobs that are older than age_ms, and
  * removes temporary files that nobody has written to for an hour. Also measures for the quota. The next call goes
  * on behind where this one reached its limit. Behind a url nothing is named: what the cache has not lent out for

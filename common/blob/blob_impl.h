@@ -6,6 +6,7 @@
  *   pool.c    work on the loop's thread pool that a closing store can wait for, and that can be repeated
  *   dir.c     sealed blobs of a directory        draft.c  files on their way there
  *   sum.c     what NAME.sum says                 sweep.c  walking through all of it
+ *   space.c   how much room is left, and making more
  *   remote.c  a gateway's /blobs, by libcurl        curl.c   which it loads
  *
  *   DIR/ab/NAME      a sealed blob; ab: the last two characters of its first UUID.
@@ -227,6 +228,10 @@ struct blob_store {
     int64_t             writing_bytes; /* taken by writers */
     struct blob_usage   sealed_here;   /* since the store was opened: what a walk under way may have missed */
     int                 walk_from;
+    struct {
+        int64_t size, free;  /* bytes */
+        int64_t measured_ms; /* mono */
+    } disk;
 };
 
 /* Refuses more bytes than the quota has left. */
@@ -237,6 +242,12 @@ int64_t quota_room(const struct blob_store *b);
 
 /* A blob of this size has come into the directory. */
 void usage_add(struct blob_store *b, int64_t size);
+
+/* These have left it. */
+void usage_drop(struct blob_store *b, struct blob_usage gone);
+
+/* Bytes that were appended, and have no room on the disk yet. */
+int64_t writers_unwritten(const struct blob_store *b);
 
 /* There is a writer, or a job with a time of its own: they are looked after from now on. */
 void tender_wake(struct blob_store *b);

@@ -298,6 +298,16 @@ const char *blob_writer_name(const struct blob_writer *w) { return w->name; }
 int64_t     blob_writer_size(const struct blob_writer *w) { return w->size; }
 int         blob_writer_fd(const struct blob_writer *w) { return w->draft.fd; }
 
+int64_t writers_unwritten(const struct blob_store *b)
+{
+    int64_t bytes = 0;
+
+    for (const struct blob_writer *w = b->writers; w; w = w->next)
+        if (!w->has_room)
+            bytes += (int64_t)w->buffered + (int64_t)w->pieces * (int64_t)BUFFER_BYTES;
+    return bytes;
+}
+
 void writers_tend(struct blob_store *b, bool is_due)
 {
     for (struct blob_writer *w = b->writers; w; w = w->next) {

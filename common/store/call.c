@@ -147,11 +147,38 @@ static bool is_not_ours(const char *text)
     return strstr(text, "The user executing the script can't") || strstr(text, "ACL failure in script");
 }
 
+/* Also if nothing was freed for this call, it is sent once more: the step of another call may have made room. */
+static void on_reclaimed(void *ctx, const struct store_reply *reply)
+{
+    struct call *c = ctx;
+
+    if (reply->answer != STORE_OK) {
+        answer_bare(c, STORE_FULL);
+        return;
+    }
+    c->is_last_try = !reply->has_more;
+    call_run(c);
+}
+
+/* Takes c. Redis refuses a script for lack of memory before it begins, so it can be repeated. */
+static void on_full(struct call *c)
+{
+    struct call *step;
+
+    if (c->is_last_try || c->is_replay || c->store->config.is_replica) {
+        answer_bare(c, STORE_FULL);
+        return;
+    }
+    step = call_new(c->store, SCRIPT_reclaim, on_reclaimed, c);
+    call_text(step, "redis");
+    call_run(step);
+}
+
 /* Takes c, whose script did not run, or not to its end. */
 static void on_error(struct call *c, const char *text)
 {
     if (starts_with(text, "OOM")) {
-        answer_bare(c, STORE_FULL);
+        on_full(c);
         return;
     }
     if (is_not_ours(text)) {

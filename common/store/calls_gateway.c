@@ -197,6 +197,24 @@ void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(call_about(s, SCRIPT_discard, id, fn, ctx));
 }
 
+void store_mark_fetched(struct store *s, const char *id, store_fn *fn, void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_discard, id, fn, ctx);
+
+    call_int(c, s->config.fetched_max);
+    call_run(c);
+}
+
+void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_reclaim, fn, ctx);
+
+    call_text(c, "disk");
+    call_int(c, needed);
+    call_int(c, wanted);
+    call_run(c);
+}
+
 void store_why(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     call_run(call_about(s, SCRIPT_why, id, fn, ctx));
@@ -235,6 +253,7 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
     call_text(c, leader);
     call_int(c, s->config.retention_ms);
     call_int(c, s->percent_full >= STORE_NEARLY_FULL);
+    call_int(c, s->config.fetched_max);
     call_run(c);
 }
 

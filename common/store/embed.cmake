@@ -1,8 +1,8 @@
 # Puts the Lua scripts into the program: cmake -DOUT=BASE -DLUA=FOLDER -DSCRIPTS=a,b -P embed.cmake
 # makes BASE.h (enum script) and BASE.c (texts and SHA-1 sums, as EVALSHA wants them).
-# Each text is the script's shebang line, lib.lua, rare.lua, group.lua, set.lua, find.lua, the rest of the script; boot
-# stands alone.
-# A script that uses none of the latter four goes without them: all scripts lie in the memory of Redis' Lua, whose
+# Each text is the script's shebang line, lib.lua, rare.lua, group.lua, set.lua, find.lua, fetched.lua, the rest of
+# the script; boot stands alone.
+# A script that uses none of the latter five goes without them: all scripts lie in the memory of Redis' Lua, whose
 # collector walks through it now and then, and every job pays for that.
 string(REPLACE "," ";" names "${SCRIPTS}")
 file(READ ${LUA}/lib.lua lib)
@@ -11,6 +11,7 @@ foreach(name IN ITEMS rare group set)
     string(APPEND more "${text}")
 endforeach()
 file(READ ${LUA}/find.lua find)
+file(READ ${LUA}/fetched.lua fetched)
 set(enum "")
 set(rows "")
 foreach(name IN LISTS names)
@@ -21,11 +22,14 @@ foreach(name IN LISTS names)
         string(SUBSTRING "${text}" 0 ${end} shebang)
         string(SUBSTRING "${text}" ${end} -1 body)
         set(prelude "${lib}")
-        if(body MATCHES "(rare|ties|groups|finder|count_in|place|close|hold)\\(")
+        if(body MATCHES "(rare|ties|groups|finder|fetched|count_in|place|close|hold)\\(")
             string(APPEND prelude "${more}")
         endif()
         if(body MATCHES "finder\\(")
             string(APPEND prelude "${find}")
+        endif()
+        if(body MATCHES "fetched\\(")
+            string(APPEND prelude "${fetched}")
         endif()
         set(text "${shebang}${prelude}${body}")
     endif()

@@ -70,6 +70,7 @@ struct call {
     int           argc;    /* arguments behind the epoch */
     bool          by_text; /* EVAL instead of EVALSHA: the server did not know it */
     bool          is_replay;
+    bool          is_last_try; /* Redis was out of memory, and has no fetched results left to give up */
     uint64_t      sent_ms; /* loop clock */
     struct buf    bytes;   /* CALL_HEAD, then the arguments as RESP */
     store_fn     *fn;      /* NULL: nobody listens */

@@ -33,7 +33,8 @@ static const struct {
     {"started", INTEGER, AT(started_ms)},
     {"finished", INTEGER, AT(finished_ms)},
     {"resumed", INTEGER, AT(resumed_ms)},
-    {"fetched", INTEGER, AT(fetched_ms)},
+    {"spare", INTEGER, AT(fetched_ms)},
+    {"fetched", INTEGER, AT(removed_ms)},
     {"next", INTEGER, AT(next_attempt_ms)},
     {"deadline", INTEGER, AT(deadline_ms)},
     {"bytes", INTEGER, AT(result_bytes)},
@@ -484,6 +485,9 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->last_id = text_at(r, 2);
         reply->has_more = integer_at(r, 1) == 1;
         return reply->last_id != NULL;
+    case SCRIPT_reclaim:
+        reply->has_more = integer_at(r, 1) == 1;
+        return r->elements > 1 && read_names(r, 2, out);
     case SCRIPT_overdue:
         reply->has_more = integer_at(r, 1) == 1;
         return true;

@@ -132,6 +132,7 @@ struct store_config {
     int64_t     losses_max;
     int64_t     kept_max;   /* bytes of all inputs that are kept for failed jobs */
     int64_t     inline_max; /* bytes of the largest body of a message; for store_work */
+    int64_t     fetched_max; /* bytes of all results that are marked as fetched */
     int64_t     slot_bytes; /* memory that one slot of this worker gives */
 
     /* The url is that of a replica, for store_read alone. It is up while it follows its primary; it makes no epoch,
@@ -154,7 +155,8 @@ bool    store_is_durable(const struct store *s);          /* it writes an append
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 
 /* Percent of Redis' maxmemory that are taken, as of the last store_overdue; 0 where it has none. From STORE_NEARLY_FULL
- * on records whose results were fetched are forgotten early; a full one refuses new jobs. */
+ * on, fetched results go, and records without a result are forgotten early. A call that a full one refuses is repeated
+ * while that makes room; only then it answers FULL. */
 #define STORE_NEARLY_FULL 90
 #define STORE_FULL_PERCENT 99
 int store_percent_full(const struct store *s);
@@ -204,9 +206,17 @@ void store_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
  * from number `from` up to `to`. OK, GONE, DOWN. */
 void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to, store_fn *fn, void *ctx);
 
-/* The result of a completed job was fetched and may go; the record stays. Again is the same. OK with the record,
+/* Removes the result of a completed job; the record stays. Again is the same. OK with the record,
  * REFUSED with it (not completed, or a tile), GONE, DOWN. */
 void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx);
+
+/* The same, but the result is only marked as fetched: it leaves its owner's quota, and goes when room is needed. */
+void store_mark_fetched(struct store *s, const char *id, store_fn *fn, void *ctx);
+
+/* Gives up fetched results of `wanted` bytes that are in blobs, but none if all have less than `needed`. Also for
+ * workers. OK with items (id alone): blobs to delete; has_more: results were given up for this call, and there may be
+ * more. Otherwise the items are blobs that were spent already. DOWN. */
+void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx);
 
 /* A failed job again: record and outbox entry in one. REFUSED also for a tile: its parent is what one
  * retries. OK, REFUSED, NO_INPUT, GONE, FULL, DOWN. */

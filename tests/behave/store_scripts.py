@@ -23,7 +23,7 @@ LEASE = 15_000
 KEPT_MAX = 1 << 20
 LIVE = ("pending", "in-progress", "retrying")
 STATES = LIVE + ("completed", "failed", "cancelled")
-PRELUDES = ("lib", "rare", "group", "set", "find")
+PRELUDES = ("lib", "rare", "group", "set", "find", "fetched")
 CHECK = '{"method":"freivalds","probes":2,"bound":%s}'
 
 
@@ -32,7 +32,7 @@ def script_text(name):
     if name == "boot":
         return text
     shebang, rest = text.split("\n", 1)
-    preludes = PRELUDES if "finder(" in rest else PRELUDES[:-1]
+    preludes = PRELUDES[:-2] + ("find",) * ("finder(" in rest) + ("fetched",) * ("fetched(" in rest)
     return shebang + "\n" + "".join((LUA / f"{name}.lua").read_text() for name in preludes) + rest
 
 

@@ -154,14 +154,15 @@ def test_small_files_travel_in_bundles(fleet, folders):
     assert len(set(bundles)) < len(bundles)
 
 
-def test_the_fleet_does_not_keep_what_is_on_disk(fleet, folders):
+def test_what_is_on_disk_is_marked_as_fetched_and_stays_readable(fleet, folders):
     dataset, output = folders
     fill(dataset, 40)
     run_map(fleet, dataset, output, "-k", "hash", "-p", "iterations=1")
     jobs = fleet.call("GET", "/jobs?limit=100").json()["jobs"]
     assert len(outputs(output)) == len(jobs) == 40
-    assert all(job["state"] == "completed" and job["result"]["removed"] for job in jobs)
-    assert fleet.call("GET", f"/jobs/{jobs[0]['id']}/result").status_code == 410
+    assert all(job["state"] == "completed" and job["result"]["fetched"] for job in jobs)
+    digests = {fleet.result(job["id"], headers={"Accept": "application/octet-stream"}).content for job in jobs}
+    assert digests == {hashlib.sha512(path.read_bytes()).digest() for path in dataset.iterdir()}
     run_map(fleet, dataset, output, "--resume")
     assert accepted(fleet) == 40
 

@@ -182,6 +182,8 @@ def jobs(client):
     client("GET", "/jobs/{id}/result", 409, blocked)
     client("DELETE", "/jobs/{id}/result", 409, blocked)
     client("DELETE", "/jobs/{id}/result", 404, NOBODY)
+    client("DELETE", "/jobs/{id}/result", 400, spun, "fetched=yes")
+    client("DELETE", "/jobs/{id}/result", 204, spun, "fetched=1")
     client("DELETE", "/jobs/{id}/result", 204, spun)
     client("GET", "/jobs/{id}/result", 410, spun)
     client("GET", "/jobs/{id}", 200, spun)

@@ -1,10 +1,10 @@
 # The gateway and the worker with fault points (common/faultpoint.h), in a folder of their own.
 sources_of(millrace-api sources)
 add_executable(chaos-api ${sources} faultpoint.c)
-target_link_libraries(chaos-api PRIVATE glib_loaded unbundle store broker blob kind_specs ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+target_link_libraries(chaos-api PRIVATE glib_loaded reclaim unbundle store broker blob kind_specs ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
 sources_of(millrace-worker sources)
 add_executable(chaos-worker ${sources} faultpoint.c)
-target_link_libraries(chaos-worker PRIVATE worker_core unbundle broker store blob kind_specs ground PkgConfig::libuv m)
+target_link_libraries(chaos-worker PRIVATE worker_core reclaim unbundle broker store blob kind_specs ground PkgConfig::libuv m)
 foreach(name IN ITEMS api worker)
     set_target_properties(chaos-${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos OUTPUT_NAME millrace-${name})
     target_compile_definitions(chaos-${name} PRIVATE MILLRACE_FAULT_POINTS)

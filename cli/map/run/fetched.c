@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fetched.c - tells the gateway which results are on disk, so that the fleet does not keep them until they expire.
+/* fetched.c - tells the gateway which results are on disk, so that the fleet may drop them when it needs room.
+ * A gateway of 0.2.0 deletes them at once, one of 0.1.0 does not know the call.
  * Nothing depends on it: a result of which it hears nothing goes with its record. */
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +46,7 @@ static void tell_next(struct run *run)
         f->next = run->telling;
         run->telling = f;
         run->telling_count++;
-        transfer_init(&f->transfer, "DELETE", "/jobs/%s/result", f->id);
+        transfer_init(&f->transfer, "DELETE", "/jobs/%s/result?fetched=1", f->id);
         f->transfer.idempotency = f->id; /* so that it is repeated */
         f->transfer.ctx = f;
         f->transfer.done = on_told;

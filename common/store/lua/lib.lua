@@ -32,6 +32,7 @@
 --                   out       the result, when it is small enough for the compact form of a hash
 --                   blob      name of the blob that is the result; then there is no out, no out:ID
 --                   fetched   when somebody had the result and it was discarded: get has none any more
+--                   spare     when the result was marked as fetched; it may go at any time (fetched.lua)
 --                   verified  JSON of the check that the result stood
 --                   ties      1: there is a blobs, parent, total, group, callback, delay, not_before, after or awaited:
 --                             the job concerns group.lua, set.lua, or what rare.lua has of the waiting room;
@@ -105,7 +106,7 @@
 -- ARGV[1] is the caller's epoch. Answers: a word, or an array that starts with it.
 -- `born` arguments are JSON: what a lost record is made of again.
 local call = redis.call
-local rare, ties, groups, finder -- of those files; made when asked for, so that most calls do not pay for them
+local rare, ties, groups, finder, fetched -- of those files; made when asked for, so that most calls do not pay for them
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- jobs that are pending and further ahead in ix: may not start yet

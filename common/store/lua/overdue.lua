@@ -1,12 +1,11 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- overdue(epoch, name, retention[, is_short]): the leader puts retrying jobs that are more
+-- overdue(epoch, name, retention[, is_short[, fetched_max]]): the leader puts retrying jobs that are more
 -- than 60 s late, whose rung message was thus lost, into the outbox: again each
 -- 60 s while they stay so. It also forgets what expired
--- without being pulled or retried, and what is listed no longer. is_short: 1: Redis' memory is; then records go whose
--- results were fetched, the oldest first. Answers ok, or ok and 1: it is worth to go on at once.
-local YOUNG_MS = 120000 -- such a record stays in any case
-local FORGET_MAX = 1000
+-- without being pulled or retried, and what is listed no longer. is_short: 1: Redis' memory is; then fetched results go,
+-- and records whose results were removed. fetched_max: bytes of all fetched results (fetched.lua).
+-- Answers ok, or ok and 1: it is worth to go on at once.
 if not call('SET', 'leader', ARGV[2], 'NX', 'PX', 3000) then
     if call('GET', 'leader') ~= ARGV[2] then
         return 'ok'
@@ -17,26 +16,8 @@ local now = clock()
 call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- no gateway removes them
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
 
--- Returns whether there may be more to forget.
-local function make_room()
-    local ids = call('ZRANGEBYSCORE', 'fetched', '-inf', now - YOUNG_MS, 'LIMIT', 0, FORGET_MAX)
-    local gone = {}
-    for _, id in ipairs(ids) do
-        local r = call('HMGET', 'job:' .. id, 'fetched', 'idem')
-        if r[1] then
-            if r[2] and call('GET', 'idem:' .. r[2]) == id then
-                call('DEL', 'idem:' .. r[2])
-            end
-            call('DEL', 'job:' .. id, 'group:' .. id, 'sealed:' .. id)
-            gone[#gone + 1] = id
-        end
-        call('ZREM', 'fetched', id)
-    end
-    rare().unlist(gone)
-    return #ids == FORGET_MAX
-end
-
-local has_more = ARGV[4] == '1' and make_room()
+local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
+has_more = ARGV[4] == '1' and fetched().free_memory() or has_more
 rare().kept_trim(now, 1000)
 for _, kind in ipairs(rare().kinds()) do
     local index = 'ix:' .. kind

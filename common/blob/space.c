@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* space.c - how much room a shared directory has left, and removing blobs to get more. */
+#include <sys/statvfs.h>
+
+#include "common/blob/blob_impl.h"
+#include "common/clock.h"
+
+#define RESERVE_SHARE 8 /* of the disk or the quota, within these bounds: */
+#define RESERVE_MIN (INT64_C(1) << 20)
+#define RESERVE_MAX (INT64_C(256) << 20)
+#define AMPLE_BYTES (INT64_C(8) << 30) /* more than is written within AMPLE_MS */
+#define AMPLE_MS 250
+
+/* ---- measuring --------------------------------------------------------------------- */
+
+/* Asking a file system over the network takes a round trip, so an answer that leaves no doubt is used for a while. */
+static void measure_disk(struct blob_store *b, int64_t bytes)
+{
+    struct statvfs st;
+    int64_t        now_ms = mono_ms();
+
+    if (now_ms - b->disk.measured_ms < AMPLE_MS && b->disk.free - AMPLE_BYTES > bytes)
+        return;
+    b->disk.measured_ms = now_ms;
+    b->disk.size = b->disk.free = INT64_MAX / 2; /* unless the file system tells */
+    if (fstatvfs(b->dir.fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)b->disk.size / st.f_frsize)
+        return;
+    b->disk.size = (int64_t)(st.f_blocks * st.f_frsize);
+    b->disk.free = (int64_t)(st.f_bavail * st.f_frsize);
+}
+
+static int64_t reserve_of(int64_t size)
+{
+    int64_t share = size / RESERVE_SHARE;
+
+    if (share < RESERVE_MIN)
+        return RESERVE_MIN;
+    return share < RESERVE_MAX ? share : RESERVE_MAX;
+}
+
+static int64_t larger(int64_t a, int64_t b) { return a > b ? a : b; }
+
+struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
+{
+    struct blob_lack lack;
+
+    measure_disk(b, bytes);
+    lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
+    lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
+    if (b->quota_bytes) {
+        int64_t over = bytes + b->usage.bytes + b->writing_bytes - b->quota_bytes;
+
+        lack.bytes = larger(lack.bytes, over);
+        lack.with_reserve = larger(lack.with_reserve, over + reserve_of(b->quota_bytes));
+    }
+    return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0)};
+}
+
+/* ---- removing ---------------------------------------------------------------------- */
+
+struct purge {
+    struct pool_job   job;
+    struct names      names;
+    struct blob_usage removed;
+    blob_purged_fn   *done;
+    void             *ctx;
+};
+
+static void purge_run(struct pool_job *job)
+{
+    struct purge *p = (struct purge *)job;
+    int64_t       size;
+
+    for (size_t i = 0; i < p->names.count; i++) {
+        if (dir_remove(&job->store->dir, p->names.name[i], &size, NULL))
+            continue;
+        p->removed.bytes += size;
+        p->removed.count++;
+    }
+}
+
+static void purge_end(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    struct purge *p = (struct purge *)job;
+
+    (void)has_begun;
+    usage_drop(job->store, p->removed);
+    names_free(&p->names);
+    p->done(p->ctx, is_closing ? ERR_IO : ERR_OK, p->removed);
+}
+
+void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx)
+{
+    struct purge *p = xcalloc(1, sizeof *p);
+
+    for (size_t i = 0; i < count; i++)
+        names_add(&p->names, names[i]);
+    p->done = done;
+    p->ctx = ctx;
+    pool_start(b, &p->job, purge_run, purge_end);
+}

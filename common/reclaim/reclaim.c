@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* reclaim.c - see the header. */
+#include "common/reclaim/reclaim.h"
+
+#include <stdlib.h>
+
+#include "common/buf.h"
+#include "common/log.h"
+
+struct reclaiming {
+    struct store      *store;
+    struct blob_store *blobs;
+    int64_t            needed, wanted;
+    bool               has_asked; /* for fetched results; before that, only for blobs that are spent */
+    bool               has_dropped, has_more;
+    struct blob_usage  removed;
+    reclaim_fn        *done;
+    void              *ctx;
+};
+
+static void ask(struct reclaiming *r);
+
+static void finish(struct reclaiming *r)
+{
+    if (r->has_dropped)
+        log_event(EVENT_FETCHED_DROPPED, LOG_INT("removed", r->removed.count), LOG_INT("bytes", r->removed.bytes));
+    if (r->done)
+        r->done(r->ctx, r->has_dropped);
+    free(r);
+}
+
+static void go_on(struct reclaiming *r)
+{
+    if ((r->has_more || !r->has_asked) && blob_lack(r->blobs, r->wanted).with_reserve)
+        ask(r);
+    else
+        finish(r);
+}
+
+static void on_purged(void *ctx, enum err e, struct blob_usage removed)
+{
+    struct reclaiming *r = ctx;
+
+    r->removed.count += removed.count;
+    r->removed.bytes += removed.bytes;
+    if (e)
+        finish(r);
+    else
+        go_on(r);
+}
+
+static void on_given_up(void *ctx, const struct store_reply *reply)
+{
+    struct reclaiming *r = ctx;
+    const char       **names;
+
+    if (reply->answer != STORE_OK) {
+        finish(r);
+        return;
+    }
+    r->has_more = reply->has_more;
+    r->has_dropped |= reply->has_more;
+    if (!reply->item_count) {
+        go_on(r);
+        return;
+    }
+    names = xcalloc(reply->item_count, sizeof *names);
+    for (size_t i = 0; i < reply->item_count; i++)
+        names[i] = reply->items[i].id;
+    blob_purge(r->blobs, names, reply->item_count, on_purged, r);
+    free((void *)names);
+}
+
+static void ask(struct reclaiming *r)
+{
+    int64_t needed = r->needed ? blob_lack(r->blobs, r->needed).bytes : 0;
+
+    r->has_asked = true;
+    store_reclaim_disk(r->store, needed, blob_lack(r->blobs, r->wanted).with_reserve, on_given_up, r);
+}
+
+void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done, void *ctx)
+{
+    struct reclaiming *r = xcalloc(1, sizeof *r);
+
+    *r = (struct reclaiming){
+        .store = store, .blobs = blobs, .needed = needed, .wanted = wanted, .done = done, .ctx = ctx};
+    store_reclaim_disk(store, 0, 0, on_given_up, r);
+}

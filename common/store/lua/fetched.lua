@@ -1,0 +1,242 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- fetched.lua: follows set.lua in the scripts that remove results. fetched() makes the functions on demand.
+--
+--   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
+--       \------------------------------discard--------------------------^
+--
+-- Marking only adds to a record, so programs of version 2 serve a fetched result like any other. They do not know the
+-- keys below: a result that they remove stays listed here until its turn comes.
+--
+-- Keys. PLACE is `redis` or `disk`: where the bytes of the result are. The names begin with out:, which a Redis user
+-- that was set up for version 2 may write.
+--   job:ID             also spare: when the result was marked. (`fetched` is older, and means that it was removed.)
+--   out:fetched:PLACE  zset of ids, by when their records expire: the oldest result first
+--   out:fetched        hash ID -> its bytes and the names of its blobs, with blanks between. An expiry runs no script,
+--                      so this is what remains to correct the sum and to delete the blobs
+--   out:fetched:bytes  hash PLACE -> sum of the bytes
+fetched = function()
+    local ENTRIES, SUMS = 'out:fetched', 'out:fetched:bytes'
+    local INDEX = {redis = ENTRIES .. ':redis', disk = ENTRIES .. ':disk'}
+    local SUBMIT_MS = 2000 -- a job that names one of the blobs as its input may be under way to its record
+    local YOUNG_MS = 120000 -- a record stays for so long in any case: a copy of its message may still arrive
+    local RECORDS_STEP, RESULTS_STEP, MEMORY_STEP_BYTES = 1000, 200, 262144
+    local now = clock()
+    local t = {}
+    fetched = function()
+        return t
+    end
+
+    -- ---- the list ---------------------------------------------------------------
+
+    local function sum(place)
+        return tonumber(call('HGET', SUMS, place)) or 0
+    end
+
+    -- Bytes and blob names of a listed result; nil if it is not listed.
+    local function entry_of(id)
+        local bytes, text = string.match(call('HGET', ENTRIES, id) or '', '^(%d+)(.*)$')
+        local names = {}
+        for name in string.gmatch(text or '', '%S+') do
+            names[#names + 1] = name
+        end
+        return tonumber(bytes or nil), names
+    end
+
+    -- Id and expiry of the result with this rank; nil if there are fewer.
+    local function at_rank(place, rank)
+        local entry = call('ZRANGE', INDEX[place], rank, rank, 'WITHSCORES')
+        return entry[1], tonumber(entry[2] or nil)
+    end
+
+    -- The job's result is no longer a fetched one, if it was.
+    function t.unmark(id)
+        local bytes = entry_of(id) or 0
+        call('HDEL', ENTRIES, id)
+        for place, index in pairs(INDEX) do
+            if call('ZREM', index, id) == 1 then
+                if call('EXISTS', index) == 1 then
+                    call('HSET', SUMS, place, string.format('%.0f', sum(place) - bytes))
+                else
+                    call('HDEL', SUMS, place)
+                end
+            end
+        end
+    end
+
+    -- ---- one result ---------------------------------------------------------------
+
+    local function blobs_of(id)
+        local r = call('HMGET', 'job:' .. id, 'blob', 'ties')
+        local names = {r[1] or nil}
+        for i, fence in ipairs(r[2] and ties().fences(id) or {}) do
+            names[#names + 1] = id .. '-' .. (i - 1) .. '-' .. fence
+        end
+        return names
+    end
+
+    local function spend(names, at)
+        for _, name in ipairs(names) do
+            call('ZADD', 'spent', at, name)
+        end
+    end
+
+    -- Removes the result of a completed job; its blobs may be deleted from `at` on. What `pull` is still to hand out stays
+    -- for that alone.
+    function t.discard(id, at)
+        local key = 'job:' .. id
+        local r = call('HMGET', key, 'kind', 'finished', 'sender')
+        t.unmark(id)
+        spend(blobs_of(id), at or now + SUBMIT_MS)
+        call('HSET', key, 'fetched', now)
+        call('HDEL', key, 'blob', 'layout')
+        if not call('ZSCORE', 'done:' .. r[1], id) then
+            call('HDEL', key, 'out')
+            call('DEL', 'out:' .. id)
+        end
+        call('ZADD', 'fetched', r[2] or now, id)
+        if r[3] then
+            call('ZADD', 'quota:kept:' .. r[3], 'XX', 0, id)
+        end
+    end
+
+    -- The same for a listed result, whose record may have expired or have been changed by version 2. Returns its bytes.
+    local function drop(id, at)
+        local bytes, names = entry_of(id)
+        local r = call('HMGET', 'job:' .. id, 'spare', 'fetched')
+        if r[1] and not r[2] then
+            t.discard(id, at)
+        else
+            t.unmark(id)
+            spend(names, at or now + SUBMIT_MS)
+        end
+        return bytes or 0
+    end
+
+    -- quota.lua counts only jobs that have an entry in quota:bytes, in version 2 as well.
+    local function leave_quota(id, owner)
+        local sizes = 'quota:bytes:' .. owner
+        local r = call('HMGET', sizes, id, 'sum')
+        if r[1] then
+            call('HDEL', sizes, id)
+            call('HSET', sizes, 'sum', string.format('%.0f', r[2] - r[1]))
+            call('ZREM', 'quota:kept:' .. owner, id)
+        end
+    end
+
+    -- Drops results that have expired, and the oldest while all have more than max bytes. Returns whether there may be
+    -- more to drop.
+    function t.trim(max)
+        for _ = 1, RESULTS_STEP do
+            local id, expires = at_rank('redis', 0)
+            local other, other_expires = at_rank('disk', 0)
+            if other and (not id or other_expires < expires) then
+                id, expires = other, other_expires
+            end
+            if not id or expires > now and sum('redis') + sum('disk') <= max then
+                return false
+            end
+            drop(id)
+        end
+        return true
+    end
+
+    -- Marks the result of a completed job. One that could never be kept goes at once, and displaces no other.
+    function t.mark(id, max)
+        local key = 'job:' .. id
+        local r = call('HMGET', key, 'bytes', 'sender')
+        call('HSET', key, 'spare', now)
+        if max == 0 or tonumber(r[1]) > max then
+            return t.discard(id)
+        end
+        local names = blobs_of(id)
+        local place = names[1] and 'disk' or 'redis'
+        t.unmark(id) -- of an earlier record with this id
+        call('ZADD', INDEX[place], now + call('PTTL', key), id)
+        call('HSET', ENTRIES, id, r[1] .. ' ' .. table.concat(names, ' '))
+        call('HINCRBY', SUMS, place, r[1])
+        if r[2] then
+            leave_quota(id, r[2])
+        end
+        t.trim(max)
+    end
+
+    -- ---- making room ---------------------------------------------------------------
+
+    -- Forgets the oldest jobs whose results were removed. Returns whether there were any.
+    local function forget_records()
+        local ids = call('ZRANGEBYSCORE', 'fetched', '-inf', now - YOUNG_MS, 'LIMIT', 0, RECORDS_STEP)
+        local gone = {}
+        for _, id in ipairs(ids) do
+            local r = call('HMGET', 'job:' .. id, 'fetched', 'idem')
+            if r[1] then
+                if r[2] and call('GET', 'idem:' .. r[2]) == id then
+                    call('DEL', 'idem:' .. r[2])
+                end
+                call('DEL', 'job:' .. id, 'group:' .. id, 'sealed:' .. id)
+                gone[#gone + 1] = id
+            end
+            call('ZREM', 'fetched', id)
+        end
+        rare().unlist(gone)
+        return #ids > 0
+    end
+
+    local function drop_from_redis()
+        local ids, bytes = call('ZRANGE', INDEX.redis, 0, RESULTS_STEP - 1), 0
+        for _, id in ipairs(ids) do
+            if bytes < MEMORY_STEP_BYTES then
+                bytes = bytes + drop(id)
+            end
+        end
+        return #ids > 0
+    end
+
+    -- A result on disk takes no memory but its record: dropping it helps only if that can be forgotten next.
+    local function drop_for_records()
+        local has_dropped = false
+        for _, id in ipairs(call('ZRANGE', INDEX.disk, 0, RESULTS_STEP - 1)) do
+            if (tonumber(call('HGET', 'job:' .. id, 'finished')) or 0) <= now - YOUNG_MS then
+                drop(id)
+                has_dropped = true
+            end
+        end
+        return has_dropped
+    end
+
+    -- One step towards free memory in Redis, the cheapest loss first. Returns false if nothing is left to give up.
+    function t.free_memory()
+        return forget_records() or drop_from_redis() or drop_for_records()
+    end
+
+    local function is_input(names)
+        for _, name in ipairs(names) do
+            if call('EXISTS', 'blob:' .. name) == 1 then
+                return true
+            end
+        end
+    end
+
+    -- Drops the oldest results on disk that are no job's input, until they make `wanted` bytes or a step is done; none if
+    -- all together have less than `needed`. Returns the names of their blobs, which can be deleted at once.
+    function t.free_disk(needed, wanted)
+        local all, rank, count = {}, 0, 0
+        while wanted > 0 and count < RESULTS_STEP and (count > 0 or sum('disk') >= needed) do
+            local id = at_rank('disk', rank)
+            if not id then
+                break
+            end
+            local _, names = entry_of(id)
+            if is_input(names) then
+                rank = rank + 1
+            else
+                wanted, count = wanted - drop(id, now), count + 1
+                for _, name in ipairs(names) do
+                    all[#all + 1] = name
+                end
+            end
+        end
+        return all
+    end
+
+    return t
+end

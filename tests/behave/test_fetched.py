@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Results that are marked as fetched, over two gateways with keys: the limit, quotas, other jobs, a full Redis."""
+
+import hashlib
+import os
+
+import pytest
+from harness import refused
+from people import Caller, KeyFile
+
+FETCHED_MAX = 2_000_000
+RAW = {"Accept": "application/octet-stream"}
+
+
+@pytest.fixture(scope="module")
+def two_gateways(standing_servers, make_standing_fleet, tmp_path_factory):
+    keys = KeyFile(tmp_path_factory.mktemp("fetched") / "keys")
+    keys.write(keys.line("adam"), keys.line("ann", "submit", "bytes=100"), keys.line("bob", "submit"))
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_FETCHED_MAX=FETCHED_MAX)
+    fleet.start_gateway()
+    fleet.start_gateway()
+    # Without a directory its results stay in Redis.
+    fleet.start_worker(MILLRACE_KINDS="hash,matrix", MILLRACE_BLOB_DIR="")
+    return fleet
+
+
+@pytest.fixture
+def adam(two_gateways):
+    """The admin of a fleet without fetched results."""
+    caller = Caller(two_gateways, "adam")
+    assert caller("POST", "/jobs/forget?state=completed").status_code == 200
+    assert not two_gateways.servers.store().keys("out:*")
+    return caller
+
+
+def product(caller, side):
+    """A completed one, of 8 * side * side bytes and a header."""
+    operands = {"A": {"random": {"rows": side, "cols": 2, "seed": 1}},
+                "B": {"random": {"rows": 2, "cols": side, "seed": 2}}}
+    job = caller.made("POST", "/matrix_multiplication", json=operands)
+    assert caller("HEAD", f"/jobs/{job}/result?wait=55", RAW).status_code == 200
+    return job
+
+
+def mark(caller, job, gateway=0):
+    answer = caller("DELETE", f"/jobs/{job}/result?fetched=1", gateway=caller.fleet.gateways[gateway])
+    assert answer.status_code == 204, answer.text
+    return job
+
+
+def statuses(caller, jobs):
+    return [caller("HEAD", f"/jobs/{job}/result", RAW).status_code for job in jobs]
+
+
+def test_a_marked_result_is_readable_until_it_is_deleted(adam):
+    job = mark(adam, adam.job(b"leaf"))
+    about = adam("GET", f"/jobs/{job}").json()["result"]
+    assert "fetched" in about and "removed" not in about
+    assert adam("GET", f"/jobs/{mark(adam, job, 1)}").json()["result"] == about
+    assert adam("GET", f"/jobs/{job}/result", RAW).content == hashlib.sha512(b"leaf").digest()
+    assert adam("DELETE", f"/jobs/{job}/result?fetched=0").status_code == 204
+    refused(adam("GET", f"/jobs/{job}/result"), 410, "result-gone", "DELETE")
+
+
+def test_what_cannot_be_marked_is_refused_and_stays(adam):
+    job, waiting = adam.job(), adam.made("POST", "/jobs/spin?seconds=0&delay=3000")
+    for value in "yes", "2", "":
+        refused(adam("DELETE", f"/jobs/{job}/result?fetched={value}"), 400, "bad-parameter", "fetched")
+    refused(Caller(adam.fleet, "bob")("DELETE", f"/jobs/{job}/result?fetched=1"), 404, "not-found")
+    assert adam("GET", f"/jobs/{job}").json()["result"].keys() == {"size", "content_type"}
+    refused(adam("DELETE", f"/jobs/{waiting}/result?fetched=1"), 409, "wrong-state")
+    adam("DELETE", f"/jobs/{waiting}")
+    refused(adam("DELETE", f"/jobs/{waiting}/result?fetched=1"), 409, "no-result")
+
+
+def test_the_gateways_keep_one_limit_together(adam):
+    jobs = [mark(adam, product(adam, 170), number % 2) for number in range(10)]  # eight of them fit
+    assert statuses(adam, jobs) == [410] * 2 + [200] * 8
+    refused(adam("GET", f"/jobs/{jobs[0]}/result"), 410, "result-gone", "MILLRACE_FETCHED_MAX")
+
+
+def test_they_count_against_no_quota(adam):
+    ann = Caller(adam.fleet, "ann")
+    jobs = [mark(ann, ann.job()) for _ in range(3)]  # before the quota has seen their end
+    jobs += [ann.job(), ann.job()]
+    refused(ann("PUT", "/enqueue?iterations=1", data=b"x"), 429, "over-limit", "128 of 100")
+    mark(ann, jobs[-1])
+    jobs.append(ann.job())
+    assert statuses(ann, jobs) == [200] * 6
+    ann("DELETE", f"/jobs/{jobs[0]}/result")  # frees nothing a second time
+    refused(ann("PUT", "/enqueue?iterations=1", data=b"x"), 429, "over-limit", "128 of 100")
+
+
+def test_a_marked_result_is_an_input_but_is_not_reused(adam):
+    job = mark(adam, adam.job(b"leaf", "reuse=1"))
+    assert adam.job(b"leaf", "reuse=1") != job
+    twice = adam.job(b"", f"result_of={job}")
+    once = hashlib.sha512(b"leaf").digest()
+    assert adam("GET", f"/jobs/{twice}/result", RAW).content == hashlib.sha512(once).digest()
+
+
+def submit_one(caller):
+    return caller("POST", "/jobs/spin?seconds=0&delay=3000").status_code == 202
+
+
+def submit_small(caller):
+    """With a key it needs a record before its bundle, which a full Redis refuses."""
+    answer = caller("PUT", "/enqueue?iterations=1", {"Idempotency-Key": os.urandom(8).hex()}, data=b"x")
+    return answer.status_code == 202
+
+
+def make_group(caller):
+    return caller("POST", "/groups").status_code == 201
+
+
+@pytest.mark.parametrize("call", [submit_one, submit_small, make_group])
+def test_they_go_before_redis_refuses(adam, call):
+    redis = adam.fleet.servers.store()
+    unmarked = product(adam, 170)
+    jobs = [mark(adam, product(adam, 170)) for _ in range(8)]
+    try:
+        memory = redis.info("memory")  # buffers of clients and of the append-only file shrink by themselves
+        lasting = memory["used_memory"] - memory["mem_not_counted_for_evict"] - memory["mem_clients_normal"]
+        redis.config_set("maxmemory", lasting - 300_000)
+        assert call(adam)
+        assert statuses(adam, [unmarked, jobs[0]]) == [200, 410]
+        redis.config_set("maxmemory", 1)
+        refused(adam("POST", "/jobs/spin?seconds=0&delay=3000"), 503, "store-full")
+        assert statuses(adam, [unmarked, *jobs]) == [200] + [410] * 8
+    finally:
+        redis.config_set("maxmemory", 0)
+
+
+def test_a_redis_user_with_the_keys_of_version_2_can_mark(adam, make_fleet):
+    """Its rights are the prefixes that programs check when they connect."""
+    redis = adam.fleet.servers.store()
+    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/boot.lua"), encoding="utf-8") as file:
+        listed = file.read().split("KEYS_USED =")[1].split("local COMMANDS")[0].replace("'", " ").replace("..", " ")
+    patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in listed.split()]
+    redis.execute_command("ACL", "SETUSER", "narrow", "reset", "on", ">pw", "&*", "+@all", *patterns)
+    fleet = make_fleet(adam.fleet.servers, MILLRACE_FETCHED_MAX=100,
+                       MILLRACE_REDIS_URL=adam.fleet.servers.redis_url.replace("//", "//narrow:pw@"))
+    try:
+        fleet.start_gateway()
+        jobs = [adam.job(), adam.job()]
+        assert [fleet.call("DELETE", f"/jobs/{job}/result?fetched=1").status_code for job in jobs] == [204, 204]
+        assert sorted(statuses(adam, jobs)) == [200, 410]
+    finally:
+        fleet.stop()
+        redis.execute_command("ACL", "DELUSER", "narrow")

@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fetched results go before a full disk or quota refuses an input, an upload or a result. Each job has one attempt."""
+
+import gzip
+import hashlib
+import json
+import os
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from harness import eventually, refused
+from test_large import accepted, completed, put_blob, random_operand, submit_json
+
+BODY = b"x" * 2_000_000  # more than the disk has left beside the five products
+
+
+@pytest.fixture
+def start(standing_servers, make_fleet, tmp_path):
+    def start_with(blob_dir, **env):
+        standing_servers.empty()
+        commands = tmp_path / "commands.json"
+        commands.write_text(json.dumps({"zeros": {"argv": ["/usr/bin/head", "-c", "{n}", "/dev/zero"],
+                                                  "parameters": {"n": {"pattern": "[0-9]+"}}}}))
+        fleet = make_fleet(standing_servers, MILLRACE_ATTEMPTS_MAX=1, MILLRACE_COMMANDS_FILE=commands, **env)
+        fleet.blob_dir = os.path.join(blob_dir, "blobs")
+        fleet.start_gateway()
+        return fleet
+    return start_with
+
+
+@pytest.fixture
+def fleet(start, small_disk):
+    fleet = start(small_disk)
+    fleet.start_worker(MILLRACE_KINDS="hash,matrix,command")
+    return fleet
+
+
+def product(fleet, side=250, **cut):
+    return submit_json(fleet, random_operand(side, 2, 1), random_operand(2, side, 2), **cut)
+
+
+def mark(fleet, jobs):
+    for job in jobs:
+        assert fleet.call("DELETE", f"/jobs/{job}/result?fetched=1").status_code == 204
+    return jobs
+
+
+def five_products(fleet, **cut):
+    """2.5 MB of the 4 that the disk has."""
+    return [completed(fleet, product(fleet, **cut))["id"] for _ in range(5)]
+
+
+def count_gone(fleet, jobs):
+    """They must be the oldest, and the others whole."""
+    answers = [fleet.call("GET", f"/jobs/{job}/result", headers={"Accept": "application/x-npy"}) for job in jobs]
+    gone = sum(answer.status_code == 410 for answer in answers)
+    assert [len(answer.content) for answer in answers[gone:]] == [500_128] * (len(jobs) - gone)
+    return gone
+
+
+def in_chunks(body):
+    return (body[at:at + 30_000] for at in range(0, len(body), 30_000))
+
+
+UPLOADS = {
+    "with its length": lambda: {"data": BODY},
+    "chunked": lambda: {"data": in_chunks(BODY)},
+    "compressed": lambda: {"data": gzip.compress(BODY), "headers": {"Content-Encoding": "gzip"}},
+    "in a form": lambda: {"files": {"file": ("name", BODY)}},
+}
+
+
+@pytest.mark.parametrize("way", UPLOADS)
+def test_an_upload_gets_the_room_that_it_needs(fleet, way):
+    jobs = five_products(fleet)
+    refused(fleet.call("PUT", "/blobs", **UPLOADS[way]()), 507, "disk-full")
+    assert count_gone(fleet, jobs) == 0, "they are not marked yet"
+    eventually(lambda: os.statvfs(fleet.blob_dir).f_bavail * 4096 > 1_600_000, what="nothing left of that upload")
+    mark(fleet, jobs)
+    answer = fleet.call("PUT", "/blobs", **UPLOADS[way]())
+    assert answer.status_code == 201, answer.text
+    assert fleet.call("GET", f"/blobs/{answer.json()['id']}").content == BODY
+    most = 4 if way == "with its length" else 5  # what is being written may count twice for a moment
+    assert 1 <= count_gone(fleet, jobs) <= most and fleet.events("fetched-dropped")
+
+
+def test_inputs_that_come_together_each_get_room(fleet):
+    jobs, body = mark(fleet, five_products(fleet, tile_m=125, tile_n=125)), BODY[:900_000]
+    with ThreadPoolExecutor(4) as pool:
+        hashes = list(pool.map(lambda _: fleet.submit_hash(body), range(4)))
+    for job in hashes:
+        completed(fleet, job)
+        digest = fleet.result(job, headers={"Accept": "application/octet-stream"}).content
+        assert digest == hashlib.sha512(body).digest()
+    assert count_gone(fleet, jobs) >= 4
+
+
+def test_numbers_that_take_more_room_than_their_text(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    text = json.dumps({"A": [[1] * 100_000], "B": [[1]] * 100_000}, separators=(",", ":"))  # 1.6 MB as float64
+    put_blob(fleet, BODY[:400_000])
+    job = completed(fleet, accepted(fleet.call("POST", "/matrix_multiplication", data=text)))["id"]
+    assert fleet.result(job).json()["C"] == [[100_000]] and count_gone(fleet, jobs) >= 1
+
+
+def test_nothing_goes_for_what_would_not_fit_anyway(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    refused(fleet.call("PUT", "/blobs", data=BODY * 3), 507, "disk-full")
+    assert fleet.wait_end(product(fleet, 900))["error"]["code"] == "disk-full"
+    assert count_gone(fleet, jobs) == 0
+
+
+@pytest.mark.parametrize("cut", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])
+def test_a_product_gets_its_room_before_it_runs(fleet, cut):
+    jobs = mark(fleet, five_products(fleet))
+    completed(fleet, product(fleet, 500, **cut))
+    assert 1 <= count_gone(fleet, jobs) <= 4 and not fleet.events("job-handed-back")
+
+
+def test_a_result_of_unknown_size_is_made_again_without_spending_an_attempt(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    record = completed(fleet, fleet.submit("command", command="zeros", n=3_000_000))
+    assert record["attempt"] == 1 and fleet.result(record["id"]).content == bytes(3_000_000)
+    assert count_gone(fleet, jobs) >= 3
+
+
+def test_a_result_of_unknown_size_that_never_fits_fails(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    assert fleet.wait_end(fleet.submit("command", command="zeros", n=6_000_000))["error"]["code"] == "disk-full"
+    assert count_gone(fleet, jobs) == 5
+
+
+def test_the_result_of_a_worker_without_the_directory(start, small_disk, tmp_path):
+    fleet = start(small_disk)
+    fleet.start_worker(MILLRACE_KINDS="matrix", MILLRACE_BLOB_DIR=tmp_path / "cache",
+                       MILLRACE_BLOB_URL=fleet.gateways[0].url)
+    jobs = mark(fleet, five_products(fleet))
+    completed(fleet, product(fleet, 500))
+    assert 1 <= count_gone(fleet, jobs) <= 4
+
+
+def test_results_that_are_joined_as_an_input(fleet):
+    jobs = five_products(fleet)
+    mark(fleet, jobs[:3])
+    completed(fleet, fleet.submit("hash", iterations=1, result_of=",".join(jobs[3:] * 2)))
+    assert 1 <= count_gone(fleet, jobs) <= 3
+
+
+def test_the_input_of_a_job_that_waits_stays(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    blob, = fleet.call("GET", f"/blobs?prefix={jobs[0]}").json()["blobs"]
+    assert fleet.call("POST", "/kinds/matrix/pause").ok
+    reader = submit_json(fleet, {"blob": blob["id"]}, random_operand(250, 2, 3))
+    put_blob(fleet, BODY + BODY[:1_000_000])
+    assert count_gone(fleet, jobs[:1]) == 0 and count_gone(fleet, jobs[1:]) == 4
+    assert fleet.call("POST", "/kinds/matrix/resume").ok
+    completed(fleet, reader)
+
+
+def test_a_disk_that_others_fill_gets_its_reserve_back(fleet, small_disk):
+    jobs = mark(fleet, five_products(fleet))
+    with open(os.path.join(small_disk, "ballast"), "wb") as file:
+        file.write(BODY[:1_400_000])
+    eventually(lambda: count_gone(fleet, jobs) == 2, deadline=20, every=0.2)
+
+
+def test_an_upload_that_waits_for_a_frozen_redis_is_answered(fleet):
+    jobs = mark(fleet, five_products(fleet))
+    fleet.servers.redis.sigstop()
+    try:
+        refused(fleet.call("PUT", "/blobs", data=BODY), 507, "disk-full")
+    finally:
+        fleet.servers.redis.sigcont()
+    fleet.gateways[0].wait_ready()
+    eventually(lambda: fleet.call("PUT", "/blobs", data=BODY).status_code == 201, every=0.5, deadline=20)
+    assert 1 <= count_gone(fleet, jobs) <= 4
+
+
+def test_a_gateway_stops_cleanly_while_an_upload_waits_for_room(fleet):
+    mark(fleet, five_products(fleet))
+    gateway = fleet.gateways[0]
+    fleet.servers.redis.sigstop()
+    try:
+        with socket.create_connection(("127.0.0.1", int(gateway.url.rsplit(":", 1)[1]))) as client:
+            client.sendall(b"PUT /blobs HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\nxxxx")
+            assert fleet.call("GET", "/healthz").ok  # it has read the head by now
+            gateway.sigterm()
+            assert gateway.wait(30) == 0
+    finally:
+        fleet.servers.redis.sigcont()
+
+
+def test_the_quota_for_blobs_is_a_disk_too(start, tmp_path):
+    """The results come through the gateway, which so counts them at once."""
+    fleet = start(tmp_path, MILLRACE_BLOB_QUOTA="4M")
+    fleet.start_worker(MILLRACE_KINDS="matrix", MILLRACE_BLOB_DIR=tmp_path / "cache",
+                       MILLRACE_BLOB_URL=fleet.gateways[0].url)
+    jobs = five_products(fleet)
+    refused(fleet.call("PUT", "/blobs", data=BODY), 507, "disk-full")
+    mark(fleet, jobs)
+    put_blob(fleet, BODY)
+    assert count_gone(fleet, jobs) == 3

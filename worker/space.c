@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* space.c - fetched results make room for the result of an attempt.
+ *
+ *   RUN, before the executor begins: too little room -> RECLAIM -> RUN
+ *   the disk was full after all                      -> RECLAIM -> DRAIN if that helped, else FAIL
+ *
+ * The second way is for results whose size nobody knows beforehand: a write of the executor cannot be repeated, so the
+ * job runs again, without spending an attempt. A worker without the shared directory leaves all this to the gateway
+ * that takes its results. */
+#include <stdlib.h>
+
+#include "common/reclaim/reclaim.h"
+#include "worker/worker.h"
+
+#define GAIN_SHARE 8 /* a job runs again only if it gets this part more room, so that it cannot do so for ever */
+
+/* Outlives an attempt that ends meanwhile. */
+struct space_errand {
+    struct slot *slot;
+    int64_t      fence;
+    int64_t      needed;    /* bytes */
+    bool         was_short; /* of these; others may make the room meanwhile */
+};
+
+static bool shares_directory(const struct worker *w) { return w->blobs && !w->settings->blob_url[0]; }
+
+static int64_t known_bytes(const struct slot *s) { return s->order.is_blob ? (int64_t)s->order.result_max : 0; }
+
+bool space_is_short(const struct slot *s)
+{
+    return s->space == SPACE_UNCHECKED && shares_directory(s->worker) &&
+           (s->order.is_blob || attempt_kind(s)->is_open_ended) &&
+           blob_lack(s->worker->blobs, known_bytes(s)).with_reserve;
+}
+
+enum step space_after_failure(struct slot *s)
+{
+    if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker))
+        return STEP_FAIL;
+    s->space = SPACE_MISSED;
+    return STEP_RECLAIM;
+}
+
+static void on_reclaimed(void *ctx, bool has_dropped)
+{
+    struct space_errand errand = *(struct space_errand *)ctx;
+    struct slot        *s = errand.slot;
+    bool                fits;
+
+    free(ctx);
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != errand.fence)
+        return;
+    fits = !blob_lack(s->worker->blobs, errand.needed).bytes;
+    if (s->space == SPACE_MISSED) {
+        slot_go(s, fits && (has_dropped || errand.was_short) ? STEP_DRAIN : STEP_FAIL);
+    } else {
+        s->space = fits ? SPACE_CHECKED : SPACE_HOPELESS;
+        slot_go(s, STEP_RUN);
+    }
+}
+
+enum step space_reclaim(struct slot *s)
+{
+    struct worker       *w = s->worker;
+    struct space_errand *errand = xcalloc(1, sizeof *errand);
+    int64_t              written = goods_output_bytes(&s->goods); /* still on the disk: as much again is wanted */
+    int64_t              needed = written > 0 ? written / GAIN_SHARE : known_bytes(s);
+
+    *errand = (struct space_errand){s, s->lease.fence, needed, blob_lack(w->blobs, needed).bytes > 0};
+    if (written > 0)
+        reclaim(w->store, w->blobs, 0, written, on_reclaimed, errand);
+    else
+        reclaim(w->store, w->blobs, needed, needed, on_reclaimed, errand);
+    return STEP_RECLAIM;
+}
