@@ -61,8 +61,9 @@ class Crowd:
         return self.start is not None and self.ledger.is_settled()
 
     def is_too_late(self):
-        entries = self.ledger.entries
-        return self.start is not None and bool(entries) and self.now() > entries[-1].due + self.patience
+        """Patience counts from the last submit: clients that are behind their schedule are not the fleet's fault."""
+        sent = [entry.sent for entry in self.ledger.entries]
+        return bool(sent) and None not in sent and self.now() > max(sent) + self.patience
 
 
 crowd = None  # Locust makes users and shape by itself, and hands them nothing

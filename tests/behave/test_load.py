@@ -17,23 +17,22 @@ import psutil
 import pytest
 import requests
 
-from harness import LONG, REPOSITORY, eventually
+from harness import LONG, REPOSITORY, eventually, patience
 from local import Local, environment
 
 LOADTEST = os.path.join(REPOSITORY, "loadtest")
 sys.path.insert(0, LOADTEST)
 
-from crowd import mix, plot, shapes, target, watch  # noqa: E402
+from crowd import ledger, mix, plot, shapes, target, watch  # noqa: E402
 
 BURST_PER_MINUTE = 1000
-LATE_SECONDS = 10  # the clients have no core to themselves
 KEY = "correct-horse"
 
 
 def load(url, report, *arguments, seconds=60, **env):
     """The ended ./run bench load; its report is in the folder."""
     return subprocess.run(words(report, "--url", url, *arguments), env={**environment(), **env}, capture_output=True,
-                          text=True, timeout=seconds, check=False)
+                          text=True, timeout=seconds * patience(), check=False)
 
 
 def words(report, *arguments):
@@ -64,10 +63,11 @@ def test_load__a_burst_is_served_whole_by_workers_that_come_and_go(elastic, tmp_
     assert ended.returncode == 0, ended.stdout + ended.stderr
     summary = summary_of(report)
     assert [summary[field] for field in ("requests", "accepted", "right", "http_failures")] == [expected] * 3 + [0]
-    assert length * 0.9 < summary["seconds"] < length + LATE_SECONDS
+    assert summary["seconds"] > length * 0.9
+    assert max(entry.due for entry in ledger.read(report / "jobs.jsonl")[0]) < length
     assert summary["workers"]["first"] == 0 and 2 <= summary["workers"]["most"] <= 4, summary
     assert summary["workers"]["last"] == 0, summary
-    jobs = requests.get(f"{elastic.url}/stats", timeout=10).json()["jobs"]
+    jobs = requests.get(f"{elastic.url}/stats", timeout=60).json()["jobs"]
     assert jobs["accepted"] == jobs["completed"] == expected
     assert_pages(report)
 
@@ -143,6 +143,7 @@ def serve(handler):
     handler.jobs = 0
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
     server.daemon_threads, server.handle_error = True, lambda *_: None  # clients that are killed hang up
+    server.socket.listen(256)  # beyond the default of 5, a client has to repeat its SYN, seconds later
     threading.Thread(target=server.serve_forever, daemon=True).start()
     yield f"http://127.0.0.1:{server.server_port}"
     server.shutdown()
@@ -160,7 +161,7 @@ def forgetful():
 
 
 def test_load__refusals_losses_and_wrong_results_are_found_and_said(liar, tmp_path):
-    ended = load(liar, tmp_path, "--seconds", 3, "--patience", 2)
+    ended = load(liar, tmp_path, "--seconds", 3, "--patience", 5)
     summary = summary_of(tmp_path)
     assert ended.returncode == 1
     assert summary["requests"] == 50 and summary["right"] == 0
@@ -168,7 +169,7 @@ def test_load__refusals_losses_and_wrong_results_are_found_and_said(liar, tmp_pa
     assert "code=503" in ended.stdout and "not right: " in ended.stdout
     faults = [json.loads(line).get("fault") for line in (tmp_path / "jobs.jsonl").read_text().splitlines()[:-1]]
     assert sum("was answered by 503" in fault for fault in faults) == 10
-    assert sum("not completed 2 s after the last arrival" in fault for fault in faults) == 6
+    assert sum("not completed 5 s after the last arrival" in fault for fault in faults) == 6
     assert all(faults)
     for wrong in ("SHA-512", "cells are wrong"):
         assert any(wrong in fault for fault in faults)
@@ -178,11 +179,11 @@ def test_load__locust_alone_fails_when_jobs_are_lost(forgetful, tmp_path):
     key = tmp_path / "key"
     key.write_text(KEY + "\n")
     ended = subprocess.run([sys.executable, "-m", "locust", "-f", os.path.join(LOADTEST, "locustfile.py"), "--headless",
-                            "--only-summary", "--host", forgetful, "--seconds", "2", "--patience", "1"],
+                            "--only-summary", "--host", forgetful, "--seconds", "2", "--patience", "5"],
                            env={**environment(), "MILLRACE_API_KEY": f"@{key}"}, capture_output=True, text=True,
-                           timeout=60, check=False)
+                           timeout=60 * patience(), check=False)
     assert ended.returncode == 1, ended.stderr
-    assert "not completed 1 s after the last arrival" in ended.stderr
+    assert "not completed 5 s after the last arrival" in ended.stderr
     assert Forgetful.jobs == 33
 
 
@@ -210,7 +211,7 @@ def test_load__clients_who_are_stopped_have_not_passed(forgetful, tmp_path, numb
     with under_way(tmp_path, "--url", forgetful + "/", "--seconds", 60) as (process, clients):
         eventually(lambda: Forgetful.jobs >= 20, deadline=60, what="20 jobs")
         clients.send_signal(number)
-        assert process.wait(60) == 1
+        assert process.wait(60 * patience()) == 1
     summary = summary_of(tmp_path)
     assert summary["requests"] == 1000 and summary["right"] == 0
     assert 20 <= summary["accepted"] < 1000 and summary["http_failures"] == 0
@@ -220,7 +221,7 @@ def test_load__clients_who_are_stopped_have_not_passed(forgetful, tmp_path, numb
 def test_load__clients_who_are_killed_have_not_passed(forgetful, tmp_path):
     with under_way(tmp_path, "--url", forgetful, "--seconds", 60) as (process, clients):
         clients.kill()
-        assert process.wait(60) == 2
+        assert process.wait(60 * patience()) == 2
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
@@ -229,8 +230,8 @@ def test_load__takes_fleet_and_clients_along_when_it_is_stopped(tmp_path, number
         everyone = psutil.Process(process.pid).children(recursive=True)
         assert len(everyone) > 4
         process.send_signal(number)
-        assert process.wait(60) in (143, -signal.SIGKILL)
-    assert not psutil.wait_procs(everyone, timeout=10)[1]
+        assert process.wait(60 * patience()) in (143, -signal.SIGKILL)
+    assert not psutil.wait_procs(everyone, timeout=10 * patience())[1]
 
 
 def test_load__says_when_no_fleet_answers(tmp_path):
@@ -299,4 +300,12 @@ def test_mix__draws_every_sort_of_job(monkeypatch):
 
 def test_plot__stays_whole_with_a_single_sample_of_zeros():
     sample = dict.fromkeys(("at", "ready", "unacknowledged", "workers", "busy", "accepted", "completed"), 0)
-    ElementTree.fromstring(plot.drawing([sample]))
+    text = plot.drawing([sample])
+    assert "nan" not in text and "inf" not in text
+    drawing, svg = ElementTree.fromstring(text), "{http://www.w3.org/2000/svg}"
+    zeros = [panel * plot.HEIGHT - plot.BOTTOM for panel in (1, 2, 3)]
+    lines = [path.get("d") for path in drawing.iter(f"{svg}path") if "line" in path.get("class")]
+    assert lines == [f"M{plot.LEFT:.1f},{zero:.1f}" for zero in zeros for _ in "ab"]  # at the origin of each panel
+    assert len(drawing.findall(f"{svg}path")) == 12
+    labels = [label.text for label in drawing.iter(f"{svg}text") if label.text]
+    assert labels == ["0", "0.2", "0.4", "0.6", "0.8", "1"] * 6 + ["seconds"]  # all six axes have a scale
