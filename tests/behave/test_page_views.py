@@ -6,6 +6,7 @@ import hashlib
 import io
 import json
 import os
+import re
 
 import pika
 import pytest
@@ -270,8 +271,18 @@ def test_all_jobs_that_fit_are_acted_on(fleet, browser, home):
 
 def test_a_link_puts_nothing_into_the_line_for_a_shell(fleet, browser, home):
     job = fleet.submit("spin", seconds=0)
-    browser.open(f"{home}/#/jobs/{job}%23'%3Bls%3B'")
-    browser.sees("There is no such job")
+    fleet.wait_end(job)
+    browser.open(f"{home}/#/jobs/{job}")
+    eventually(lambda: f"curl '{home}/jobs/{job}/result'" in browser.run("document.body.textContent"))
+    for tail in "%23'%3Bls%3B'", "#';ls;'", "';ls;'", "$(ls)", "%0Als":
+        browser.open("about:blank")
+        browser.requests.clear()
+        browser.open(f"{home}/#/jobs/{job}{tail}")
+        browser.sees("There is no such job")
+        assert "curl" not in browser.run("document.querySelector('main').textContent")
+        # The id that the page has taken from the link, as it would also put it into a line.
+        ids = [url.rsplit("/", 1)[1] for url in browser.requests if url.startswith(f"{home}/jobs/{job}")]
+        assert ids and all(re.fullmatch(r"[\w-]+(\?.*)?", taken) for taken in ids), ids
     browser.open(f"{home}/#/groups/100%")
     browser.sees("There is no such group")
     browser.open("about:blank")

@@ -627,14 +627,27 @@ def test_a_cluster_that_is_none_ends_in_a_sentence(place, change, words):
     assert words in ended.stderr and len(ended.stderr.splitlines()) == 1
 
 
-@pytest.mark.parametrize("change", [
-    lambda node: node.pop("status"), lambda node: node["status"].pop("allocatable"), lambda node: node["status"].pop("conditions"),
-    lambda node: node.update(spec=7), lambda node: node["spec"].update(taints={}), lambda node: node["spec"].update(taints=[1, None]),
-    lambda node: node["metadata"].update(labels=[]), lambda node: node["status"].update(allocatable={"cpu": "-5", "memory": "1", "pods": "-1"})])
-def test_a_node_that_says_little_is_no_trouble(place, change):
+NO_ROOM, ITS_ROOM = ["0.000", "0.00", "0"], ["3.660", "15.19", "26"]  # free cores, GB and pods of the node plain-1
+
+
+@pytest.mark.parametrize("change, free, objection", [
+    (lambda node: node.pop("status"), NO_ROOM, "it is not ready"),
+    (lambda node: node["status"].pop("allocatable"), NO_ROOM, "too small even when empty"),
+    (lambda node: node["status"].pop("conditions"), ITS_ROOM, "it is not ready"),
+    (lambda node: node.update(spec=7), ITS_ROOM, None),
+    (lambda node: node["spec"].update(taints={}), ITS_ROOM, None),
+    (lambda node: node["spec"].update(taints=[1, None]), ITS_ROOM, None),
+    (lambda node: node["metadata"].update(labels=[]), ITS_ROOM, "its label kubernetes.io/arch is not amd64"),
+    (lambda node: node["status"].update(allocatable={"cpu": "-5", "memory": "1", "pods": "-1"}), NO_ROOM,
+     "too small even when empty")])
+def test_a_node_that_says_little_is_no_trouble(place, change, free, objection):
+    """It is ranked and judged by what it does say, and the pods go where they would go otherwise."""
     cluster = json.loads(recorded("guarded").read_text())
     change(cluster["items"][0])
-    place(EXAMPLE, cluster, "--explain")
+    lines = place(EXAMPLE, cluster, "--explain").stdout.splitlines()
+    assert [line.split()[2:] for line in lines if line.split()[1:2] == ["plain-1"]] == [free]
+    assert {line.split(": ")[1] for line in lines if line.startswith("  not on plain-1:")} == {objection} - {None}
+    assert [line for line in lines if line.startswith("  on ")] == ["  on batch-1: 1", "  on arm-1: 4", "  on arm-1: 1"]
 
 
 def test_a_folder_of_two_files_is_a_cluster(place, tmp_path):

@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import threading
 
 import pytest
 
@@ -40,15 +41,26 @@ def test_a_connection_is_kept_for_the_next_call(gateway, client):  # noqa: F811
     assert len({call.client for call in gateway.calls}) == 1
 
 
-def test_a_kept_connection_that_the_gateway_has_closed_does_no_harm(gateway, client):  # noqa: F811
+def test_a_kept_connection_that_the_gateway_has_closed_does_no_harm(gateway):  # noqa: F811
+    closed = threading.Semaphore(0)
+
     def last(call):
         says(200, READY)(call)
-        call.close_connection = True
+        call.connection.shutdown(socket.SHUT_RDWR)
+        closed.release()
+
     gateway.answers = [last, says(200, {"jobs": []}), last, says(200, READY)]
-    client.job("a")
-    client.call("POST", "/jobs/a/retry")  # may not arrive twice, so it has a connection of its own
-    client.job("a")
-    client.job("a")
+    with millrace.Client(url_of(gateway), patience=0) as client:  # an attempt that fails is not repeated
+        client.job("a")
+        assert closed.acquire(timeout=60)
+        client.call("POST", "/jobs/a/retry")  # may not arrive twice, so it has a connection of its own
+        client.job("b")
+        assert closed.acquire(timeout=60)
+        client.job("c")  # both kept connections are closed
+    assert [(call.command, call.path) for call in gateway.calls] == [
+        ("GET", "/jobs/a"), ("POST", "/jobs/a/retry"), ("GET", "/jobs/b"), ("GET", "/jobs/c")]
+    first, second, third, fourth = (call.client for call in gateway.calls)
+    assert first != second == third != fourth
 
 
 def test_a_repeated_submit_has_the_same_key_and_body(gateway, client, tmp_path):  # noqa: F811

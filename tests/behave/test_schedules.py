@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import datetime
+import itertools
 import json
 import uuid
 from typing import Any
@@ -43,10 +44,13 @@ def look(fleet: Any, schedule: dict[str, Any]) -> dict[str, Any]:
 def make_due(fleet: Any, schedule: dict[str, Any], seconds_ago: float) -> int:
     """As if it had been due then. Returns that time in ms."""
     due = int((datetime.datetime.now(tz=datetime.timezone.utc).timestamp() - seconds_ago) * 1000)
-    store = fleet.servers.store()
-    store.hset(f"schedule:{schedule['id']}", "due", due)
-    store.zadd("schedules", {schedule["id"]: due})
+    set_due(fleet, schedule, due)
     return due
+
+
+def set_due(fleet: Any, schedule: dict[str, Any], due_ms: int) -> None:
+    change = fleet.servers.store().pipeline()
+    change.hset(f"schedule:{schedule['id']}", "due", due_ms).zadd("schedules", {schedule["id"]: due_ms}).execute()
 
 
 def test_a_schedule_says_when_it_is_due(fleet: Any) -> None:
@@ -58,12 +62,26 @@ def test_a_schedule_says_when_it_is_due(fleet: Any) -> None:
 
 
 def test_what_is_due_is_made_once_whatever_the_gateways_do(fleet: Any) -> None:
-    schedule = made(fleet)
-    for gateway in fleet.gateways:  # both may have taken it, if one of them was slow
-        make_due(fleet, schedule, 0)
-        assert gateway.is_alive()
-    seen = eventually(lambda: (seen := look(fleet, schedule))["runs"] and seen)
-    assert fleet.wait_end(seen["last_job"])["state"] == "completed"
+    """Each gateway takes the same time, as when the first one is so slow that its hold on the schedule runs out."""
+    label = str(uuid.uuid4())
+    schedule = made(fleet, job={**HASH, "params": {"iterations": 1, "label": label}})
+    due = int(datetime.datetime.now(tz=datetime.timezone.utc).timestamp() * 1000)
+    store = fleet.servers.store()
+    for turn, (gateway, other) in enumerate(itertools.permutations(fleet.gateways), 1):
+        other.sigstop()
+        try:
+            fleet.stats(gateway)  # after this answer, Redis has also read what the frozen gateway had sent
+            set_due(fleet, schedule, due)
+            eventually(lambda turn=turn: store.hget(f"schedule:{schedule['id']}", "runs") == str(turn))
+        finally:
+            other.sigcont()
+    seen = look(fleet, schedule)
+    for gateway in fleet.gateways:
+        lines = eventually(lambda gateway=gateway: gateway.events("schedule-due", schedule=schedule["id"]))
+        assert [line["job_id"] for line in lines] == [seen["last_job"]]
+    record = fleet.wait_end(seen["last_job"])
+    assert (record["state"], record["attempt"]) == ("completed", 1)
+    assert [job["id"] for job in fleet.call("GET", f"/jobs?label={label}").json()["jobs"]] == [seen["last_job"]]
     assert seen["next"] == schedule["next"] and "note" not in seen
 
 
@@ -72,9 +90,7 @@ def test_a_time_that_is_taken_twice_has_one_job(fleet: Any) -> None:
     schedule = made(fleet)
     due = make_due(fleet, schedule, 1)
     first = eventually(lambda: look(fleet, schedule).get("last_job"))
-    store = fleet.servers.store()
-    store.hset(f"schedule:{schedule['id']}", "due", due)
-    store.zadd("schedules", {schedule["id"]: due})
+    set_due(fleet, schedule, due)
     eventually(lambda: look(fleet, schedule)["runs"] == 2)
     assert look(fleet, schedule)["last_job"] == first
 
