@@ -67,18 +67,18 @@ class Local:
         return psutil.Process(self.process.pid).children(recursive=True)
 
     def submit(self, seconds):
-        answer = requests.post(f"{self.url}/jobs/spin?seconds={seconds}", timeout=10)
+        answer = requests.post(f"{self.url}/jobs/spin?seconds={seconds}", timeout=60)
         assert answer.status_code == 202, answer.text
         return answer.json()["id"]
 
     def job(self, job):
-        return requests.get(f"{self.url}/jobs/{job}", timeout=10).json()
+        return requests.get(f"{self.url}/jobs/{job}", timeout=60).json()
 
     def completes(self, job, deadline=30):
         eventually(lambda: self.job(job).get("state") == "completed", deadline=deadline, what=f"{job} completed")
 
     def workers(self):
-        return requests.get(f"{self.url}/stats", timeout=10).json()["workers"]
+        return requests.get(f"{self.url}/stats", timeout=60).json()["workers"]
 
 
 def environment():

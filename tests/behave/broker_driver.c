@@ -6,11 +6,10 @@
  *   publish work|delay|dead KIND RUNG DEADLINE_MS BODY_BYTES   consume CHANNEL KIND
  *   flood KIND COUNT OUTSTANDING BODY_BYTES DEADLINE_MS        unconsume CHANNEL
  *   auto 0|1 (ack each delivery at once)                       ack CHANNEL
- *   depths    lag    stop                                      nack CHANNEL 0|1 (requeue)
+ *   depths    counts    stop                                   nack CHANNEL 0|1 (requeue)
  *   misack CHANNEL (acks twice: the broker closes the channel)
  *
- * Every event is a line of JSON on standard output. `lag` tells the longest
- * time since the last `lag` in which the loop stood still.
+ * Every event is a line of JSON on standard output.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,14 +40,12 @@ struct flood {
 struct driver {
     uv_loop_t            loop;
     uv_pipe_t            input;
-    uv_timer_t           tick;
     struct broker       *broker;
     struct broker_config config;
     const char          *kinds[KINDS_MAX];
     struct delivery     *held[CHANNELS_MAX];
     bool                 is_auto;
     long                 published, deliveries;
-    int64_t              last_tick_us, lag_us;
     struct flood         flood;
     char                 line[512];
     size_t               line_len;
@@ -301,16 +298,12 @@ static void settle(struct driver *d, int channel, bool is_ack, bool requeue)
 
 static void stop(struct driver *d)
 {
-    int64_t began = mono_us();
-
     if (!d->broker)
         return;
     broker_stop(d->broker);
     d->broker = NULL;
-    printf("{\"event\":\"stopped\",\"ms\":%.1f,\"deliveries\":%ld}\n", (double)(mono_us() - began) / 1000,
-           d->deliveries);
+    printf("{\"event\":\"stopped\",\"deliveries\":%ld}\n", d->deliveries);
     uv_close((uv_handle_t *)&d->input, NULL);
-    uv_close((uv_handle_t *)&d->tick, NULL);
 }
 
 static void obey(struct driver *d, const char *line)
@@ -343,11 +336,9 @@ static void obey(struct driver *d, const char *line)
         broker_ask_depths(d->broker);
     else if (strcmp(verb, "stop") == 0)
         stop(d);
-    else if (strcmp(verb, "lag") == 0) {
-        printf("{\"event\":\"lag\",\"ms\":%.1f,\"deliveries\":%ld,\"outstanding\":%lld}\n", (double)d->lag_us / 1000,
-               d->deliveries, (long long)broker_confirms_outstanding(d->broker));
-        d->lag_us = 0;
-    }
+    else if (strcmp(verb, "counts") == 0)
+        printf("{\"event\":\"counts\",\"deliveries\":%ld,\"outstanding\":%lld}\n", d->deliveries,
+               (long long)broker_confirms_outstanding(d->broker));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
@@ -376,16 +367,6 @@ static void on_read(uv_stream_t *stream, ssize_t len, const uv_buf_t *chunk)
         d->line_len = 0;
         obey(d, d->line);
     }
-}
-
-static void on_tick(uv_timer_t *tick)
-{
-    struct driver *d = tick->data;
-    int64_t        now = mono_us();
-
-    if (d->last_tick_us && now - d->last_tick_us - 10000 > d->lag_us)
-        d->lag_us = now - d->last_tick_us - 10000;
-    d->last_tick_us = now;
 }
 
 static bool configure(struct driver *d, char **argv)
@@ -420,10 +401,8 @@ int main(int argc, char **argv)
     }
     uv_pipe_init(&d.loop, &d.input, 0);
     uv_pipe_open(&d.input, 0);
-    uv_timer_init(&d.loop, &d.tick);
-    d.input.data = d.tick.data = &d;
+    d.input.data = &d;
     uv_read_start((uv_stream_t *)&d.input, on_alloc, on_read);
-    uv_timer_start(&d.tick, on_tick, 10, 10);
     uv_run(&d.loop, UV_RUN_DEFAULT);
     uv_loop_close(&d.loop);
     for (int i = 0; i < CHANNELS_MAX; i++)

@@ -55,7 +55,7 @@ def server(tmp_path_factory):
         stdout=subprocess.DEVNULL,
     )
     client = redis.Redis(port=port)
-    end = time.monotonic() + 10
+    end = time.monotonic() + 60
     while True:
         try:
             client.ping()

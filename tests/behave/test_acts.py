@@ -8,6 +8,7 @@ import pytest
 from cli import REFUSED, USAGE, Client
 from harness import eventually, refused
 from test_list import listed
+from timing import release, start_holding_worker
 
 
 @pytest.fixture
@@ -133,12 +134,13 @@ def test_the_client_has_the_same_verbs(gateway):
 
 
 def test_a_paused_kind_ends_what_runs_and_begins_nothing(gateway):
-    worker = gateway.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin,hash")
+    worker = start_holding_worker(gateway, MILLRACE_SLOTS=2, MILLRACE_KINDS="spin,hash")
     runs = gateway.submit("spin", seconds=2)
     gateway.wait_state(runs, "in-progress")
     since = act(gateway, "POST", "/kinds/spin/pause")["paused"]
     assert since and act(gateway, "POST", "/kinds/spin/pause")["paused"] == since
     waits = gateway.submit("spin", seconds=0)
+    release(worker)
     assert gateway.wait_end(runs)["state"] == "completed"
     assert gateway.wait_end(gateway.submit_hash(b"x"))["state"] == "completed"  # other kinds go on
     assert gateway.stats()["queues"]["spin"]["paused"] == since

@@ -28,6 +28,12 @@ def exceptions(fleet):
     return report["exceptions"]
 
 
+def submit_alone(fleet, data):
+    """A hash with a message of its own: a deadline keeps it out of bundles. For a moment after the previous test the
+    gateway still makes bundles for that test's worker, and later unpacks them, which restores a deleted record."""
+    return fleet.submit("hash", data, iterations=1, deadline=3600)
+
+
 def purge(servers, kind):
     connection = servers.amqp()
     connection.channel().queue_purge(f"millrace.{kind}")
@@ -65,7 +71,7 @@ def test_jobs_that_wait_run_and_retry_are_backed(fleet):
     running = fleet.submit("spin", seconds=30)
     fleet.wait_state(running, "in-progress")
     waiting = [fleet.submit("spin", seconds=0) for _ in range(3)]
-    hashes = [fleet.submit_hash(b"x") for _ in range(5)]
+    hashes = [submit_alone(fleet, b"x") for _ in range(5)]
     report = is_fine(audit(fleet))
     assert report["kinds"]["spin"] == {"live": 4, "messages": 4, "outbox": 0, "leases": 1}
     assert report["kinds"]["hash"]["messages"] == len(hashes) and len(waiting) == 3
@@ -109,13 +115,14 @@ def test_what_is_submitted_while_messages_are_counted_is_backed(fleet, standing_
     waiting = fleet.submit_hash(b"first", gateway=near)
     proxy.lag_s = 0.1
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        report = pool.submit(audit, fleet, auditor)
         count = 0
-        while not report.done() and count < 2000:  # beyond that the walk might never come to an end
-            list(pool.map(lambda n: fleet.submit_hash(b"%d" % n, gateway=near), range(10)))
-            count += 10
-    is_fine(report.result())
-    assert count > 100 and waiting
+        while count <= 100:  # a slow machine submits so many only during several audits
+            report = pool.submit(audit, fleet, auditor)
+            while not report.done() and count < 2000:  # beyond that the walk might never come to an end
+                list(pool.map(lambda n: fleet.submit_hash(b"%d" % n, gateway=near), range(10)))
+                count += 10
+            is_fine(report.result())
+    assert waiting
     proxy.lag_s = 0
     eventually(lambda: is_fine(audit(fleet, auditor))["kinds"]["hash"]["messages"] == count + 1, what="all messages")
     auditor.stop()
@@ -142,20 +149,20 @@ def test_jobs_whose_messages_were_purged_are_suspected(standing_servers, fleet):
     fleet.start_worker(MILLRACE_KINDS="spin")
     alive = [fleet.submit("spin", seconds=30), fleet.submit("spin", seconds=0)]
     fleet.wait_state(alive[0], "in-progress")
-    lost = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    lost = [submit_alone(fleet, b"%d" % i) for i in range(3)]
     purge(standing_servers, "hash")
     found = exceptions(fleet)
     assert [each["id"] for each in found] == lost
     for each in found:
         assert each["kind"] == "hash" and each["state"] == "pending" and each["suspected"] is True
         assert "0 messages for 3 jobs" in each["why"]
-    later = fleet.submit_hash(b"later")  # its message may be anybody's: there are three too few still
+    later = submit_alone(fleet, b"later")  # its message may be anybody's: there are three too few still
     found = exceptions(fleet)
     assert [each["id"] for each in found] == lost and later not in lost
 
 
 def test_a_single_lost_message_is_noticed_beside_idle_workers(standing_servers, fleet):
-    lost = fleet.submit_hash(b"x")
+    lost = submit_alone(fleet, b"x")
     purge(standing_servers, "hash")
     fleet.start_worker()
     (found,) = exceptions(fleet)
@@ -176,14 +183,14 @@ def test_a_worker_that_vanished_with_its_message_is_told_by_its_lease(standing_s
 
 
 def test_a_record_that_was_deleted_by_hand(fleet, store):
-    job = fleet.submit_hash(b"x")
+    job = submit_alone(fleet, b"x")
     store.delete(f"job:{job}")
     (found,) = exceptions(fleet)
     assert found == {"id": job, "kind": "hash", "state": "", "why": "the index names it, and it has no record"}
 
 
 def test_records_that_the_index_has_wrong(fleet, store):
-    ended, moved, mortal = (fleet.submit_hash(b"x") for _ in range(3))
+    ended, moved, mortal = (submit_alone(fleet, b"x") for _ in range(3))
     store.hset(f"job:{ended}", "state", "completed")
     store.zadd("ix:hash", {moved: 2e13 + (time.time() + 600) * 1000})
     store.pexpire(f"job:{mortal}", 600_000)

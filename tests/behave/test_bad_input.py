@@ -221,7 +221,7 @@ def test_headers_out_of_bounds(fleet):
 
 def raw(fleet, bytes_to_send, close=True):
     port = int(fleet.gateways[0].url.rsplit(":", 1)[1])
-    connection = socket.create_connection(("127.0.0.1", port), timeout=10)
+    connection = socket.create_connection(("127.0.0.1", port), timeout=60)
     connection.sendall(bytes_to_send)
     if close:
         connection.close()
@@ -379,7 +379,7 @@ def test_clients_cannot_take_the_descriptors_that_the_servers_need(private_serve
     gateway.wait_ready()
     assert gateway.events("fewer-connections")
     port = int(gateway.url.rsplit(":", 1)[1])
-    idle = [socket.create_connection(("127.0.0.1", port), timeout=10) for _ in range(300)]
+    idle = [socket.create_connection(("127.0.0.1", port), timeout=60) for _ in range(300)]
     private_servers.redis.restart()
     eventually(lambda: len(gateway.events("store-up")) >= 2, deadline=20)  # while the idle ones hold theirs
     for one in idle:
@@ -389,14 +389,8 @@ def test_clients_cannot_take_the_descriptors_that_the_servers_need(private_serve
 
 @pytest.mark.skipif(not LONG, reason="takes half a minute; runs with --all")
 def test_a_client_that_dribbles_is_cut_off(standing_servers, make_fleet):
-    import time
-
     fleet = make_fleet(standing_servers, MILLRACE_IDLE_SECONDS=1)
     fleet.start_gateway()
     connection = raw(fleet, b"GET /healthz HTTP/1.1\r\nX: ", close=False)
-    start = time.monotonic()
-    with pytest.raises(OSError):
-        while time.monotonic() - start < 60:
-            connection.sendall(b"x")
-            time.sleep(0.5)  # the client's own pace
-    assert time.monotonic() - start < 60
+    with pytest.raises(OSError):  # sendall returns None, so only the end of the connection ends this
+        eventually(lambda: connection.sendall(b"x"), deadline=60, every=0.5, what="the connection is cut")

@@ -275,7 +275,7 @@ def test_two_fetches_at_once_are_one_transfer(blobs, driver, tmp_path):
     blobs.gate.clear()
     for i in range(3):
         driver.say("fetch", blob, tmp_path / f"out{i}")
-    assert blobs.started.wait(10)
+    assert blobs.started.wait(60)
     blobs.gate.set()
     assert [driver.hear()["err"] for _ in range(3)] == ["ok"] * 3
     assert all((tmp_path / f"out{i}").read_bytes() == DATA for i in range(3))
@@ -561,7 +561,7 @@ def test_close_ends_a_transfer_that_stands_still(blobs, driver, tmp_path):
     blobs.gate.clear()
     for i in range(2):
         driver.say("fetch", blob, tmp_path / "out")
-    assert blobs.started.wait(10)
+    assert blobs.started.wait(60)
     driver.say("close")
     answers = [driver.hear() for _ in range(3)]
     assert [(a["event"], a.get("err")) for a in answers] == [("fetch", "io"), ("fetch", "io"), ("closed", None)]

@@ -167,11 +167,11 @@ def test_a_client_that_waits_for_a_word_sends_nothing_that_is_refused(limited_fl
     gateway = limited_fleet.gateways[0]
     head = b"PUT /blobs HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n"
     with socket.create_connection(("127.0.0.1", int(gateway.url.rsplit(":", 1)[1]))) as connection:
-        connection.settimeout(10)
+        connection.settimeout(60)
         connection.sendall(head % 100001)
         assert connection.recv(4096).startswith(b"HTTP/1.1 413 ")
     with socket.create_connection(("127.0.0.1", int(gateway.url.rsplit(":", 1)[1]))) as connection:
-        connection.settimeout(10)
+        connection.settimeout(60)
         connection.sendall(head % 5)
         assert connection.recv(4096).startswith(b"HTTP/1.1 100 ")
         connection.sendall(b"hello")

@@ -209,23 +209,27 @@ def test_a_target_may_be_a_whole_url(fleet):
 
 @pytest.mark.skipif(not LONG, reason="takes 70 s; runs with --all")
 def test_times_fit_proxies_that_give_up_after_a_minute(fleet):
-    """Waits end before it, idle connections after it."""
+    """Waits are cut short, idle connections outlast it. That waits end before the minute: ./run bench reactions."""
     took = []
 
     def wait(path):
         begun = time.monotonic()
-        assert fleet.call("GET", path).status_code == 200
+        assert fleet.call("GET", path, timeout=300).status_code == 200
         took.append(time.monotonic() - begun)
 
     group = fleet.call("POST", "/groups").json()["id"]
     job = fleet.submit("spin", seconds=1)  # no worker takes it
-    threads = [threading.Thread(target=wait, args=[f"/{path}?wait=60"]) for path in (f"jobs/{job}", f"groups/{group}")]
+    threads = [threading.Thread(target=wait, args=[f"/{path}?wait=600"]) for path in (f"jobs/{job}", f"groups/{group}")]
     with connect(fleet) as connection:
         assert ask(connection, "/healthz") == "HTTP/1.1 200 OK"
         for thread in threads:
             thread.start()
-        time.sleep(70)  # what is tested is that nothing happens
+        used = time.monotonic()
         assert ask(connection, "/healthz") == "HTTP/1.1 200 OK"
+        connection.settimeout(300)
+        while connection.recv(4096):  # until the gateway closes it
+            pass
+        assert time.monotonic() - used > 70
     for thread in threads:
         thread.join()
-    assert len(took) == 2 and 50 < min(took) <= max(took) < 59
+    assert len(took) == 2 and min(took) > 50

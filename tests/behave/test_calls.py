@@ -11,6 +11,7 @@ import requests
 
 from harness import eventually, refused
 from store_scripts import script_text
+from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT
 
 
 @pytest.fixture(scope="module")
@@ -164,22 +165,22 @@ def test_enqueue_takes_any_content_type_and_form_files(fleet):
     expected = chained_sha512(data, 2).hex()
     url = fleet.gateways[0].url + "/enqueue?iterations=2"
     answers = [
-        requests.put(url, data=data, headers={"Content-Type": "application/x-www-form-urlencoded"}, timeout=10),
-        requests.put(url, data=data, headers={"Content-Type": "application/json"}, timeout=10),
-        requests.put(url, data=data, timeout=10),
-        requests.put(url, data=iter([data[:3], data[3:]]), timeout=10),
-        requests.put(url, files={"file": ("name.bin", data)}, timeout=10),
-        requests.put(fleet.gateways[0].url + "/enqueue/?iterations=2", data=data, timeout=10),
+        requests.put(url, data=data, headers={"Content-Type": "application/x-www-form-urlencoded"}, timeout=60),
+        requests.put(url, data=data, headers={"Content-Type": "application/json"}, timeout=60),
+        requests.put(url, data=data, timeout=60),
+        requests.put(url, data=iter([data[:3], data[3:]]), timeout=60),
+        requests.put(url, files={"file": ("name.bin", data)}, timeout=60),
+        requests.put(fleet.gateways[0].url + "/enqueue/?iterations=2", data=data, timeout=60),
     ]
     for answer in answers:
         assert answer.status_code == 202, answer.text
         job = answer.json()["id"]
         assert fleet.wait_end(job)["state"] == "completed"
         assert fleet.result(job).json()["value"] == expected
-    empty = requests.put(url, files={"file": ("__init__.py", b"")}, timeout=10).json()["id"]
+    empty = requests.put(url, files={"file": ("__init__.py", b"")}, timeout=60).json()["id"]
     assert fleet.wait_end(empty)["state"] == "completed"
     assert fleet.result(empty).json()["value"] == chained_sha512(b"", 2).hex()
-    nothing = requests.put(url, data=b"", headers={"Content-Type": "application/x-www-form-urlencoded"}, timeout=10)
+    nothing = requests.put(url, data=b"", headers={"Content-Type": "application/x-www-form-urlencoded"}, timeout=60)
     refused(nothing, 400, "bad-body", "octet-stream")  # as it was in version 0.1
 
 
@@ -243,8 +244,12 @@ def test_the_record_tells_the_life_of_a_job(fleet):
 
 
 def test_a_long_poll_ends_with_the_job_and_not_before(fleet):
-    job = fleet.submit("spin", seconds=1)
-    early = fleet.call("GET", f"/jobs/{job}?wait=0.05").json()
+    fleet.workers[0].sigstop()
+    try:
+        job = fleet.submit("spin", seconds=1)
+        early = fleet.call("GET", f"/jobs/{job}?wait=0.05").json()
+    finally:
+        fleet.workers[0].sigcont()
     assert early["state"] in ("pending", "in-progress")
     record = fleet.call("GET", f"/jobs/{job}?wait=1000").json()  # larger is cut
     assert record["state"] == "completed"
@@ -301,7 +306,7 @@ def test_who_polls_for_a_result_learns_that_none_will_come(fleet):
 
 
 def test_progress_of_a_running_job_is_seen(fleet):
-    job = fleet.submit("spin", seconds=4)
+    job = fleet.submit("spin", seconds=60)
     assert eventually(lambda: 0 < fleet.job(job)["progress"] < 1)
     fleet.call("DELETE", f"/jobs/{job}")
 
@@ -328,11 +333,8 @@ def test_liveness_and_readiness(fleet):
 
 
 def test_the_end_of_a_job_is_never_missed_by_who_waits(fleet):
-    """The end may be told before the question was answered: every wait is short, whatever the order."""
-    import time
-
+    """The end may be told before the question was answered: no wait needs its timer, whatever the order."""
     for i in range(300):
         job = fleet.submit_hash(b"%d" % i, 1)
-        start = time.monotonic()
-        assert fleet.call("GET", f"/jobs/{job}/result?wait=30").status_code == 200
-        assert time.monotonic() - start < 15  # not by the clock: a missed end would take all of the 30 s
+        answer = fleet.call("GET", f"/jobs/{job}/result?wait={LONGEST_WAIT}", timeout=BEFORE_LONGEST_WAIT)
+        assert answer.status_code == 200

@@ -102,8 +102,12 @@ def test_the_next_attempt_begins_where_the_last_one_was(make_fleet, servers, end
 def test_a_short_job_keeps_none(fleet):
     fleet.start_gateway()
     fleet.start_worker()
-    job = fleet.submit_hash(b"x", 3_000_000)
-    assert "resumed_from" not in fleet.wait_end(job)
+    for rounds in 3_000_000, 300_000, 30_000:  # how many are a short job depends on the machine
+        job = fleet.submit_hash(b"x", rounds)
+        record = fleet.wait_end(job)
+        assert "resumed_from" not in record
+        if record["run_seconds"] < 2.5:  # the first checkpoint comes after 3 s
+            break
     assert not {"mark", "marked", "marker"} & set(fleet.servers.store().hkeys(f"job:{job}"))
 
 

@@ -221,10 +221,8 @@ def test_matmul_says_what_is_wrong_with_its_operands(client, tmp_path):
 
 def test_a_body_that_is_too_large_is_refused_in_words_not_by_a_broken_pipe(client, tmp_path):
     with open(tmp_path / "large", "wb") as file:
-        file.truncate(3 << 30)
-    start = time.monotonic()
+        file.truncate(1 << 40)  # a hole; a client that sent all of it before reading the answer would never end
     assert "413 too-large" in client.run("submit", "hash", "iterations=1", "-f", tmp_path / "large", status=REFUSED).stderr
-    assert time.monotonic() - start < 20
 
 
 def test_ls_lists_the_newest_first_by_kind_state_and_group(client, fleet):
@@ -376,7 +374,7 @@ def test_a_gateway_that_is_away_is_exit_status_4(tmp_path):
     assert client.env["MILLRACE_URL"] in away.stderr and len(away.stderr.splitlines()) == 1
     start = time.monotonic()
     client.run("stats", "--patience", "1", status=AWAY)
-    assert 0.3 < time.monotonic() - start < 5
+    assert time.monotonic() - start > 0.3
 
 
 def test_a_gateway_that_comes_back_in_time_was_never_missed(make_fleet, fleet):
@@ -398,7 +396,7 @@ def test_ctrl_c_while_waiting_is_exit_status_130_and_the_job_goes_on(client, fle
     waiting = client.start("wait", job)
     eventually(lambda: has_connection(waiting.pid))
     waiting.send_signal(signal.SIGINT)
-    _, said = waiting.communicate(timeout=10)
+    _, said = waiting.communicate(timeout=60)
     assert waiting.returncode == INTERRUPTED and said == "millrace: interrupted\n"
     assert fleet.job(job)["state"] in ("pending", "in-progress")
     client.run("cancel", job)
@@ -416,7 +414,7 @@ def test_ctrl_c_while_a_product_is_made_names_the_job(client, tmp_path, fleet):
     made, = eventually(lambda: set(store.zrange("ix:matrix", 0, -1)) - before)
     eventually(lambda: store.hexists(f"job:{made}", "watch"), what="the client has the id, and waits for the job")
     making.send_signal(signal.SIGINT)
-    _, said = making.communicate(timeout=10)
+    _, said = making.communicate(timeout=60)
     assert making.returncode == INTERRUPTED and not (tmp_path / "C.npy").exists()
     job = said.split("millrace cancel ")[1].split()[0]
     client.run("cancel", job, *blockers)

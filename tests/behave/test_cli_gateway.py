@@ -100,8 +100,8 @@ def breaks_off(call):
 def test_a_busy_gateway_is_asked_again_when_it_said(gateway, client):
     gateway.answers = [problem(503, "busy", Retry_After="1"), says(200, {"jobs": {}, "queues": {}})]
     start = time.monotonic()
-    client.run("stats")
-    assert 1 <= time.monotonic() - start < 5 and len(gateway.calls) == 2
+    client.run("stats", "--patience", "1")  # a wait of more than 1 s would not be begun
+    assert time.monotonic() - start >= 1 and len(gateway.calls) == 2
 
 
 def test_a_gateway_that_stays_busy_is_exit_status_4_with_its_reason(gateway, client):
@@ -112,7 +112,7 @@ def test_a_gateway_that_stays_busy_is_exit_status_4_with_its_reason(gateway, cli
 
 def test_a_wait_longer_than_ones_patience_is_not_begun(gateway, client):
     gateway.answers = [problem(503, "busy", Retry_After="3600")]
-    client.run("stats", status=AWAY, timeout=5)
+    client.run("stats", status=AWAY)
 
 
 def test_a_repeated_submit_is_one_job(gateway, client, tmp_path):

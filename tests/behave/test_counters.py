@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the gateway counts: books, metrics and statistics, on a fleet that has done nothing before."""
 import math
+import time
 import os
 import signal
 
@@ -84,9 +85,10 @@ def test_stats_and_metrics_count_what_happened(fleet):
 
 def test_stats_tell_what_waits_and_what_runs(fleet):
     fleet.workers[0].stop()
-    jobs = [fleet.submit("spin", seconds=30) for _ in range(5)]
+    before = time.time()
+    jobs = [fleet.submit("spin", seconds=600) for _ in range(5)]
     queue = eventually(lambda: (q := fleet.stats()["queues"]["spin"])["ready"] == 5 and q)
-    assert queue["unacknowledged"] == 0 and 0 <= queue["oldest_seconds"] < 60
+    assert queue["unacknowledged"] == 0 and 0 <= queue["oldest_seconds"] <= time.time() - before + 0.1
     assert metric(fleet, 'millrace_oldest_pending_seconds{kind="spin"}') >= queue["oldest_seconds"]
     assert metric(fleet, 'millrace_oldest_pending_seconds{kind="hash"}') == 0
     fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_GRACE_SECONDS=0)

@@ -165,7 +165,7 @@ def test_without_the_broker_there_is_nothing_to_list(make_fleet, private_servers
 
 def test_a_broker_that_stood_still_in_the_middle_of_a_look_is_looked_at_again(make_fleet, private_servers):
     """Longer than a look takes, not so long that the connection ends; nobody is told of a part for the whole."""
-    fleet = make_fleet(private_servers)
+    fleet = make_fleet(private_servers, MILLRACE_HEARTBEAT_SECONDS=60)
     fleet.start_gateway()
     connection = private_servers.amqp()
     channel = connection.channel()
@@ -175,12 +175,13 @@ def test_a_broker_that_stood_still_in_the_middle_of_a_look_is_looked_at_again(ma
         looks = 0
         while not looks or answer.result().status_code == 200:  # it may be over before it can be stopped
             answer = pool.submit(fleet.call, "GET", "/dead")
-            eventually(lambda: channel.queue_declare(QUEUE, passive=True).method.message_count < len(sent), every=0)
+            eventually(lambda: answer.done()
+                       or channel.queue_declare(QUEUE, passive=True).method.message_count < len(sent), every=0)
             private_servers.rabbitmq.sigstop()
             frozen = time.monotonic()
             looks += 1
             assert looks < 10
-            if not eventually(lambda: answer.done() or time.monotonic() > frozen + 5, deadline=10) or answer.done():
+            if answer.result().status_code == 200:
                 private_servers.rabbitmq.sigcont()
                 continue
             refused(answer.result(), 503, "broker-away")  # 12 s

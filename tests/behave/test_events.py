@@ -15,6 +15,7 @@ import requests
 from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import IS_SANITIZED, eventually, refused
 from store_scripts import KIND, make_pending, server, store  # noqa: F401  (some are fixtures)
+from timing import release, start_holding_worker
 
 
 class Reader:
@@ -183,11 +184,12 @@ def test_watch__misses_nothing_while_its_gateway_is_away(renewed_fleet):
 
 def test_filters__let_through_what_was_asked_for(renewed_fleet, follow):
     fleet = renewed_fleet
-    fleet.start_worker()
+    worker = start_holding_worker(fleet)
     group = fleet.call("POST", "/groups").json()["id"]
-    waits = fleet.submit("spin", seconds=0.6)
+    waits = fleet.submit("spin", seconds=0)
     readers = {name: follow(**how) for name, how in
                {"job": {"job": waits.upper()}, "group": {"group": group}, "kind": {"kind": "hash"}}.items()}
+    release(worker)
     member, other = fleet.submit("hash", b"x", iterations=1, group=group), fleet.submit_hash(b"y")
     for job in (waits, member, other):
         fleet.wait_end(job)
@@ -294,10 +296,9 @@ def test_gateway_that_stops__ends_the_answers_at_once(renewed_fleet, follow):
     fleet = renewed_fleet
     other = fleet.start_gateway()
     readers = [follow(gateway=other) for _ in range(3)]
-    start = time.monotonic()
     other.sigterm()
-    assert other.wait(8) == 0 and time.monotonic() - start < 8
-    eventually(lambda: all(reader.has_ended for reader in readers))
+    assert other.wait(30) == 0
+    eventually(lambda: all(reader.has_ended for reader in readers))  # cut at the time limit, they would lack their end
 
 
 def test_store_that_was_away__is_followed_again(private_servers, make_fleet):

@@ -255,10 +255,10 @@ def test_a_body_of_the_wrong_size_fails_the_job_alone(executor):
 
 
 def test_spin_takes_its_time_on_one_core(executor):
-    before = time.monotonic()
+    before, cpu_before = time.monotonic(), cpu_seconds(executor.process.pid)
     done, output = executor.run(SPIN, (0.2,))
     seconds = time.monotonic() - before
-    assert done.err == 0 and 0.2 <= seconds < 2
+    assert done.err == 0 and seconds >= 0.2 and cpu_seconds(executor.process.pid) - cpu_before < 2
     result = json.loads(output)
     assert result["seconds"] == 0.2 and result["iterations"] > 0
     assert json.loads(executor.run(SPIN, (0,))[1]) == {"seconds": 0, "iterations": 0}

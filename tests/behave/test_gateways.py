@@ -17,6 +17,7 @@ from fleet.folder import free_port
 from harness import eventually
 from test_cli_gateway import breaks_off, gateway, problem, says  # noqa: F401 (gateway is a fixture)
 from test_map import Map, expected, fill, folders, journal, outputs  # noqa: F401 (folders is a fixture)
+from timing import release, start_holding_worker
 
 ITERATIONS = 200000  # some tens of ms of work
 
@@ -46,12 +47,15 @@ def jobs_of(fleet):
 
 
 def test_a_wait_goes_on_at_the_other_gateway_when_its_own_is_killed(pair):
+    pair.workers[0].stop()
+    worker = start_holding_worker(pair)
     client = Client(both(pair))
-    job = client.out("submit", "spin", "seconds=3")
+    job = client.out("submit", "spin", "seconds=0.5")
     waiting = subprocess.Popen([PROGRAM, "wait", job], env=client.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     with waiting:
         eventually(lambda: waits_at(pair.gateways[0]), what="the long poll is there")
         pair.gateways[0].kill9()
+        release(worker)
         said, complaints = waiting.communicate(timeout=60)
     assert waiting.returncode == OK and said == f"{job} completed\n", complaints
     assert jobs_of(pair)["accepted"] == 1
@@ -81,13 +85,12 @@ def test_every_call_is_answered_while_one_gateway_is_away(pair, tmp_path):
     (tmp_path / "in").write_bytes(os.urandom(3 << 20))
     pair.gateways[0].kill9()
     client = Client(both(pair))
-    start = time.monotonic()
-    jobs = [client.out("submit", "hash", "iterations=1", "-f", tmp_path / "in") for _ in range(5)]
-    client.run("wait", *jobs)
+    at_once = ("--patience", "0")  # no wait is allowed: the next one is asked at once
+    jobs = [client.out("submit", "hash", "iterations=1", "-f", tmp_path / "in", *at_once) for _ in range(5)]
+    client.run("wait", *jobs, *at_once)
     for job in jobs:
-        assert hashlib.sha512((tmp_path / "in").read_bytes()).hexdigest() in client.out("result", job)
-    assert client.json("stats")["jobs"]["accepted"] == 5
-    assert time.monotonic() - start < 20  # no wait: the next one is asked at once
+        assert hashlib.sha512((tmp_path / "in").read_bytes()).hexdigest() in client.out("result", job, *at_once)
+    assert client.json("stats", *at_once)["jobs"]["accepted"] == 5
 
 
 def test_a_gateway_that_is_back_is_of_use_again(pair):
@@ -161,10 +164,9 @@ def test_what_may_have_been_done_is_not_done_at_the_other_gateway(pair):
 
 
 def test_a_busy_gateway_makes_room_for_the_next_at_once(pair, gateway):
-    gateway.answers = [problem(503, "store-down", Retry_After="60")] * 9
-    start = time.monotonic()
+    gateway.answers = [problem(503, "store-down", Retry_After="3600")] * 9
     Client(f"{url_of(gateway)},{pair.gateways[0].url}").run("stats")
-    assert time.monotonic() - start < 5 and len(gateway.calls) == 1
+    assert len(gateway.calls) == 1
 
 
 def test_the_one_that_answers_is_remembered(pair, gateway):
@@ -179,8 +181,8 @@ def test_waits_come_between_rounds_and_as_retry_after_says(gateway):
     nobody = f"http://127.0.0.1:{free_port()}"
     gateway.answers = [problem(503, "busy", Retry_After="1"), problem(503, "busy", Retry_After="1"), says(200, {"jobs": {}, "queues": {}})]
     start = time.monotonic()
-    Client(f"{nobody},{url_of(gateway)}").run("stats")
-    assert 2 <= time.monotonic() - start < 8 and len(gateway.calls) == 3
+    Client(f"{nobody},{url_of(gateway)}").run("stats", "--patience", "600")
+    assert time.monotonic() - start >= 2 and len(gateway.calls) == 3
 
 
 def test_without_patience_each_gateway_is_asked_once(gateway):
@@ -194,7 +196,7 @@ def test_a_refusal_is_an_answer(gateway):
     assert "404 not-found" in Client(f"{url_of(gateway)},http://127.0.0.1:1").run("status", "x", status=3).stderr
 
 
-def test_a_machine_that_says_nothing_is_given_up_soon(pair):
+def test_a_machine_that_says_nothing_is_given_up_for_the_next(pair):
     with socket.socket() as silent:  # its queue is full: what else comes is not answered, as by a machine that is gone
         silent.bind(("127.0.0.1", 0))
         silent.listen(0)
@@ -204,7 +206,7 @@ def test_a_machine_that_says_nothing_is_given_up_soon(pair):
             one.connect_ex(silent.getsockname())
         start = time.monotonic()
         Client(f"http://127.0.0.1:{silent.getsockname()[1]},{pair.gateways[0].url}").run("stats")
-        assert 2 < time.monotonic() - start < 9
+        assert time.monotonic() - start > 2
         for one in fillers:
             one.close()
 
@@ -228,5 +230,5 @@ def test_ctrl_c_ends_a_wait_at_the_second_gateway_too(pair):
     with waiting:
         eventually(lambda: waits_at(pair.gateways[1]), what="the long poll is there")
         waiting.send_signal(signal.SIGINT)
-        assert waiting.wait(10) == 130
+        assert waiting.wait(60) == 130
     client.run("cancel", job)

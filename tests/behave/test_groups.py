@@ -9,6 +9,7 @@ import pytest
 
 from harness import eventually, patience, refused
 from store_scripts import script_text
+from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT
 
 LIVE = ("pending", "in-progress", "retrying")
 STATES = LIVE + ("completed", "failed", "cancelled")
@@ -154,20 +155,20 @@ def test_who_waits_for_ends_hears_of_the_first_and_of_the_end(renewed_fleet):
     group = Group(fleet)
     job = group.hash()
     answers = []
-    waiting = [threading.Thread(target=lambda: answers.append(group.ends(wait=20))) for _ in range(3)]
-    waiting.append(threading.Thread(target=lambda: answers.append(group.view(wait=20))))
-    begun = time.monotonic()
+    waiting = [threading.Thread(target=lambda: answers.append(group.ends(wait=LONGEST_WAIT))) for _ in range(3)]
+    waiting.append(threading.Thread(target=lambda: answers.append(group.view(wait=LONGEST_WAIT))))
+    before_timers = time.monotonic() + BEFORE_LONGEST_WAIT
     for thread in waiting:
         thread.start()
     eventually(lambda: "millrace_http_long_polls 4" in fleet.call("GET", "/metrics").text)
     fleet.call("DELETE", f"/jobs/{job}")
     for thread in waiting[:3]:
-        thread.join()
+        thread.join(before_timers - time.monotonic())
     assert [[record["id"] for record in page["ends"]] for page in answers] == [[job]] * 3
     assert waiting[3].is_alive()
     group.close()
-    waiting[3].join()
-    assert answers[3]["state"] == "ended" and time.monotonic() - begun < 15
+    waiting[3].join(before_timers - time.monotonic())
+    assert answers[3]["state"] == "ended"
 
 
 def test_a_wait_that_is_over_is_answered_with_nothing(renewed_fleet):

@@ -18,10 +18,11 @@ def owners(fleet, tmp_path):
 
 
 def ended_before(fleet, job, others):
-    """How many of these had ended when this job began."""
-    began = fleet.wait_end(job, 60)["started"]
+    """How many of these ended while this job waited."""
+    own = fleet.wait_end(job, 60)
     records = [fleet.job(other) for other in others]
-    return sum(record["state"] == "completed" and record["finished"] <= began for record in records)
+    return sum(record["state"] == "completed" and own["created"] <= record["finished"] <= own["started"]
+               for record in records)
 
 
 def lane_messages(servers, queue):
@@ -44,7 +45,8 @@ def test_a_short_job_does_not_wait_for_those_of_another_owner(owners):
     why = owners.call("GET", f"/jobs/{one}/why").json()
     assert why.get("ahead", 0) == 0, why
     assert ended_before(owners, one, many) <= 8  # what runs when he comes, and what begins until it is known
-    assert owners.job(many[-1])["state"] == "pending"
+    last = owners.job(many[-1])
+    assert last["state"] == "pending" or last["started"] > owners.job(one)["started"]
 
 
 def test_an_owner_alone_uses_the_one_queue(owners, servers):
@@ -176,10 +178,10 @@ def test_the_key_file_says_whose_jobs_weigh_how_much(owners, servers):
 
 
 def test_the_books_count_all_lanes(owners):
-    start_reader(owners, 1)
+    start_reader(owners, 1, MILLRACE_GRACE_SECONDS=0)
     wait_for_lanes(owners)
     for owner in ("ann", "bob", "carl") * 4:
-        submit(owners, owner, "spin", seconds=3)
+        submit(owners, owner, "spin", seconds=600)
     queue = eventually(lambda: (q := owners.stats()["queues"]["spin"])["ready"] == 11 and q, what="11 that wait")
     assert queue["unacknowledged"] == 1
     audit = owners.call("GET", "/audit").json()

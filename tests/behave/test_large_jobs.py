@@ -13,6 +13,7 @@ import numpy
 import pytest
 from worker_bench import Bench, Blobs, new_id
 from harness import eventually
+from timing import release, start_holding_worker
 
 SHORT_LEASE = 3
 INLINE_MAX = 262144
@@ -162,7 +163,7 @@ def test_a_cancelled_job_leaves_no_blob(bench):
 
 
 def test_a_job_that_is_handed_back_leaves_no_blob_and_runs_elsewhere(bench):
-    worker = bench.fleet.start_worker(MILLRACE_GRACE_SECONDS=0)
+    worker = start_holding_worker(bench.fleet, MILLRACE_GRACE_SECONDS=0)
     job = bench.put_random(2400, 2400, 2400)
     eventually(lambda: len(bench.blobs.unsealed()) == 1)
     worker.sigterm()
@@ -175,12 +176,13 @@ def test_a_job_that_is_handed_back_leaves_no_blob_and_runs_elsewhere(bench):
 
 @pytest.mark.parametrize("when", ["run", "seal"])
 def test_a_worker_that_is_killed_leaves_a_temporary_file_at_most(bench, when):
-    first = bench.fleet.start_worker(MILLRACE_LEASE_SECONDS=SHORT_LEASE)
+    first = start_holding_worker(bench.fleet, MILLRACE_LEASE_SECONDS=SHORT_LEASE)
     job = bench.put_random(2000, 2000, 2000)
     folder = os.path.join(bench.blobs.path, job[34:36])
     if when == "run":
         eventually(lambda: len(bench.blobs.unsealed()) == 1)
     else:  # its checksum is put beside the place of the blob, then the blob there
+        release(first)
         eventually(lambda: os.path.isdir(folder) and any(name.startswith(job) for name in os.listdir(folder)),
                    deadline=60, every=0)
     first.kill9()
@@ -253,7 +255,8 @@ def test_a_cancel_reaches_all_tiles_soon(pair):
     job = pair.put_random(12000, 20000, 12000, tile_m=4000, tile_n=4000)
     eventually(lambda: len(pair.running()) == 2, deadline=20)
     assert pair.fleet.call("DELETE", f"/jobs/{job}", gateway).status_code in (200, 202)
-    eventually(lambda: pair.running() == [] and pair.blobs.unsealed() == [], deadline=2.5)
+    eventually(lambda: pair.running() == [] and pair.blobs.unsealed() == [])
+    eventually(lambda: len(pair.fleet.events("job-stopped")) == 2)  # neither ran to its end
     assert pair.field(job, "state") == "cancelled" and pair.blobs.sealed(job) == []
     pair.assert_all_acked("matrix")
 
@@ -363,7 +366,7 @@ def silent(bench, tmp_path):
 
     def put(**params):
         job = bench.put_product(a, a, **params)
-        bench.wait(job, "in-progress")
+        eventually(lambda: bench.field(job, "attempt") == "1", deadline=15, what="the job is claimed")
         return job
 
     yield bench, worker, put
@@ -373,7 +376,7 @@ def silent(bench, tmp_path):
 def test_a_fetch_that_takes_too_long_ends_with_the_attempt(silent):
     bench, _, put = silent
     job = put(timeout=2)
-    bench.wait(job, "failed", deadline=5)
+    bench.wait(job, "failed")
     assert bench.field(job, "code") == "timeout"
 
 
@@ -383,7 +386,7 @@ def test_a_fetch_renews_the_lease_and_obeys_a_cancel(silent):
     lease = bench.field(job, "lease")
     eventually(lambda: bench.field(job, "lease") > lease)
     bench.redis.hset(f"job:{job}", "state", "cancelled")
-    eventually(lambda: worker.events("job-stopped", job_id=job), deadline=2.5)
+    eventually(lambda: worker.events("job-stopped", job_id=job))
     other = bench.put("hash", b"x", iterations=1)
     bench.wait(other, "completed")  # the slot is free, whatever becomes of the fetch
 
@@ -392,7 +395,7 @@ def test_a_fetch_is_given_up_when_the_job_is_handed_back(silent):
     bench, worker, put = silent
     job = put()
     worker.sigterm()
-    assert worker.wait(5) == 0
+    assert worker.wait() == 0
     assert bench.field(job, "state") == "pending"
     bench.fleet.start_worker()
     bench.wait(job, "completed")

@@ -12,6 +12,7 @@ import pytest
 
 from worker_bench import Bench
 from harness import eventually, events_of
+from timing import start_holding_worker
 
 KEYS = ["time", "level", "program", "pid", "event"]
 TRANSITIONS = {"job-accepted", "job-started", "job-split", "job-completed", "job-failed", "job-retrying", "job-lost",
@@ -66,7 +67,7 @@ def end(fleet, job):
 
 
 def test_the_life_of_a_job_is_followed_by_its_id(fleet):
-    worker = fleet.start_worker(MILLRACE_KINDS="spin", MILLRACE_BACKOFF_BASE_SECONDS=1)
+    worker = start_holding_worker(fleet, MILLRACE_KINDS="spin", MILLRACE_BACKOFF_BASE_SECONDS=1)
     job = fleet.submit("spin", seconds=1)
     fleet.wait_state(job, "in-progress")
     os.kill(worker.executors()[0], signal.SIGKILL)
@@ -102,8 +103,8 @@ def test_a_repeated_submit_is_accepted_once(fleet):
 
 def test_a_lost_worker_is_one_line_of_the_worker_that_takes_over(fleet):
     env = {"MILLRACE_KINDS": "spin", "MILLRACE_LEASE_SECONDS": 3}
-    lost = fleet.start_worker(**env)
-    job = fleet.submit("spin", seconds=1)
+    lost = start_holding_worker(fleet, **env)
+    job = fleet.submit("spin", seconds=0.1)
     eventually(lambda: fleet.events("job-started"), what="the line behind the claim")
     lost.kill9()
     fleet.start_worker(**env)
@@ -136,8 +137,8 @@ def test_a_cancel_is_one_line_of_the_gateway_and_the_worker_says_when_it_stopped
 
 
 def test_a_drained_job_is_handed_back_and_starts_elsewhere(fleet):
-    drained = fleet.start_worker(MILLRACE_KINDS="spin", MILLRACE_GRACE_SECONDS=1)
-    job = fleet.submit("spin", seconds=2.5)
+    drained = start_holding_worker(fleet, MILLRACE_KINDS="spin", MILLRACE_GRACE_SECONDS=1)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     drained.sigterm()
     assert drained.wait() == 0

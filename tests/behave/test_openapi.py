@@ -403,7 +403,23 @@ def dead_messages(client):
     client("POST", "/dead/{id}/replay", 400, job, "no_such=1")
 
 
+def why_it_waits(client):
+    """The answer for a job that is certain to wait, since the workers are frozen."""
+    workers = [worker for worker in client.fleet.workers if worker.is_alive()]
+    for worker in workers:
+        worker.sigstop()
+    try:
+        job = client.submit("/jobs/spin", "seconds=0")
+        why = client("GET", "/jobs/{id}/why", 200, job).json()
+    finally:
+        for worker in workers:
+            worker.sigcont()
+    client.end(job)
+    return why
+
+
 def the_fleet(client):
+    eventually(lambda: "starts_in" in why_it_waits(client), what="a forecast")  # it needs a recent report of a worker
     runs = client.submit("/jobs/spin", "seconds=60")
     why = client("GET", "/jobs/{id}/why", 200, client.submit("/jobs/spin", "seconds=0")).json()
     assert why["reason"] in ("queued", "running", "ended")

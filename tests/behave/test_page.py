@@ -37,7 +37,7 @@ def locked(fleet, key_file):
 
 
 def sign_in(gateway, key="secret", **headers):
-    return requests.post(gateway.url + "/session", headers={"Authorization": f"Bearer {key}", **headers}, timeout=10)
+    return requests.post(gateway.url + "/session", headers={"Authorization": f"Bearer {key}", **headers}, timeout=60)
 
 
 def cookie_of(answer):
@@ -45,7 +45,7 @@ def cookie_of(answer):
 
 
 def access(gateway, **headers):
-    return requests.get(gateway.url + "/session", headers=headers, timeout=10).json()
+    return requests.get(gateway.url + "/session", headers=headers, timeout=60).json()
 
 
 # ---- files ------------------------------------------------------------------------------------
@@ -168,7 +168,7 @@ def test_an_altered_session_is_none(locked):
 
 
 def test_signing_out_removes_the_cookie(locked):
-    answer = requests.delete(locked.url + "/session", headers=cookie_of(sign_in(locked)), timeout=10)
+    answer = requests.delete(locked.url + "/session", headers=cookie_of(sign_in(locked)), timeout=60)
     assert answer.status_code == 204 and "millrace=; Path=/; Max-Age=0" in answer.headers["Set-Cookie"]
 
 

@@ -47,8 +47,9 @@ def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
         assert why["ahead"] < 10 and "Its priority is high" in why["says"]
     assert begun_during(fleet, high, low + normal) == 0
     assert begun_during(fleet, normal[:4], low) == 0
-    completed(fleet, low[:2])
-    assert fleet.job(normal[-1])["state"] == "pending"
+    lows_done = max(record["finished"] for record in completed(fleet, low[:2]))
+    last = fleet.job(normal[-1])
+    assert last["state"] == "pending" or last["started"] >= lows_done
 
 
 def test_an_owner_passes_his_own_jobs_and_an_admin_everybodys(fleet, tmp_path):

@@ -33,6 +33,7 @@ if os.path.exists(path):
     sys.exit()
 with open(path, "w") as file:
     file.write("this")
+print("written", file=sys.stderr, flush=True)
 time.sleep(3600)
 """
 
@@ -129,7 +130,7 @@ def test_the_next_worker_finds_what_the_lost_one_had(fleet):
 def test_a_worker_that_stops_keeps_it_before(fleet):
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=4)
     job = fleet.submit("command", command="stuck")
-    fleet.wait_state(job, "in-progress")
+    eventually(lambda: "written" in fleet.call("GET", f"/jobs/{job}/output").text, deadline=30)
     worker.sigterm()
     assert worker.wait(20) == 0
     fleet.start_worker()

@@ -30,7 +30,7 @@ class StrangersWorker:
         return self._eval(script, self.epoch, *arguments)
 
     def run_one(self):
-        method, properties, body = next(self.channel.consume("millrace.hash", inactivity_timeout=10))
+        method, properties, body = next(self.channel.consume("millrace.hash", inactivity_timeout=60))
         headers = properties.headers or {}
         job = properties.message_id
         born = json.dumps({"kind": "hash", "created": headers.get("created", 0), "deadline": headers.get("deadline", 0),

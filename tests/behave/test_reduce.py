@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """GET /jobs/ID/result?reduce=N: a product of any size as at most N x N numbers. Results lie as workers leave them."""
 import json
-import time
 
 import numpy
+import psutil
 import pytest
 
 from harness import refused
@@ -43,23 +43,23 @@ def test_picture__has_the_means_of_blocks(results, place, dtype):
     assert numpy.allclose(part["C"], means(matrix[10:31, 5:], 4), rtol=1e-5)
 
 
-def test_picture__of_a_large_product_has_samples_and_takes_no_longer_for_a_larger_one(results):
+def test_picture__of_a_large_product_has_samples_and_reads_no_more_for_a_larger_one(results):
     """Both are holes on the disk; the number in the middle of one block is written."""
-    taken = []
+    gateway, read_bytes = psutil.Process(results.fleet.gateways[0].pid), []
     for rows, cols in ((4096, 2048), (400_000, 300_000)):
         job = results.zeros(rows, cols)
         row, col = (2 * 100 + 1) * rows // 512, (2 * 7 + 1) * cols // 512
         with open(results.path(f"{job}-7"), "r+b") as file:
             file.seek(128 + (row * cols + col) * 8)
             file.write(numpy.float64(2.5).tobytes())
-        start = time.monotonic()
+        before = gateway.io_counters().read_chars
         got = picture(results, job, 256)
-        taken.append(time.monotonic() - start)
+        read_bytes.append(gateway.io_counters().read_chars - before)
         right = numpy.zeros((256, 256))
         right[100, 7] = 2.5
         assert (got["rows"], got["cols"], got["by"]) == (rows, cols, "sample")
         assert (numpy.array(got["C"]) == right).all()
-    assert taken[1] < 20 * taken[0] + 2, taken
+    assert read_bytes[1] < 2 * read_bytes[0], read_bytes
 
 
 def test_picture__of_tiles_beyond_those_that_are_open_at_a_time(results):

@@ -3,10 +3,9 @@
 import hashlib
 import io
 import re
+import select
 import socket
 import tempfile
-import threading
-import time
 
 import numpy
 import pytest
@@ -162,19 +161,33 @@ def test_a_failure_that_a_person_has_taken_back_is_not_told(fleet, gateway, repl
     assert fleet.job(job)["state"] == "pending"
 
 
+def send_read(gateway, job):
+    """A connection on which the job has been requested."""
+    client = socket.create_connection(("127.0.0.1", int(gateway.url.rsplit(":", 1)[1])), timeout=60)
+    client.sendall(f"GET /jobs/{job} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    return client
+
+
+def assert_waits_for_replica(fleet, gateway, client):
+    """The gateway has read the request, and does not answer for 0.3 s unless it has given up the replica by then."""
+    for _ in range(2):  # the first may be served in the same turn of the loop as the request
+        assert fleet.call("GET", "/healthz").ok
+    if select.select([client], [], [], 0.3)[0]:
+        assert fleet.call("GET", "/healthz").ok  # the log is flushed between two turns
+        assert gateway.events("replica-down")
+
+
 def test_a_replica_that_is_late_keeps_no_crowd_waiting(fleet, gateway, replica):
     job = fleet.submit_hash(b"a")
     reads_by_replica(fleet, job)
     replica.sigstop()
-    first = threading.Thread(target=fleet.job, args=(job,))
-    first.start()
-    first.join(0.5)
-    assert first.is_alive()
-    began = time.monotonic()
-    for _ in range(20):
-        assert fleet.job(job)["id"] == job
-    assert time.monotonic() - began < 1 and first.is_alive()
-    first.join()
+    before = reads(fleet, "asked-again")
+    with send_read(gateway, job) as first:
+        assert_waits_for_replica(fleet, gateway, first)
+        for _ in range(20):
+            assert fleet.job(job)["id"] == job
+        assert first.recv(12) == b"HTTP/1.1 200"
+    assert reads(fleet, "asked-again") <= before + 1  # each read that waited for the replica counts here
 
 
 def test_a_url_that_is_none_is_named(fleet, servers):
@@ -188,15 +201,11 @@ def test_a_client_that_hangs_up_and_an_end_in_the_middle_of_a_read(fleet, gatewa
     job = fleet.submit_hash(b"a")
     reads_by_replica(fleet, job)
     replica.sigstop()
-    address = ("127.0.0.1", int(gateway.url.rsplit(":", 1)[1]))
-    with socket.create_connection(address) as gone, socket.create_connection(address) as stays:
-        for client in (gone, stays):
-            client.sendall(f"GET /jobs/{job} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    gateway.sigstop()  # so that it reads both requests before the replica counts as late
+    with send_read(gateway, job) as gone, send_read(gateway, job) as stays:
+        gateway.sigcont()
         gone.shutdown(socket.SHUT_RDWR)
-        stays.settimeout(0.3)
-        with pytest.raises(TimeoutError):
-            stays.recv(1)
+        assert_waits_for_replica(fleet, gateway, stays)
         gateway.sigterm()
-        stays.settimeout(10)
         assert stays.recv(12) in (b"HTTP/1.1 200", b"HTTP/1.1 503")
         assert gateway.wait() == 0

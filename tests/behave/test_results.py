@@ -401,12 +401,8 @@ def test_clients_that_go_away_leave_nothing_behind(results_alone):
 def test_slow_readers_delay_nobody(results):
     large = results.zeros(4000, 2000)
     clients = [begin(results, large, form, query) for form in (NPY, JSON) for query in ("", "?cols=1:")]
-    slowest = 0.0
-    for _ in range(50):
-        start = time.monotonic()
+    for _ in range(50):  # they read nothing meanwhile, so a gateway that waited for them would not answer
         assert results.fleet.call("GET", "/healthz").status_code == 200
-        slowest = max(slowest, time.monotonic() - start)
-    assert slowest < 1, slowest
     for client in clients:  # they are served still
         for _ in range(100):
             assert client.recv(65536)

@@ -3,6 +3,7 @@
 silent, names with several addresses, URLs with options, gateways on both families of addresses."""
 
 import contextlib
+import re
 import socket
 import subprocess
 import time
@@ -95,19 +96,27 @@ def silent_leader(servers, queue):
         rabbitmqctl(servers, "eval", f"sys:resume({process}).")
 
 
+def slow_confirms(fleet):
+    """The number of submits that have waited for the broker for more than a second."""
+    text = fleet.call("GET", "/metrics").text
+    buckets = dict(re.findall(r'^millrace_confirm_seconds_bucket{le="(.+)"} (\d+)$', text, re.MULTILINE))
+    return int(buckets["+Inf"]) - int(buckets["1"])
+
+
 def test_a_queue_that_confirms_nothing_is_waited_for_once(fleet, standing_servers):
-    fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=2000)
+    fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=5000)
     jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
     with silent_leader(standing_servers, "millrace.hash"):
         report = fleet.call("GET", "/audit").json()  # of such a queue the broker says that it is empty
         assert report["ok"] and report["kinds"]["hash"]["messages"] is None, report
         assert report["unchecked"] == ["messages of hash: their queue does not answer"]
-        started = time.monotonic()
+        started, before = time.monotonic(), slow_confirms(fleet)
         for i in range(10):
             answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"later %d" % i)
             assert (answer.status_code, answer.json()["held"]) == (202, "outbox")
             jobs.append(answer.json()["id"])
-        assert time.monotonic() - started < 10  # ten deadlines would be 20 s
+        # After a deadline of 5 s the queue is left alone for 5 s; then one more submit may try it.
+        assert 1 <= slow_confirms(fleet) - before <= 1 + (time.monotonic() - started) // 10
         assert readyz(fleet) == {"ready": True, "accepts_by": "outbox", "unconfirmed": ["hash"],
                                  "no_worker_for": ["hash"]}
         assert "held" not in fleet.call("POST", "/jobs/spin?seconds=0").json()

@@ -98,7 +98,7 @@ def test_keys_guard_every_call_but_the_probes(servers, make_fleet, tmp_path):
 
     def status(method, path, key=None, **more):
         headers = {"Authorization": key} if key else {}
-        return requests.request(method, gateway.url + path, headers=headers, timeout=10, **more).status_code
+        return requests.request(method, gateway.url + path, headers=headers, timeout=60, **more).status_code
 
     assert status("GET", "/healthz") == status("GET", "/readyz") == 200
     for key in (None, "Bearer wrong", "Bearer ", "Basic open sesame", "open sesame", "Bearer open sesame "[:-2]):
@@ -108,10 +108,10 @@ def test_keys_guard_every_call_but_the_probes(servers, make_fleet, tmp_path):
         assert status("PUT", "/enqueue?iterations=1", key, data=b"x" * 1000000) == 401
     assert status("GET", "/stats", "Bearer open sesame") == 200
     assert status("PUT", "/enqueue?iterations=1", "bearer swordfish", data=b"x") == 202
-    open_metrics = requests.get(f"http://127.0.0.1:{metrics_port}/metrics", timeout=10)
+    open_metrics = requests.get(f"http://127.0.0.1:{metrics_port}/metrics", timeout=60)
     assert open_metrics.status_code == 200 and "millrace_jobs_accepted_total" in open_metrics.text
     for path, wanted in (("/healthz", 200), ("/readyz", 200), ("/stats", 404)):
-        assert requests.get(f"http://127.0.0.1:{metrics_port}{path}", timeout=10).status_code == wanted
+        assert requests.get(f"http://127.0.0.1:{metrics_port}{path}", timeout=60).status_code == wanted
 
 
 def test_a_worker_tries_its_key_at_the_start(servers, make_fleet, tmp_path):

@@ -7,6 +7,7 @@ import pytest
 
 from harness import eventually, refused
 from owners import as_owner, completed, start_reader, submit, submit_many, with_owners, write_keys
+from timing import hold
 
 
 @pytest.fixture
@@ -58,7 +59,8 @@ def test_jobs_beyond_it_rest_in_their_queue_and_others_get_the_slots(owners, ser
 
 def test_a_worker_that_is_killed_keeps_no_slot_of_his(make_fleet, servers, tmp_path):
     fleet = with_owners(make_fleet(servers, MILLRACE_LEASE_SECONDS=3), tmp_path)
-    worker = start_reader(fleet, 2)
+    worker = start_reader(fleet, 2, MILLRACE_LOG="debug")
+    hold(worker, 2)
     jobs = submit_many(fleet, "dave", 4, seconds=0.5)
     eventually(lambda: len(running(fleet, jobs)) == 2)
     worker.kill9()

@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from harness import eventually
+from timing import release, start_holding_worker
 
 # One attempt may take a second, the next comes after a second.
 QUICK = {"MILLRACE_BACKOFF_BASE_SECONDS": 1, "MILLRACE_BACKOFF_CAP_SECONDS": 1}
@@ -69,14 +70,14 @@ def test_pending_to_failed_without_any_worker(fleet):
 # ---- in progress --------------------------------------------------------------------
 
 
-def test_in_progress_to_cancelled_within_two_seconds(fleet):
+def test_in_progress_to_cancelled_stops_the_executor(fleet):
     fleet.start_gateway()
     worker = fleet.start_worker()
-    job = fleet.submit("spin", seconds=60)
+    job = fleet.submit("spin", seconds=3600)
     fleet.wait_state(job, "in-progress")
     executor = worker.executors()[0]
     assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
-    eventually(lambda: executor not in worker.executors(), deadline=2.5)
+    eventually(lambda: executor not in worker.executors())
     after = fleet.submit("spin", seconds=0)
     assert fleet.wait_end(after)["state"] == "completed"
     assert fleet.job(job)["state"] == "cancelled"
@@ -86,11 +87,12 @@ def test_in_progress_to_cancelled_within_two_seconds(fleet):
 def test_in_progress_to_retrying_to_completed_or_failed_by_time_limit(make_fleet, servers):
     fleet = make_fleet(servers, MILLRACE_ATTEMPTS_MAX=2, **QUICK)
     fleet.start_gateway()
-    fleet.start_worker()
+    fleet.start_worker("--once")  # no next attempt until another worker starts
     job = fleet.submit("spin", seconds=60, timeout=1)
     record = fleet.wait_state(job, "retrying")
     assert record["error"]["code"] == "timeout" and record["next_attempt_at"] > record["started"]
     assert fleet.assert_adds_up()["retrying"] == 1
+    fleet.start_worker()
     record = fleet.wait_end(job)
     assert record["state"] == "failed" and record["attempt"] == 2 and record["max_attempts"] == 2
     assert record["losses"] == 0 and record["error"]["code"] == "timeout"
@@ -100,20 +102,25 @@ def test_in_progress_to_retrying_to_completed_or_failed_by_time_limit(make_fleet
 def test_retrying_to_cancelled(make_fleet, servers):
     fleet = make_fleet(servers, **QUICK)
     fleet.start_gateway()
-    fleet.start_worker()
+    fleet.start_worker("--once")
     job = fleet.submit("spin", seconds=60, timeout=1)
     fleet.wait_state(job, "retrying")
     assert fleet.call("DELETE", f"/jobs/{job}").json()["state"] == "cancelled"
     eventually(lambda: queue_length(fleet.servers, "millrace.delay.1") == 0)
+    fleet.start_worker()
     assert fleet.wait_end(fleet.submit("spin", seconds=0))["state"] == "completed"
     assert fleet.job(job)["state"] == "cancelled"
 
 
 def test_retrying_to_failed_when_the_deadline_passed(make_fleet, servers):
-    fleet = make_fleet(servers, MILLRACE_BACKOFF_BASE_SECONDS=2, MILLRACE_BACKOFF_CAP_SECONDS=2)
+    fleet = make_fleet(servers, **QUICK)
     fleet.start_gateway()
+    fleet.start_worker("--once")
+    job = fleet.submit("spin", seconds=60, timeout=1, deadline=3600)
+    fleet.wait_state(job, "retrying")
+    store = servers.store()
+    store.hset(f"job:{job}", "deadline", store.time()[0] * 1000)  # as if the hour had passed
     fleet.start_worker()
-    job = fleet.submit("spin", seconds=60, timeout=1, deadline=2)
     record = fleet.wait_end(job)
     assert record["state"] == "failed" and record["error"]["code"] == "expired" and record["attempt"] == 1
 
@@ -131,8 +138,8 @@ def test_a_killed_executor_is_a_loss_and_the_job_runs_again(fleet):
     import signal
 
     fleet.start_gateway()
-    worker = fleet.start_worker()
-    job = fleet.submit("spin", seconds=2)
+    worker = start_holding_worker(fleet)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     os.kill(worker.executors()[0], signal.SIGKILL)
     record = fleet.wait_end(job)
@@ -160,8 +167,8 @@ def test_in_progress_to_failed_when_lost_too_often(make_fleet, servers):
 def test_drain_hands_a_job_back_without_spending_an_attempt(make_fleet, servers):
     fleet = make_fleet(servers, MILLRACE_GRACE_SECONDS=0)
     fleet.start_gateway()
-    worker = fleet.start_worker()
-    job = fleet.submit("spin", seconds=3)
+    worker = start_holding_worker(fleet)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     worker.sigterm()
     assert worker.wait() == 0
@@ -176,8 +183,8 @@ def test_drain_hands_a_job_back_without_spending_an_attempt(make_fleet, servers)
 def test_a_node_that_is_taken_away_leaves_its_job_to_another_within_the_notice(fleet):
     """What a node of Spot, when it goes, asks of a worker: a grace shorter than the job (k8s/components/spot)."""
     fleet.start_gateway()
-    leaving = fleet.start_worker(MILLRACE_GRACE_SECONDS=1)
-    job = fleet.submit("spin", seconds=4)
+    leaving = start_holding_worker(fleet, MILLRACE_GRACE_SECONDS=1)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     staying = fleet.start_worker()
     leaving.sigterm()
@@ -190,11 +197,13 @@ def test_a_node_that_is_taken_away_leaves_its_job_to_another_within_the_notice(f
 
 def test_sigterm_lets_a_job_finish_within_the_grace(fleet):
     fleet.start_gateway()
-    worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=20)
-    running = fleet.submit("spin", seconds=2)
+    worker = start_holding_worker(fleet, MILLRACE_GRACE_SECONDS=600)
+    running = fleet.submit("spin", seconds=0.5)
     fleet.wait_state(running, "in-progress")
     waiting = fleet.submit("spin", seconds=0)
     worker.sigterm()
+    eventually(lambda: worker.events("worker-stops"))
+    release(worker)
     assert worker.wait() == 0
     assert fleet.job(running)["state"] == "completed"
     assert fleet.job(waiting)["state"] == "pending"
@@ -224,7 +233,7 @@ def test_failed_to_pending_by_a_person_with_the_original_input(make_fleet, serve
     assert fleet.call("POST", f"/jobs/{slow}/retry").status_code == 409
     fleet.call("DELETE", f"/jobs/{slow}")
     assert fleet.call("POST", f"/jobs/{slow}/retry").status_code == 409  # cancelled is not failed
-    job = fleet.submit("spin", seconds=2, timeout=1)
+    job = fleet.submit("spin", seconds=600, timeout=1)
     assert fleet.wait_end(job)["state"] == "failed"
     again = fleet.call("POST", f"/jobs/{job}/retry")
     assert again.status_code == 202 and again.json()["state"] == "pending"
@@ -240,7 +249,7 @@ def test_a_retried_hash_gives_the_digest_of_the_first_input(make_fleet, servers)
 
     fleet = make_fleet(servers, MILLRACE_LOSSES_MAX=0)
     fleet.start_gateway()
-    worker = fleet.start_worker()
+    worker = start_holding_worker(fleet)
     data, rounds = b"\xff\x00\n" * 333, 2_000_000
     job = fleet.submit_hash(data, rounds)
     fleet.wait_state(job, "in-progress")
@@ -259,7 +268,7 @@ def test_retry_after_the_input_is_gone_says_so(make_fleet, servers):
     fleet = make_fleet(servers, MILLRACE_ATTEMPTS_MAX=1)
     fleet.start_gateway()
     fleet.start_worker()
-    job = fleet.submit("spin", seconds=2, timeout=1)
+    job = fleet.submit("spin", seconds=600, timeout=1)
     fleet.wait_end(job)
     servers.store().delete(f"in:{job}")
     answer = fleet.call("POST", f"/jobs/{job}/retry")
@@ -270,7 +279,7 @@ def test_input_beyond_the_bound_is_not_kept_for_a_retry(make_fleet, servers):
     fleet = make_fleet(servers, MILLRACE_ATTEMPTS_MAX=1, MILLRACE_KEPT_MAX=0)
     fleet.start_gateway()
     fleet.start_worker()
-    job = fleet.submit("spin", seconds=2, timeout=1)
+    job = fleet.submit("spin", seconds=600, timeout=1)
     assert fleet.wait_end(job)["state"] == "failed"
     answer = fleet.call("POST", f"/jobs/{job}/retry")
     assert answer.status_code == 410 and answer.json()["code"] == "input-gone"

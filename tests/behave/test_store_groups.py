@@ -33,6 +33,7 @@ def test_a_group_lives_from_split_to_the_result_of_all_members(store, group):
 
 
 def test_members_carry_the_parents_message_but_for_what_is_their_own(store, group):
+    before = store.now()
     group.split()
     _, _, *items = store.call("outbox_take", 100)
     lines = [packed.split("\n", 1) for packed in items[1::2]]
@@ -40,7 +41,7 @@ def test_members_carry_the_parents_message_but_for_what_is_their_own(store, grou
         message = json.loads(line)
         assert body == "@MEMBER@" and message["content_type"] == "@MEMBER@"
         assert message["params"] == '{"tile":%d}' % message["member"]
-        assert abs(message["created"] - store.now()) < 10_000
+        assert before - 1 <= message["created"] <= store.now() + 1
         assert message["id"][:13] == group.parent.id[:13] and uuid.UUID(message["id"]).version == 8
         assert uuid.UUID(message["id"]).variant == uuid.RFC_4122 and message["id"] == message["id"].lower()
 

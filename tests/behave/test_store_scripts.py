@@ -276,9 +276,10 @@ def test_a_job_past_its_deadline_fails_at_claim(store):
 
 
 def test_retrying_is_not_claimed_before_it_is_due(store, pending):
+    before = store.now()
     store.fail(store.leased(pending), wait=60_000)
     word, wait = store.claim(pending, copy="c2")
-    assert word == "later" and 59_000 < wait <= 60_000
+    assert word == "later" and 60_000 - (store.now() - before) - 1 <= wait <= 60_000
     store.r.hset(f"job:{pending.id}", "next", store.now())
     lease = store.leased(pending, copy="c2")
     assert (lease.attempt, lease.errors) == (2, 1)

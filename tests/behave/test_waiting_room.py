@@ -41,7 +41,7 @@ def waiting(fleet):
 def test_a_job_starts_at_its_time(fleet):
     job = fleet.submit("hash", b"x", iterations=1, delay=3)
     record = fleet.job(job)
-    assert record["state"] == "pending" and record["delay"] == 3
+    assert (record["state"] == "pending" or lateness(record) >= 0) and record["delay"] == 3
     assert (moment(record["not_before"]) - moment(record["created"])).total_seconds() == 3
     assert lateness(fleet.wait_end(job)) >= 0
     at = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=2))) + datetime.timedelta(seconds=2.5)
@@ -92,10 +92,13 @@ def test_a_repeated_request_is_the_same_job(fleet):
 
 
 def test_a_cancelled_job_leaves_the_room_and_wakes_nobody(fleet):
-    before = waiting(fleet), queue_length(fleet.servers, "millrace.image")
-    job = fleet.submit("image", b"x", delay=2)
-    fleet.call("DELETE", f"/jobs/{job}")
-    eventually(lambda: waiting(fleet) == before[0], what="its message is gone")
+    for delay in 2, 8, 32:  # staged again if the cancel came after the message had left the room
+        before = waiting(fleet), queue_length(fleet.servers, "millrace.image")
+        job = fleet.submit("image", b"x", delay=delay)
+        record = fleet.call("DELETE", f"/jobs/{job}").json()
+        eventually(lambda before=before: waiting(fleet) == before[0], deadline=10 + delay, what="its message is gone")
+        if (moment(record["not_before"]) - moment(record["finished"])).total_seconds() > 1:
+            break
     assert queue_length(fleet.servers, "millrace.image") == before[1]
 
 

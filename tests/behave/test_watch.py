@@ -18,6 +18,7 @@ import pytest
 import requests
 
 from harness import eventually, free_port
+from timing import release, start_holding_worker
 
 ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -39,7 +40,7 @@ def probe(fleet):
     port = free_port()
 
     def ask(path, method="GET"):
-        return requests.request(method, f"http://127.0.0.1:{port}{path}", timeout=5)
+        return requests.request(method, f"http://127.0.0.1:{port}{path}", timeout=60)
 
     ask.settings = {"MILLRACE_PROBE_PORT": port}
     return ask
@@ -47,7 +48,7 @@ def probe(fleet):
 
 def test_a_worker_is_ready_when_the_broker_has_confirmed_its_consumer(servers, fleet, probe):
     fleet.start_gateway()
-    worker = fleet.start_worker(**probe.settings)
+    worker = start_holding_worker(fleet, MILLRACE_EXECUTOR_REST_SECONDS=3600, **probe.settings)
     assert probe("/healthz").status_code == 200
     eventually(lambda: probe("/readyz").status_code == 200)
     servers.rabbitmq.sigstop()
@@ -57,11 +58,12 @@ def test_a_worker_is_ready_when_the_broker_has_confirmed_its_consumer(servers, f
         servers.rabbitmq.sigcont()
     servers.rabbitmq.restart()
     eventually(lambda: probe("/readyz").status_code == 200, deadline=30)
-    job = fleet.submit("spin", seconds=1)
+    job = fleet.submit("spin", seconds=0.1)
     eventually(lambda: fleet.job(job)["state"] == "in-progress")
     worker.sigterm()
     eventually(lambda: probe("/readyz").status_code == 503)
     assert probe("/healthz").status_code == 200
+    release(worker)
     assert worker.wait() == 0
     assert fleet.job(job)["state"] == "completed"
 
@@ -175,16 +177,18 @@ def cluster(tmp_path):
 
 
 def start(fleet, cluster, **env):
+    """A worker in the cluster; its jobs last until release()."""
     fleet.start_gateway()
-    return fleet.start_worker(within=cluster.within(), **cluster.settings(), **env)
+    return start_holding_worker(fleet, within=cluster.within(), **cluster.settings(), **env)
 
 
 def test_a_long_job_makes_its_pod_dear_and_its_end_makes_it_cheap(fleet, cluster, probe):
-    start(fleet, cluster, **probe.settings)
-    job = fleet.submit("spin", seconds=4)
+    worker = start(fleet, cluster, **probe.settings)
+    job = fleet.submit("spin", seconds=0)
     eventually(lambda: cluster.costs == ["100"], deadline=15)
     (cluster.folder / "token").write_text("a-new-token")  # they are renewed while a pod lives
     assert fleet.job(job)["state"] == "in-progress"
+    release(worker)
     eventually(lambda: cluster.costs == ["100", "0"], deadline=40)
     assert fleet.job(job)["state"] == "completed"
     lines = probe("/metrics").text.splitlines()
@@ -194,9 +198,10 @@ def test_a_long_job_makes_its_pod_dear_and_its_end_makes_it_cheap(fleet, cluster
 
 def test_a_job_does_not_care_whether_the_cluster_answers(fleet, cluster, probe):
     cluster.status = 403
-    start(fleet, cluster, **probe.settings)
-    job = fleet.submit("spin", seconds=3)
+    worker = start(fleet, cluster, **probe.settings)
+    job = fleet.submit("spin", seconds=0)
     eventually(lambda: cluster.costs, deadline=15)
+    release(worker)
     fleet.wait_end(job)
     assert fleet.job(job)["losses"] == 0
     eventually(lambda: 'millrace_worker_pod_patches_total{result="failed"} 1' in probe("/metrics").text.splitlines())
@@ -206,6 +211,7 @@ def test_a_job_does_not_care_whether_the_cluster_answers(fleet, cluster, probe):
 def test_a_cluster_that_is_silent_holds_up_neither_jobs_nor_the_end(fleet, cluster):
     cluster.hold = threading.Event()
     worker = start(fleet, cluster)
+    release(worker)
     try:
         long = fleet.submit("spin", seconds=2)
         fleet.wait_end(long)
@@ -264,11 +270,13 @@ def state_of(pid):
 
 def test_a_worker_that_is_process_1_drains_on_sigterm(fleet, first):
     fleet.start_gateway()
-    outer = fleet.start_worker(within=first)
-    job = fleet.submit("spin", seconds=2)
+    outer = start_holding_worker(fleet, within=first)
+    job = fleet.submit("spin", seconds=0.5)
     fleet.wait_state(job, "in-progress")
     [worker] = children(outer.pid)
     os.kill(worker, signal.SIGTERM)
+    eventually(lambda: outer.events("worker-stops"))
+    release(outer)
     assert outer.wait() == 0
     assert fleet.job(job)["state"] == "completed"
 

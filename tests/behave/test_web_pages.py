@@ -225,7 +225,7 @@ def browser(url, folder):
 
 def visits(gateway):
     """How many requests for /dead were served."""
-    lines = requests.get(gateway.url + "/metrics", timeout=10).text.splitlines()
+    lines = requests.get(gateway.url + "/metrics", timeout=60).text.splitlines()
     return sum(float(line.split()[-1]) for line in lines
                if line.startswith("millrace_http_requests_total") and 'route="/dead"' in line and 'code="200"' in line)
 

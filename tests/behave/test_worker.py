@@ -9,6 +9,7 @@ import pika
 import pytest
 from worker_bench import Bench, new_id
 from harness import BUILD, eventually, patience
+from timing import start_holding_worker
 
 SHORT_LEASE = 3
 
@@ -165,10 +166,12 @@ def busy_one(pids):
 
 
 def test_a_failed_attempt_waits_for_the_broker_and_not_with_an_ack(private_bench):
-    private_bench.fleet.start_worker(MILLRACE_ATTEMPTS_MAX=2, MILLRACE_BACKOFF_BASE_SECONDS=1)
+    worker = private_bench.fleet.start_worker(MILLRACE_ATTEMPTS_MAX=2, MILLRACE_BACKOFF_BASE_SECONDS=1)
     job = private_bench.put("spin", seconds=30, timeout=2)
     private_bench.wait(job, "in-progress")
+    worker.sigstop()  # the kill may wait for the broker's disk, and must come before the time limit is noticed
     private_bench.servers.rabbitmq.kill9()
+    worker.sigcont()
     private_bench.wait(job, "retrying")
     private_bench.servers.rabbitmq.start()
     private_bench.servers.rabbitmq.wait_ready()
@@ -178,8 +181,8 @@ def test_a_failed_attempt_waits_for_the_broker_and_not_with_an_ack(private_bench
 
 
 def test_a_drain_without_redis_gives_the_message_back_all_the_same(bench):
-    worker = bench.fleet.start_worker(MILLRACE_GRACE_SECONDS=0, MILLRACE_LEASE_SECONDS=SHORT_LEASE)
-    job = bench.put("spin", seconds=2)
+    worker = start_holding_worker(bench.fleet, MILLRACE_GRACE_SECONDS=0, MILLRACE_LEASE_SECONDS=SHORT_LEASE)
+    job = bench.put("spin", seconds=0.1)
     bench.wait(job, "in-progress")
     bench.servers.redis.kill9()
     worker.sigterm()

@@ -45,7 +45,7 @@ def moto(tmp_path):
         until = time.monotonic() + 60
         while time.monotonic() < until and server.poll() is None:
             with contextlib.suppress(requests.ConnectionError):
-                requests.get(url, timeout=10)
+                requests.get(url, timeout=60)
                 break
             time.sleep(0.1)
         if server.poll() is not None:

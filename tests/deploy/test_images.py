@@ -130,10 +130,10 @@ def test_the_images_run_a_job(buildah, servers, tmp_path):
         eventually(lambda: requests.get(f"http://127.0.0.1:{probe}/readyz", timeout=2).status_code == 200, deadline=60)
         eventually(lambda: requests.get(url + "/readyz", timeout=2).status_code == 200, deadline=60)
         operands = {"A": [[1, 2], [3, 4]], "B": [[5, 6], [7, 8]]}
-        made = requests.post(url + "/matrix_multiplication", json=operands, timeout=9)
+        made = requests.post(url + "/matrix_multiplication", json=operands, timeout=60)
         answer = requests.get(url + made.json()["links"]["self"] + "?wait=30", timeout=40).json()
         assert answer["state"] == "completed", answer
-        result = requests.get(url + made.json()["links"]["result"], timeout=9).json()
+        result = requests.get(url + made.json()["links"]["result"], timeout=60).json()
         assert result == {"C": [[19, 22], [43, 50]]}
     finally:
         for container in running:

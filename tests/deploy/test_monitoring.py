@@ -69,7 +69,7 @@ class Prometheus(Running):
 
     def ask(self, query):
         """[(labels, value)]; a query that it does not take is a failure."""
-        answer = requests.get(f"{self.url}/query", {"query": query}, timeout=10).json()
+        answer = requests.get(f"{self.url}/query", {"query": query}, timeout=60).json()
         if answer["status"] != "success":
             pytest.fail(f"{answer['error']}: {query}")
         return [(one["metric"], float(one["value"][1])) for one in answer["data"]["result"]]
@@ -80,7 +80,7 @@ class Prometheus(Running):
         return found[0][1]
 
     def get(self, path):
-        return requests.get(f"{self.url}/{path}", timeout=10).json()["data"]
+        return requests.get(f"{self.url}/{path}", timeout=60).json()["data"]
 
     def rings(self, alarm):
         return any(one["labels"]["alertname"] == alarm and one["state"] == "firing" for one in self.get("alerts")["alerts"])

@@ -176,7 +176,7 @@ def test_the_scalers_user_reads_queue_lengths_and_can_nothing_else(servers_of_cl
                                ("PUT", "/api/users/another", {"password": "x", "tags": "administrator"}),
                                ("POST", "/api/exchanges/%2F/amq.default/publish", {
                                    "routing_key": queue, "payload": "x", "payload_encoding": "string", "properties": {}})):
-        refused = requests.request(method, servers_of_cluster.management + path, json=body, auth=login, timeout=10)
+        refused = requests.request(method, servers_of_cluster.management + path, json=body, auth=login, timeout=60)
         assert refused.status_code in (400, 401, 403), path
     reader = pika.BlockingConnection(pika.ConnectionParameters(
         "127.0.0.1", servers_of_cluster.amqp_port, credentials=pika.PlainCredentials(*login)))
@@ -192,9 +192,9 @@ def test_the_operators_user_is_told_how_the_broker_is_and_can_change_nothing(ser
     secret = made_secrets["millrace-rabbitmq-default-user"]
     login = secret["username"], secret["password"]
     for path in ("health/checks/node-is-quorum-critical", "overview"):  # what it asks at each reconciliation
-        assert requests.get(f"{servers_of_cluster.management}/api/{path}", auth=login, timeout=10).ok, path
+        assert requests.get(f"{servers_of_cluster.management}/api/{path}", auth=login, timeout=60).ok, path
     refused = requests.put(f"{servers_of_cluster.management}/api/users/another", json={"password": "x", "tags": ""}, auth=login,
-                           timeout=10)
+                           timeout=60)
     assert refused.status_code == 401
 
 
@@ -234,9 +234,9 @@ def test_a_gateway_starts_with_the_settings_of_its_pod_and_answers_its_probes(ga
     key = made_secrets["millrace-api-keys"]["client"]
     expected = {"local": (200, 200), "eks": (401, 200)}[overlay]
     headers = {"Authorization": f"Bearer {key}"}
-    assert requests.get(gateway.url + "/stats", timeout=10).status_code == expected[0]
-    assert requests.get(gateway.url + "/stats", headers=headers, timeout=10).status_code == expected[1]
-    assert "millrace_jobs_accepted_total" in requests.get(metrics_url(gateway) + "/metrics", timeout=10).text
+    assert requests.get(gateway.url + "/stats", timeout=60).status_code == expected[0]
+    assert requests.get(gateway.url + "/stats", headers=headers, timeout=60).status_code == expected[1]
+    assert "millrace_jobs_accepted_total" in requests.get(metrics_url(gateway) + "/metrics", timeout=60).text
 
 
 def picture():
@@ -255,7 +255,7 @@ def test_clients_that_take_every_connection_neither_burst_nor_end_the_pod_of_a_g
     try:
         host, port = gateway.url.removeprefix("http://").split(":")
         for _ in range(1500):
-            client = socket.create_connection((host, int(port)), timeout=10)
+            client = socket.create_connection((host, int(port)), timeout=60)
             clients.append(client)
             client.setblocking(False)  # nobody reads what those send that wait
             client.send(b"POST /jobs/hash HTTP/1.1\r\nHost: gateway\r\nContent-Length: 262144\r\n\r\n" + bytes(262000))

@@ -50,7 +50,7 @@ def ended_jobs(url):
     """(created, seconds) of every job, in seconds since 1970: what each took, whatever else the machine did."""
     jobs, cursor = [], ""
     while cursor is not None:
-        page = requests.get(f"{url}/jobs?limit=100{cursor and '&after=' + cursor}", timeout=10).json()
+        page = requests.get(f"{url}/jobs?limit=100{cursor and '&after=' + cursor}", timeout=60).json()
         jobs += page["jobs"]
         cursor = page["next"]
     return [(at(job["created"]), max(0.001, at(job["finished"]) - at(job["started"]))) for job in jobs]

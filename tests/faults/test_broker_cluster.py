@@ -4,6 +4,7 @@ import pytest
 
 from cluster import start_cluster, stop_cluster
 from harness import LONG, eventually
+from timing import release, start_holding_worker
 
 pytestmark = pytest.mark.skipif(not LONG, reason="three brokers: with --all")
 
@@ -20,7 +21,7 @@ def test_a_broker_in_the_minority_takes_nothing_and_loses_nothing(servers, make_
     fleet = make_fleet(servers, MILLRACE_AMQP_URL=cluster[0].url, MILLRACE_HEARTBEAT_SECONDS=2,
                        MILLRACE_CONFIRM_DEADLINE_MS=1000)
     fleet.start_gateway()
-    fleet.start_worker()
+    first = fleet.start_worker()
     jobs = [fleet.submit_hash(b"%d" % i) for i in range(20)]
     for job in jobs:
         assert fleet.wait_end(job, 60)["state"] == "completed"
@@ -28,12 +29,15 @@ def test_a_broker_in_the_minority_takes_nothing_and_loses_nothing(servers, make_
     jobs = [fleet.submit_hash(b"two of three %d" % i) for i in range(5)]
     for job in jobs:
         assert fleet.wait_end(job, 60)["state"] == "completed"
-    running = fleet.submit("spin", seconds=3)
+    first.stop()
+    worker = start_holding_worker(fleet)
+    running = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(running, "in-progress", deadline=60)
     cluster[2].kill9()
     eventually(lambda: fleet.call("GET", "/readyz").json()["accepts_by"] == "outbox", deadline=60)
     answers = [fleet.call("PUT", "/enqueue?iterations=1", data=b"alone %d" % i) for i in range(5)]
     assert {(answer.status_code, answer.json().get("held")) for answer in answers} == {(202, "outbox")}
+    release(worker)
     record = fleet.wait_end(running, 60)  # without a broker to ack to
     assert (record["state"], record["attempt"], record["losses"]) == ("completed", 1, 0)
     cluster[1].start()

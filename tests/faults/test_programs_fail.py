@@ -9,6 +9,7 @@ import pytest
 
 from harness import LONG, eventually
 from proxy import Proxy
+from timing import release, start_holding_worker
 
 
 def sha(data, rounds=1):
@@ -64,8 +65,8 @@ def test_worker_killed_between_claim_and_its_answer(servers, fleet, proxies):
 
 def test_worker_killed_while_it_computes(fleet):
     fleet.start_gateway()
-    worker = fleet.start_worker()
-    job = fleet.submit("spin", seconds=2)
+    worker = start_holding_worker(fleet)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     executor = worker.executors()[0]
     worker.kill9()
@@ -80,10 +81,11 @@ def test_worker_killed_between_finish_and_ack(servers, fleet, proxies):
     """Completed, but the ack is lost: the message comes again and is forgotten."""
     proxy = proxies(servers.amqp_port)
     fleet.start_gateway()
-    worker = fleet.start_worker(MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
-    job = fleet.submit("spin", seconds=1)
+    worker = start_holding_worker(fleet, MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
     proxy.black_hole = True
+    release(worker)
     assert fleet.wait_end(job)["state"] == "completed"
     worker.kill9()
     proxy.cut()
@@ -101,16 +103,14 @@ def test_frozen_worker_loses_its_job_and_may_not_settle_it(servers, make_fleet):
     """SIGSTOP: the lease runs out, another one runs the job; the first one's result is refused."""
     fleet = make_fleet(servers, MILLRACE_LEASE_SECONDS=3, MILLRACE_HEARTBEAT_SECONDS=2)
     fleet.start_gateway()
-    worker = fleet.start_worker()
-    job = fleet.submit("spin", seconds=2)
+    worker = start_holding_worker(fleet)
+    job = fleet.submit("spin", seconds=0.1)
     fleet.wait_state(job, "in-progress")
-    executor = worker.executors()[0]
     worker.sigstop()
-    os.kill(executor, signal.SIGSTOP)
     second = fleet.start_worker()
     record = fleet.wait_end(job, 60)
     assert record["state"] == "completed" and record["losses"] == 1 and f"-{second.pid}-" in record["worker"]
-    os.kill(executor, signal.SIGCONT)
+    release(worker)
     worker.sigcont()
     other = fleet.submit("spin", seconds=0)
     assert fleet.wait_end(other)["state"] == "completed"
@@ -201,7 +201,7 @@ def test_gateway_ends_in_order_on_sigterm(fleet):
     eventually(lambda: "millrace_http_long_polls 1\n" in fleet.call("GET", "/metrics").text)
     gateway.sigterm()
     assert gateway.wait() == 0
-    waiting.join(10)
+    waiting.join()
     assert answers[0].status_code == 200 and answers[0].json()["state"] == "pending"
 
 

@@ -3,14 +3,14 @@
 import hashlib
 import subprocess
 import threading
-import time
 from pathlib import Path
 
 import pytest
 
-from harness import LONG, eventually
+from harness import LONG, eventually, thread_states
 from proxy import Proxy
 from replica import Replica
+from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT, release, start_holding_worker
 
 HURRY = {"MILLRACE_CONFIRM_DEADLINE_MS": 500, "MILLRACE_HEARTBEAT_SECONDS": 2}
 
@@ -26,14 +26,10 @@ def answered(status, answer):
     return [answer] if answer.status_code == status else None
 
 
-def answers_quickly(fleet, job):
+def assert_reads_go_on(fleet, job):
     """Probes and reads do not wait for a broker that is silent."""
-    slowest = 0
     for path in ("/healthz", f"/jobs/{job}") * 10:
-        start = time.monotonic()
         assert fleet.call("GET", path).status_code == 200
-        slowest = max(slowest, time.monotonic() - start)
-    return slowest
 
 
 def all_complete(fleet, jobs, deadline=60):
@@ -60,7 +56,7 @@ def test_a_frozen_broker_sends_jobs_to_the_outbox_and_reads_go_on(servers, make_
         assert answer.status_code == 202 and answer.json()["held"] == "outbox", answer.text
         jobs[answer.json()["id"]] = sha(b"%d" % i)
         # A silent broker shows only in confirms that do not come: the loop never waits for it.
-        assert answers_quickly(fleet, before) < 1
+        assert_reads_go_on(fleet, before)
     assert fleet.call("GET", "/readyz").status_code == 200
     eventually(lambda: fleet.call("GET", "/readyz").json()["accepts_by"] == "outbox", deadline=20)
     assert fleet.stats()["outbox"]["count"] == 5
@@ -103,7 +99,7 @@ def test_a_broker_out_of_memory_blocks_nobody(servers, make_fleet):
             assert answer.status_code == 202, answer.text
             jobs[answer.json()["id"]] = sha(b"%d" % i * 8000)
         assert answer.json().get("held") == "outbox"
-        assert answers_quickly(fleet, first) < 1
+        assert_reads_go_on(fleet, first)
     finally:
         set_alarm(servers, "0.6")
     all_complete(fleet, jobs)
@@ -136,27 +132,32 @@ def test_a_channel_cut_under_a_running_job_costs_nothing(servers, make_fleet):
     try:
         fleet = make_fleet(servers)
         fleet.start_gateway()
-        fleet.start_worker(MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
-        fleet.start_worker(MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
-        job = fleet.submit("spin", seconds=5)
+        for _ in range(2):
+            start_holding_worker(fleet, MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+        job = fleet.submit("spin", seconds=2)
         fleet.wait_state(job, "in-progress")
-        for _ in range(3):
+        for cuts in 1, 2, 3:
             proxy.cut()
-            eventually(lambda: all(worker.is_ready() for worker in fleet.workers), deadline=20)
+            eventually(lambda cuts=cuts: all(len(worker.events("broker-connected", connection="consume")) > cuts
+                                             for worker in fleet.workers), deadline=20)
+        for worker in fleet.workers:
+            release(worker)
         record = fleet.wait_end(job, 60)
         assert (record["state"], record["attempt"], record["losses"]) == ("completed", 1, 0)
+        eventually(lambda: all(worker.is_ready() for worker in fleet.workers), deadline=20)
     finally:
         proxy.close()
 
 
 def test_a_deleted_queue_loses_no_job_that_is_held(servers, fleet):
     fleet.start_gateway()
-    fleet.start_worker()
-    job = fleet.submit("spin", seconds=3)
+    worker = start_holding_worker(fleet)
+    job = fleet.submit("spin", seconds=1)
     fleet.wait_state(job, "in-progress")
     connection = servers.amqp()
     connection.channel().queue_delete("millrace.spin")
     connection.close()
+    release(worker)
     assert fleet.wait_end(job)["state"] == "completed"
     assert fleet.wait_end(fleet.submit("spin", seconds=0))["state"] == "completed"
 
@@ -194,10 +195,9 @@ def test_an_unroutable_publish_goes_to_the_outbox(servers, make_fleet):
 
 def test_redis_down_is_a_503_and_a_result_made_meanwhile_is_kept(servers, fleet):
     fleet.start_gateway()
-    fleet.start_worker()
-    job = fleet.submit("spin", seconds=2)
+    worker = start_holding_worker(fleet, MILLRACE_LEASE_SECONDS=600)
+    job = fleet.submit("spin", seconds=0)
     fleet.wait_state(job, "in-progress")
-    time_of_end = time.monotonic() + 2.5
     servers.redis.kill9()
     answer = eventually(lambda: answered(503, fleet.call("PUT", "/enqueue?iterations=1", data=b"x")))[0]
     assert answer.headers["Retry-After"] and answer.headers["Content-Type"] == "application/problem+json"
@@ -205,7 +205,9 @@ def test_redis_down_is_a_503_and_a_result_made_meanwhile_is_kept(servers, fleet)
     assert fleet.call("GET", "/readyz").status_code == 503
     assert fleet.call("GET", "/healthz").status_code == 200
     assert fleet.call("GET", "/metrics").status_code == 200
-    eventually(lambda: time.monotonic() > time_of_end)  # the job ends while nobody can be told
+    release(worker)
+    [executor] = worker.executors()
+    eventually(lambda: set(thread_states(executor)) == {"S"})  # the job has ended while nobody can be told
     servers.redis.start()
     servers.redis.wait_ready()
     eventually(lambda: fleet.call("GET", "/readyz").status_code == 200)
@@ -215,13 +217,12 @@ def test_redis_down_is_a_503_and_a_result_made_meanwhile_is_kept(servers, fleet)
 
 
 def test_a_frozen_redis_is_answered_for_within_seconds(servers, fleet):
-    fleet.start_gateway()
+    gateway = fleet.start_gateway()
     job = fleet.submit_hash(b"x")
     servers.redis.sigstop()
-    start = time.monotonic()
     assert fleet.call("GET", f"/jobs/{job}").status_code == 503
     assert fleet.call("GET", "/healthz").status_code == 200
-    assert time.monotonic() - start < 20
+    eventually(lambda: gateway.events("store-down", reason="no answer for 3 s"))
     servers.redis.sigcont()
     eventually(lambda: fleet.call("GET", f"/jobs/{job}").status_code == 200)
 
@@ -231,17 +232,19 @@ def test_who_waits_gets_his_answer_though_the_end_was_told_to_nobody(servers, ma
     try:
         fleet = make_fleet(servers)
         fleet.start_gateway(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
-        fleet.start_worker()
-        job, answers = fleet.submit("spin", seconds=1), []
-        waits = threading.Thread(target=lambda: answers.append(fleet.call("GET", f"/jobs/{job}?wait=50")))
+        worker = start_holding_worker(fleet)
+        job, answers = fleet.submit("spin", seconds=0), []
+        waits = threading.Thread(target=lambda: answers.append(
+            fleet.call("GET", f"/jobs/{job}?wait={LONGEST_WAIT}", timeout=BEFORE_LONGEST_WAIT)))
         waits.start()
         eventually(lambda: servers.store().hget(f"job:{job}", "watch"))
         proxy.refusing = True
         servers.store().client_kill_filter(_type="pubsub")
+        release(worker)
         eventually(lambda: servers.store().hget(f"job:{job}", "state") == "completed")
         assert servers.store().pubsub_numsub("millrace:ended")[0][1] == 0 and not answers
         proxy.refusing = False
-        waits.join(10)  # a subscription is tried again within 2 s
+        waits.join()
         assert answers and answers[0].json()["state"] == "completed"
     finally:
         proxy.close()
@@ -286,10 +289,11 @@ def test_redis_that_lost_everything_makes_queued_jobs_again(servers, fleet):
 
 def test_redis_that_lost_everything_under_a_running_job(servers, fleet):
     fleet.start_gateway()
-    fleet.start_worker()
+    worker = start_holding_worker(fleet)
     job = fleet.submit("spin", seconds=3)
     fleet.wait_state(job, "in-progress")
     servers.store().flushall()
+    release(worker)
     eventually(lambda: (fleet.job(job) or {}).get("state") == "completed", deadline=30)
     assert fleet.wait_end(fleet.submit("spin", seconds=0))["state"] == "completed"
     fleet.assert_adds_up()

@@ -20,7 +20,7 @@ foreach(source IN LISTS sources)
         endif()
     endforeach()
     add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES TIMEOUT 60)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 600)
 endforeach()
 target_link_libraries(test_image PRIVATE kind_image)
 

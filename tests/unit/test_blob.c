@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_blob.c - blobs of a directory: as they were written, whole or not there. */
+#include "common/clock.h"
 #include "tests/unit/blob_bench.h"
 
 #define BUFFER (256 * 1024) /* of a writer */
@@ -69,6 +70,7 @@ static void round_trip(struct bench *t, size_t len, size_t piece, bool is_announ
     struct fault     why;
     struct answer    a;
     int              fd;
+    int64_t          began_ms = wall_ms() - 2000; /* the times of files are coarser than the clock */
 
     job_id_new(name);
     struct blob_writer *w = create(t, name, is_announced ? (int64_t)len : -1, 0);
@@ -86,7 +88,8 @@ static void round_trip(struct bench *t, size_t len, size_t piece, bool is_announ
     assert_int_equal(info.size, len);
     assert_int_equal(info.head, 0);
     assert_string_equal(info.sum, sum);
-    assert_true(llabs(info.sealed_ms - a.info.sealed_ms) < 2000);
+    assert_in_range(info.sealed_ms, began_ms, wall_ms());
+    assert_in_range(a.info.sealed_ms, began_ms, wall_ms());
     assert_bytes(fd, bytes, len);
     close(fd);
     free(bytes);

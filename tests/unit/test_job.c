@@ -37,6 +37,7 @@ static void job__ids_are_uuid_v7_and_ascend(void **state)
 
     (void)state;
     job_id_new(before);
+    int64_t began_ms = wall_ms();
     for (int i = 0; i < 5000; i++) {
         job_id_new(id);
         assert_true(job_id_is_valid(id));
@@ -45,7 +46,7 @@ static void job__ids_are_uuid_v7_and_ascend(void **state)
         assert_true(strcmp(id, before) > 0);
         memcpy(before, id, sizeof id);
     }
-    assert_true(llabs(job_id_wall_ms(id) - wall_ms()) < 60000);
+    assert_in_range(job_id_wall_ms(id), began_ms, wall_ms() + 5000); /* each id may be a ms ahead of the last */
 }
 
 static void job__what_is_no_id_is_refused(void **state)

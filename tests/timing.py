@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Ways to test the order of events without depending on the speed of the machine.
+
+A test may assert that something took at least so long. Upper bounds belong in loadtest/benches/reactions.py; a test has
+only deadlines that are far beyond what a slow machine needs.
+"""
+
+import psutil
+
+from harness import eventually, thread_states
+
+# A long poll ends by its own timer after 55 s at the latest. A client that asks for that and gives up earlier can
+# only have been answered because of an event.
+LONGEST_WAIT = 55
+BEFORE_LONGEST_WAIT = 50
+
+
+def start_holding_worker(fleet, **settings):
+    """A worker whose executors are frozen: a job that it claims stays in progress, however short, until release()."""
+    worker = fleet.start_worker(MILLRACE_LOG="debug", **settings)
+    hold(worker, settings.get("MILLRACE_SLOTS", 1))
+    return worker
+
+
+def hold(worker, slots):
+    """Freezes the executors of a new worker that logs at the level debug."""
+    eventually(lambda: len(worker.events("executor-ready")) >= slots, deadline=20, what="the executors are ready")
+    for executor in _executors(worker):
+        executor.suspend()
+        eventually(lambda pid=executor.pid: set(thread_states(pid)) == {"T"}, what="the executor is frozen")
+
+
+def release(worker):
+    """Lets the jobs of a holding worker run."""
+    for executor in _executors(worker):
+        executor.resume()
+
+
+def _executors(worker):
+    """Also of a worker that was started through a wrapper such as unshare."""
+    descendants = psutil.Process(worker.pid).children(recursive=True)
+    return [process for process in descendants if process.name().startswith("millrace-exec")]
