@@ -23,8 +23,10 @@ class Authority:
         self._folder = os.fspath(folder)
         self.path, self._key = self._file(f"{name}.pem"), self._file(f"{name}.key")
         if not os.path.exists(self.path):
-            _openssl("req", "-x509", *_new_key(self._key), "-out", self.path, "-days", str(DAYS),
-                     "-subj", f"/CN={name}")
+            self._sign_itself(name, _new_key(self._key))
+        elif b"Key Usage" not in _openssl("x509", "-in", self.path, "-noout", "-ext", "keyUsage"):
+            # Made by release 0.2.0. The name and the key stay, so a client's copy of the old file remains valid.
+            self._sign_itself(name, ["-key", self._key])
 
     def issue(self, name: str, names: str, days: int = DAYS) -> Certificate:
         """name: of its files. names: as openssl has them, "DNS:localhost,IP:127.0.0.1"."""
@@ -36,6 +38,12 @@ class Authority:
                  "-days", str(days), "-extfile", extensions, "-out", path)
         return Certificate(path, key, self.path)
 
+    def _sign_itself(self, name: str, key_options: list[str]) -> None:
+        """Python 3.13 and later refuse an authority without keyUsage."""
+        _openssl("req", "-x509", *key_options, "-out", self.path + ".new", "-days", str(DAYS), "-subj", f"/CN={name}",
+                 "-addext", "keyUsage=critical,keyCertSign,cRLSign")
+        os.replace(self.path + ".new", self.path)
+
     def _file(self, name: str) -> str:
         return os.path.join(self._folder, name)
 
@@ -44,5 +52,5 @@ def _new_key(path: str) -> list[str]:
     return ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", path]
 
 
-def _openssl(*arguments: str) -> None:
-    subprocess.run(["openssl", *arguments], check=True, capture_output=True, stdin=subprocess.DEVNULL)
+def _openssl(*arguments: str) -> bytes:
+    return subprocess.run(["openssl", *arguments], check=True, capture_output=True, stdin=subprocess.DEVNULL).stdout
