@@ -9,13 +9,6 @@
 
 #include "common/store/internal.h"
 
-#if HIREDIS_MAJOR >= 1 /* the same functions by new names */
-#define sdslen hi_sdslen
-#define sdsfree hi_sdsfree
-#define sdsempty hi_sdsempty
-#define sdsrange hi_sdsrange
-#endif
-
 #define RECORD_BYTES 16384 /* the most that a record of TLS has: so none is left half read, which no socket shows */
 
 /* Of hiredis, which declares it for its own files alone: hands the replies that are there to their callbacks. */
