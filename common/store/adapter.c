@@ -211,7 +211,11 @@ struct link *link_open(const struct store *s, const char *ip, const struct link_
     ac->ev.delRead = del_read;
     ac->ev.addWrite = add_write;
     ac->ev.delWrite = del_write;
+#if HIREDIS_MAJOR >= 1 /* on a lost connection it calls ev.cleanup before the outstanding replies, and this after */
+    ac->dataCleanup = cleanup;
+#else
     ac->ev.cleanup = cleanup;
+#endif
     redisAsyncSetConnectCallback(ac, on_connect); /* asks for the write that ends the connect */
     return l;
 }

@@ -348,6 +348,27 @@ static void store__a_lost_connection_alone_is_no_new_epoch(void **state)
     msg_free(m);
 }
 
+static void count_if_before_down(void *ctx, const struct store_reply *reply)
+{
+    struct bench *b = ctx;
+
+    b->seen.count += reply->answer == STORE_DOWN && b->downs == 0;
+}
+
+static void store__outstanding_calls_are_answered_before_the_loss_is_reported(void **state)
+{
+    struct bench *b = started(state);
+    struct msg   *m = new_msg(b);
+
+    server_kill(b);
+    server_start(b); /* the loop has not run since, so the store still uses the dead connection */
+    for (int i = 0; i < 3; i++)
+        store_create(b->store, m, "", count_if_before_down, b);
+    await(b, &b->downs, 1);
+    assert_int_equal(b->seen.count, 3);
+    msg_free(m);
+}
+
 static void store__a_server_without_the_scripts_learns_them(void **state)
 {
     struct bench *b = started(state);
@@ -656,6 +677,7 @@ int main(void)
         TEST(store__a_last_failure_is_said_again_as_the_last),
         TEST(store__forgets_transitions_only_when_the_server_outlives_them),
         TEST(store__a_lost_connection_alone_is_no_new_epoch),
+        TEST(store__outstanding_calls_are_answered_before_the_loss_is_reported),
         TEST(store__a_server_without_the_scripts_learns_them),
         TEST(store__a_full_server_takes_no_new_job_and_ends_old_ones),
         TEST(store__a_silent_server_is_given_up_after_three_seconds),
