@@ -28,12 +28,13 @@ static GLogWriterOutput ignore_fields(GLogLevelFlags level, const GLogField *fie
     return G_LOG_WRITER_HANDLED;
 }
 
-/* Files are read by one of these, and written by one of these. */
+/* Files are read by one of these, and written by one of these. Debian 13's libvips writes PNG with libspng. */
 static void block_others(void)
 {
     static const char *const used[] = {"VipsForeignLoadJpeg", "VipsForeignLoadPng",   "VipsForeignLoadWebp",
                                        "VipsForeignLoadTiff", "VipsForeignLoadNsgif", "VipsForeignSaveJpeg",
-                                       "VipsForeignSavePng",  "VipsForeignSaveWebp",  "VipsForeignSaveTiff"};
+                                       "VipsForeignSavePng",  "VipsForeignSaveWebp",  "VipsForeignSaveTiff",
+                                       "VipsForeignSaveSpng"};
 
     vips_block_untrusted_set(TRUE);
     vips_operation_block_set("VipsForeignLoad", TRUE);
