@@ -186,6 +186,14 @@ def test_a_profile_stays_with_its_pixels(image, format):
         assert numpy.abs(numpy.subtract(shown(out).getpixel((9, 9)), (90, 40, 200))).max() <= 4, ops
 
 
+def test_a_png_keeps_a_profile_that_is_longer_than_a_block_of_libvips(image):
+    padded = swapped() + numpy.random.default_rng(1).bytes(100_000)
+    profile = len(padded).to_bytes(4, "big") + padded[4:]
+    out = image(save(draw(), "PNG", icc_profile=profile, dpi=(204, 98)), "flip:h,flip:h")
+    assert out.info["icc_profile"] == profile and out.tobytes() == draw().tobytes()
+    assert [round(value) for value in out.info["dpi"]] == [204, 98]
+
+
 def test_gray_is_made_by_the_profile(image):
     blue = Image.new("RGB", (64, 64), (255, 0, 0))
     out = image(save(blue, "PNG", icc_profile=swapped()), "gray")

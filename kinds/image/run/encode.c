@@ -107,36 +107,44 @@ static enum err flatten(struct pipeline *p)
     return e;
 }
 
-/* A file on its way out, whose notes take the place of some of its first bytes. Those are all in the first block that
- * libvips writes: it has thousands of bytes, or is the only one. */
+/* A file on its way out, whose notes take the place of some of its first bytes. */
 struct stream {
-    struct outlet    *outlet;
-    const struct buf *notes;
-    bool              is_png, has_begun;
+    struct outlet           *outlet;
+    const struct buf        *notes;
+    const struct notes_view *view;
+    struct buf               held; /* the first bytes from libvips, until the head is complete */
+    bool                     is_png, has_begun;
 };
 
-static enum err begin(struct stream *s, const unsigned char *bytes, size_t len, size_t *skip)
+/* The head of a JPEG is all in the first block that libvips writes: it has thousands of bytes, or is the only one.
+ * That of a PNG includes the profile, and may take several. */
+static enum err begin(struct stream *s)
 {
-    size_t   keep = s->is_png ? PNG_HEAD : 0;
-    enum err e;
+    const unsigned char *bytes = (const unsigned char *)s->held.data;
+    struct buf           png_head = {0};
+    const struct buf    *head = s->is_png ? &png_head : s->notes;
+    size_t               skip = s->is_png ? png_rewrite_head(&png_head, bytes, s->held.len, s->notes, s->view)
+                                          : jpeg_skip_head(bytes, s->held.len);
+    enum err             e = ERR_OK;
 
-    *skip = s->is_png ? PNG_HEAD : jpeg_skip_head(bytes, len);
-    s->has_begun = true;
-    if (keep > len)
-        return fault_set(&s->outlet->task->why, ERR_INTERNAL, "libvips wrote a head of %zu bytes", len);
-    e = outlet_write(s->outlet, bytes, keep);
-    return e ? e : outlet_write(s->outlet, s->notes->data, s->notes->len);
+    s->has_begun = !s->is_png || skip > 0;
+    if (s->has_begun)
+        e = outlet_write(s->outlet, head->data, head->len);
+    if (s->has_begun && !e)
+        e = outlet_write(s->outlet, bytes + skip, s->held.len - skip);
+    buf_free(&png_head);
+    return e;
 }
 
 static gint64 on_write(VipsTargetCustom *target, const void *bytes, gint64 len, void *ctx)
 {
     struct stream *s = ctx;
-    size_t         skip = 0;
 
     (void)target;
-    if (!s->has_begun && begin(s, bytes, (size_t)len, &skip))
-        return -1;
-    return outlet_write(s->outlet, (const char *)bytes + skip, (size_t)len - skip) ? -1 : len;
+    if (s->has_begun)
+        return outlet_write(s->outlet, bytes, (size_t)len) ? -1 : len;
+    buf_append(&s->held, bytes, (size_t)len);
+    return begin(s) ? -1 : len;
 }
 
 /* JPEG and PNG go out while they are made. */
@@ -145,7 +153,7 @@ static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, c
 {
     VipsTarget   *target = VIPS_TARGET(vips_target_custom_new());
     struct buf    head = {0};
-    struct stream s = {.outlet = outlet, .notes = &head, .is_png = p->to == IMAGE_PNG};
+    struct stream s = {.outlet = outlet, .notes = &head, .view = view, .is_png = p->to == IMAGE_PNG};
     int           rc;
 
     g_signal_connect(target, "write", G_CALLBACK(on_write), &s);
@@ -157,6 +165,7 @@ static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, c
         rc = vips_jpegsave_target(p->image, target, "Q", quality, "strip", TRUE, NULL);
     }
     g_object_unref(target);
+    buf_free(&s.held);
     buf_free(&head);
     return rc;
 }

@@ -5,6 +5,7 @@
  * that a chunk may be copied into a file with other pixels. */
 #include "kinds/image/run/notes/png.h"
 
+#include <math.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 #define CHUNK_HEAD 8
 #define CHUNK_SUM 4
 #define SMALL 0x20 /* this bit tells a small letter */
+#define METRES_PER_INCH 0.0254
 
 #define XMP_HEAD "XML:com.adobe.xmp\0\0\0\0" /* its name, not compressed, in no language, without a translation */
 #define XMP_HEAD_LEN 22
@@ -134,4 +136,36 @@ void png_write_notes(struct buf *out, const struct notes *notes)
     buf_append(out, notes->own.data, notes->own.len);
     add_chunk(out, "eXIf", "", 0, &notes->exif);
     add_chunk(out, "iTXt", XMP_HEAD, XMP_HEAD_LEN, &notes->xmp);
+}
+
+static void add_resolution(struct buf *out, const struct notes_view *view)
+{
+    struct buf bytes = {0};
+
+    put(&bytes, (size_t)fmin(rint(view->x_dpi / METRES_PER_INCH), INT32_MAX));
+    put(&bytes, (size_t)fmin(rint(view->y_dpi / METRES_PER_INCH), INT32_MAX));
+    buf_append(&bytes, "\1", 1); /* the unit: metres */
+    add_chunk(out, "pHYs", "", 0, &bytes);
+    buf_free(&bytes);
+}
+
+/* libvips 8.16 adds an eXIf of its own, which hides ours, and writes the horizontal resolution for both directions. */
+size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, const struct buf *notes,
+                        const struct notes_view *view)
+{
+    struct png_chunk c = {.end = SIGNATURE};
+
+    while (png_next(file, len, &c)) {
+        if (png_is(&c, "IDAT"))
+            return c.at;
+        if (png_is(&c, "IHDR")) {
+            buf_append(out, file, c.end);
+            buf_append(out, notes->data, notes->len);
+        } else if (png_is(&c, "pHYs")) {
+            add_resolution(out, view);
+        } else if (!png_is(&c, "eXIf")) {
+            buf_append(out, file + c.at, c.end - c.at);
+        }
+    }
+    return 0;
 }

@@ -5,8 +5,6 @@
 
 #include "kinds/image/run/notes/notes.h"
 
-#define PNG_HEAD 33 /* bytes of signature and IHDR, behind which notes may stand */
-
 struct png_chunk {
     size_t               at, end; /* with its length and its check sum */
     const unsigned char *bytes;   /* what it holds, borrowed */
@@ -26,5 +24,10 @@ void png_renew_own(struct buf *own, const struct notes_view *view);
 
 /* Appends chunks for the place behind IHDR. */
 void png_write_notes(struct buf *out, const struct notes *notes);
+
+/* Appends what goes before the pixels of a file that libvips writes: its chunks, those of png_write_notes, and the
+ * view's resolution. Returns the offset of the first IDAT chunk; 0, with `out` incomplete, if len ends too early. */
+size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, const struct buf *notes,
+                        const struct notes_view *view);
 
 #endif
