@@ -9,12 +9,14 @@
 
 import contextlib
 import subprocess
+import time
 
-from harness import free_port
+from harness import eventually, free_port
 
 from fleet import authority
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
+CLOCK_TICK = 0.01  # seconds by which time() of C may lag
 
 
 class Authority(authority.Authority):
@@ -24,7 +26,11 @@ class Authority(authority.Authority):
     def issue(self, name, names=LOOPBACK, days=30):
         """days below 0: it has expired."""
         self._issued += 1
-        return super().issue(f"{name}-{self._issued}", names, days)
+        certificate = super().issue(f"{name}-{self._issued}", names, max(days, 0))
+        if days < 0:  # OpenSSL 3.5 refuses an end before the start, so this one ends in the second of its issue
+            expired = int(time.time()) + 1
+            eventually(lambda: time.time() > expired + CLOCK_TICK)
+        return certificate
 
 
 def amqps(servers, certificate, wants_one=False):
