@@ -3,6 +3,7 @@
 import functools
 import os
 import pathlib
+import shutil
 import stat
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import network  # noqa: E402
+import plain  # noqa: E402
 from manifests import ROOT, rendered  # noqa: E402
 
 
@@ -61,3 +63,21 @@ def secrets_of(stand_ins, tmp_path_factory):
 @pytest.fixture(scope="session")
 def made_secrets(secrets_of):
     return secrets_of("millrace")
+
+
+@pytest.fixture(scope="session")
+def after_demo(tmp_path_factory):
+    """For a release of Debian: a fresh root in which ./run demo has installed, built and run, and the demo's output.
+    The packages are downloaded beforehand, since the root has no network."""
+    folder = tmp_path_factory.mktemp("debian")
+
+    @functools.lru_cache(None)
+    def make(release):
+        root = folder / release
+        assert not root.exists(), f"the demo has failed on {release} in an earlier test"
+        wanted = (*plain.listed("build", "servers", "demo"), *plain.FOR_CPACK, *plain.FOR_PYTEST)
+        plain.make_with_checkout(release, root, download=wanted)
+        return root, plain.run(root, "./run demo")
+
+    yield make
+    shutil.rmtree(folder)

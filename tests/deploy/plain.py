@@ -8,8 +8,18 @@ from pathlib import Path
 
 import pytest
 
+import host
+from checkout import clone
+from harness import IS_SANITIZED, REPOSITORY
+
 RELEASES = ("bookworm", "trixie")  # what packages are made for
 OWN = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+BUILD_SECONDS = 3600  # the time limit of a test that makes a root and builds everything
+# The preset release without -g: the same code and the same warnings, in less time.
+NO_DEBUG_INFO = ("-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2", "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O2")
+# What tests install after the demo.
+FOR_CPACK = ("dpkg-dev", "file")
+FOR_PYTEST = ("python3-pytest", "python3-requests", "python3-numpy", "python3-pika", "python3-redis", "python3-psutil")
 
 
 def mirror():
@@ -22,29 +32,66 @@ def mirror():
     return []
 
 
-def make(release, folder, *packages, download=()):
-    """A Debian with systemd and these packages, in that folder; what is named by `download` can be installed there
-    without a network. The test is skipped where no mirror can be reached."""
-    fetch = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only " + " ".join(map(str, download))
-    done = subprocess.run(["mmdebstrap", "--quiet", "--variant=apt",
-                           "--include=" + ",".join(("systemd-sysv", "iproute2", *packages)),
-                           "--dpkgopt=force-unsafe-io", "--aptopt=Acquire::Retries \"3\"", "--skip=cleanup/apt",
-                           *([f"--customize-hook={fetch}"] if download else []), release, folder, *mirror()],
-                          capture_output=True, text=True, check=False)
-    if re.search("Could not (resolve|connect)|Temporary failure resolving", done.stderr):
+def listed(*sections):
+    """The packages that ./run installs for these sections of tools/packages.txt."""
+    lines = Path(REPOSITORY, "tools", "packages.txt").read_text(encoding="utf-8").splitlines()
+    return [package for section, _, package in (line.partition(": ") for line in lines) if section in sections]
+
+
+def bootstrap(release, folder, *options):
+    """Runs mmdebstrap. The test is skipped where no mirror can be reached."""
+    done = subprocess.run(["mmdebstrap", "--quiet", "--aptopt=Acquire::Retries \"3\"", *options, release, folder,
+                           *mirror()], capture_output=True, text=True, check=False)
+    if done.returncode and re.search("Could not (resolve|connect)|Temporary failure resolving", done.stderr):
         pytest.skip("no mirror of Debian can be reached")
     assert done.returncode == 0, f"{release}: {done.stdout[-2000:]}\n{done.stderr[-4000:]}"
 
 
+def make(release, folder, *packages, download=()):
+    """A minimal Debian with these packages, in that folder; what is named by `download` can be installed there
+    without a network."""
+    fetch = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only " + " ".join(map(str, download))
+    bootstrap(release, folder, "--variant=apt", "--include=" + ",".join(("iproute2", *packages)),
+              "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt", *([f"--customize-hook={fetch}"] if download else []))
+
+
+def make_with_checkout(release, folder, *packages, download=()):
+    """The same with a clone of this repository in /src. Packages that are installed later start no daemons."""
+    reason = "no sanitized build runs there" if IS_SANITIZED else host.why_not_here("mmdebstrap")
+    if reason:
+        pytest.skip(f"no root of Debian can be made: {reason}")
+    make(release, folder, *packages, download=download)
+    policy = folder / "usr/sbin/policy-rc.d"
+    policy.write_text("#!/bin/sh\nexit 101\n", encoding="ascii")
+    policy.chmod(0o755)
+    clone(folder / "src")
+
+
+# The folder is moved onto / first: after chroot alone, the kernel would refuse user namespaces to the workers.
 INSIDE = """\
-mount -t proc proc "$0/proc" && mount --bind /dev "$0/dev" && exec chroot "$0" "$@"
+set -e
+ip link set lo up
+mount --bind "$0" "$0"
+cd "$0"
+mount -t proc proc proc
+mount -t sysfs -o ro sysfs sys
+mount --bind /dev dev
+mount -t tmpfs tmpfs dev/shm
+mount --move . /
+exec chroot . sh -ec "cd /src; $1"
 """
 
 
-def run(root, *words):
-    """A command inside of such a folder, with /proc but without systemd; its processes end with it. What it printed."""
-    done = subprocess.run(["unshare", "--mount", "--pid", "--fork", "--kill-child=KILL", "sh", "-c", INSIDE, root,
-                           *map(str, words)], capture_output=True, text=True, check=False,
+def run(root, script):
+    """Runs a shell script in the checkout of such a folder, and returns its output. There is no systemd, the network
+    is a loopback of its own, and all processes end with the script."""
+    done = subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "sh", "-c", INSIDE,
+                           root, script], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"})
-    assert done.returncode == 0, f"{words}: {done.stdout[-4000:]}\n{done.stderr[-4000:]}"
+    assert done.returncode == 0, f"{script}: {done.returncode}\n{done.stdout[-12000:]}"
     return done.stdout
+
+
+def install(root, packages):
+    """Installs packages that were downloaded when the root was made."""
+    run(root, f"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends {' '.join(packages)}")

@@ -1,30 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Debian package: on a plain Debian with the distribution's servers it does the main job; a purge leaves data.
 
-On the release that this machine has; with --all on the other one as well, where it is built first.
+On the release that this machine has; in the part `systems` on the other one as well, where it is built first.
 """
 
 import base64
 import io
 import shutil
 import subprocess
-from pathlib import Path
 
 import numpy
 import pytest
 
 import host
 import plain
-from checkout import clone
-from harness import BUILD, IS_SANITIZED, LONG, REPOSITORY
+from harness import BUILD, IS_SANITIZED
 
 DAEMONS = ("millrace-api", "millrace-worker")
-OTHERS = [pytest.param(name, marks=pytest.mark.skipif(not LONG, reason="builds everything again; runs with --all"))
+OTHERS = [pytest.param(name, marks=[pytest.mark.part("systems"), pytest.mark.timeout(plain.BUILD_SECONDS)])
           for name in plain.RELEASES if name != plain.OWN]
 
 
 @pytest.fixture(scope="module", params=[plain.OWN, *OTHERS])
-def package(request, tmp_path_factory):
+def package(request, tmp_path_factory, after_demo):
     """The .deb of a release, and the release."""
     reason = "what is packed is no sanitized build" if IS_SANITIZED else host.why_not_here("mmdebstrap")
     if reason:
@@ -33,22 +31,12 @@ def package(request, tmp_path_factory):
     if request.param == plain.OWN:
         subprocess.run(["cpack", "-G", "DEB", "-B", folder], cwd=BUILD, check=True, capture_output=True)
     else:
-        build_on(request.param, folder)
+        root, _ = after_demo(request.param)
+        plain.install(root, plain.FOR_CPACK)
+        plain.run(root, "cd build/release; cpack -G DEB -B /packages")
+        shutil.copy(*(root / "packages").glob("*.deb"), folder)
     made, = folder.glob("millrace_*.deb")
     return made, request.param
-
-
-def build_on(release, folder):
-    root = folder / "root"
-    packages = Path(REPOSITORY, "tools", "packages.txt").read_text(encoding="utf-8").splitlines()
-    plain.make(release, root, "dpkg-dev", "file", *[line[7:] for line in packages if line.startswith("build: ")])
-    clone(root / "src")
-    plain.run(root, "cmake", "-S", "/src", "-B", "/build", "-G", "Ninja", "-DBUILD_TESTING=OFF")
-    plain.run(root, "cmake", "--build", "/build")
-    plain.run(root, "sh", "-c", "cd /build && cpack -G DEB -B /packages")
-    for made in (root / "packages").glob("*.deb"):
-        shutil.copy(made, folder)
-    shutil.rmtree(root)
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +44,7 @@ def machine(package, tmp_path_factory):
     """A host of that release, where nothing but apt has been. What it will install is downloaded already."""
     file, release = package
     folder = tmp_path_factory.mktemp("plain")
-    plain.make(release, folder / "root", download=(file, "rabbitmq-server", "redis-server"))
+    plain.make(release, folder / "root", "systemd-sysv", download=(file, "rabbitmq-server", "redis-server"))
     made = host.Host("plain", "192.0.2.1", str(folder), [str(file.parent)], str(folder / "root"))
     try:
         yield made

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Debian 13 with its own compiler, libraries, servers and Python, whichever release this machine has."""
+
+import shutil
+
+import pytest
+
+import plain
+
+RELEASE = "trixie"
+
+pytestmark = pytest.mark.timeout(plain.BUILD_SECONDS)
+
+
+def in_systems(test):
+    """These tests run in the process of test_package.py, which packs the same build."""
+    return pytest.mark.part("systems")(pytest.mark.xdist_group("test_package")(test))
+
+
+@pytest.mark.part("packages")
+def test_everything_compiles_without_warnings(tmp_path):
+    root = tmp_path / "root"
+    try:
+        plain.make_with_checkout(RELEASE, root, *plain.listed("build"))
+        plain.run(root, f"cmake --preset release {' '.join(plain.NO_DEBUG_INFO)}; cmake --build --preset release")
+    finally:
+        shutil.rmtree(root, ignore_errors=True)
+
+
+@in_systems
+def test_the_demo_installs_what_it_needs_and_passes(after_demo):
+    _, output = after_demo(RELEASE)
+    installed = [name for line in output.splitlines() if line.startswith("installing ") for name in line.split()]
+    assert {"gcc", "python3", "libhiredis-dev", "rabbitmq-server", "redis-server"} <= set(installed)
+    assert "All results are right." in output
+
+
+CLIENT = """\
+./run up --tls --detach --data /tmp/fleet
+export MILLRACE_URL=https://127.0.0.1:8080 MILLRACE_TLS_CA_FILE=/tmp/fleet/tls/authority.pem PYTHONPATH=clients/python
+python3 - <<END
+import sys
+from millrace import Executor
+with Executor() as fleet:
+    print("Python %d.%d computes" % sys.version_info[:2], fleet.submit(lambda x: x * x, 12).result())
+END
+./run down --data /tmp/fleet
+"""
+
+
+@in_systems
+def test_the_python_client_trusts_a_fleet_with_tls(after_demo):
+    root, _ = after_demo(RELEASE)
+    assert "Python 3.13 computes 144\n" in plain.run(root, CLIENT)
+
+
+@in_systems
+def test_the_units_and_the_store_client_pass(after_demo):
+    root, _ = after_demo(RELEASE)
+    plain.run(root, "ctest --test-dir build/release --output-on-failure --no-tests=error")
+
+
+@in_systems
+@pytest.mark.parametrize("name", ["tls", "image", "image_colours", "image_notes", "each_kind"])
+def test_what_depends_on_the_version_of_a_library_works(after_demo, name):
+    """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
+    root, _ = after_demo(RELEASE)
+    plain.install(root, plain.FOR_PYTEST)
+    plain.run(root, f"python3 -m pytest -q --tb=short tests/behave/test_{name}.py")
