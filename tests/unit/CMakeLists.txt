@@ -31,3 +31,10 @@ add_executable(reader-probe reader_probe.c)
 target_link_libraries(reader-probe PRIVATE kind_specs)
 add_executable(quantity-probe quantity_probe.c)
 target_link_libraries(quantity-probe PRIVATE place_core)
+
+# Helpers of tests/deploy/test_arm64.py, which compares the seccomp filters of two architectures.
+add_executable(walls-probe walls_probe.c)
+target_link_libraries(walls-probe PRIVATE kind_command)
+add_library(filter_export SHARED filter_export.c)
+target_link_libraries(filter_export PRIVATE PkgConfig::libseccomp)
+set_target_properties(filter_export PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

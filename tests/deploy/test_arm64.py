@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""arm64, from an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user.
+
+The libraries are only unpacked into a folder, and qemu is called by name, so dpkg and binfmt stay as they are.
+"""
+
+import json
+import os
+import platform
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy
+import pytest
+
+import plain
+from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
+from seccomp_filter import ALLOW, ARM64, KILL, X86_64, Filter, system_calls
+
+sys.path.insert(0, os.path.join(REPOSITORY, "tests", "behave"))
+
+pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(plain.BUILD_SECONDS)]
+
+TRIPLET = "aarch64-linux-gnu"
+QEMU = "qemu-aarch64"
+
+
+def output_of(*words, **options):
+    done = subprocess.run(list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          errors="replace", check=False, **options)
+    assert done.returncode == 0, f"{words}: {done.returncode}\n{done.stdout[-12000:]}"
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def sysroot(tmp_path_factory):
+    """The arm64 libraries of this machine's release of Debian."""
+    if platform.machine() != "x86_64" or IS_SANITIZED:
+        pytest.skip("the cross build is compared with the release build of an x86-64 machine")
+    for program in ("mmdebstrap", f"{TRIPLET}-g++", QEMU):
+        if not shutil.which(program):
+            pytest.skip(f"{program} is not installed")
+    root = tmp_path_factory.mktemp("arm64") / "root"
+    libraries = [name for name in plain.listed("build") if name.endswith("-dev")]
+    plain.bootstrap(plain.OWN, root, "--variant=extract", "--architectures=arm64", "--include=" + ",".join(libraries))
+    for link in [path for path in root.rglob("*") if path.is_symlink() and path.readlink().is_absolute()]:
+        target = f"{root}{link.readlink()}"
+        link.unlink()
+        link.symlink_to(target)
+    folder = root / "usr/lib" / TRIPLET
+    for library in folder.glob("openblas-pthread/lib*.so*"):  # update-alternatives has not run
+        (folder / library.name).symlink_to(library)
+    yield root
+    shutil.rmtree(root.parent)
+
+
+@pytest.fixture(scope="module")
+def build(sysroot):
+    """The preset release with tests and benchmarks; a warning is an error there."""
+    folder, libraries = sysroot.parent / "build", sysroot / "usr/lib" / TRIPLET
+    settings = {
+        "SYSTEM_NAME": "Linux", "SYSTEM_PROCESSOR": "aarch64", "SYSROOT": sysroot,
+        "C_COMPILER": f"{TRIPLET}-gcc", "CXX_COMPILER": f"{TRIPLET}-g++", "FIND_ROOT_PATH_MODE_PROGRAM": "NEVER",
+        "EXE_LINKER_FLAGS": f"-Wl,-rpath-link,{libraries}:{sysroot}/lib/{TRIPLET}",
+        "CROSSCOMPILING_EMULATOR": f"{QEMU};-L;{sysroot}"}
+    descriptions = f"{libraries}/pkgconfig:{libraries}/openblas-pthread/pkgconfig:{sysroot}/usr/share/pkgconfig"
+    output_of("cmake", "--preset", "release", "-B", folder, *plain.NO_DEBUG_INFO,
+              *(f"-DCMAKE_{name}={value}" for name, value in settings.items()), cwd=REPOSITORY,
+              env={**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot), "PKG_CONFIG_LIBDIR": descriptions})
+    assert "warning:" not in output_of("cmake", "--build", folder)  # -Werror does not cover the linker
+    return folder
+
+
+def test_unit_tests_and_fuzz_corpora_pass(build):
+    """Not run by ctest itself, whose time limits are for native programs."""
+    tests = json.loads(output_of("ctest", "--test-dir", build, "--show-only=json-v1"))["tests"]
+    commands = {test["name"]: test["command"] for test in tests if test["name"].startswith(("test_", "replay_"))}
+    assert {source.stem for source in Path(REPOSITORY, "tests/unit").glob("test_*.c")} < set(commands)
+    for command in commands.values():
+        output_of(*command, cwd=build)
+
+
+# ---- seccomp
+
+
+def without_seccomp(sysroot, build):
+    """The words before an arm64 program that writes its filter to standard error instead of loading it."""
+    return [QEMU, "-L", str(sysroot), "-E", f"LD_PRELOAD={build}/libfilter_export.so"]
+
+
+def exported_filter(architecture, *words):
+    return Filter(subprocess.run(words, capture_output=True, check=True).stderr, architecture)
+
+
+# Calls of x86-64 that a filter names and arm64 lacks, with the call that the C library makes there instead.
+REPLACED_BY = {"poll": "ppoll", "open": "openat", "chmod": "fchmodat", "chown": "fchownat", "lchown": "fchownat",
+               "utime": "utimensat", "utimes": "utimensat", "futimesat": "utimensat"}
+
+
+@pytest.mark.parametrize("probe", ["jail-probe nothing", "jail-probe nothing threads", "walls-probe",
+                                   "walls-probe network", "walls-probe landlock", "walls-probe landlock network"])
+def test_a_filter_treats_each_call_as_on_x86_64(sysroot, build, probe):
+    program, *arguments = probe.split()
+    native = exported_filter(X86_64, "env", f"LD_PRELOAD={BUILD}/libfilter_export.so", f"{BUILD}/{program}", *arguments)
+    cross = exported_filter(ARM64, *without_seccomp(sysroot, build), build / program, *arguments)
+    values = sorted(native.constants() | cross.constants())
+    expected, actual = native.actions(values), cross.actions(values)
+    default = [KILL if program == "jail-probe" else ALLOW] * len(values)
+    if program == "jail-probe":  # this rule holds the pid of the probe
+        assert ALLOW in actual.pop("tgkill")
+        del expected["tgkill"]
+    assert [name for name in actual if name not in expected] == [], "calls that only arm64 has need a decision"
+    assert [name for name in actual if actual[name] != expected[name]] == []
+    lacking = [name for name in expected if name not in actual and expected[name] != default]
+    assert [name for name in lacking if actual.get(REPLACED_BY.get(name), default) == default] == []
+
+
+@pytest.fixture
+def traced_executor(sysroot, build, tmp_path, monkeypatch):
+    """The arm64 millrace-exec with two threads; qemu writes its system calls to the file `trace`."""
+    import test_executor  # reads the native build when it is imported
+
+    # Through a pipe, since the executor forbids itself to write files.
+    command = shlex.join([*without_seccomp(sysroot, build), "-strace", f"{build}/millrace-exec"])
+    wrapper = tmp_path / "millrace-exec"
+    wrapper.write_text(f"#!/bin/bash\nexec {command} 2> >(exec cat >{tmp_path}/trace)\n", encoding="utf-8")
+    wrapper.chmod(0o755)
+    monkeypatch.setattr(test_executor, "EXECUTOR", str(wrapper))
+    monkeypatch.setattr(test_executor, "DEADLINE", plain.BUILD_SECONDS)
+    executor = test_executor.Executor(threads=2)
+    executor.lend_limits = lambda *_: None  # a limit of addresses would apply to qemu itself
+    yield executor
+    executor.close()
+
+
+def test_the_executor_computes_with_calls_that_its_filter_permits(sysroot, build, traced_executor, tmp_path):
+    from test_executor import HASH, chain
+
+    a, b = numpy.random.default_rng(7).standard_normal((2, 120, 120))
+    numpy.testing.assert_allclose(traced_executor.multiply(a, b), a @ b, rtol=1e-12, atol=1e-10)
+    body = bytes(range(256))
+    assert traced_executor.run(HASH, (1000,), body)[1] == chain(body, 1000)
+    traced_executor.socket.close()
+    assert traced_executor.wait() == 0
+
+    eventually(lambda: b"exit_group(" in (tmp_path / "trace").read_bytes(), what="the end of the trace")
+    _, _, jailed = (tmp_path / "trace").read_text(encoding="latin-1").partition(" write(2,")  # that of the filter
+    made = set(re.findall(r"\d (\w+)\(", jailed))
+    unnamed = set(map(int, re.findall(r"Unknown syscall (\d+)", jailed)))
+    made |= {name for name, number in system_calls(ARM64).items() if number in unnamed}
+    jail = exported_filter(ARM64, *without_seccomp(sysroot, build), build / "jail-probe", "nothing")
+    actions = jail.actions(jail.constants())
+    assert "recvmsg" in made
+    assert [name for name in made if set(actions[name]) == {KILL}] == []

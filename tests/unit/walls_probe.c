@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* walls_probe.c - enters the seccomp filter of a job's program, and exits. Arguments: [landlock] [network]. */
+#include <stdio.h>
+#include <string.h>
+
+#include "kinds/command/run/walls.h"
+
+int main(int argc, char **argv)
+{
+    struct walls walls = {.memory_max = UINT64_MAX, .file_max = UINT64_MAX, .keepers = {2}};
+    struct fault why;
+
+    for (int i = 1; i < argc; i++) {
+        walls.has_landlock |= strcmp(argv[i], "landlock") == 0;
+        walls.has_network |= strcmp(argv[i], "network") == 0;
+    }
+    if (walls_enter(&walls, &why)) {
+        fprintf(stderr, "%s\n", why.detail);
+        return 1;
+    }
+    return 0;
+}
