@@ -2,6 +2,7 @@
 /* prepare.c - see the header. */
 #include "kinds/image/run/prepare.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <stdlib.h>
 #include <time.h>
@@ -43,12 +44,21 @@ static void block_others(void)
         vips_operation_block_set(used[i], FALSE);
 }
 
+/* libvips 8.16 calls g_strerror when a write fails. The first call opens files, which the jail forbids. */
+static void load_charsets(void)
+{
+    const char *volatile text = g_strerror(EIO); /* declared const: an unused call would be dropped */
+
+    (void)text;
+}
+
 enum err image_prepare(struct fault *why)
 {
     mallopt(M_ARENA_MAX, 1);  /* a further one for a thread would look into /proc when it shrinks */
     setenv("LC_ALL", "C", 1); /* no translations, which are read late */
     setenv("TZ", "UTC0", 1);  /* no time zone, which is read late */
     tzset();
+    load_charsets();
     setenv("VIPSHOME", "/nowhere", 1); /* no plugins: formats that are not used here */
     g_log_set_default_handler(ignore, NULL);
     g_log_set_writer_func(ignore_fields, NULL, NULL);
