@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A pytest plugin that chooses the tests of a run, and says which of them share a process.
+"""A pytest plugin that chooses and orders the tests of a run, and says which of them share a process.
 
     @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
     @pytest.mark.long_form    it also runs in the part `long`, where harness.LONG is true
@@ -12,7 +12,11 @@ from pathlib import Path
 import pytest
 
 PARTS = ("product", "packages", "systems", "long")
-DEPLOY = Path(__file__).with_name("deploy")
+TESTS = Path(__file__).parent
+DEPLOY = TESTS / "deploy"
+# Files and folders with a test or a shared fixture that takes minutes. They start first, so that no process is still
+# busy with one of them when the others have ended.
+FIRST = ("chaos", "docs", "behave/test_page_views.py", "deploy/test_images.py", "deploy/test_package.py", "model", "faults")
 
 
 def pytest_addoption(parser):
@@ -33,13 +37,18 @@ def parts_of(item):
     return {part, "long"} if item.get_closest_marker("long_form") else {part}
 
 
+def rank(item):
+    places = (item.path, *item.path.parents)
+    return next((number for number, name in enumerate(FIRST) if TESTS / name in places), len(FIRST))
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     """Tests that share something made once per file stay in one process; all others go to whichever is free."""
     parts, pattern = set(config.getoption("part") or PARTS), config.getoption("only")
     chosen = {item: None for item in items if parts & parts_of(item) and pattern in item.nodeid}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
-    items[:] = chosen
+    items[:] = sorted(chosen, key=rank)
     for item in items:
         scopes = {fixture.scope for fixtures in item._fixtureinfo.name2fixturedefs.values() for fixture in fixtures}
         if "module" in scopes:
