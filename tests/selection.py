@@ -16,7 +16,8 @@ TESTS = Path(__file__).parent
 DEPLOY = TESTS / "deploy"
 # Files and folders with a test or a shared fixture that takes minutes. They start first, so that no process is still
 # busy with one of them when the others have ended.
-FIRST = ("chaos", "docs", "behave/test_page_views.py", "deploy/test_images.py", "deploy/test_package.py", "model", "faults")
+FIRST = ("deploy/test_debian13.py", "deploy/test_package.py", "deploy/test_arm64.py", "deploy/test_images.py",
+         "chaos", "docs", "behave/test_page_views.py", "model", "faults")
 
 
 def pytest_addoption(parser):
