@@ -9,6 +9,7 @@ from harness import Program, Running, eventually, free_port
 
 CONFIG = """\
 [{{rabbit, [{{consumer_timeout, 604800000}}, {{disk_free_limit, 67108864}},
+           {{dead_letter_worker_publisher_confirm_timeout, 5000}},
            {{cluster_nodes, {{[{nodes}], disc}}}}, {{cluster_partition_handling, pause_minority}}]}},
  {{ra, [{{wal_max_size_bytes, 67108864}}]}}].
 """

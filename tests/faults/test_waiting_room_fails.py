@@ -51,6 +51,22 @@ def test_they_start_in_time_though_everything_was_lost_but_the_broker(servers, f
     assert in_room(servers) == 1
 
 
+def test_a_message_that_expired_without_a_route_is_tried_again(servers, fleet):
+    """As happens now and then while the broker boots. With RabbitMQ's default of three minutes, the wait runs out."""
+    gateway = fleet.start_gateway()
+    gateway.stop()
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        channel.queue_delete("millrace.due")
+        channel.confirm_delivery()
+        channel.basic_publish("", "millrace.due.1", b"late")
+        eventually(lambda: channel.queue_declare("millrace.due.1", passive=True).method.message_count == 0,
+                   what="the message has expired")
+        channel.queue_declare("millrace.due", durable=True, arguments={"x-queue-type": "quorum"})
+        eventually(lambda: channel.basic_get("millrace.due", auto_ack=True)[2] == b"late", deadline=20,
+                   what="the message is in its queue")
+
+
 def test_a_job_comes_after_another_though_redis_has_lost_both(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker()

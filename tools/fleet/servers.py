@@ -26,8 +26,12 @@ FIRST = []  # folders whose programs are taken before the system's; tests/harnes
 # consumer_timeout: a week, above the longest job there can be; it closes the
 # channel of a consumer that has not acked for so long. wal_max_size_bytes: the
 # default of 512 MiB is for servers with disks of their own.
+# dead_letter_worker_publisher_confirm_timeout: a delayed message that expires
+# while the broker boots may find no exchange yet, and is tried again after this
+# time, by default three minutes.
 RABBITMQ_CONFIG = """\
 [{{rabbit, [{{consumer_timeout, 604800000}},
+           {{dead_letter_worker_publisher_confirm_timeout, 5000}},
            {{default_user, <<"{user}">>}}, {{default_pass, <<"{password}">>}},
            {{disk_free_limit, 67108864}},
            {{vm_memory_high_watermark, 0.4}}]}},
