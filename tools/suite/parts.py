@@ -26,8 +26,9 @@ def on_newest_servers(places: tuple[str, ...]) -> list[Run]:
 EACH_KIND = behave("each_kind")
 BROKER_AND_STORE = EACH_KIND + behave(
     "queue_type", "broker_module", "dead", "protocol", "servers", "after", "bundles", "lanes", "waiting_room",
-    "store_acts", "store_audit", "store_blobs", "store_bundles", "store_groups", "store_lanes", "store_list",
-    "store_schedules", "store_scripts", "store_sets", "store_states")
+    "fetched", "store_acts", "store_audit", "store_blobs", "store_bundles", "store_fetched", "store_groups",
+    "store_lanes", "store_list", "store_schedules", "store_scripts", "store_sets", "store_states",
+) + ("faults/test_waiting_room_fails.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
