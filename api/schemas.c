@@ -119,7 +119,7 @@ const struct schema gateway_schemas[] = {
     {"ResultInfo", "What the result is.",
      FIELDS({"size", "integer", "Bytes."}, {"content_type", "text", "As it is stored."},
             {"fetched?", "time", "When its client marked it as fetched."},
-            {"removed?", "time", "When it was deleted, or went as a fetched one."})},
+            {"removed?", "time", "When it was deleted, or dropped after it was marked as fetched."})},
     {"Verified", "The check that a product has passed.",
      FIELDS({"method", "text", ""}, {"probes", "integer", ""}, {"bound", "number", "Of the error."},
             {"unchecked?", "integer", "Rows that could not be checked."},

@@ -151,7 +151,7 @@ def test_a_large_result_is_passed_on_as_it_lies(fleet):
     assert Image.open(io.BytesIO(fleet.result(again).content)).tobytes() == Image.open(picture).tobytes()
     assert fleet.call("DELETE", f"/jobs/{turned}/result").status_code == 204
     late = fleet.wait_end(fleet.submit("image", ops="rotate:270", result_of=turned))
-    assert late["error"]["code"] == "after-failed" and "no result" in late["error"]["detail"]
+    assert late["error"]["code"] == "after-failed" and "no result any more: it was deleted" in late["error"]["detail"]
 
 
 def test_results_of_any_number_and_size_are_joined(fleet):

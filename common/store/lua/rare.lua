@@ -241,8 +241,12 @@ rare = function()
     -- The result of a job as the input of another: bytes, and blob or text. nil and why: there is none.
     function t.result_of(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out')
-        if r[1] ~= 'completed' or r[2] or r[3] then
-            return nil, r[3] and 'has its result in tiles' or 'has no result'
+        if r[3] then
+            return nil, 'has its result in tiles'
+        elseif r[2] then
+            return nil, 'has no result any more: it was deleted, or marked as fetched and then dropped'
+        elseif r[1] ~= 'completed' then
+            return nil, 'has no result'
         end
         return {bytes = r[5], blob = r[4], text = not r[4] and (r[6] or call('GET', 'out:' .. id) or '')}
     end
