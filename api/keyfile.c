@@ -207,15 +207,16 @@ static void read_label(struct key *key, const char **rest)
     free(word);
 }
 
-/* True if text has ":ROLE" or "OPTION=", as a comment does when rights were appended to its line. */
-static bool has_rights(const char *text)
+/* True if comment has a restriction, ":ROLE" or "OPTION=", as it does when rights were appended to its line. */
+static bool has_rights(const char *comment)
 {
-    for (const char *at = text; *at; at++) {
+    for (const char *at = comment; *at; at++) {
         for (int role = 0; *at == ':' && role < ROLE_COUNT; role++)
-            if (!strncmp(at + 1, roles[role], strlen(roles[role])))
+            if (role != ROLE_ADMIN && !strncmp(at + 1, roles[role], strlen(roles[role])) &&
+                strchr(BLANKS ":", at[1 + strlen(roles[role])]))
                 return true;
-        for (size_t i = 0; i < OPTION_COUNT; i++)
-            if (!strncmp(at, options[i].name, strlen(options[i].name)) && at[strlen(options[i].name)] == '=')
+        for (size_t i = 0; strchr(BLANKS ":#", *at) && i < OPTION_COUNT; i++)
+            if (!strncmp(at + 1, options[i].name, strlen(options[i].name)) && at[1 + strlen(options[i].name)] == '=')
                 return true;
     }
     return false;

@@ -64,7 +64,8 @@ static void keys__have_todays_rights_without_a_role(void **state)
                  {"ann:" HASH "  ann.key", "ann"},
                  {HASH "  ann", ""},
                  {HASH "  admin", ""},
-                 {"ann:" HASH "  - # note: her laptop", "ann"}};
+                 {"ann:" HASH "  - # note: her laptop", "ann"},
+                 {"ann:" HASH " # ops:admin, see:readme, migrate=no", "ann"}};
     struct fault why;
     struct key  *keys;
     int          count;
