@@ -34,7 +34,8 @@ cd "$1/root"
 rm -rf var/lib/rabbitmq/mnesia var/lib/redis/* var/lib/millrace etc/millrace
 echo "127.0.0.1 localhost $2" >etc/hosts
 shift 3
-exec systemd-nspawn --quiet --directory=. --boot --register=no --keep-unit --private-network --resolv-conf=off "$@"
+exec systemd-nspawn --quiet --directory=. --boot --register=no --keep-unit --private-network --resolv-conf=off \\
+    --timezone=off "$@"
 """
 
 
