@@ -25,8 +25,8 @@ local function may(...)
     return is_known and is_allowed
 end
 
--- From 8.6.2 on, Redis raises an error unless the number of arguments fits the command. Three come first: older
--- versions do not check the number, and may crash on fewer arguments than the command has keys.
+-- Redis 8.6.2 and Debian 13's 8.0 raise an error unless the number of arguments fits the command. Three come first:
+-- older versions do not check the number, and may read past the end of too few arguments.
 local function may_use(command)
     local arguments = {'job:', 'job:', 'job:', 'job:'}
     for _, count in ipairs({3, 2, 1, 4, 0}) do
