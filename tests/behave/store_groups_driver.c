@@ -264,8 +264,8 @@ static void groups__an_emptied_server_learns_from_messages_and_blobs(void **stat
     cli(b, "FLUSHALL");
     bench_open(b);
     await(b, &b->ups, 2);
-    assert_int_equal(finish_member(&g, 1), STORE_OK); /* before the parent is known again */
-    assert_int_equal(state_of(b, g.parent), JOB_STATE_COUNT);
+    assert_int_equal(finish_member(&g, 1), STORE_OK); /* before the parent's own message is back */
+    assert_int_equal(state_of(b, g.parent), JOB_IN_PROGRESS);
     visit(&g);
     assert_int_equal(split(&g, sealed, 1), STORE_RETRYING);
     assert_int_equal(state_of(b, g.parent), JOB_IN_PROGRESS);
