@@ -26,7 +26,7 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-from harness import Fleet, Servers  # noqa: E402
+from harness import Fleet, Gateway, Servers, Worker  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
 
@@ -122,10 +122,10 @@ def renewed_fleet(standing_fleet):
     """What a test starts in it ends with the test."""
     standing = standing_fleet.gateways + standing_fleet.workers
     yield standing_fleet.renew()
-    for group in standing_fleet.workers, standing_fleet.gateways:
+    for group, stop in (standing_fleet.workers, Worker.stop_without_grace), (standing_fleet.gateways, Gateway.stop):
         for running in group:
             if running not in standing:
-                running.stop()
+                stop(running)
         group[:] = [running for running in group if running in standing]
 
 

@@ -385,6 +385,15 @@ class Worker(Running):
         assert self.is_alive(), f"{self.program.name} ended: {self.process.status()}"
         return self.is_ready()
 
+    def stop_without_grace(self, seconds=5.0):
+        """A second SIGTERM makes it hand its jobs back. Signals that arrive together count once, so it is repeated."""
+        end = time.monotonic() + seconds * patience()
+        while self.is_alive() and time.monotonic() < end:
+            self.sigcont()
+            self.sigterm()
+            self.process.wait(1)
+        self.process.kill()
+
     def executors(self):
         """The pids of its executor children."""
         with open(f"/proc/{self.pid}/task/{self.pid}/children", encoding="ascii") as file:
@@ -446,8 +455,10 @@ class Fleet:
             if running.is_alive():
                 running.sigcont()
                 running.sigterm()
-        for running in everyone:
-            running.stop(5)
+        for worker in self.workers:
+            worker.stop_without_grace()
+        for gateway in self.gateways:
+            gateway.stop(5)
 
     def events(self, *names, **fields):
         """Of all its programs, in the order of their times."""

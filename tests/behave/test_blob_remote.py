@@ -183,7 +183,8 @@ class Driver:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             env={**os.environ, "http_proxy": "http://127.0.0.1:1"})  # a gateway is not asked for through a proxy
         self._lines = queue.Queue()
-        threading.Thread(target=self._read, daemon=True).start()
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
 
     def _read(self):
         for line in self._process.stdout:
@@ -213,6 +214,7 @@ class Driver:
     def close(self):
         self._process.stdin.close()
         assert self._process.wait(20) == 0
+        self._reader.join()
         self._process.stdout.close()
 
 

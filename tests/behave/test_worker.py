@@ -8,8 +8,8 @@ import signal
 import pika
 import pytest
 from worker_bench import Bench, new_id
-from harness import BUILD, eventually, patience
-from timing import start_holding_worker
+from harness import BUILD, eventually
+from timing import release, start_holding_worker
 
 SHORT_LEASE = 3
 
@@ -119,12 +119,13 @@ def test_an_attempt_that_was_taken_over_is_stopped_and_its_message_settled(bench
 
 
 def test_a_job_that_comes_back_to_the_worker_that_runs_it_is_rebound(private_bench):
-    worker = private_bench.fleet.start_worker(MILLRACE_SLOTS=2)
-    job = private_bench.put("spin", seconds=8 + 4 * patience())  # longer than a broker takes to start
+    worker = start_holding_worker(private_bench.fleet, MILLRACE_SLOTS=2)
+    job = private_bench.put("spin", seconds=0)
     private_bench.wait(job, "in-progress")
     private_bench.servers.rabbitmq.restart()
     eventually(lambda: worker.events("job-rebound"), deadline=30)
     eventually(lambda: private_bench.field(job, "away") == "0")
+    release(worker)
     private_bench.wait(job, "completed", deadline=40)
     assert private_bench.field(job, "attempt") == "1" and private_bench.field(job, "losses") in (None, "0")
     private_bench.assert_all_acked("spin")

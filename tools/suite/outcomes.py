@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Literal
 from xml.etree import ElementTree
 
+NAME_MAX = 200  # the name of a test includes its parameters, which may be a megabyte of input
 TAP_LINE = re.compile(r"^(not ok|ok) \d+ (?:- |# (SKIP) )(.*)$", re.MULTILINE)
 
 
@@ -64,7 +65,7 @@ def of_pytest(junit: Path) -> Iterator[Outcome]:
     for case in _test_cases(junit):
         cpu = case.find("properties/property[@name='cpu_seconds']")
         outcome = Outcome(case.get("classname", "").removeprefix("tests."),
-                          case.get("name", "").rsplit("@", 1)[0],  # xdist appends @ and the group
+                          case.get("name", "").rsplit("@", 1)[0][:NAME_MAX],  # xdist appends @ and the group
                           "passed", seconds=float(case.get("time", 0)),
                           cpu_seconds=0.0 if cpu is None else float(cpu.get("value", 0)))
         skipped = case.find("skipped")
