@@ -115,22 +115,23 @@ def run(command: Command) -> list[str]:
 
 def digest(words: list[str], content: bytes) -> str:
     """Changes with whatever the findings depend on, but not with the place of the checkout."""
-    everything = repr(words).encode() + program_digest(words[0]) + content
+    everything = repr(words).encode() + file_digest(Path(shutil.which(words[0]) or words[0])) + content
     return hashlib.sha256(everything.replace(bytes(ROOT), b"")).hexdigest()
 
 
 @cache
-def program_digest(name: str) -> bytes:
-    return hashlib.sha256(Path(shutil.which(name) or name).read_bytes()).digest()
+def file_digest(path: Path) -> bytes:
+    return hashlib.sha256(path.read_bytes()).digest()
 
 
 @cache
 def source_content(source: Path) -> bytes:
-    """The hash of a C source with all that it includes. Comments count, since one may silence a finding, and so do
-    macros that are not used."""
-    words = [*compiler(source), "-E", "-C", "-dD", "-fno-working-directory", str(source)]
-    preprocessed = subprocess.run(words, capture_output=True, check=False).stdout.replace(bytes(ROOT), b"")
-    return hashlib.sha256((ROOT / ".clang-tidy").read_bytes() + source.read_bytes() + preprocessed).digest()
+    """The hash of a C source, its compiler's flags and every file that it includes, comments and all."""
+    words = [*compiler(source), "-M", "-MT", "", str(source)]
+    rule = subprocess.run(words, capture_output=True, text=True, check=False).stdout.replace("\\\n", " ")
+    names = [ROOT / ".clang-tidy", source, *map(Path, shlex.split(rule)[1:])]
+    content = repr((words, names)).encode().replace(bytes(ROOT), b"") + b"".join(map(file_digest, names))
+    return hashlib.sha256(content).digest()
 
 
 def page_content() -> bytes:

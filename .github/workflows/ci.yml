@@ -61,7 +61,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none # on PATH is enough: the tests take the newest servers, kubectl and Terraform from conda-forge
-      - run: ./run test --part ${{ matrix.part }}
+      - run: ./run test --strict --part ${{ matrix.part }}
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         if: always()
         with:

@@ -20,7 +20,7 @@ SCRIPTS = [ROOT / "deploy" / "first-job", *sorted((ROOT / "deploy" / "ci").iterd
 SCHEMAS = pathlib.Path(os.environ.get("MILLRACE_SCHEMAS", ROOT.parent / "shared" / "schemas"))
 ACTIONLINT = "actionlint@2.0.6"
 NEWER_THAN_IT = re.compile(r'^(label "ubuntu-24\.04" is unknown|undefined variable "vars")')
-CALLS = re.compile(r"^(\.ci/run|\./run (test --part \$\{\{ matrix\.part \}\}|demo)|deploy/ci/[a-z-]+( \S+)*"
+CALLS = re.compile(r"^(\.ci/run|\./run (test --strict --part \$\{\{ matrix\.part \}\}|demo)|deploy/ci/[a-z-]+( \S+)*"
                    r"|kind create cluster --wait 180s --image kindest/node:v1\.\d+\.\d+@sha256:[0-9a-f]{64}"
                    r"|apt-get update && apt-get install -y git)$")  # git: the checkout needs it for the history
 

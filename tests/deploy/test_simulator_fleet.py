@@ -95,7 +95,7 @@ def measures(curve):
     return max(workers for _, workers in curve), seconds, there[0], there[-1]
 
 
-@pytest.mark.part("long")
+@pytest.mark.part("long")  # compares wall clocks, so it may fail on a busy machine
 def test_the_workers_of_a_burst_are_those_of_the_simulation(elastic, tmp_path):
     began, real = burst(elastic.url, tmp_path / "report")
     jobs = [(created - began, seconds) for created, seconds in ended_jobs(elastic.url)]

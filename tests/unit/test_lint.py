@@ -106,6 +106,9 @@ def test_the_cache__serves_another_checkout_until_an_included_file_differs(tmp_p
     before, program = entries(), checkout(second)
     assert lint(second / "good.c", program=program) == (0, "no findings\n")
     assert entries() == before != {}
+    (second / "good.h").write_text(f"{GOOD['good.h']}#if 0\n#endif\n")  # the same after preprocessing
+    assert lint(second / "good.c", program=program) == (0, "no findings\n")
+    assert len(entries()) == 2 * len(before)
     (second / "good.h").write_text(LICENCE)
     status, output = lint(second / "good.c", program=program)
     assert status == 1 and "good.c:5:" in output and "-Wmissing-prototypes" in output

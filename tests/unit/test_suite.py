@@ -73,8 +73,9 @@ def test_ctest__a_program_that_dies_or_did_not_run_is_a_failure(tmp_path):
     assert found[1].reason == "no disk"
 
 
-def test_a_run_without_tests_fails():
+def test_a_run_in_which_nothing_passed_fails():
     assert not report.total([])
+    assert not report.total([outcomes.Outcome("file", "test", "skipped")])
 
 
 def test_every_mark_is_run_whole_by_a_part_and_every_place_exists():

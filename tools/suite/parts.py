@@ -32,7 +32,8 @@ BROKER_AND_STORE = EACH_KIND + behave(
 CLOUD_TOOLS = ("kubectl", "terraform")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
-BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"))]
+BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"),
+                  programs=CLOUD_TOOLS)]
 PARTS = {
     "product": [Run(has_c_tests=True)],
     "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=CLOUD_TOOLS),

@@ -31,11 +31,11 @@ def times(part: str, outcomes: list[Outcome], seconds: float, folder: Path) -> N
 
 
 def total(outcomes: list[Outcome]) -> bool:
-    """Names the skipped and the failed tests, and prints the sum. True if there were tests and none failed."""
+    """Names the skipped and the failed tests, and prints the sum. True if some passed and none failed."""
     for verdict, label in (("skipped", "skipped"), ("failed", "FAILED ")):
         for outcome in outcomes:
             if outcome.verdict == verdict:
                 print(f"{label}  {outcome.name}" + (f": {outcome.reason}" if outcome.reason else ""))
     counts = Counter(outcome.verdict for outcome in outcomes)
     print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
-    return bool(outcomes) and not counts["failed"]
+    return counts["passed"] > 0 and not counts["failed"]

@@ -74,7 +74,7 @@ def _ctest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Out
     listing = subprocess.run([*ctest, "--show-only"], capture_output=True, text=True, check=True).stdout
     programs = [name for name in re.findall(r"^ +Test +#\d+: (\S+)", listing, re.MULTILINE) if _matches(name, pattern)]
     if not programs:
-        return []
+        return [] if pattern else [Outcome("ctest", "", "failed", "the build has no tests")]
     command = [*ctest, "--output-on-failure", "--output-junit", str(junit), "--parallel", str(CPUS),
                "--test-output-size-passed", OUTPUT_BYTES, "--test-output-size-failed", OUTPUT_BYTES,
                "--tests-regex", "^(" + "|".join(map(re.escape, programs)) + ")$"]
@@ -97,6 +97,7 @@ def _pytest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Ou
                *(str(TESTS / place) for place in run.places)]
     status = subprocess.run(command, cwd=REPOSITORY, env=env, check=False).returncode
     found = list(outcomes.of_pytest(junit))
-    if status not in (0, NO_TEST_MATCHED) and not any(outcome.verdict == "failed" for outcome in found):
+    is_fine = status == 0 or (status == NO_TEST_MATCHED and pattern)
+    if not is_fine and not any(outcome.verdict == "failed" for outcome in found):
         found.append(Outcome("pytest", "", "failed", f"exit status {status}"))
     return found

@@ -164,6 +164,10 @@ static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, c
         jpeg_write_notes(&head, notes, view, true);
         rc = vips_jpegsave_target(p->image, target, "Q", quality, "strip", TRUE, NULL);
     }
+    if (!rc && !s.has_begun) {
+        vips_error("millrace", "the encoder wrote no pixels");
+        rc = -1;
+    }
     g_object_unref(target);
     buf_free(&s.held);
     buf_free(&head);
