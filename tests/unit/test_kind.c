@@ -432,7 +432,7 @@ static void args__texts_are_refused_beyond_their_bounds(void **state)
     memset(most, 'x', sizeof(most) - 1);
     most[sizeof(most) - 1] = '\0';
     args_init(&args);
-    for (const char *name = "a\0b\0c\0d\0e\0f"; *name; name += 2)
+    for (const char *name = "a\0b\0c\0d\0e\0f\0"; *name; name += 2)
         assert_int_equal(args_set(&texts, &args, name, most, &why), ERR_OK);
     assert_int_equal(args_set(&texts, &args, "g", most, &why), ERR_PARAM);
     assert_non_null(strstr(why.detail, "at most 4096 bytes in all"));
