@@ -46,14 +46,14 @@ def test_a_bundle_has_its_turn_between_long_jobs(fleet):
     long = [fleet.submit("spin", seconds=0.2) for _ in range(150)]
     fleet.start_worker(MILLRACE_SLOTS=1)
 
-    def passed_by():
-        """How many long ones begin while a small one waits, once those travel in bundles."""
+    def bundled_job():
+        """The record of a small job that has ended, if it travelled in a bundle."""
         small = fleet.wait_end(fleet.submit_hash(b"x"), 60)
-        if "bundle" not in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0]:
-            return None
-        return [sum(small["created"] < fleet.job(job).get("started", "") < small["finished"] for job in long)]
-    assert max(eventually(passed_by, deadline=60)[0] for _ in range(5)) < 8
+        return "bundle" in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0] and small
+    smalls = [eventually(bundled_job, deadline=60) for _ in range(5)]
     assert fleet.job(long[-1])["state"] == "pending"
+    starts = [fleet.job(job).get("started", "") for job in long]  # only now: reading them takes long on a slow machine
+    assert max(sum(small["created"] < start < small["finished"] for start in starts) for small in smalls) < 8
 
 
 def test_no_slot_idles_behind_a_message_that_another_has_taken(fleet):

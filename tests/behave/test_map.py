@@ -19,7 +19,7 @@ import xml.dom.minidom
 import pytest
 from PIL import Image
 
-from harness import BUILD, REPOSITORY, eventually
+from harness import BUILD, REPOSITORY, eventually, patience
 
 SLOW = 400000  # iterations: some tens of ms of work a file
 
@@ -68,7 +68,7 @@ class Map:
 
     def end(self, seconds=90):
         try:
-            self.out, self.err = self._process.communicate(timeout=seconds)
+            self.out, self.err = self._process.communicate(timeout=seconds * patience())
         except subprocess.TimeoutExpired:
             self._process.kill()
             self.out, self.err = self._process.communicate()
