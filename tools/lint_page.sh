@@ -13,5 +13,5 @@ npm ci --ignore-scripts --no-audit --no-fund --loglevel=error >/dev/null
 status=0
 npx --no-install tsc --project . || status=1
 npx --no-install eslint --max-warnings 0 page || status=1
-npx --no-install prettier --check 'page/*.js' || status=1
+npx --no-install prettier --no-color --check 'page/*.js' || status=1
 exit "$status"
