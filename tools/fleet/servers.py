@@ -74,6 +74,8 @@ class RabbitMQ:
         return {
             **clean_environment(),
             "HOME": home,  # where the cookie is
+            # Idle Erlang threads spin, except in the node itself. With all CPUs busy, rabbitmqctl would need a minute.
+            "ERL_AFLAGS": "+sbwt none +sbwtdcpu none +sbwtdio none",
             "ERL_CRASH_DUMP": os.path.join(home, "erl_crash.dump"),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(ports["epmd"]),
