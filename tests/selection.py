@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A pytest plugin that chooses and orders the tests of a run, and says which of them share a process.
+"""A pytest plugin that names, chooses and orders the tests of a run, and says which of them share a process.
 
     @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
     @pytest.mark.long_form    it also runs in the part `long`, where harness.LONG is true
@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 PARTS = ("product", "packages", "systems", "long")
+LONGEST_ID = 200
 TESTS = Path(__file__).parent
 DEPLOY = TESTS / "deploy"
 # Files and folders with a test or a shared fixture that takes minutes. They start first, so that no process is still
@@ -28,6 +29,12 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     config.addinivalue_line("markers", "part(name): the part of the suite that the test belongs to")
     config.addinivalue_line("markers", "long_form: the test also runs in the part long")
+
+
+def pytest_make_parametrize_id(val):
+    """pytest would put all of a long input into the test's name, and so into every report."""
+    is_long = isinstance(val, (str, bytes)) and len(val) > LONGEST_ID
+    return f"{ascii(val[:LONGEST_ID // 4])}..{len(val)}" if is_long else None
 
 
 def parts_of(item):
