@@ -20,7 +20,7 @@ from report import Report, note  # noqa: E402
 
 BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
            "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
-           "why", "fair", "reactions", "peers")
+           "why", "fair", "reactions", "simulation", "peers")
 
 
 class Options:
