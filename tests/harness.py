@@ -60,6 +60,11 @@ def patience():
     return max(1.0, 2 * os.getloadavg()[0] / len(os.sched_getaffinity(0)))
 
 
+def seconds_to_start():
+    """A time limit for a job whose program must have started before the limit ends it."""
+    return round(4 * patience())
+
+
 def eventually(condition, deadline=10.0, every=0.02, what=None):
     """Returns the first true answer of condition(), asked again until deadline seconds of a quiet machine are over.
     An exception that is not an AssertionError or a requests error goes through. A long wait asks less often, since

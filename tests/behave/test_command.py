@@ -13,7 +13,7 @@ import tarfile
 import pytest
 from PIL import Image
 
-from harness import REPOSITORY, events_of, eventually, refused
+from harness import REPOSITORY, events_of, eventually, refused, seconds_to_start
 
 EXAMPLE = os.path.join(REPOSITORY, "examples", "process")
 PYTHON = "/usr/bin/python3"
@@ -275,11 +275,11 @@ def test_what_stays_behind_is_killed_when_the_program_ends(fleet, tmp_path):
 
 
 COMMANDS["limited"] = family("{place}", "print('it hangs', file=sys.stderr, flush=True)\n" + ENDURES, parameters=PLACE,
-                             timeout_s=2)
+                             timeout_s=15)
 
 
 def test_its_time_limit_ends_the_whole_tree(fleet, tmp_path):
-    failed(fleet, "limited", "timeout", "2 s", "it hangs", place=tmp_path, attempts=1)
+    failed(fleet, "limited", "timeout", "15 s", "it hangs", place=tmp_path, attempts=1)
     expect_nothing_left(fleet, pids_of(tmp_path))
 
 
@@ -287,7 +287,7 @@ COMMANDS["family"] = family("{place}", parameters=PLACE)
 
 
 def test_the_jobs_time_limit_ends_the_whole_tree(fleet, tmp_path):
-    job = fleet.submit("command", b"x", command="family", place=tmp_path, timeout=2, attempts=1)
+    job = fleet.submit("command", b"x", command="family", place=tmp_path, timeout=seconds_to_start(), attempts=1)
     pids = pids_of(tmp_path)
     assert len(fleet.runs()) == 1 and all(is_alive(pid) for pid in pids)
     assert fleet.wait_end(job)["error"]["code"] == "timeout"

@@ -10,7 +10,7 @@ import time
 
 import pytest
 from cli import PROGRAM, Client
-from harness import TERMINAL, eventually, refused
+from harness import TERMINAL, eventually, refused, seconds_to_start
 from output_jobs import JSON, is_kept, make_list, output, pieces, submit
 
 OUTPUT_MAX = 262144
@@ -107,7 +107,8 @@ def test_attempts_are_told_apart(fleet):
 
 
 def test_a_cancel_and_a_time_limit_leave_it(fleet):
-    jobs = [submit(fleet, "forever"), fleet.submit("command", command="forever", timeout=1, attempts=1)]
+    jobs = [submit(fleet, "forever"),
+            fleet.submit("command", command="forever", timeout=seconds_to_start(), attempts=1)]
     for job in jobs:
         eventually(lambda job=job: output(fleet, job) == b"here\n")
     fleet.call("DELETE", f"/jobs/{jobs[0]}")

@@ -7,7 +7,7 @@ import pathlib
 
 import pytest
 
-from harness import eventually
+from harness import eventually, seconds_to_start
 
 # It is continued until it has counted to the number that it was given; each run counts by one.
 COUNT = """
@@ -180,7 +180,7 @@ def test_a_state_that_cannot_be_unpacked_for_lack_of_room_is_not_lost(fleet, sma
 
 def test_a_time_limit_costs_what_came_behind_it(fleet):
     fleet.start_worker()
-    job = fleet.submit("command", command="stuck", timeout=4)
+    job = fleet.submit("command", command="stuck", timeout=seconds_to_start())
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "found this\n"
     assert ends(fleet, job) == ["time-limit", "completed"]
 
