@@ -28,6 +28,7 @@ services:
       RABBITMQ_DEFAULT_PASS: ${MILLRACE_BROKER_PASSWORD:-inside-only}
     configs:
       - {source: broker, target: /etc/rabbitmq/conf.d/90-millrace.conf}
+      - {source: broker-advanced, target: /etc/rabbitmq/advanced.config}
     volumes: ["broker:/var/lib/rabbitmq"]
     # its port is the last thing that it opens; rabbitmq-diagnostics would cost a second of CPU each time
     healthcheck: {test: [CMD, bash, -c, ": </dev/tcp/127.0.0.1/5672"], interval: 5s, timeout: 10s, retries: 20}
@@ -114,6 +115,10 @@ configs:
       consumer_timeout = 604800000
       collect_statistics_interval = 2000
       vm_memory_high_watermark.relative = 0.4
+  broker-advanced:
+    content: |
+      %% How soon (ms) a delayed message is tried again if it expired while the broker was booting.
+      [{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 5000}]}].
   door:
     content: |
       defaults

@@ -12,6 +12,7 @@ import shutil
 import subprocess
 
 from fleet.process import Process, Program, children_of
+from fleet.servers import NO_BUSY_WAITING
 from harness import eventually
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -83,7 +84,8 @@ class Host:
         return asked.stdout.strip() in ("running", "degraded")
 
     def try_run(self, *words, **more):
-        return subprocess.run([*self._enter, "env", "-i", f"PATH={PATH}", "HOME=/root", "LANG=C.UTF-8", *map(str, words)],
+        env = [f"PATH={PATH}", "HOME=/root", "LANG=C.UTF-8", f"ERL_AFLAGS={NO_BUSY_WAITING}"]
+        return subprocess.run([*self._enter, "env", "-i", *env, *map(str, words)],
                               capture_output=True, text=True, check=False, **more)
 
     def run(self, *words, **more):

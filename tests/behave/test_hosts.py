@@ -121,6 +121,11 @@ def test_every_executor_works_inside_the_unit(fleet):
     assert "executor-broken" not in log, log
 
 
+def test_the_broker_tries_a_delayed_message_again_after_five_seconds(fleet):
+    setting = "application:get_env(rabbit, dead_letter_worker_publisher_confirm_timeout)."
+    assert fleet.run("rabbitmqctl", "eval", setting).strip() == "{ok,5000}"
+
+
 def test_nobody_comes_in_without_a_secret(fleet):
     assert "NOAUTH" in fleet.run("redis-cli", "-h", ADDRESS, "ping")
     assert fleet.try_run("rabbitmqctl", "authenticate_user", "guest", "guest").returncode

@@ -39,6 +39,8 @@ RABBITMQ_CONFIG = """\
  {{ra, [{{wal_max_size_bytes, 67108864}}]}}].
 """
 
+# Idle Erlang threads spin, except in the node itself. With all CPUs busy, rabbitmqctl would need a minute.
+NO_BUSY_WAITING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
 
@@ -74,8 +76,7 @@ class RabbitMQ:
         return {
             **clean_environment(),
             "HOME": home,  # where the cookie is
-            # Idle Erlang threads spin, except in the node itself. With all CPUs busy, rabbitmqctl would need a minute.
-            "ERL_AFLAGS": "+sbwt none +sbwtdcpu none +sbwtdio none",
+            "ERL_AFLAGS": NO_BUSY_WAITING,
             "ERL_CRASH_DUMP": os.path.join(home, "erl_crash.dump"),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(ports["epmd"]),

@@ -18,6 +18,15 @@
     dest: /etc/rabbitmq/conf.d/20-millrace.conf
     mode: "0644"
   notify: Restart RabbitMQ
+- name: RabbitMQ's advanced settings, unless the host has its own
+  ansible.builtin.copy:
+    content: |
+      %% How soon (ms) a delayed message is tried again if it expired while the broker was booting.
+      [{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 5000}]}].
+    dest: /etc/rabbitmq/advanced.config
+    force: false
+    mode: "0644"
+  notify: Restart RabbitMQ
 - name: Redis's settings
   ansible.builtin.blockinfile:
     path: /etc/redis/redis.conf
