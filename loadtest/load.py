@@ -39,7 +39,7 @@ def main(arguments):
     os.makedirs(options.report, exist_ok=True)
     key = target.key()
     with contextlib.ExitStack() as stack:
-        url = options.url or stack.enter_context(own_fleet(options.workers))
+        url = options.url or stack.enter_context(own_fleet(os.environ, options.workers))
         try:
             watch = Watch(url, key)
         except (OSError, ValueError) as error:
@@ -96,12 +96,12 @@ def _file(options, name):
 
 
 @contextlib.contextmanager
-def own_fleet(workers, *options):
+def own_fleet(env, workers, *options):
     """The URL of one that is there for as long as the with-block lasts."""
     with tempfile.TemporaryDirectory(prefix="millrace-load-") as folder:
         port, log = free_port(), os.path.join(folder, "up.log")
         words = [PYTHON, FLEET, "up", "--data", folder, "--port", str(port), "--workers", workers, *options]
-        up = Process(Program("fleet", words, {"MILLRACE_BUILD": BUILD, **os.environ}, log))
+        up = Process(Program("fleet", words, {"MILLRACE_BUILD": BUILD, **env}, log))
         try:
             wait_for(lambda: "ready: " in _text(log) or not up.is_alive(), READY_SECONDS, "a fleet of its own")
             if not up.is_alive():

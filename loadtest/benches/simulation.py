@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from crowd.watch import Watch
 from load import own_fleet
-from rig import REPOSITORY, Failed
+from rig import REPOSITORY, Failed, clean_environment
 
 sys.path.insert(0, os.path.join(REPOSITORY, "hpa"))
 
@@ -59,7 +59,8 @@ class Trace:
 
 
 def run(report: Report, options: Options) -> None:
-    with own_fleet(f"0..{MAX_WORKERS}", "--slots", "1", "--stabilise", str(STABILISE_SECONDS)) as url:
+    flags = "--slots", "1", "--stabilise", str(STABILISE_SECONDS)
+    with own_fleet(clean_environment(), f"0..{MAX_WORKERS}", *flags) as url:
         began = time.time()
         curve = burst(url)
         trace = Trace([(created - began, duration) for created, duration in ended_jobs(url)], curve[-1][0])
@@ -78,7 +79,7 @@ def burst(url: str) -> Curve:
         with tempfile.TemporaryDirectory() as folder:
             done = subprocess.run([sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), "load", "--url",
                                    url, "--report", folder, "--seconds", str(BURST_SECONDS)],
-                                  capture_output=True, text=True, check=False)
+                                  env=clean_environment(), capture_output=True, text=True, check=False)
         if done.returncode:
             raise Failed(f"the load test failed: {done.stdout}{done.stderr}")
         if not watch.wait_workers(0, 300):
