@@ -30,7 +30,7 @@ LARGE = 600, 400, 500  # rows of A, columns of A and rows of B, columns of B
 TILE = 200, 250
 WINDOW = (198, 202), (248, 252)  # rows and columns of C where four tiles meet
 BOUNDARY = "millrace-demo-boundary"
-DEADLINE_SECONDS = 300
+DEADLINE_SECONDS = 600
 PICTURES = os.path.join(REPOSITORY, "build", "demo")  # stays, for a look at the report
 BROKEN = {"turned": 3, "processed": 1}  # of the pictures that tools/make_dataset.py makes, and of its herbs
 COUNT = """import collections, sys
@@ -55,6 +55,8 @@ def run():
         if url is None:
             return 1
         return _show(Client(url), url)
+    except subprocess.TimeoutExpired:
+        raise SystemExit(f"millrace map did not end within {DEADLINE_SECONDS} s") from None
     finally:
         if fleet:
             for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -188,7 +190,8 @@ def _send(url):
     options = ["--include", "*.md", "--with", script, pages, output, "--", "python3", "count.py", "{in}", "{out}"]
     shown = [os.path.relpath(word) if os.path.isabs(word) else word for word in client + options]
     print("\n$ " + " ".join(f"'{word}'" if "*" in word else word for word in shown))
-    done = subprocess.run([*client, "--url", url, *options], stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run([*client, "--url", url, *options], stdout=subprocess.PIPE, text=True,
+                          timeout=DEADLINE_SECONDS, check=False)
     for line in done.stdout.splitlines():
         print("  " + line)
     with open(os.path.join(output, "http.md"), encoding="utf-8") as file:
@@ -200,7 +203,7 @@ def _map_by(url, dataset, output, *options):
                os.path.join(PICTURES, output)]
     print("\n$ " + " ".join(os.path.relpath(word) if os.path.isabs(word) else word for word in command))
     done = subprocess.run([*command, "--url", url], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
-                          check=False)
+                          timeout=DEADLINE_SECONDS, check=False)
     for line in done.stdout.splitlines():
         print("  " + line)
     return done.returncode == 1 and f", {BROKEN[output]} failed" in done.stdout
