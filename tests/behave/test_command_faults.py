@@ -12,7 +12,7 @@ import tempfile
 
 import pytest
 
-from harness import BUILD, eventually, refused
+from harness import BUILD, eventually, refused, seconds_to_start
 from test_command import expect_nothing_left, failed, family, is_alive, output, pids_of, run, script
 
 
@@ -113,7 +113,8 @@ def test_whoever_is_killed_the_tree_ends_and_the_folder_goes(commands, tmp_path,
 def test_a_guard_that_somebody_stopped_ends_the_run_as_well(commands, tmp_path):
     one, other = tmp_path / "one", tmp_path / "other"
     one.mkdir(), other.mkdir()
-    fleet = commands({"limited": family(one, timeout_s=2), "c": family(other)}, MILLRACE_ATTEMPTS_MAX=1)
+    fleet = commands({"limited": family(one, timeout_s=seconds_to_start()), "c": family(other)},
+                     MILLRACE_ATTEMPTS_MAX=1)
     worker, = fleet.workers
     job = fleet.submit("command", b"x", command="limited")
     pids = [*pids_of(one), guard_of(worker)]

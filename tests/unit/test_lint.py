@@ -115,7 +115,8 @@ def test_the_cache__serves_another_checkout_until_an_included_file_differs(tmp_p
 
 
 @pytest.mark.skipif(not shutil.which("npm"), reason="npm is not installed")
-def test_a_bad_script_of_the_page__the_finding_of_each_checker(tmp_path):
+def test_a_bad_script_of_the_page__the_finding_of_each_checker(tmp_path, monkeypatch):
+    monkeypatch.setenv("CI", "true")  # with which Prettier would print colours
     program = checkout(tmp_path, "tools/lint_page.sh", "api/page", "tests/page")
     (tmp_path / "api" / "page" / "bad.js").write_text("export var  n = (1).length;\n")
     status, output = lint(tmp_path / "api" / "page" / "bad.js", program=program)

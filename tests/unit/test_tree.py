@@ -29,7 +29,7 @@ def test_a_page_that_is_a_table_is_what_the_table_says(page):
 
 def test_every_source_says_its_licence_and_its_purpose():
     for path in [*ROOT.glob("*/**/*.[ch]"), *ROOT.glob("*/**/*.py"), *ROOT.glob("common/store/lua/*.lua")]:
-        if "build" in path.parts:
+        if "build" in path.relative_to(ROOT).parts:
             continue
         head = path.read_text().splitlines()[:6]
         assert any("SPDX-License-Identifier: Apache-2.0" in line for line in head), path
@@ -64,7 +64,7 @@ def test_the_manual_of_a_daemon_has_all_that_its_help_lists(program, tmp_path):
 def test_nothing_is_left_of_a_merge():
     marks = re.compile("^(<{7} |={7}$|>{7} )", re.MULTILINE)
     for path in (path for path in ROOT.rglob("*") if path.suffix in (".c", ".h", ".py", ".md", ".lua", ".txt")):
-        if "build" not in path.parts:
+        if "build" not in path.relative_to(ROOT).parts:
             assert not marks.search(path.read_text()), path
 
 
