@@ -39,7 +39,8 @@ RABBITMQ_CONFIG = """\
  {{ra, [{{wal_max_size_bytes, 67108864}}]}}].
 """
 
-# Idle Erlang threads spin, except in the node itself. With all CPUs busy, rabbitmqctl would need a minute.
+# Idle Erlang threads spin by default, and RabbitMQ turns that off only for the server. With all CPUs busy, a spinning
+# rabbitmqctl needs a minute.
 NO_BUSY_WAITING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
