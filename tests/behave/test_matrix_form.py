@@ -193,6 +193,8 @@ def test_parts_that_are_no_operands_are_refused(probe):
                           "int64, the largest integers here"),
                          (to_file(numpy.array([[1, 2**63], [3, 4]], dtype=">u8", order="F")), "part A: row 0, column 1 is "
                           "beyond int64, the largest integers here"),
+                         (to_file(numpy.array([[1, 2**63]], dtype="<u8")) + b"x", "part A: row 0, column 1 is beyond "
+                          "int64, the largest integers here"),
                          (to_file(numpy.ones(6)), "part A: the array of the NumPy file has 1 dimension; an operand "
                           "has two, rows and columns"),
                          (to_file(numpy.ones((2, 3, 1))), "part A: the array of the NumPy file has 3 dimensions; an "

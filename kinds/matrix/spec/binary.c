@@ -122,11 +122,15 @@ enum err binary_feed(struct binary *b, const char *bytes, size_t len, struct fau
         return e;
     bytes += taken;
     len -= taken;
-    if (len > b->left)
-        return refuse_length(b, "is too long", why);
-    b->left -= len;
-    return wire_is_plain(&b->wire) ? gather_append(b->gather, b->operand, bytes, len, why)
-                                   : convert_piece(b, bytes, len, why);
+
+    /* The expected bytes first, so that the error is the earliest one however the file is cut into pieces. */
+    size_t expected = len < b->left ? len : b->left;
+
+    b->left -= expected;
+    if (expected)
+        e = wire_is_plain(&b->wire) ? gather_append(b->gather, b->operand, bytes, expected, why)
+                                    : convert_piece(b, bytes, expected, why);
+    return e || expected == len ? e : refuse_length(b, "is too long", why);
 }
 
 enum err binary_end(struct binary *b, struct fault *why)
