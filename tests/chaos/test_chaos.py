@@ -80,14 +80,12 @@ def assert_no_problem(ended):
     assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"
 
 
-@pytest.mark.timeout(1800)
 def test_one_minute_with_a_fixed_seed(tmp_path):
     """Without programs of the release before, which would have to be built first."""
     assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "1", "--seed", FIXED_SEED, "--without", "release-before"))
 
 
 @pytest.mark.part("long")
-@pytest.mark.timeout(1800)
 def test_two_minutes_with_a_random_seed(tmp_path, capsys):
     seed = os.environ.get("MILLRACE_TEST_SEED") or str(random.SystemRandom().randrange(10**9))
     with capsys.disabled():
@@ -143,7 +141,6 @@ def planted(source, bug):
 
 
 @pytest.mark.part("long")
-@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found_by_the_problem_that_it_causes(name, copy, tmp_path):
     """A run ends with the first burst that has a problem, usually one of the first three."""

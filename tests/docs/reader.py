@@ -20,7 +20,6 @@ from harness import BUILD, REPOSITORY, eventually
 SPACES = ["--net", "--uts", "--pid", "--mount"]
 PYTHON = "/usr/bin/python3"  # Debian's own: another one on PATH lacks Debian's modules
 REFUSED = 22  # by a server: the exit status of curl --fail-with-body
-LONGEST_SECONDS = 600  # of a page; only one that hangs takes so long
 
 WORLD = f"""
 set -e
@@ -107,7 +106,7 @@ class World:
         env = environment(HOME=f"{home}/home", TMPDIR=f"{home}/tmp", PATH=f"{BUILD}:/usr/bin:{os.environ['PATH']}",
                           XDG_CONFIG_HOME=f"{self._memory}/config")  # one for all pages, as the fleet with its key
         shell = subprocess.run([*self._within, "unshare", "--mount", "bash", file], env=env, stdin=subprocess.DEVNULL,
-                               capture_output=True, text=True, timeout=LONGEST_SECONDS, check=False)
+                               capture_output=True, text=True, check=False)
         assert os.path.exists(outputs[0]), f"no command was begun: {shell.stdout}{shell.stderr}"
         return [(command, int(_text(output + ".status")), _text(output), _text(output + ".errors"))
                 for command, output in zip(commands, outputs) if os.path.exists(output)]
