@@ -19,6 +19,7 @@ import requests
 from harness import eventually, refused
 
 QUEUE = "millrace.hash.bundles"
+READERS = "readers:hash"  # exists while a worker takes these bundles
 
 
 def digest(data, iterations=1):
@@ -145,7 +146,8 @@ def test_an_executor_that_is_killed_costs_no_job(fleet):
     sender = threading.Thread(target=lambda: jobs.update(submit_many(fleet, 100)))
     sender.start()
     eventually(lambda: fleet.stats()["jobs"]["pending"] > 10, what="jobs that wait")
-    os.kill(executor, signal.SIGKILL)
+    with contextlib.suppress(ProcessLookupError):  # on a busy machine the worker has killed it by now
+        os.kill(executor, signal.SIGKILL)
     sender.join()
     check_results(fleet, jobs)
     fleet.assert_adds_up()
@@ -174,10 +176,17 @@ def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
     check_results(fleet, jobs)
 
 
-def leave_waiting(fleet, count):
-    """Jobs whose bundles wait: their worker is gone, and until gateways know that some seconds pass."""
+def frozen_worker(fleet):
+    """Gateways go on sending it bundles. A stopped executor would not do: the worker replaces that after 5 s."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
-    os.kill(worker.executors()[0], signal.SIGSTOP)
+    worker.sigstop()
+    fleet.servers.store().set(READERS, 1)
+    return worker
+
+
+def leave_waiting(fleet, count):
+    """Jobs whose bundles wait: their worker is gone, and gateways do not know it while the key READERS exists."""
+    worker = frozen_worker(fleet)
     jobs = submit_many(fleet, count)
     worker.kill9()
     return jobs
@@ -211,14 +220,17 @@ def test_the_numbers_of_the_fleet_have_the_jobs_of_bundles_that_wait(fleet, serv
     assert report["kinds"]["hash"] == {"live": len(jobs), "messages": len(jobs), "outbox": 0, "leases": 0}
     with servers.amqp() as connection:
         connection.channel().queue_purge(QUEUE)
-        connection.channel().queue_purge("millrace.hash")  # where they may be by now
+        connection.channel().queue_purge("millrace.hash")  # those that were sent alone
     report = fleet.call("GET", "/audit").json()
     assert {each["id"] for each in report["exceptions"]} == set(jobs) and not report["ok"]
 
 
 def test_bundles_that_nobody_takes_any_more_are_taken_apart(fleet, servers):
     """As after a change to workers that are older: the jobs go where those look."""
-    jobs = leave_waiting(fleet, 300)
+    worker = start_worker(fleet, MILLRACE_SLOTS=1)
+    worker.sigstop()
+    jobs = submit_many(fleet, 300)
+    worker.kill9()
     with servers.amqp() as connection:
         channel = connection.channel()
         eventually(lambda: channel.queue_declare("millrace.hash", passive=True).method.message_count == 300,
@@ -231,14 +243,12 @@ def test_bundles_that_nobody_takes_any_more_are_taken_apart(fleet, servers):
 
 
 def test_a_job_that_was_cancelled_stays_so_and_hurts_no_other(fleet):
-    worker = start_worker(fleet, MILLRACE_SLOTS=1)
-    executor = worker.executors()[0]
-    os.kill(executor, signal.SIGSTOP)
+    worker = frozen_worker(fleet)
     jobs = submit_many(fleet, 50)
     cancelled = list(jobs)[::5]
     for job in cancelled:
         assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
-    os.kill(executor, signal.SIGCONT)
+    worker.sigcont()
     check_results(fleet, {job: data for job, data in jobs.items() if job not in cancelled})
     assert {fleet.job(job)["state"] for job in cancelled} == {"cancelled"}
     fleet.assert_adds_up()
