@@ -381,6 +381,7 @@ def test_up__uses_servers_that_exist(make_local, servers):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.xdist_group("demo")  # each demo empties build/demo, so two must not run at once
 def test_demo__that_is_ended_from_outside_leaves_nothing(number, tmp_path):
     demo = subprocess.Popen([sys.executable, FLEET, "demo"], env={**environment(), "TMPDIR": str(tmp_path)},
                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -390,6 +391,7 @@ def test_demo__that_is_ended_from_outside_leaves_nothing(number, tmp_path):
     eventually(lambda: gone(everyone), deadline=30, what="nothing left")
 
 
+@pytest.mark.xdist_group("demo")
 def test_demo__shows_a_product_and_leaves_nothing():
     demo = run("demo")
     assert demo.returncode == 0, demo.stdout + demo.stderr
