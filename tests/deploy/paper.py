@@ -31,10 +31,10 @@ def settings(nodes=1, node_max=None, cpu=1000, node_cpu=3920, flags=None, scale=
 class Jobs:
     """A trace of given jobs: (arrived, seconds) each."""
 
-    def __init__(self, jobs, rest=0.0):
+    def __init__(self, jobs):
         self.kinds = [KIND]
         self._jobs = sorted(jobs)
-        self.seconds = max(self._jobs[-1][0], rest)
+        self.seconds = self._jobs[-1][0]
 
     def jobs(self):
         for arrived, seconds in self._jobs:
