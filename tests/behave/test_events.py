@@ -14,7 +14,7 @@ import requests
 
 from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import IS_SANITIZED, eventually, refused
-from store_scripts import KIND, make_pending, server, store  # noqa: F401  (some are fixtures)
+from store_scripts import KIND, make_pending, script_text, server, store  # noqa: F401  (some are fixtures)
 from timing import release, start_holding_worker
 
 
@@ -257,7 +257,19 @@ def test_states__are_written_down_only_while_somebody_follows(store):
     store.r.delete("listeners")
     make_pending(store)
     assert store.r.xlen("events") == 3
+    eventually(lambda: store.now() > int(ids[2].split("-")[0]))  # a gap is measured in whole milliseconds
     assert store.call("events", ids[2], 10)[2] == 1  # nobody wrote meanwhile
+
+
+def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store):
+    """Even in the same millisecond, which a transaction makes likely."""
+    for _ in range(20):
+        store.r.delete("events")
+        with store.r.pipeline() as pipe:
+            pipe.eval(script_text("events"), 0, store.epoch, "", 10)
+            pipe.xadd("events", {"job": "first"})
+            start = pipe.execute()[0][1]
+        assert store.call("events", start, 10)[3].endswith(" first\n")
 
 
 def test_reader_who_stands_still__delays_nobody_and_costs_no_memory(renewed_fleet, follow):

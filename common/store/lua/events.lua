@@ -10,7 +10,10 @@ call('PEXPIRE', 'listeners', 60000)
 call('PEXPIRE', 'events', KEPT_MS)
 if after == '' then
     local top = call('XREVRANGE', 'events', '+', '-', 'COUNT', 1)[1]
-    return {'ok', top and top[1] or string.format('%.0f-0', now), 0, ''}
+    -- An empty stream has to issue the id itself: one made from the clock could also be that of the next event.
+    local last = top and top[1] or call('XADD', 'events', 'MAXLEN', 0, '*', 'job', '')
+    call('PEXPIRE', 'events', KEPT_MS)
+    return {'ok', last, 0, ''}
 end
 local since = tonumber((string.match(after, '^%d+')))
 local entries = call('XREVRANGE', 'events', '+', '(' .. after, 'COUNT', count)
