@@ -137,10 +137,19 @@ def test_what_no_worker_reads_any_more_goes_where_all_look(owners, servers):
     assert sum(lane_messages(servers, "millrace.spin")) > 10
     worker.kill9()
     eventually(lambda: not sum(lane_messages(servers, "millrace.spin")), deadline=60, what="lanes without messages")
-    with servers.amqp() as connection:
-        waiting = connection.channel().queue_declare("millrace.spin", passive=True).method.message_count
-    live = [job for job in jobs if owners.job(job)["state"] != "completed"]
-    assert waiting == len(live)
+    live = {job for job in jobs if owners.job(job)["state"] != "completed"}
+    waiting = []
+
+    def take_waiting():
+        with servers.amqp() as connection:
+            channel = connection.channel()
+            while properties := channel.basic_get("millrace.spin", auto_ack=True)[1]:
+                waiting.append(properties.message_id)
+        return live <= set(waiting)
+
+    eventually(take_waiting, what="a message for each live job")  # a gateway may still be moving the last one
+    assert len(waiting) == len(set(waiting))
+    assert len(set(waiting) - live) <= 1  # the worker may have died between completing a job and its ack
     submit(owners, "carl", "spin", seconds=0)
     assert not sum(lane_messages(servers, "millrace.spin"))
 
