@@ -94,6 +94,7 @@ def test_a_worker_that_stops_and_one_that_dies(fleet):
     job = fleet.submit("spin", seconds=60)
     fleet.wait_state(job, "in-progress")
     fleet.workers[0].sigterm()
+    eventually(lambda: not fleet.workers[0].is_ready(), what="it got the first signal")  # two at once count as one
     fleet.workers[0].sigterm()
     fleet.workers[0].wait()
     drained, = attempts(fleet, job, "drain")
