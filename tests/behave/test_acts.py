@@ -22,6 +22,12 @@ def act(fleet, method, path, status=200, **query):
     return answer.json()
 
 
+def submit_alone(fleet):
+    """A hash with a message of its own: a deadline keeps it out of bundles. For a moment after a worker has stopped
+    the gateway still makes bundles. To unpack them later restores records, also those deleted for the next test."""
+    return fleet.submit("hash", b"x", iterations=1, deadline=3600)
+
+
 def failed_jobs(fleet, count, **params):
     """Pictures that are none."""
     jobs = [fleet.submit("image", b"no picture", **params) for _ in range(count)]
@@ -51,7 +57,7 @@ def test_cancel_leaves_ended_and_other_jobs_alone(gateway):
     done = gateway.submit_hash(b"x")
     gateway.wait_end(done)
     worker.stop()
-    jobs = [gateway.submit_hash(b"x") for _ in range(250)]
+    jobs = [submit_alone(gateway) for _ in range(250)]
     other = gateway.submit("spin", seconds=0)
     counted = act(gateway, "DELETE", "/jobs", kind="hash", dry_run=1)
     assert (counted["jobs"], counted["dry_run"], counted["state"]) == (250, True, "done")
@@ -105,7 +111,7 @@ def test_forget_deletes_records_results_and_blobs(gateway):
 
 
 def test_another_gateway_goes_on_with_what_one_has_begun(gateway):
-    jobs = [gateway.submit_hash(b"x") for _ in range(5)]
+    jobs = [submit_alone(gateway) for _ in range(5)]
     store = gateway.servers.store()
     begun = "019b0000-0000-7000-8000-000000000001"
     store.hset(f"act:{begun}", mapping={"verb": "cancel", "filter": '{"kind":"hash"}', "dry": 0, "jobs": 7,
@@ -117,7 +123,7 @@ def test_another_gateway_goes_on_with_what_one_has_begun(gateway):
 
 
 def test_the_client_has_the_same_verbs(gateway):
-    jobs = [gateway.submit_hash(b"x") for _ in range(3)]
+    jobs = [submit_alone(gateway) for _ in range(3)]
     client = Client(gateway.gateways[0].url)
     assert client.out("cancel", "--kind", "hash", "--dry-run") == "3 jobs would be cancelled"
     assert client.out("cancel", "--kind", "hash") == "3 jobs cancelled"
@@ -177,7 +183,7 @@ def spins_in_queue(fleet):
 def test_a_claim_of_a_paused_kind_is_refused(gateway):
     """By a worker that has not heard of it yet, or is older."""
     gateway.servers.store().hset("paused", "hash", 1)
-    job = gateway.submit_hash(b"x")
+    job = submit_alone(gateway)  # a job in a bundle is not claimed
     worker = gateway.start_worker(MILLRACE_KINDS="hash")
     eventually(lambda: not worker.events("job-started") and gateway.job(job)["state"] == "pending" and
                gateway.servers.store().hget("paused", "hash"), what="it waits")
