@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The client, verb by verb, on a real fleet."""
+import contextlib
 import functools
 import hashlib
 import http.server
@@ -422,7 +423,10 @@ def test_ctrl_c_while_a_product_is_made_names_the_job(client, tmp_path, fleet):
 
 def has_connection(pid):
     """It waits on an established connection."""
-    sockets = [os.readlink(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd")]
+    sockets = []
+    for fd in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):  # a program that starts opens and closes its libraries
+            sockets.append(os.readlink(f"/proc/{pid}/fd/{fd}"))
     with open(f"/proc/{pid}/net/tcp", encoding="ascii") as file:
         established = {line.split()[9] for line in file if line.split()[3] == "01"}
     return any(name[8:-1] in established for name in sockets if name.startswith("socket:["))
