@@ -137,18 +137,19 @@ class Blobs:
                     headers["Millrace_Blob_Head"] = str(head)
                 if outer.spoil:
                     data = outer.spoil(data)
-                if outer.cut is not None or not outer.gate.is_set():
+                cut = outer.cut  # a test may change it during the answer
+                if cut is not None or not outer.gate.is_set():
                     self.send_response(200)
                     for key, value in headers.items():
                         self.send_header(key.replace("_", "-"), value)
                     self.send_header("Content-Length", str(len(data)))
                     self.end_headers()
-                    self.wfile.write(data[:outer.cut or 1])
+                    self.wfile.write(data[:cut or 1])
                     self.wfile.flush()
                     self.close_connection = True
                     outer.started.set()
                     outer.gate.wait(60)
-                    if outer.cut is None:
+                    if cut is None:
                         self.wfile.write(data[1:])
                     return
                 self.answer(200, data, **headers)
