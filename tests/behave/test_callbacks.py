@@ -44,7 +44,7 @@ def test_a_job_tells_its_callback_that_it_has_ended(fleet: Any) -> None:
 @pytest.mark.parametrize("end", ["failed", "cancelled"])
 def test_other_ends_are_told_as_well(fleet: Any, end: str) -> None:
     with Receiver() as receiver:
-        seconds, timeout = (5, 1) if end == "failed" else (60, 90)
+        seconds, timeout = (60, 1) if end == "failed" else (60, 90)
         job = fleet.submit("spin", seconds=seconds, timeout=timeout, attempts=1, callback=receiver.url)
         if end == "cancelled":
             assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
@@ -124,7 +124,7 @@ def test_a_host_that_does_not_answer_keeps_no_other_waiting(fleet: Any) -> None:
 
 def test_a_job_that_ends_once_more_tells_it_once_more(fleet: Any) -> None:
     with Receiver() as receiver:
-        job = fleet.submit("spin", seconds=5, timeout=1, attempts=1, callback=receiver.url)
+        job = fleet.submit("spin", seconds=60, timeout=1, attempts=1, callback=receiver.url)
         called(fleet, job)
         assert fleet.call("POST", f"/jobs/{job}/retry").status_code == 202
         eventually(lambda: len(receiver.bodies()) == 2, deadline=30)
