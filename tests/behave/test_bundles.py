@@ -86,7 +86,9 @@ def test_hashes_of_any_lengths_advance_together(fleet):
     for answer, (text, rounds) in zip(answers, wanted, strict=True):
         result = fleet.result(json.loads(answer)["id"], params={"wait": 30})
         assert result.json()["value"] == digest(text.encode(), rounds)
-    told = eventually(lambda: (lines := fleet.events("job-completed"))[len(wanted):] and lines[-len(wanted):])
+    jobs = {json.loads(answer)["id"] for answer in answers}
+    eventually(lambda: {event["job_id"] for event in fleet.events("job-completed")} >= jobs, what="the log")
+    told = [event for event in fleet.events("job-completed") if event["job_id"] in jobs]
     assert len({event["bundle"] for event in told}) < len(wanted) / 4
 
 
@@ -189,6 +191,10 @@ def leave_waiting(fleet, count):
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, count)
     worker.kill9()
+    with fleet.servers.amqp() as connection:
+        channel = connection.channel()
+        eventually(lambda: channel.queue_declare(QUEUE, passive=True).method.consumer_count == 0,
+                   what="the broker has taken back what the worker held")
     return jobs
 
 
@@ -233,9 +239,10 @@ def test_bundles_that_nobody_takes_any_more_are_taken_apart(fleet, servers):
     worker.kill9()
     with servers.amqp() as connection:
         channel = connection.channel()
-        eventually(lambda: channel.queue_declare("millrace.hash", passive=True).method.message_count == 300,
-                   deadline=60, what="a message for each job")
-        assert channel.queue_declare(QUEUE, passive=True).method.message_count == 0
+        # One more if the worker was frozen between completing its last job and the ack.
+        eventually(lambda: channel.queue_declare(QUEUE, passive=True).method.message_count == 0 and
+                   channel.queue_declare("millrace.hash", passive=True).method.message_count in (300, 301),
+                   deadline=60, what="no bundle, and a message for each job")
     assert fleet.events("bundle-taken-apart")
     fleet.start_worker()
     check_results(fleet, jobs)
