@@ -4,17 +4,20 @@
 The gateway is a server of this file: each call takes the next answer of a list.
 """
 import collections
+import fcntl
 import http.server
 import json
 import os
 import socket
 import struct
 import subprocess
+import termios
 import threading
 import time
 
 import pytest
 from cli import AWAY, JOB, LOCAL, PROGRAM, REFUSED, Client
+from harness import eventually
 
 PROBLEM = "application/problem+json"
 
@@ -154,7 +157,8 @@ def part(of, sent, **headers):
     def answer(call):
         call.send(200, of[:sent], "application/octet-stream", length=len(of), **headers)
         call.wfile.flush()
-        time.sleep(0.2)  # a reset overtakes what the client has not read
+        # A reset drops what the client's socket has not taken yet.
+        eventually(lambda: fcntl.ioctl(call.connection, termios.TIOCOUTQ, bytes(4)) == bytes(4))
         call.hang_up()
     return answer
 
