@@ -52,10 +52,10 @@ def results(fleet, group, **more):
 
 def test_one_failed_job_cancels_the_others(renewed_fleet):
     fleet = renewed_fleet
-    fleet.start_worker(MILLRACE_KINDS="image")  # else one of the others may keep the slot
     group = make(fleet, on_fail="stop")
     assert view(fleet, group)["on_fail"] == "stop"
-    failed, *others = submit(fleet, group, BAD_IMAGE, *[SPIN] * 250)
+    failed, *others = submit(fleet, group, BAD_IMAGE, *[SPIN] * 250)  # all are in before it can stop
+    fleet.start_worker(MILLRACE_KINDS="image")  # else one of the others may keep the slot
     found = ended(fleet, group)
     assert found["stopped"] and found["jobs"]["failed"] == 1 and found["jobs"]["cancelled"] == 250
     assert [(error["count"], error["example"]) for error in found["errors"]] == [(1, failed)]
