@@ -2,6 +2,7 @@
 """The dead queue, on a real fleet: what is in it and why, and another try for it."""
 import concurrent.futures
 import hashlib
+import http.client
 import json
 import random
 import time
@@ -46,6 +47,15 @@ def ids(fleet, **how):
 
 def replay(fleet, id, gateway=None):
     return fleet.call("POST", f"/dead/{id}/replay", gateway)
+
+
+def begin_calls(fleet, *calls):
+    """Connections whose (method, path) the gateway has read. One that is merely connected is cut when it stops."""
+    connections = [http.client.HTTPConnection(fleet.gateways[0].url.removeprefix("http://"), timeout=70) for _ in calls]
+    for connection, call in zip(connections, calls):
+        connection.request(*call, headers={"Connection": "close"})
+    assert fleet.call("GET", "/healthz").ok  # it came after them
+    return connections
 
 
 def counted(fleet, count):
@@ -196,11 +206,9 @@ def test_a_gateway_that_stops_answers_who_looks_at_a_frozen_broker(make_fleet, p
     fleet = make_fleet(private_servers)
     gateway = fleet.start_gateway()
     private_servers.rabbitmq.sigstop()
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        answers = [pool.submit(fleet.call, "GET", "/dead"), pool.submit(replay, fleet, str(uuid.uuid4()))]
-        eventually(lambda: gateway.clients() >= 2)
-        gateway.sigterm()
-        assert [answer.result().status_code for answer in answers] == [503, 503]
+    calls = begin_calls(fleet, ("GET", "/dead"), ("POST", f"/dead/{uuid.uuid4()}/replay"))
+    gateway.sigterm()
+    assert [call.getresponse().status for call in calls] == [503, 503]
     assert gateway.wait(15) == 0
 
 

@@ -2,13 +2,13 @@
 """A gateway and its store, of which nobody else takes anything: it is away, has lost everything, is too young to know
 of every job, or is being asked when the gateway stops."""
 
-import concurrent.futures
 import os
 import time
 
 from harness import eventually, refused
 from test_audit import purge
 from test_blobs import BYTES, JOB, files, get, put
+from test_dead import begin_calls
 from test_groups import Group
 
 
@@ -95,11 +95,9 @@ def test_a_gateway_that_stops_answers_who_waits_for_an_audit(servers, fleet):
     lost = fleet.submit_hash(b"x")
     purge(servers, "hash")
     store.config_resetstat()
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        answers = [pool.submit(fleet.call, "GET", "/audit") for _ in range(2)]
-        # the counters twice, the walk and the oldest: then it waits for its second look
-        eventually(lambda: store.info("commandstats").get("cmdstat_evalsha", {}).get("calls", 0) >= 8 and lost and
-                   gateway.clients() >= 2)
-        gateway.sigterm()
-        codes = sorted(answer.result().status_code for answer in answers)
+    calls = begin_calls(fleet, ("GET", "/audit"), ("GET", "/audit"))
+    # the counters twice, the walk and the oldest: then it waits for its second look
+    eventually(lambda: store.info("commandstats").get("cmdstat_evalsha", {}).get("calls", 0) >= 8 and lost)
+    gateway.sigterm()
+    codes = sorted(call.getresponse().status for call in calls)
     assert codes in ([200, 503], [503, 503]) and gateway.wait(15) == 0
