@@ -264,15 +264,20 @@ def test_spin_takes_its_time_on_one_core(executor):
     assert json.loads(executor.run(SPIN, (0,))[1]) == {"seconds": 0, "iterations": 0}
 
 
-def test_progress_rises_while_a_job_runs(executor):
-    executor.send_job(SPIN, (0.5,))
-    eventually(lambda: 0 < executor.progress() < 0.5)
-    eventually(lambda: executor.progress() > 0.5)
-    executor.receive_done()
-    executor.send_job(HASH, (5_000_000,), b"x")
+def test_progress_rises_while_a_job_runs(start):
+    """The jobs that are watched would outlast the test, so that it cannot look too late."""
+    spinning, hashing, executor = start(), start(), start()
+    before = time.monotonic()
+    spinning.send_job(SPIN, (600,))
+    eventually(lambda: 0 < spinning.progress() < 0.5)
+    eventually(lambda: spinning.progress() * 600 > 0.5)
+    assert spinning.progress() * 600 <= time.monotonic() - before
+    spinning.process.kill()
+    hashing.send_job(HASH, (5_000_000_000,), b"x")
     seen = set()
-    eventually(lambda: seen.add(executor.progress()) or len(seen) > 5, every=0.001)
-    assert executor.receive_done()[0].err == 0
+    eventually(lambda: seen.add(hashing.progress()) or len(seen) > 5, every=0.001)
+    hashing.process.kill()
+    assert executor.run(HASH, (50_000,), b"x")[0].err == 0
     assert executor.progress() == 1
 
 
@@ -329,7 +334,7 @@ def test_it_dies_with_its_parent_in_the_middle_of_a_job():
         try:
             with open(f"/proc/{pid}/stat") as f:
                 return f.read().rsplit(") ", 1)[1][0] in "ZX"
-        except FileNotFoundError:
+        except (FileNotFoundError, ProcessLookupError):
             return True
 
     eventually(is_gone)

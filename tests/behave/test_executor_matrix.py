@@ -123,7 +123,7 @@ def test_progress_is_told_while_blocks_are_taken(start, tmp_path):  # noqa: F811
     executor = start()
     output = os.open(tmp_path / "result", os.O_RDWR | os.O_CREAT)
     operands = {"blobs": [], "A": {"at": "random", "seed": 1}, "B": {"at": "random", "seed": 2}}
-    executor.send_job(MATRIX, (500, 200000, 500), b"", (), operands, output, HEADER + 500 * 500 * 8)
+    executor.send_job(MATRIX, (500, 20_000_000, 500), b"", (), operands, output, HEADER + 500 * 500 * 8)
     seen = set()
     eventually(lambda: seen.add(executor.progress()) or len(seen) > 5, every=0.001)
     executor.process.kill()
