@@ -2,6 +2,7 @@
 """The kind command when its surroundings are not as they should be: processes that die, a full disk, a user without
 rights, another list."""
 
+import fcntl
 import json
 import os
 import pathlib
@@ -47,7 +48,7 @@ def test_a_program_that_goes_away_is_tried_again(commands, tmp_path):
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\nexit 0\n")
     program.chmod(0o755)
-    fleet = commands({"c": {"argv": [str(program)]}})
+    fleet = commands({"c": {"argv": [str(program)]}}, MILLRACE_ATTEMPTS_MAX=10)
     assert run(fleet, "c")["state"] == "completed"
     program.write_text("no program")
     job = fleet.submit("command", b"x", command="c")
@@ -59,7 +60,7 @@ def test_a_program_that_goes_away_is_tried_again(commands, tmp_path):
 
 def test_a_full_disk_under_the_private_folders_is_tried_again(commands, small_disk, monkeypatch):
     monkeypatch.setenv("TMPDIR", small_disk)
-    fleet = commands({"c": {"argv": ["/bin/cat"]}})
+    fleet = commands({"c": {"argv": ["/bin/cat"]}}, MILLRACE_ATTEMPTS_MAX=10)
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:
         file.write(b"x" * 4_100_000)
@@ -159,14 +160,14 @@ def test_what_a_crash_of_all_left_is_swept_at_the_next_start(commands, tmp_path)
     left, = fleet.runs()
     locked = fleet.scratch / "millrace-run-locked"
     locked.mkdir()
-    other = subprocess.Popen(["/usr/bin/flock", locked, "/bin/sleep", "1000"])  # a run of somebody else's
+    other = os.open(locked, os.O_RDONLY)
     try:
+        fcntl.flock(other, fcntl.LOCK_EX)  # a run of somebody else's
         fleet.start_worker(MILLRACE_KINDS="command")
         assert run(fleet, "quick")["state"] == "completed"
         assert left not in fleet.runs() and locked.name in fleet.runs()
     finally:
-        other.kill()
-        other.wait()
+        os.close(other)
 
 
 def test_a_flood_of_output_is_cut_off(commands, tmp_path):

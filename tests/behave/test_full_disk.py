@@ -90,7 +90,7 @@ def test_an_input_that_has_no_room_beside_old_programs_is_tried_again(start, sma
 
 
 def test_a_program_is_unpacked_when_there_is_room_again(start, small_disk):
-    fleet = start(TMPDIR=small_disk)
+    fleet = start(TMPDIR=small_disk, MILLRACE_ATTEMPTS_MAX=10)
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:
         file.write(b"x" * 3 * MEGABYTE)
