@@ -187,7 +187,8 @@ def test_filters__let_through_what_was_asked_for(renewed_fleet, follow):
     worker = start_holding_worker(fleet)
     group = fleet.call("POST", "/groups").json()["id"]
     waits = fleet.submit("spin", seconds=0)
-    readers = {name: follow(**how) for name, how in
+    gateway = fleet.start_gateway()  # one that still serves a reader of an earlier test tells of missed events
+    readers = {name: follow(gateway=gateway, **how) for name, how in
                {"job": {"job": waits.upper()}, "group": {"group": group}, "kind": {"kind": "hash"}}.items()}
     release(worker)
     member, other = fleet.submit("hash", b"x", iterations=1, group=group), fleet.submit_hash(b"y")
