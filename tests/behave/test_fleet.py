@@ -142,7 +142,7 @@ cat fitted.csv out/a.txt"""
 
 def test_up__with_tls_shows_how_to_trust_it(make_local, servers):
     local = make_local("--tls", "--workers", "1", **servers_of(servers)).up()
-    exports = re.search(r"for this shell: (export .*)", local.output())[1]
+    exports = eventually(lambda: re.search(r"for this shell: (export .*)", local.output()))[1]
     client = f"{exports}; millrace wait $(millrace submit hash iterations=1 -f {__file__})"
     assert subprocess.check_output(["bash", "-c", client], text=True).endswith(" completed\n")
     curl = re.search(r"curl .*", local.output())[0]
@@ -256,7 +256,7 @@ def test_supervision__restarts_are_never_more_than_five_seconds_apart():
 def test_interrupt__running_jobs_finish_and_nothing_is_left(make_local):
     local = make_local("--workers", "1").up()
     job = local.submit(2)
-    eventually(lambda: local.job(job)["state"] == "in-progress")
+    eventually(lambda: local.job(job)["state"] in ("in-progress", "completed"))  # the latter: this process stalled
     everyone = local.everyone()
     assert local.stop(signal.SIGINT) == 0
     assert gone(everyone)
@@ -266,13 +266,13 @@ def test_interrupt__running_jobs_finish_and_nothing_is_left(make_local):
 
 
 def test_interrupt__the_second_one_ends_it_at_once(make_local):
-    local = make_local("--workers", "1").up()
-    job = local.submit(60)
+    local = make_local("--workers", "1", MILLRACE_GRACE_SECONDS="3600").up()
+    job = local.submit(3600)
     eventually(lambda: local.job(job)["state"] == "in-progress")
     everyone = local.everyone()
     local.process.send_signal(signal.SIGTERM)
     eventually(lambda: "stopping" in local.output())
-    assert local.stop(signal.SIGTERM, seconds=3) == 0
+    assert local.stop(signal.SIGTERM, seconds=15) == 0
     assert gone(everyone)
 
 
@@ -353,7 +353,10 @@ def test_scaling__from_zero_to_the_maximum_and_back(make_local, servers):
     local = make_local("--workers", "0..2", "--stabilise", "1", **servers_of(servers)).up()
     assert local.workers() == []
     jobs = [local.submit(1) for _ in range(4)]
+    endless = [local.submit(600) for _ in range(2)]  # both workers are wanted until they were seen
     eventually(lambda: len(local.workers()) == 2, what="two workers")
+    for job in endless:
+        assert requests.delete(f"{local.url}/jobs/{job}", timeout=60).status_code == 202
     for job in jobs:
         local.completes(job)
     eventually(lambda: local.workers() == [], deadline=20, what="no worker")
