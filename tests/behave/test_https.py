@@ -240,6 +240,7 @@ def test_clients_that_are_silent_in_their_handshakes_cost_nothing(secure_fleet, 
 def test_a_gateway_ends_while_a_handshake_waits(standing_servers, make_fleet, authority):
     gateway = make_fleet(standing_servers, **shown(authority.issue("gateway"))).start_gateway()
     with socket.create_connection(("127.0.0.1", port_of(gateway)), timeout=30) as silent:
+        gateway.wait_ready()  # answered after the silent one was accepted; the kernel resets one that was not
         eventually(lambda: gateway.clients() == 1)
         gateway.sigterm()
         assert gateway.wait() == 0 and not silent.recv(1)

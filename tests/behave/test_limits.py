@@ -2,6 +2,7 @@
 """The limits of a key, over two gateways."""
 
 import hashlib
+import http.client
 import json
 import os
 import signal
@@ -258,14 +259,17 @@ def test_after_a_loss_of_redis_small_jobs_have_their_owner_and_limits_hold(fleet
 
 
 def test_a_gateway_ends_while_requests_wait_for_redis(fleet):
-    ann, gateway = Caller(fleet, "away"), fleet.start_gateway()
+    gateway = fleet.start_gateway()
+    clients = [http.client.HTTPConnection(gateway.url.removeprefix("http://"), timeout=70) for _ in range(3)]
     fleet.servers.redis.sigstop()
     try:
-        with ThreadPoolExecutor(3) as pool:
-            answers = pool.map(lambda _: ann("POST", WAITS, gateway=gateway), range(3))
-            eventually(lambda: gateway.clients() == 3)
-            gateway.sigterm()
-            assert [answer.status_code for answer in answers] == [503] * 3 and gateway.wait(20) == 0
+        for each in clients:
+            each.request("POST", WAITS, headers={"Authorization": "Bearer key-of-away"})
+        assert fleet.call("GET", "/healthz", gateway).ok  # so it has accepted the three that came before
+        gateway.sigterm()
+        assert [each.getresponse().status for each in clients] == [503] * 3 and gateway.wait(20) == 0
     finally:
+        for each in clients:
+            each.close()
         fleet.servers.redis.sigcont()
         fleet.gateways.remove(gateway)
