@@ -190,13 +190,15 @@ def test_an_end_whose_record_has_expired_is_named(renewed_fleet):
 def test_a_member_that_a_person_retries_ends_again(working_fleet):
     fleet = working_fleet
     group = Group(fleet)
-    job = fleet.submit("spin", seconds=5, timeout=1, attempts=1, group=group.id)
+    job = fleet.submit("spin", seconds=60, timeout=1, attempts=1, group=group.id)
     group.close()
     assert group.view(wait=30)["state"] == "ended" and group.jobs() == {"failed": 1}
     first = group.ends()
     assert first["ends"][0]["error"]["code"] == "timeout"
+    fleet.workers[0].sigstop()  # or the job fails again within a second
     assert fleet.call("POST", f"/jobs/{job}/retry").status_code == 202
     assert group.view()["state"] == "closed" and group.view()["jobs"]["accepted"] == 1
+    fleet.workers[0].sigcont()
     second = group.ends(after=first["next"], wait=20)
     assert [record["id"] for record in second["ends"]] == [job] and second["next"] > first["next"]
     assert group.view()["ends"] == 2 and group.jobs() == {"failed": 1} and group.view()["state"] == "ended"
@@ -280,7 +282,7 @@ def test_a_group_that_nobody_knows_is_a_404(renewed_fleet, method, path):
 
 def test_attempts_is_the_budget_of_this_job_alone(working_fleet):
     fleet = working_fleet
-    once = fleet.submit("spin", seconds=5, timeout=1, attempts=1)
+    once = fleet.submit("spin", seconds=60, timeout=1, attempts=1)
     assert fleet.job(once)["max_attempts"] == 1
     record = fleet.wait_end(once)
     assert record["state"] == "failed" and record["attempt"] == 1 and record["error"]["code"] == "timeout"

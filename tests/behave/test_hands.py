@@ -35,7 +35,8 @@ def test_what_waits_behind_a_long_job_goes_back_once(fleet, servers):
     with servers.amqp() as connection:
         channel = connection.channel()
         waiting = sum(fleet.job(job)["state"] == "pending" for job in before + behind)
-        assert channel.queue_declare("millrace.spin", passive=True).method.message_count == waiting > 0
+        eventually(lambda: channel.queue_declare("millrace.spin", passive=True).method.message_count == waiting > 0,
+                   what=f"{waiting} messages that are ready")
         assert channel.basic_get("millrace.spin")[1].headers.get("x-delivery-count", 0) < 10
     fleet.start_worker(MILLRACE_SLOTS=1)
     assert {fleet.wait_end(job)["losses"] for job in behind} == {0}

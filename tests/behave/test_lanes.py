@@ -66,9 +66,10 @@ def test_small_jobs_that_travel_together_do_not_keep_others_waiting(owners):
     small = [submit(owners, "ann", "hash", b"x", iterations=4000) for _ in range(1500)]
     large = [submit(owners, "bob", "hash", b"x", iterations=500_000) for _ in range(20)]
     owners.call("POST", "/kinds/hash/resume")
-    owners.wait_end(large[4], 60)
-    states = [owners.job(job)["state"] for job in small[::50]]
-    assert "completed" in states and "pending" in states
+    fifth = owners.wait_end(large[4], 60)
+    records = [owners.job(job) for job in small[::50]]
+    assert any(record["state"] == "completed" for record in records)
+    assert any(record["state"] == "pending" or record.get("started", "") > fifth["finished"] for record in records)
     assert owners.wait_end(large[-1], 60)["state"] == owners.wait_end(small[-1], 60)["state"] == "completed"
     owners.assert_adds_up()
 
@@ -191,8 +192,8 @@ def test_the_books_count_all_lanes(owners):
     wait_for_lanes(owners)
     for owner in ("ann", "bob", "carl") * 4:
         submit(owners, owner, "spin", seconds=600)
-    queue = eventually(lambda: (q := owners.stats()["queues"]["spin"])["ready"] == 11 and q, what="11 that wait")
-    assert queue["unacknowledged"] == 1
+    eventually(lambda: (queue := owners.stats()["queues"]["spin"])["ready"] == 11 and queue["unacknowledged"] == 1,
+               what="11 that wait and one that is claimed")
     audit = owners.call("GET", "/audit").json()
     assert audit["ok"] and audit["kinds"]["spin"]["messages"] == 12, audit
 

@@ -9,6 +9,7 @@ import pytest
 from harness import BUILD, eventually
 from test_large import (INLINE_MAX, accepted, assert_is_product, completed, npy, operand, philox, put_blob,
                         random_operand, result, submit, submit_json)
+from timing import release, start_holding_worker
 
 
 @pytest.fixture
@@ -23,15 +24,21 @@ def test_a_product_with_one_wrong_number_is_not_a_result(make_fleet, servers, si
     """The executor of this test flips one element of the first product that it computes."""
     fleet = make_fleet(servers, MILLRACE_INLINE_MAX=INLINE_MAX)
     fleet.start_gateway()
-    fleet.start_worker(MILLRACE_EXEC=os.path.join(BUILD, "millrace-exec-flip"), MILLRACE_BACKOFF_BASE_SECONDS=1)
+    worker = start_holding_worker(fleet, MILLRACE_EXEC=os.path.join(BUILD, "millrace-exec-flip"),
+                                  MILLRACE_BACKOFF_BASE_SECONDS=1)
     a = operand(1, side, side, "f8", "C")
     job = submit(fleet, npy(a), npy(a))
+    fleet.wait_state(job, "in-progress")
+    assert fleet.call("POST", "/kinds/matrix/pause").ok  # or the job is retrying for one second only
+    release(worker)
     retrying = fleet.wait_state(job, "retrying")
     assert retrying["error"]["code"] == "not-verified" and retrying["attempt"] == 1
+    assert fleet.call("POST", "/kinds/matrix/resume").ok
     record = completed(fleet, job)
     assert record["attempt"] == 2
     assert_is_product(result(fleet, job), a, a)
-    assert "millrace_unverified_products_total 1" in fleet.call("GET", "/metrics").text
+    eventually(lambda: "millrace_unverified_products_total 1" in fleet.call("GET", "/metrics").text,
+               what="the worker's next beat")
 
 
 @pytest.mark.parametrize("cut", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])

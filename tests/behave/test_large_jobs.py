@@ -93,6 +93,7 @@ def test_a_product_of_blobs_that_is_large_becomes_a_blob(bench):
     assert (bench.field(job, "bytes"), bench.blobs.sum(name)["size"]) == (str(size), size)
     assert json.loads(bench.field(job, "verified"))["method"] == "freivalds"
     assert bench.blobs.unsealed() == []
+    eventually(lambda: worker.events("job-completed", job_id=job))  # it holds the inputs until Redis has answered
     executor, = worker.executors()
     assert not any("/blobs/" in os.readlink(f"/proc/{process}/fd/{fd}") for process in (worker.pid, executor)
                    for fd in os.listdir(f"/proc/{process}/fd"))
@@ -143,7 +144,7 @@ def test_a_worker_without_a_directory_leaves_such_jobs_to_others(bench):
 
 
 def test_an_executor_that_is_killed_in_the_middle_leaves_no_blob(bench):
-    worker = bench.fleet.start_worker()
+    worker = start_holding_worker(bench.fleet)
     job = bench.put_random(2400, 2400, 2400)
     eventually(lambda: len(bench.blobs.unsealed()) == 1)
     os.kill(worker.executors()[0], signal.SIGKILL)
@@ -153,7 +154,7 @@ def test_an_executor_that_is_killed_in_the_middle_leaves_no_blob(bench):
 
 
 def test_a_cancelled_job_leaves_no_blob(bench):
-    worker = bench.fleet.start_worker()
+    worker = start_holding_worker(bench.fleet)
     job = bench.put_random(3600, 3600, 3600)
     eventually(lambda: len(bench.blobs.unsealed()) == 1)
     executor = worker.executors()[0]
@@ -226,7 +227,7 @@ def test_the_operands_of_tiles_may_travel_in_the_message(pair):
 
 
 def test_a_product_beyond_the_memory_is_cut_and_its_message_says_how(bench):
-    bench.fleet.start_worker(MILLRACE_MEMORY_MAX=64 << 20)
+    worker = start_holding_worker(bench.fleet, MILLRACE_MEMORY_MAX=64 << 20)
     job = bench.put_random(3000, 20, 3000)
     eventually(lambda: bench.field(job, "total"))
     layout = json.loads(bench.field(job, "layout"))
@@ -236,18 +237,22 @@ def test_a_product_beyond_the_memory_is_cut_and_its_message_says_how(bench):
     properties = eventually(lambda: bench.take("delay.32"))
     assert properties.message_id == job and cut.items() <= json.loads(properties.headers["params"]).items()
     assert "tile" not in json.loads(properties.headers["params"])
+    release(worker)
     bench.wait(job, "completed", deadline=60)
     assert int(bench.field(job, "total")) > 1 and not numpy.isnan(bench.result(job)).any()
 
 
-def test_a_group_outlives_a_worker_that_is_killed(pair):
+def test_a_group_outlives_a_worker_that_is_killed(bench):
+    first = start_holding_worker(bench.fleet, MILLRACE_LEASE_SECONDS=SHORT_LEASE)
     a, b = integers(1600, 2000), integers(2000, 1600, 1)
-    job = pair.put_product(a, b, tile_m=100, tile_n=200)
-    eventually(lambda: pair.done(job) > 8, every=0.005)
-    pair.fleet.workers[0].kill9()
-    assert pair.done(job) < 128
-    pair.wait(job, "completed", deadline=90)
-    assert (pair.result(job) == a @ b).all()
+    job = bench.put_product(a, b, tile_m=100, tile_n=200)
+    eventually(lambda: first.events("job-started", parent=job), what="a tile that is held")
+    bench.fleet.start_worker(MILLRACE_LEASE_SECONDS=SHORT_LEASE)
+    eventually(lambda: bench.done(job) > 8)
+    assert bench.done(job) < 128
+    first.kill9()
+    bench.wait(job, "completed", deadline=90)
+    assert (bench.result(job) == a @ b).all()
 
 
 def test_a_cancel_reaches_all_tiles_soon(pair):
