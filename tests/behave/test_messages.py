@@ -65,6 +65,7 @@ def test_a_message_whose_parameters_are_none_fails_for_good(fleet, headers, body
     assert record["attempt"] == 1 and record["error"]["detail"]
     assert worker.is_alive() and queue_length(fleet.servers, "millrace.hash") == 0
     fleet.assert_adds_up()
+    eventually(lambda: worker.events("message-dead", job_id=job))  # later tests count the dead messages
 
 
 @pytest.mark.parametrize("message_id", [None, "", "not-a-uuid", "x" * 255])
