@@ -129,7 +129,7 @@ def test_a_job_that_is_lost_too_often_fails_by_the_claim(fleet):
 def test_a_cancel_is_one_line_of_the_gateway_and_the_worker_says_when_it_stopped(fleet):
     worker = fleet.start_worker()
     job = fleet.submit("spin", seconds=60)
-    fleet.wait_state(job, "in-progress")
+    eventually(lambda: worker.events("job-started", job_id=job), what="the line behind the claim")
     assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
     eventually(lambda: worker.events("job-stopped", job_id=job))
     assert life(fleet, job) == [("job-accepted", 0), ("job-started", 1), ("job-cancelled", 1)]
