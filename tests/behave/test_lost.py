@@ -66,7 +66,7 @@ def test_lost__looks_at_jobs_that_should_have_a_message(store):
 def test_lost__asks_workers_for_messages_of_this_kind(store, queues, told):
     beat = json.dumps({"id": "w1", **({"queues": queues} if queues else {})})
     store.call("beat", "w1", beat, "")
-    now = store.now()
+    now = int(store.r.zscore("workers", "w1"))  # the time of the beat
     answer = look(store, now - 2000, now - 1000)
     assert (answer["consumers"], answer["is_quiet"]) == told
     late = look(store, now - 2000, now + 1000)
