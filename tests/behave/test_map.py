@@ -492,9 +492,11 @@ def test_files_that_ran_out_of_time_are_given_more_when_the_run_goes_on(fleet, f
 def test_two_clients_do_not_work_on_one_output(fleet, folders):
     dataset, output = folders
     fill(dataset, 30)
+    fleet.workers[0].sigstop()  # so the first client cannot end before the second has tried
     first = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}")
-    first.wait_outputs(1)
+    eventually(lambda: accepted(fleet), deadline=60, what="a job of the first client")
     second = run_map(fleet, dataset, output, "--resume", status=5)
+    fleet.workers[0].sigcont()
     assert f"pid {first._process.pid}" in second.err
     assert first.end() == 0
 
@@ -524,7 +526,7 @@ def test_a_second_ctrl_c_cancels_the_group(fleet, folders):
     dataset, output = folders
     fill(dataset, 6)
     client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={10 ** 11}")
-    eventually(lambda: fleet.stats()["jobs"]["in-progress"] >= 2, deadline=30)
+    eventually(lambda: accepted(fleet) == 6 and fleet.stats()["jobs"]["in-progress"] >= 2, deadline=30)
     client.send(signal.SIGINT)
     client.send(signal.SIGTERM)  # the same one twice may arrive as one
     eventually(lambda: fleet.stats()["jobs"]["cancelled"] >= 4, deadline=30)
@@ -564,7 +566,9 @@ def test_no_output_is_ever_seen_half_written(fleet, folders):
     seen, over = [], threading.Event()
 
     def watch():
-        while not over.is_set():
+        is_last = False
+        while not is_last:
+            is_last = over.is_set()  # one look begins after the end, however far behind this thread is
             for name in outputs(output):
                 seen.append((name, (output / name).read_bytes()))
 
