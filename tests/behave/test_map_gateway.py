@@ -11,7 +11,7 @@ import threading
 
 import pytest
 from cli import Client, INTERRUPTED, LOCAL, OK, REFUSED
-from harness import eventually
+from harness import eventually, thread_states
 from test_map import fill, folders, journal  # noqa: F401 (folders is a fixture)
 
 GROUP = {"id": "019aaaaa-0000-7000-8000-000000000001", "state": "open"}
@@ -183,9 +183,9 @@ def test_ctrl_c_while_nobody_reads_the_joblog_ends_the_client(unread):
 
 
 def is_opening_a_pipe(pid):
-    """It is blocked in openat, number 257 on x86-64, 56 on arm64."""
+    """It is blocked in openat, number 257 on x86-64, 56 on arm64. Waiting for the disk there is the state D."""
     with open(f"/proc/{pid}/syscall", encoding="ascii") as file:
-        return file.read().startswith(("257 ", "56 "))
+        return file.read().startswith(("257 ", "56 ")) and set(thread_states(pid)) == {"S"}
 
 
 def test_the_report_takes_no_name_of_an_output(gateway_that, folders):
