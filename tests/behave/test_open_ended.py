@@ -12,6 +12,7 @@ import pytest
 import test_executor
 from harness import BUILD, eventually, kinds, refused
 from test_executor import HASH, IS_SANITIZED, start  # noqa: F401
+from worker_bench import Bench
 
 INLINE = 262144
 SMALL = 8192  # the largest result that is in the record where there are blobs
@@ -198,7 +199,7 @@ def test_a_full_disk_under_a_result_is_tried_again(standing_servers, make_fleet,
     fleet = with_sample(make_fleet, standing_servers)
     fleet.blob_dir = os.path.join(small_disk, "blobs")
     fleet.start_gateway()
-    worker = fleet.start_worker()
+    worker = fleet.start_worker(MILLRACE_BACKOFF_BASE_SECONDS=60)
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:
         file.write(b"x" * 3_500_000)
@@ -208,6 +209,9 @@ def test_a_full_disk_under_a_result_is_tried_again(standing_servers, make_fleet,
     eventually(lambda: files(fleet) == [], what="nothing left of it")
     assert executors(worker) == [EXEC, SAMPLE]  # it was the job that failed, not its executor
     os.unlink(ballast)
+    bench = Bench(standing_servers, fleet)
+    bench.redis.hset(f"job:{job}", "next", 0)  # the backoff is over
+    eventually(bench.hurry, what="its message in a delay queue")
     assert completed(fleet, job)["attempt"] == 2
     assert len(fleet.result(job).content) == 2_000_000
 
