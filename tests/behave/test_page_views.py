@@ -218,7 +218,9 @@ def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
 
 
 def test_a_product_whose_tiles_wait_has_no_worker_to_name(fleet, browser, home):
-    operands = {name: {"random": {"rows": 400, "cols": 400, "seed": 1}} for name in "AB"}
+    inner = 100_000  # so that the tiles last until the pause
+    operands = {"A": {"random": {"rows": 400, "cols": inner, "seed": 1}},
+                "B": {"random": {"rows": inner, "cols": 400, "seed": 1}}}
     job = fleet.call("POST", "/matrix_multiplication?tile_m=10&tile_n=10", json=operands).json()["id"]
     fleet.wait_state(job, "in-progress")
     fleet.call("POST", "/kinds/matrix/pause")
