@@ -244,9 +244,9 @@ def test_calls_of_an_interpreter_behave_as_those_of_a_new_one(fleet):
     """A fork of the warm one runs them, but not with an option in front that it does not know. -E changes nothing."""
     script = """import atexit, os, sys, threading
 atexit.register(print, 'last')
-threading.Thread(target=print, args=['thread']).start()
 print(__name__, __file__ if '__file__' in globals() else None, sys.argv, sys.path[0], sorted(os.environ), os.getcwd())
 print(sys.stdin.read(), end='')
+threading.Thread(target=print, args=['thread']).start()
 """
     program = send(fleet, fit_py=script, package____main___py="import sys; print(sys.argv[1:], __package__)",
                    package____init___py="")
