@@ -200,7 +200,11 @@ def test_a_state_that_was_damaged_is_none(fleet, harm):
         path.write_bytes(path.read_bytes().replace(b"this", b"that"))
     fleet.start_worker()
     eventually(lambda: fleet.job(job)["attempt"] == 2 and fleet.job(job)["state"] == "in-progress", deadline=30)
-    eventually(lambda: len(kept(fleet, job)) == 1 and kept(fleet, job) != [path], deadline=30, what="a new one is kept")
-    assert b"this" in kept(fleet, job)[0].read_bytes()
+
+    def replacement():
+        """A file in tmp is still being written."""
+        paths = kept(fleet, job)
+        return len(paths) == 1 and paths != [path] and paths[0].parent.name != "tmp" and paths[0]
+    assert b"this" in eventually(replacement, deadline=30, what="a new one is kept").read_bytes()
     fleet.call("DELETE", f"/jobs/{job}")
     eventually(lambda: not kept(fleet, job))
