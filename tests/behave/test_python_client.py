@@ -212,10 +212,14 @@ def test_matmul__refuses_what_the_fleet_cannot_multiply(client, a, b, error, wor
         client.matmul(a, b)
 
 
-def test_matmul__that_takes_too_long_is_cancelled(client):
+def test_matmul__that_takes_too_long_is_cancelled(fleet, client):
     a = numpy.ones((2000, 2000))
-    with pytest.raises(TimeoutError):
-        client.matmul(a, a, timeout=0)
+    fleet.workers[0].sigstop()  # so that the product cannot be finished before the cancel
+    try:
+        with pytest.raises(TimeoutError):
+            client.matmul(a, a, timeout=0)
+    finally:
+        fleet.workers[0].sigcont()
     assert next(client.jobs(kind="matrix")).wait().state == "cancelled"
 
 
