@@ -262,11 +262,12 @@ with Executor(progress=True) as fleet:
 
 
 def test_shutdown_cancels_what_was_not_sent(run):
+    """Two functions take turns, so each job has one call, however slow the first job was."""
     assert run("""
 import time
 from millrace import Executor
 fleet = Executor()
-futures = [fleet.submit(time.sleep, 0.2) for _ in range(50)]
+futures = [fleet.submit(sleep, 0.2) for sleep in [time.sleep, lambda seconds: time.sleep(seconds)] * 25]
 futures[0].result()
 fleet.shutdown(cancel_futures=True)
 print(all(future.done() for future in futures), 0 < sum(future.cancelled() for future in futures) < 50)
