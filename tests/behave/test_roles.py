@@ -222,7 +222,7 @@ def test_each_owner_has_idempotency_keys_of_his_own(people, ann, bob):
 
 
 def test_events_are_those_of_the_own_jobs(people, ann, bob):
-    """rita reads until bob's job has ended, which comes after ann's."""
+    """rita reads until bob's job has ended, which comes after ann's. Jobs of earlier tests may end meanwhile."""
     readers = {name: people[name]("GET", "/events", stream=True) for name in ("ann", "rita")}
     lines = {name: reader.iter_lines(chunk_size=1, decode_unicode=True) for name, reader in readers.items()}
     for name in lines:
@@ -230,7 +230,7 @@ def test_events_are_those_of_the_own_jobs(people, ann, bob):
     jobs = [bob.job(), ann.job()]
     for name, expected in ("rita", jobs), ("ann", jobs[1:]):
         told = (json.loads(line[5:]) for line in lines[name] if line.startswith('data: {"id"'))
-        ended = (event["id"] for event in told if event["state"] == "completed")
+        ended = (event["id"] for event in told if event["state"] == "completed" and event["id"] in jobs)
         assert list(itertools.islice(ended, len(expected))) == expected
         readers[name].close()
 
