@@ -98,9 +98,10 @@ def test_a_time_that_is_taken_twice_has_one_job(fleet: Any) -> None:
 @pytest.mark.parametrize(("missed", "runs"), [("once", 1), ("skip", 0), ("all", 4)])
 def test_what_was_missed_is_made_up_for_as_the_schedule_says(fleet: Any, missed: str, runs: int) -> None:
     """Three hours and more without a gateway, of a job that is due every hour."""
-    schedule = made(fleet, cron="@hourly", missed=missed)
     now = datetime.datetime.now(tz=datetime.timezone.utc)
-    make_due(fleet, schedule, 3 * 3600 + now.minute * 60 + now.second)
+    zone, minute = ("UTC", now.minute) if now.minute < 30 else ("Asia/Kolkata", now.minute - 30)  # no hour ends soon
+    schedule = made(fleet, cron="@hourly", zone=zone, missed=missed)
+    make_due(fleet, schedule, 3 * 3600 + minute * 60 + now.second)
     eventually(lambda: (seen := look(fleet, schedule)).get("last_at") and seen["next"] == schedule["next"])
     seen = look(fleet, schedule)
     assert seen["runs"] == runs and ("note" in seen) == (missed == "skip")
