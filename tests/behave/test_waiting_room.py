@@ -103,6 +103,8 @@ def test_a_cancelled_job_leaves_the_room_and_wakes_nobody(fleet):
 
 
 def test_a_deadline_counts_from_the_submit(fleet):
+    store = fleet.servers.store()
+    store.set("epoch", int(store.get("epoch")) - 120_000_000)  # no job expires in the first minute of an epoch
     job = fleet.submit("image", b"x", delay=1, deadline=2)
     record = fleet.wait_end(job)
     assert record["error"]["code"] == "expired", record
