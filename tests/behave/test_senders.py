@@ -47,6 +47,7 @@ def test_the_record_the_lists_and_the_log_name_the_sender(fleet):
 
 
 def test_small_jobs_that_travel_together_have_one_sender(fleet):
+    fleet.await_bundles()
     jobs = {}
 
     def send(name, number):

@@ -34,6 +34,7 @@ def test_worker_that_stops__drains_and_leaves(renewed_fleet):
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=60)
     job = fleet.submit("spin", seconds=60)
     fleet.wait_state(job, "in-progress")
+    eventually(lambda: worker.events("job-started"), what="the worker has the answer to its claim")
     worker.sigterm()
     one = eventually(lambda: [one for one in workers(fleet) if one["draining"]])[0]
     assert [running["id"] for running in one["jobs"]] == [job]

@@ -174,7 +174,7 @@ def test_drain_hands_a_job_back_without_spending_an_attempt(make_fleet, servers)
     assert worker.wait() == 0
     record = fleet.job(job)
     assert record["state"] == "pending" and record["attempt"] == 0 and record["losses"] == 0
-    assert fleet.stats()["queues"]["spin"]["ready"] == 1
+    eventually(lambda: fleet.stats()["queues"]["spin"]["ready"] == 1)
     fleet.start_worker()
     record = fleet.wait_end(job)
     assert (record["state"], record["attempt"], record["losses"]) == ("completed", 1, 0)

@@ -59,7 +59,7 @@ def test_a_worker_is_ready_when_the_broker_has_confirmed_its_consumer(servers, f
     servers.rabbitmq.restart()
     eventually(lambda: probe("/readyz").status_code == 200, deadline=30)
     job = fleet.submit("spin", seconds=0.1)
-    eventually(lambda: fleet.job(job)["state"] == "in-progress")
+    eventually(lambda: fleet.job(job)["state"] == "in-progress" and worker.events("job-started", job_id=job))
     worker.sigterm()
     eventually(lambda: probe("/readyz").status_code == 503)
     assert probe("/healthz").status_code == 200
@@ -74,6 +74,7 @@ def test_a_worker_counts_what_it_settled(fleet, probe):
     good, bad = fleet.submit_hash(b"x"), fleet.submit_matrix([[1e308]], [[1e308]])
     fleet.wait_end(good)
     fleet.wait_end(bad)
+    eventually(lambda: len(fleet.events("job-completed", "job-failed")) == 2, what="the worker has heard of both ends")
     text = probe("/metrics").text
     for line in ('millrace_worker_attempts_total{kind="hash",outcome="finished"} 1',
                  'millrace_worker_attempts_total{kind="matrix",outcome="failed"} 1',
@@ -190,6 +191,7 @@ def test_a_long_job_makes_its_pod_dear_and_its_end_makes_it_cheap(fleet, cluster
     assert fleet.job(job)["state"] == "in-progress"
     release(worker)
     eventually(lambda: cluster.costs == ["100", "0"], deadline=40)
+    eventually(lambda: worker.events("pod-cost", cost=0), what="the worker has the answer")
     assert fleet.job(job)["state"] == "completed"
     lines = probe("/metrics").text.splitlines()
     assert 'millrace_worker_pod_patches_total{result="ok"} 2' in lines
@@ -273,6 +275,7 @@ def test_a_worker_that_is_process_1_drains_on_sigterm(fleet, first):
     outer = start_holding_worker(fleet, within=first)
     job = fleet.submit("spin", seconds=0.5)
     fleet.wait_state(job, "in-progress")
+    eventually(lambda: outer.events("job-started"), what="the worker has the answer to its claim")
     [worker] = children(outer.pid)
     os.kill(worker, signal.SIGTERM)
     eventually(lambda: outer.events("worker-stops"))
@@ -285,11 +288,12 @@ def test_a_worker_that_is_process_1_buries_orphans(fleet, first):
     outer = fleet.start_worker(within=first)
     [worker] = children(outer.pid)
     # In the same world: a shell that leaves a child behind, which ends later.
-    left = subprocess.run(["nsenter", "--target", str(worker), "--pid", "--mount", "sh", "-c", "sleep 2 >/dev/null & echo $!"],
+    left = subprocess.run(["nsenter", "--target", str(worker), "--pid", "--mount", "sh", "-c", "sleep 600 >/dev/null & echo $!"],
                           check=True, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL, text=True)
     assert left.stdout.strip()
     eventually(lambda: len(children(worker)) == 2, what="the orphan is the worker's")
     orphan = children(worker)[-1]
+    os.kill(orphan, signal.SIGKILL)
     eventually(lambda: state_of(orphan) is None, what="nothing is left of it")
     assert len(children(worker)) == 1
 

@@ -8,6 +8,7 @@ import pytest
 
 from cli import Client
 from harness import eventually, refused
+from timing import release, start_holding_worker
 
 
 @pytest.fixture
@@ -90,13 +91,14 @@ def test_it_failed_and_comes_again_or_not(gateway):
 
 
 def test_its_tiles_are_not_done(gateway):
-    worker = gateway.start_worker(MILLRACE_KINDS="matrix")
+    worker = start_holding_worker(gateway, MILLRACE_KINDS="matrix")
     random = {"random": {"rows": 3000, "cols": 3000, "seed": 1}}
     body = json.dumps({"A": random, "B": random})
     job = gateway.call("POST", "/matrix_multiplication?tile_m=100&tile_n=3000", data=body).json()["id"]
     found = why(gateway, job, "tiles", "of its 30 tiles are done.")
     assert found["tiles"]["total"] == 30
     gateway.call("DELETE", f"/jobs/{job}")
+    release(worker)
     worker.stop()
 
 

@@ -47,7 +47,7 @@ def test_an_executor_is_replaced_after_its_number_of_jobs(bench):
     jobs = [bench.put("hash", b"x", iterations=1) for _ in range(12)]
     for job in jobs:
         bench.wait(job, "completed")
-    assert len(worker.events("executor-replaced")) == 4
+    eventually(lambda: len(worker.events("executor-replaced")) == 4)
     assert not worker.events("executor-died")
 
 
@@ -149,7 +149,7 @@ def test_a_slot_that_has_no_executor_does_not_throw_messages_about(private_bench
     private_bench.servers.redis.sigcont()
     eventually(lambda: worker.events("job-retrying"))
     others = [private_bench.put("spin", seconds=50) for _ in range(2)]
-    eventually(lambda: "in-progress" in [private_bench.field(other, "state") for other in others])
+    eventually(lambda: "in-progress" in [private_bench.field(one, "state") for one in (job, *others)])
     starts = len(worker.events("executor-broken"))
     eventually(lambda: len(worker.events("executor-broken")) >= starts + 2, deadline=30)
     worker.kill9()

@@ -67,12 +67,13 @@ def test_a_product_is_known_as_soon_as_one_of_its_tiles_runs(renewed_fleet):
 
 def test_a_job_that_waits_for_its_retry_is_unknown_until_a_worker_has_its_message(renewed_fleet):
     fleet = renewed_fleet
-    fleet.start_worker(MILLRACE_BACKOFF_BASE_SECONDS=256, MILLRACE_BACKOFF_CAP_SECONDS=256)
+    backoff = {"MILLRACE_BACKOFF_BASE_SECONDS": 256, "MILLRACE_BACKOFF_CAP_SECONDS": 256}
+    fleet.start_worker(**backoff)
     job = fleet.submit("spin", seconds=600, timeout=1)
     with held_back(fleet, [f"millrace.delay.{seconds}" for seconds in (128, 256, 512)], "millrace.spin"):
         fleet.workers[0].stop()
         forget_all(fleet)
-        fleet.start_worker()
+        fleet.start_worker(**backoff)
         assert_unknown(fleet, job)
     eventually(lambda: (fleet.job(job) or {}).get("attempt", 0) >= 2, what="its next attempt")
     assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202

@@ -49,6 +49,7 @@ def test_a_frozen_broker_sends_jobs_to_the_outbox_and_reads_go_on(servers, make_
     fleet.start_worker()
     before = fleet.submit_hash(b"before")
     fleet.wait_end(before)
+    eventually(lambda: fleet.stats()["outbox"]["count"] == 0)  # its confirm may have been late
     servers.rabbitmq.sigstop()
     jobs = {}
     for i in range(5):

@@ -25,8 +25,12 @@ def test_a_gateway_dies_with_messages_in_its_hands(fleet):
     """Frozen, it keeps its share of what comes back; when it is killed the other one gets that."""
     frozen, other = fleet.start_gateway(), fleet.start_gateway()
     fleet.start_worker()
-    jobs = [fleet.submit("spin", seconds=0, delay=2, gateway=other) for _ in range(20)]
+    with fleet.servers.amqp() as connection:
+        channel = connection.channel()
+        eventually(lambda: channel.queue_declare("millrace.due", passive=True).method.consumer_count == 2,
+                   what="both read what comes back")
     frozen.sigstop()
+    jobs = [fleet.submit("spin", seconds=0, delay=2, gateway=other) for _ in range(20)]
     eventually(lambda: in_room(fleet.servers) == 0, what="all have come back")
     eventually(lambda: fleet.stats(other)["jobs"]["completed"] > 0, what="the other one sends its share on")
     assert fleet.stats(other)["jobs"]["pending"] > 0
