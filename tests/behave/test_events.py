@@ -262,6 +262,14 @@ def test_states__are_written_down_only_while_somebody_follows(store):
     assert store.call("events", ids[2], 10)[2] == 1  # nobody wrote meanwhile
 
 
+def test_gap__is_reported_once_although_no_event_follows_it(store):
+    store.r.set("listeners", store.now() - 1000)
+    _, last, is_missing, _ = store.call("events", "1-0", 10)
+    assert is_missing == 1 and store.call("events", last, 10) == ["ok", last, 0, ""]
+    job = make_pending(store)
+    assert job.id in store.call("events", last, 10)[3]
+
+
 def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store):
     """Even in the same millisecond, which a transaction makes likely."""
     for _ in range(20):

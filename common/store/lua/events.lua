@@ -20,5 +20,9 @@ local entries = call('XREVRANGE', 'events', '+', '(' .. after, 'COUNT', count)
 for i = #entries, 1, -1 do
     lines[#lines + 1] = entries[i][1] .. ' ' .. entries[i][2][2] .. '\n'
 end
-return {'ok', entries[1] and entries[1][1] or after,
-        (#entries == count or since < tonumber(call('GET', 'listeners'))) and 1 or 0, table.concat(lines)}
+local began = tonumber(call('GET', 'listeners'))
+local last = entries[1] and entries[1][1] or after
+if not entries[1] and since < began and began < now then
+    last = string.format('%.0f-0', began) -- after the gap, so that it is reported once and not until the next event
+end
+return {'ok', last, (#entries == count or since < began) and 1 or 0, table.concat(lines)}
