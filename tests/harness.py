@@ -93,7 +93,8 @@ def thread_states(pid):
 def events_of(log, *names, **fields):
     """The lines of a program of ours as dicts: those that are one of these events (all, without a name) and have these
     fields. What a library or the shell said between them is not ours."""
-    lines = [json.loads(line) for line in log.splitlines() if line.startswith("{")]
+    whole = log[:log.rfind("\n") + 1]  # the last line may be half written
+    lines = [json.loads(line) for line in whole.splitlines() if line.startswith("{")]
     return [line for line in lines if (not names or line["event"] in names) and fields.items() <= line.items()]
 
 

@@ -14,7 +14,9 @@ class KeyFile:
         return ":".join((name, hashlib.sha256(f"key-of-{name}".encode()).hexdigest(), *more))
 
     def write(self, *lines):
-        self.path.write_text("".join(f"{line}\n" for line in lines))
+        draft = self.path.with_name(self.path.name + ".draft")  # a gateway must not see the file empty
+        draft.write_text("".join(f"{line}\n" for line in lines))
+        draft.replace(self.path)
 
 
 class Caller:

@@ -66,9 +66,7 @@ def test_the_last_key_is_revoked_and_the_scaler_keeps_its_own(local, keys):
 
 
 def test_a_broken_or_missing_file_is_reported_and_keeps_the_keys(local, keys):
-    draft = KeyFile(keys.path.with_suffix(".new"))  # written in place, the file would be valid and empty for a moment
-    draft.write("# people", keys.line("ann", "boss"))
-    draft.path.replace(keys.path)
+    keys.write("# people", keys.line("ann", "boss"))
     eventually(lambda: any("line 2: there is no role 'boss'" in reason for reason in refusals(local)))
     keys.path.unlink()
     eventually(lambda: any("No such file" in reason for reason in refusals(local)))
