@@ -27,7 +27,7 @@ def test_a_product_with_one_wrong_number_is_not_a_result(make_fleet, servers, si
     worker = start_holding_worker(fleet, MILLRACE_EXEC=os.path.join(BUILD, "millrace-exec-flip"),
                                   MILLRACE_BACKOFF_BASE_SECONDS=1)
     a = operand(1, side, side, "f8", "C")
-    job = submit(fleet, npy(a), npy(a))
+    job = submit(fleet, npy(a), npy(a), deadline=3600)  # not in a bundle, whose jobs are never in progress
     fleet.wait_state(job, "in-progress")
     assert fleet.call("POST", "/kinds/matrix/pause").ok  # or the job is retrying for one second only
     release(worker)
