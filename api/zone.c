@@ -3,9 +3,13 @@
 #include "api/zone.h"
 
 #include <glib.h>
+#include <limits.h>
+#include <stdbool.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/buf.h"
 #include "common/library.h"
@@ -53,6 +57,23 @@ enum err zone_find(const char *name, struct zone **out, struct fault *why)
     *out = xcalloc(1, sizeof **out);
     (*out)->of = of;
     return ERR_OK;
+}
+
+static bool is_in_database(const char *name)
+{
+    const char *folder = getenv("TZDIR"); /* where GLib looks */
+    char        path[PATH_MAX];
+
+    return snprintf(path, sizeof path, "%s/%s", folder ? folder : "/usr/share/zoneinfo", name) < (int)sizeof path &&
+           access(path, F_OK) == 0;
+}
+
+enum err zone_check(const char *name, struct fault *why)
+{
+    if (strcmp(name, "UTC") == 0 || strcmp(name, "Z") == 0 || *name == '+' || *name == '-' || is_in_database(name))
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM,
+                     "there is no time zone '%.60s'; one is Europe/Berlin, and two hours ahead of UTC is +02:00", name);
 }
 
 void zone_free(struct zone *z)

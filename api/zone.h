@@ -12,10 +12,13 @@
 
 struct zone;
 
-/* name: of the IANA database, such as Europe/Berlin, or UTC. ERR_PARAM: there is none; ERR_INTERNAL: GLib is not there.
- */
+/* name: of the IANA database, such as Europe/Berlin; an offset, such as +02:00; or a POSIX rule, because stored
+ * schedules may have one. ERR_PARAM: there is none; ERR_INTERNAL: GLib is not there. */
 enum err zone_find(const char *name, struct zone **out, struct fault *why) MUST_CHECK;
 void     zone_free(struct zone *z); /* accepts NULL */
+
+/* For a new schedule: refuses POSIX rules, in which UTC+2 is two hours behind UTC. ERR_PARAM. */
+enum err zone_check(const char *name, struct fault *why) MUST_CHECK;
 
 int64_t zone_to_local(const struct zone *z, int64_t utc_s);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_cron.c - schedules, also across the days on which clocks are changed. */
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -87,6 +88,104 @@ static void what_clocks_show_twice__is_due_once_unless_it_is_due_every_hour(void
         "2026-10-25T01:30", "2026-10-25T02:00");
 }
 
+static void an_interval__goes_on_in_the_repeated_hour(void **state)
+{
+    (void)state;
+    DUE("*/10 1-6 * * *", "Europe/Berlin", "2026-10-25T00:40:00.000Z", "2026-10-25T00:50", "2026-10-25T01:00",
+        "2026-10-25T01:10");
+    DUE("0-59/30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00.000Z", "2026-10-25T00:00", "2026-10-25T00:30",
+        "2026-10-25T01:00", "2026-10-25T01:30", "2026-10-26T01:00");
+    DUE("15 0-23 * * *", "America/New_York", "2026-11-01T05:00:00.000Z", "2026-11-01T05:15", "2026-11-01T06:15");
+    DUE("*/15 1 * * *", "Australia/Lord_Howe", "2026-04-04T14:40:00.000Z", "2026-04-04T14:45", "2026-04-04T15:00",
+        "2026-04-04T15:15", "2026-04-05T14:30"); /* these clocks go back by half an hour */
+    DUE("0,30 2 * * *", "Europe/Berlin", "2026-10-25T00:00:00.000Z", "2026-10-25T00:30", "2026-10-26T01:00");
+    DUE("*/60 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00.000Z", "2026-10-25T00:00", "2026-10-26T01:00");
+}
+
+static void other_spellings__mean_the_same(void **state)
+{
+    static const char *const pairs[][2] = {
+        {"0 6 * * sat-sun", "0 6 * * 0,6"},
+        {"0 6 * * MON-SUN", "0 6 * * 0-6"},
+        {"0 6 * * 5-0", "0 6 * * 0,5,6"},
+        {"0 6 * * fri-mon", "0 6 * * 0,1,5,6"},
+        {"0 6 * * 7-2", "0 6 * * 0,1,2"},
+        {"0 6 * * fri-tue/2", "0 6 * * 0,2,5"},
+        {"0 6 * * sun-sun", "0 6 * * 0"},
+        {"0 6 * * 0-7", "0 6 * * 0-6"},
+        {"0 6 * * 1/2", "0 6 * * 0,1,3,5"},
+        {"0 22-2 * nov-feb *", "0 0,1,2,22,23 * 1,2,11,12 *"},
+        {"0 6 * January,Sept Tues,thursday", "0 6 * 1,9 2,4"},
+        {"0 6 ? * mon", "0 6 * * 1"},
+        {" @Daily\n", "0 0 * * *"},
+        {"0 6 * * *\r\n", "0 6 * * *"},
+        {"*/60 5/24 1/31 */12 1/7", "0 5 1 1 1"},
+        {"30/60 * * * *", "30 * * * *"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        struct cron one, other;
+
+        assert_int_equal(cron_check(pairs[i][0], NULL), ERR_OK);
+        assert_int_equal(cron_read(pairs[i][0], &one, NULL), ERR_OK);
+        assert_int_equal(cron_read(pairs[i][1], &other, NULL), ERR_OK);
+        assert_memory_equal(&one, &other, offsetof(struct cron, is_interval));
+        assert_int_equal(one.any_day, other.any_day);
+        assert_int_equal(one.any_weekday, other.any_weekday);
+    }
+}
+
+static void a_refusal__says_what_to_write(void **state)
+{
+    static const char *const cases[][2] = {
+        {"*/90 * * * *", "'0 */3 * * *' and '30 1/3 * * *'"},
+        {"*/61 * * * *", "'0 */2 * * *'"},
+        {"0,1/99999999999999999999 * * * *", "'30 1/3 * * *'"},
+        {"0 */25 * * *", "'0 0 */2 * *'"},
+        {"0 0 */45 * *", "'0 0 1 */2 *'"},
+        {"0 0 1 */18 *", "'0 0 1 1 *'"},
+        {"0 0 * * */8", "'0 0 1,15 * *'"},
+        {"10-20/30 * * * *", "write 10,"},
+        {"30/45 * * * *", "write 30,"},
+        {"55-5 * * * *", "write 5-55, or 55-59,0-5"},
+        {"0 0 28-3 * *", "28-31,1-3"},
+        {"CRON_TZ=Europe/Berlin 0 6 * * *", "\"zone\""},
+        {"0 0 6 * * *", "leave out seconds"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fault why;
+
+        assert_int_equal(cron_check(cases[i][0], &why), ERR_PARAM);
+        assert_non_null(strstr(why.detail, cases[i][1]));
+    }
+    DUE("0 */3 * * *", "UTC", "2026-12-24T20:00:00.000Z", "2026-12-24T21:00", "2026-12-25T00:00");
+    DUE("30 1/3 * * *", "UTC", "2026-12-24T20:00:00.000Z", "2026-12-24T22:30", "2026-12-25T01:30");
+}
+
+static void a_posix_rule__is_no_zone_for_a_new_schedule(void **state)
+{
+    static const char *const refused[] = {"UTC+2", "GMT+2", "UTC-5", "UTC+5:30", "utc2", "CET-1CEST,M3.5.0,M10.5.0/3"};
+    static const char *const taken[] = {"UTC", "Z", "+02:00", "-0530", "Europe/Berlin", "Etc/GMT+2"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+        assert_int_equal(zone_check(refused[i], NULL), ERR_PARAM);
+    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++)
+        assert_int_equal(zone_check(taken[i], NULL), ERR_OK);
+    DUE("0 6 * * *", "+02:00", "2026-06-01T00:00:00.000Z", "2026-06-01T04:00");
+}
+
+static void what_only_a_stored_schedule_may_have__is_due_as_in_0_2_0(void **state)
+{
+    (void)state;
+    DUE("*/90 * * * *", "UTC", "2026-12-24T00:00:00.000Z", "2026-12-24T01:00", "2026-12-24T02:00");
+    DUE("0 0 * * */14", "UTC", "2026-12-24T00:00:00.000Z", "2026-12-27T00:00", "2027-01-03T00:00");
+    DUE("0 6 * * *", "UTC+2", "2026-06-01T00:00:00.000Z", "2026-06-01T08:00");
+}
+
 static void what_never_comes__is_never_due(void **state)
 {
     struct cron  c;
@@ -125,6 +224,11 @@ int main(void)
         cmocka_unit_test(a_schedule__is_read_on_the_clocks_of_its_zone),
         cmocka_unit_test(what_clocks_leave_out__is_due_right_behind_it),
         cmocka_unit_test(what_clocks_show_twice__is_due_once_unless_it_is_due_every_hour),
+        cmocka_unit_test(an_interval__goes_on_in_the_repeated_hour),
+        cmocka_unit_test(other_spellings__mean_the_same),
+        cmocka_unit_test(a_refusal__says_what_to_write),
+        cmocka_unit_test(a_posix_rule__is_no_zone_for_a_new_schedule),
+        cmocka_unit_test(what_only_a_stored_schedule_may_have__is_due_as_in_0_2_0),
         cmocka_unit_test(what_never_comes__is_never_due),
         cmocka_unit_test(what_is_no_schedule__is_refused),
     };
