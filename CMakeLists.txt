@@ -38,6 +38,8 @@ endif()
 if(MILLRACE_SANITIZE)
     add_compile_options(-fsanitize=${MILLRACE_SANITIZE} -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${MILLRACE_SANITIZE})
+    # clang reports NULL + 0, which is the end of each empty buffer, and which the next C standard defines.
+    add_compile_options($<$<C_COMPILER_ID:Clang>:-fno-sanitize=pointer-overflow>)
 endif()
 add_compile_definitions(_GNU_SOURCE MILLRACE_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})

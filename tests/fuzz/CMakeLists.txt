@@ -1,7 +1,8 @@
-# fuzz_NAME.c with corpus/NAME: replayed by every build; searched on by a build
-# with clang and -DMILLRACE_SANITIZE=fuzzer-no-link,address,undefined.
+# fuzz_NAME.c with corpus/CORPUS. Every build replays the corpus; the preset "fuzz" also searches on with libFuzzer.
+add_custom_target(fuzzers)
 function(add_fuzz_target name corpus)
-    file(GLOB seeds CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus}/*)
+    set(folder ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus})
+    file(GLOB seeds CONFIGURE_DEPENDS ${folder}/*)
     add_executable(replay-${name} fuzz_${name}.c replay.c)
     target_link_libraries(replay-${name} PRIVATE ${ARGN})
     add_test(NAME replay_${name} COMMAND replay-${name} ${seeds})
@@ -9,12 +10,24 @@ function(add_fuzz_target name corpus)
         add_executable(fuzz-${name} fuzz_${name}.c)
         target_link_libraries(fuzz-${name} PRIVATE ${ARGN})
         target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
+        add_dependencies(fuzzers fuzz-${name})
+        # libFuzzer adds new inputs to the first folder that it is given.
+        set(found ${CMAKE_BINARY_DIR}/found/${name})
+        file(MAKE_DIRECTORY ${found})
+        add_test(NAME fuzz_${name} WORKING_DIRECTORY ${CMAKE_BINARY_DIR}
+            COMMAND fuzz-${name} -max_total_time=3 -timeout=60 ${found} ${folder})
     endif()
 endfunction()
 
 add_fuzz_target(matrix_reader matrix kind_specs ground)
 add_fuzz_target(matrix_form form kind_specs ground)
 add_fuzz_target(npy npy kind_specs ground)
+add_fuzz_target(tar tar ground)
+add_fuzz_target(bundle bundle ground)
+add_fuzz_target(cron cron gateway_core)
+add_fuzz_target(keyfile keyfile gateway_core)
+add_library(ignore_rules STATIC ${CMAKE_SOURCE_DIR}/cli/program/ignore.c)
+add_fuzz_target(ignore ignore ignore_rules ground)
 add_fuzz_target(form multipart gateway_core)
 add_fuzz_target(orders orders gateway_core)
 add_fuzz_target(image image kind_image kind_specs ground)

@@ -9,6 +9,7 @@ class Run:
     marks: tuple[str, ...] = ("product",)  # the Python tests that are marked as these parts (tests/selection.py)
     places: tuple[str, ...] = ("",)  # and lie in these files or folders of tests/
     has_c_tests: bool = False
+    c_prefix: str = ""  # only the C tests whose names begin with this
     preset: str = "release"
     newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
     packages: tuple[str, ...] = ()  # sections of tools/packages.txt that it needs in addition
@@ -42,6 +43,7 @@ PARTS = {
     # The other folders break servers, or start no program of ours.
     "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan"),
                    Run(places=(), has_c_tests=True, preset="tsan")],
+    "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
     "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server"))],
     "long": [Run(marks=("long",), packages=("bench",), programs=CLOUD_TOOLS)],
 }

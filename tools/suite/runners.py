@@ -72,7 +72,8 @@ def _environment(run: Run) -> dict[str, str]:
 def _ctest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Outcome]:
     ctest = ["ctest", "--test-dir", env["MILLRACE_BUILD"]]
     listing = subprocess.run([*ctest, "--show-only"], capture_output=True, text=True, check=True).stdout
-    programs = [name for name in re.findall(r"^ +Test +#\d+: (\S+)", listing, re.MULTILINE) if _matches(name, pattern)]
+    programs = [name for name in re.findall(r"^ +Test +#\d+: (\S+)", listing, re.MULTILINE)
+                if name.startswith(run.c_prefix) and _matches(name, pattern)]
     if not programs:
         return [] if pattern else [Outcome("ctest", "", "failed", "the build has no tests")]
     command = [*ctest, "--output-on-failure", "--output-junit", str(junit), "--parallel", str(CPUS),

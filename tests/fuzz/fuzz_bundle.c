@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_bundle.c - any bytes as the body of a bundle: refused with a sentence, or jobs that survive being written to a
+ * bundle and read again. */
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/bundle.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* Reads the jobs of a body and writes them to a new one. False: the body was refused. */
+static bool rewrite(const void *body, size_t len, struct buf *out)
+{
+    struct msg  *bundle = msg_new(), **jobs;
+    size_t       count;
+    struct fault why = {0};
+    enum err     e;
+
+    bundle->body = len ? xmemdup(body, len) : NULL;
+    bundle->body_len = len;
+    e = bundle_read(bundle, "hash", &jobs, &count, &why);
+    msg_free(bundle);
+    if (e && !*why.detail)
+        abort();
+    if (e)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        bundle_add(out, jobs[i]);
+    bundle_free(jobs, count);
+    return true;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf once = {0}, twice = {0};
+
+    if (rewrite(data, size, &once) && (!rewrite(once.data, once.len, &twice) || once.len != twice.len ||
+                                       memcmp(once.data, twice.data, once.len) != 0))
+        abort();
+    buf_free(&once);
+    buf_free(&twice);
+    return 0;
+}
