@@ -187,7 +187,7 @@ def test_filters__let_through_what_was_asked_for(renewed_fleet, follow):
     worker = start_holding_worker(fleet)
     group = fleet.call("POST", "/groups").json()["id"]
     waits = fleet.submit("spin", seconds=0)
-    gateway = fleet.start_gateway()  # one that still serves a reader of an earlier test tells of missed events
+    gateway = fleet.start_gateway()  # one that still serves a reader of an earlier test reports missed events
     readers = {name: follow(gateway=gateway, **how) for name, how in
                {"job": {"job": waits.upper()}, "group": {"group": group}, "kind": {"kind": "hash"}}.items()}
     release(worker)

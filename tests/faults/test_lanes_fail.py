@@ -89,4 +89,4 @@ def test_redis_forgets_whose_the_lanes_are(servers, make_fleet, tmp_path):
     eventually(lambda: fleet.call("POST", "/kinds/spin/resume").ok)
     records = [fleet.wait_state(job, "completed") for job in waiting]
     assert collections.Counter((record["sender"], record["priority"]) for record in records)["carl", "high"] == 8
-    eventually(lambda: servers.store().hget("slot-limits", "dave") == "2", what="the limit is told again")
+    eventually(lambda: servers.store().hget("slot-limits", "dave") == "2", what="the limit is stored again")

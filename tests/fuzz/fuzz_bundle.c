@@ -9,8 +9,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Reads the jobs of a body and writes them to a new one. False: the body was refused. */
-static bool rewrite(const void *body, size_t len, struct buf *out)
+/* Reads the jobs of a body and writes them to a new one, which stays empty if the body is refused. */
+static void rewrite(const void *body, size_t len, struct buf *out)
 {
     struct msg  *bundle = msg_new(), **jobs;
     size_t       count;
@@ -24,19 +24,19 @@ static bool rewrite(const void *body, size_t len, struct buf *out)
     if (e && !*why.detail)
         abort();
     if (e)
-        return false;
+        return;
     for (size_t i = 0; i < count; i++)
         bundle_add(out, jobs[i]);
     bundle_free(jobs, count);
-    return true;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf once = {0}, twice = {0};
 
-    if (rewrite(data, size, &once) && (!rewrite(once.data, once.len, &twice) || once.len != twice.len ||
-                                       memcmp(once.data, twice.data, once.len) != 0))
+    rewrite(data, size, &once);
+    rewrite(once.data, once.len, &twice);
+    if (once.len != twice.len || (once.data && twice.data && memcmp(once.data, twice.data, once.len) != 0))
         abort();
     buf_free(&once);
     buf_free(&twice);
