@@ -122,7 +122,7 @@ static enum err read_call(struct request *r, const char *states, struct buf *fil
     if (!e)
         e = query_number(r, "dry_run", is_dry, why);
     if (!e)
-        e = query_number(r, "wait", wait_s, why);
+        e = query_duration(r, "wait", UNIT_SECONDS, wait_s, why);
     if (!e)
         e = filter_read(r, false, filter, &count, why);
     buf_append(filter, "", 1);

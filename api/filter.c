@@ -56,8 +56,7 @@ static enum err put_time(const char *text, struct buf *out, struct fault *why)
     int64_t wall = wall_parse(text);
 
     buf_printf(out, "%lld", (long long)wall);
-    return wall < 0 ? fault_set(why, ERR_PARAM, "'%.60s' is no time; one is written 2026-12-31T23:59:59Z", text)
-                    : ERR_OK;
+    return wall < 0 ? fault_set(why, ERR_PARAM, "'%.60s' is no time; write " WALL_WANTED, text) : ERR_OK;
 }
 
 static const struct {

@@ -221,7 +221,7 @@ static void on_read(void *ctx, const struct store_reply *reply)
         answer_store_trouble(r, reply->answer);
         return;
     }
-    if (query_number(r, "hours", &hours, NULL)) /* it was read once already */
+    if (query_duration(r, "hours", UNIT_HOURS, &hours, NULL)) /* it was read once already */
         hours = 1;
     p.step_ms = step_of(hours) * 1000;
     p.count = (int)(hours * 3600 / step_of(hours));
@@ -238,7 +238,7 @@ static void history_end(struct request *r)
     enum err     e = query_only(r, &why);
 
     if (!e)
-        e = query_number(r, "hours", &hours, &why);
+        e = query_duration(r, "hours", UNIT_HOURS, &hours, &why);
     if (e) {
         request_fail_why(r, &why);
         return;

@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job_options.h"
+#include "common/text.h"
 #include "common/textfile.h"
 
 #define FILE_BYTES_MAX (16u << 20)
@@ -39,7 +40,6 @@ const char *role_name(enum role role) { return roles[role]; }
 static bool read_expires(struct key *key, const char *value)
 {
     struct buf time = {0};
-    char       same[WALL_TEXT_BYTES];
     int64_t    day;
 
     buf_printf(&time, "%sT00:00:00Z", value);
@@ -48,8 +48,7 @@ static bool read_expires(struct key *key, const char *value)
     if (day < 0)
         return false;
     key->expires_ms = day + DAY_MS;
-    wall_format(day, same); /* wall_parse turns 30 February into a day of March */
-    return strtol(strrchr(same, '-') + 1, NULL, 10) == strtol(strrchr(value, '-') + 1, NULL, 10);
+    return true;
 }
 
 static bool read_rate(struct key *key, const char *value)
@@ -63,12 +62,12 @@ static bool read_rate(struct key *key, const char *value)
 
 static bool read_waiting(struct key *key, const char *value)
 {
-    return amount_read(value, false, &key->quota.waiting) && key->quota.waiting;
+    return amount_read(value, UNIT_COUNT, &key->quota.waiting) && key->quota.waiting;
 }
 
 static bool read_bytes(struct key *key, const char *value)
 {
-    return amount_read(value, true, &key->quota.bytes) && key->quota.bytes;
+    return amount_read(value, UNIT_BYTES, &key->quota.bytes) && key->quota.bytes;
 }
 
 static bool read_weight(struct key *key, const char *value)
@@ -148,8 +147,8 @@ static enum err read_role(struct key *key, const char *text, struct fault *why)
                          text);
     if (!*key->name)
         return fault_set(why, ERR_CONFIG, "a key with a role needs a name: write NAME:SHA256HEX:%s", text);
-    if (job_option_check(JOB_OPTION_sender, key->name, why)) /* jobs are to carry it */
-        return fault_set(why, ERR_CONFIG, "a key with a role has a name of 1 to 128 bytes, without control characters");
+    if (text_check("the key's name", key->name, (size_t)job_options[JOB_OPTION_sender].most, "", why))
+        return why->err = ERR_CONFIG; /* jobs could not carry it as their sender */
     key->role = (enum role)role;
     key->is_plain = false;
     return ERR_OK;

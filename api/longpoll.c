@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "common/amount.h"
 #include "common/clock.h"
 
 #define WAIT_MAX_S 55 /* proxies and balancers give up after 60, with a 504 */
@@ -219,15 +220,15 @@ static void ask(struct waiter *w)
 static enum err read_wait(struct request *r, int64_t *wait_ms, struct fault *why)
 {
     const char *text = request_query(r, "wait");
-    char       *end;
     double      seconds;
 
     *wait_ms = 0;
     if (!text)
         return ERR_OK;
-    seconds = strtod(text, &end);
-    if (strspn(text, "0123456789.") != strlen(text) || end == text || *end)
-        return fault_set(why, ERR_PARAM, "wait is '%.40s'; it takes seconds, %d at most", text, WAIT_MAX_S);
+    if (!amount_read_seconds(text, &seconds))
+        return fault_set(why, ERR_PARAM,
+                         "wait is '%.40s'; it takes a duration such as 30, 0.5 or 10s, %d seconds at most", text,
+                         WAIT_MAX_S);
     *wait_ms = (int64_t)((seconds > WAIT_MAX_S ? WAIT_MAX_S : seconds) * 1000);
     return ERR_OK;
 }

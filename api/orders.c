@@ -7,10 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/amount.h"
 #include "common/base64.h"
+#include "common/encoding.h"
+#include "common/verbatim.h"
 
 #define INDEX "{index}" /* stands for the number in texts */
-#define ARRAY_MAX 1000000000
 
 struct orders {
     size_t     line_max;
@@ -24,6 +26,9 @@ struct orders {
     int64_t    index, last; /* of its range: of that job, and of the last one to come; without a range both 0 */
     bool       is_array;
     struct buf input, value; /* of the present job */
+    struct buf printed;      /* a number or an object of it */
+
+    struct encoding encoding;
 };
 
 struct orders *orders_new(size_t line_max)
@@ -42,6 +47,7 @@ void orders_free(struct orders *o)
     buf_free(&o->text);
     buf_free(&o->input);
     buf_free(&o->value);
+    buf_free(&o->printed);
     free(o);
 }
 
@@ -49,7 +55,7 @@ void orders_free(struct orders *o)
 
 static bool is_blank(const char *text, size_t len)
 {
-    for (size_t i = 0; i < len; i++)
+    for (size_t i = encoding_mark_len(text, len); i < len; i++)
         if (!strchr(" \t\r", text[i]) || !text[i])
             return false;
     return true;
@@ -84,12 +90,14 @@ static void find_line(struct orders *o)
     }
 }
 
-void orders_feed(struct orders *o, const char *bytes, size_t len)
+static enum err take_text(void *ctx, const char *bytes, size_t len, struct fault *why)
 {
-    const char *end = o->is_dropping ? memchr(bytes, '\n', len) : NULL;
+    struct orders *o = ctx;
+    const char    *end = o->is_dropping ? memchr(bytes, '\n', len) : NULL;
 
+    (void)why;
     if (o->is_dropping && !end)
-        return;
+        return ERR_OK;
     if (end) {
         len -= (size_t)(end + 1 - bytes);
         bytes = end + 1;
@@ -101,10 +109,19 @@ void orders_feed(struct orders *o, const char *bytes, size_t len)
     o->at = 0;
     buf_append(&o->text, bytes, len);
     find_line(o);
+    return ERR_OK;
+}
+
+void orders_feed(struct orders *o, const char *bytes, size_t len)
+{
+    if (encoding_feed(&o->encoding, bytes, len, take_text, o, NULL))
+        abort(); /* take_text does not fail */
 }
 
 void orders_end(struct orders *o)
 {
+    if (encoding_end(&o->encoding, take_text, o, NULL))
+        abort();
     o->is_last = true;
     find_line(o);
 }
@@ -116,11 +133,7 @@ bool orders_are_waiting(const struct orders *o) { return o->index < o->last || o
 /* "A-B" */
 static enum err read_range(struct orders *o, const char *text, struct fault *why)
 {
-    int len = 0;
-
-    if (strspn(text, "0123456789-") != strlen(text) ||
-        sscanf(text, "%" SCNd64 "-%" SCNd64 "%n", &o->index, &o->last, &len) != 2 || text[len] || o->index < 0 ||
-        o->last < o->index || o->last > ARRAY_MAX)
+    if (!amount_read_range(text, &o->index, &o->last))
         return fault_set(why, ERR_PARAM, "array is '%.60s'; it is a range such as 1-1000, up to %d", text, ARRAY_MAX);
     return ERR_OK;
 }
@@ -150,7 +163,7 @@ static enum err check_members(const json_t *line, struct fault *why)
             return fault_set(why, ERR_PARAM,
                              "a line has no member '%.60s', but kind, params, array, and one of input, base64 and blob",
                              name);
-        if (json_typeof(value) != members[i].types[0] && json_typeof(value) != members[i].types[1])
+        if (verbatim_typeof(value) != members[i].types[0] && verbatim_typeof(value) != members[i].types[1])
             return fault_set(why, ERR_JSON, "%s is to be %s", name, members[i].what);
     }
     if (!json_object_get(line, "kind"))
@@ -162,7 +175,8 @@ static enum err check_members(const json_t *line, struct fault *why)
 
 static enum err read_line(struct orders *o, struct fault *why)
 {
-    const char  *range;
+    const char  *text = o->text.data + o->at, *range;
+    size_t       mark = encoding_mark_len(text, o->line_len);
     json_error_t error;
     enum err     e;
 
@@ -170,7 +184,9 @@ static enum err read_line(struct orders *o, struct fault *why)
         return fault_set(why, ERR_TOO_LARGE,
                          "the line has more than %zu bytes; upload a large input with PUT /blobs, and name it as blob",
                          o->line_max);
-    o->line = json_loadb(o->text.data + o->at, o->line_len, JSON_REJECT_DUPLICATES, &error);
+    o->line = verbatim_load(text + mark, o->line_len - mark, &error);
+    if (!o->line && json_error_code(&error) == json_error_invalid_utf8)
+        return fault_set(why, ERR_JSON, "the line is not UTF-8 (%.120s); save the file as UTF-8", error.text);
     if (!json_is_object(o->line))
         return fault_set(why, ERR_JSON, "the line is no JSON object: %.120s",
                          o->line ? "it begins with another value" : error.text);
@@ -202,20 +218,40 @@ static const char *fill_in(struct orders *o, const char *text, struct buf *out)
     return out->data;
 }
 
+static const char *print(struct orders *o, const json_t *value)
+{
+    o->printed.len = 0;
+    verbatim_put(value, &o->printed);
+    return o->printed.data;
+}
+
+/* As it was written. JSON has one type for all numbers, so a parameter that takes only digits gets 1e3 as 1000. */
+static enum err set_real(set_param_fn *set, void *job, const char *name, const char *text, struct fault *why)
+{
+    enum err e = set(job, name, text, why);
+    int64_t  whole;
+
+    if (e == ERR_PARAM && amount_read(text, UNIT_COUNT, &whole)) {
+        const struct amount_text digits = amount_format(whole, UNIT_COUNT);
+
+        e = set(job, name, digits.text, why);
+    }
+    return e;
+}
+
 static enum err set_param(struct orders *o, set_param_fn *set, void *job, const char *name, const json_t *value,
                           struct fault *why)
 {
     char number[32];
 
-    switch (json_typeof(value)) {
+    switch (verbatim_typeof(value)) {
     case JSON_STRING:
         return set(job, name, fill_in(o, json_string_value(value), &o->value), why);
     case JSON_INTEGER:
         snprintf(number, sizeof number, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
         return set(job, name, number, why);
     case JSON_REAL:
-        snprintf(number, sizeof number, "%.17g", json_real_value(value));
-        return set(job, name, number, why);
+        return set_real(set, job, name, print(o, value), why);
     case JSON_TRUE:
     case JSON_FALSE:
         return set(job, name, json_is_true(value) ? "1" : "0", why);
@@ -249,21 +285,15 @@ static enum err take_input(struct orders *o, struct order *out, struct fault *wh
     const char   *base64 = json_string_value(json_object_get(o->line, "base64"));
 
     o->input.len = 0;
-    if (json_is_string(input)) {
-        out->input = fill_in(o, json_string_value(input), &o->input);
+    if (input) {
+        out->type = json_is_object(input) ? "application/json" : NULL;
+        out->input = fill_in(o, out->type ? print(o, input) : json_string_value(input), &o->input);
         out->len = strlen(out->input);
         return ERR_OK;
     }
     out->blob = blob ? fill_in(o, json_string_value(blob), &o->input) : NULL;
-    if (input) {
-        char *text = json_dumps(input, JSON_COMPACT);
-
-        buf_text(&o->input, text);
-        free(text);
-        out->type = "application/json";
-    } else if (base64 && !base64_read(base64, &o->input)) {
+    if (base64 && !base64_read(base64, &o->input))
         return fault_set(why, ERR_BODY, "base64 is no such text (RFC 4648, section 4)");
-    }
     if (!blob) {
         out->input = o->input.data;
         out->len = o->input.len;

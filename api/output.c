@@ -334,7 +334,7 @@ static enum err read_parameters(struct request *r, struct listener *l, struct fa
     if (!e)
         e = query_number(r, "after", &l->place.next, why);
     if (!e)
-        e = query_number(r, "wait", &wait_s, why);
+        e = query_duration(r, "wait", UNIT_SECONDS, &wait_s, why);
     if (e)
         return e;
     l->is_following = follow;

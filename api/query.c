@@ -85,22 +85,27 @@ enum err query_only(struct request *r, struct fault *why)
     return request_each_query(r, take, &s, why);
 }
 
-enum err query_number(struct request *r, const char *name, int64_t *out, struct fault *why)
+static enum err read_amount(struct request *r, const char *name, enum unit unit, int64_t *out, struct fault *why)
 {
     const struct call_param *p = find_param(r, name);
     const char              *text = request_query(r, name);
-    size_t                   len = text ? strspn(text, "0123456789") : 0;
+    struct amount_text       wanted;
 
     *out = p->fallback;
-    if (!text)
+    if (!text || (amount_read(text, unit, out) && *out >= p->least && *out <= p->most))
         return ERR_OK;
-    if (len && !text[len] && len <= DIGITS_MAX) {
-        *out = strtoll(text, NULL, 10);
-        if (*out >= p->least && *out <= p->most)
-            return ERR_OK;
-    }
-    return fault_set(why, ERR_PARAM, "%s must be a whole number from %lld to %lld, not '%.40s'", name,
-                     (long long)p->least, (long long)p->most, text);
+    wanted = amount_wanted(unit, p->least, p->most);
+    return fault_set(why, ERR_PARAM, "%s must be %s, not '%.40s'", name, wanted.text, text);
+}
+
+enum err query_number(struct request *r, const char *name, int64_t *out, struct fault *why)
+{
+    return read_amount(r, name, UNIT_COUNT, out, why);
+}
+
+enum err query_duration(struct request *r, const char *name, enum unit unit, int64_t *out, struct fault *why)
+{
+    return read_amount(r, name, unit, out, why);
 }
 
 enum err query_cursor(struct request *r, int64_t *after, char after_id[JOB_ID_BYTES], struct fault *why)

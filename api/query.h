@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/amount.h"
 #include "common/buf.h"
 #include "common/err.h"
 #include "common/job.h"
@@ -19,9 +20,12 @@ bool query_id(const char *text, char out[JOB_ID_BYTES]);
 /* Refuses a parameter that the row of the route does not have (at most 16), and one that is given twice. */
 enum err query_only(struct request *r, struct fault *why) MUST_CHECK;
 
-/* The parameter of this name, an integer in the row of the route: plain decimal, within its bounds; absent: its
- * fallback. */
+/* The parameter of this name, an integer in the row of the route, within its bounds; absent: its fallback. */
 enum err query_number(struct request *r, const char *name, int64_t *out, struct fault *why) MUST_CHECK;
+
+/* The same for a duration, whose bounds and result are in this unit. */
+enum err query_duration(struct request *r, const char *name, enum unit unit, int64_t *out,
+                        struct fault *why) MUST_CHECK;
 
 /* The place of the parameter `after` in a list that is sorted by times and ids, as query_put_cursor wrote it; absent: 0
  * and

@@ -74,7 +74,7 @@ const struct route gateway_routes[] = {
      .help = "Multiplies two matrices.",
      SUBMIT},
     {"PUT", "/enqueue", &submit_handler, "hash", NULL, ACCESS_SUBMIT,
-     .help = "Hashes the body many times.",
+     .help = "Hashes the body, of up to 16 MiB, many times.",
      SUBMIT},
     {"POST", "/pullCompleted", &pull_handler, NULL, NULL, ACCESS_OPERATE,
      .help = "Hands out finished hash jobs, the newest first, each once.",

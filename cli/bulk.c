@@ -9,7 +9,9 @@
 #include "cli/interrupt.h"
 #include "cli/jobs.h"
 #include "cli/query.h"
+#include "common/amount.h"
 #include "common/clock.h"
+#include "common/verbatim.h"
 
 #define JOBS_MAX 10000 /* in a call: its answer has less than 1 MB if none is refused */
 #define JOBS_MIN 100
@@ -201,12 +203,12 @@ enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to)
 
     for (int done = 0; from <= to && !o; from += done) {
         int64_t last = to - from < b->most ? to : from + b->most - 1;
-        char   *text;
+        struct buf text = {0};
 
         json_object_set_new(line, "array", json_sprintf("%" PRId64 "-%" PRId64, from, last));
-        text = json_dumps(line, JSON_COMPACT);
-        o = call(b, text, strlen(text), (int)(last - from + 1), &done);
-        free(text);
+        verbatim_put(line, &text);
+        o = call(b, text.data, text.len, (int)(last - from + 1), &done);
+        buf_free(&text);
     }
     return o;
 }
@@ -222,11 +224,8 @@ enum outcome bulk_end(struct bulk *b)
 
 bool bulk_range(const char *text, int64_t *from, int64_t *to)
 {
-    int len = 0;
-
-    if (*text >= '0' && *text <= '9' && sscanf(text, "%" SCNd64 "-%" SCNd64 "%n", from, to, &len) == 2 && !text[len] &&
-        *from <= *to)
+    if (amount_read_range(text, from, to))
         return true;
-    complain("'%.60s' is no range; one is 1-1000", text);
+    complain("'%.60s' is no range; one is 1-1000, and the largest number is %d", text, ARRAY_MAX);
     return false;
 }

@@ -27,9 +27,10 @@ enum outcome {
 enum option_type {
     OPTION_FLAG,
     OPTION_TEXT,
-    OPTION_FILE,  /* a text that the shell completes to a file's name */
-    OPTION_COUNT, /* a whole number from min to max */
-    OPTION_REAL,  /* a decimal number from min to max */
+    OPTION_FILE,     /* a text that the shell completes to a file's name */
+    OPTION_COUNT,    /* a whole number from min to max */
+    OPTION_SECONDS,  /* a duration in whole seconds, from min to max; line_count gives it */
+    OPTION_INTERVAL, /* a duration in seconds that may have a fraction; line_real gives it */
 };
 
 struct option {

@@ -57,7 +57,8 @@ const struct verb verb_hash = {
     .name = "hash",
     .operands = "FILE",
     .summary = "Apply SHA-512 to a file, many times over",
-    .text = "Prints the last digest in hex. FILE may be - for stdin.\n",
+    .text = "Prints the last digest in hex. FILE may be - for stdin. It may have 16 MiB, or MILLRACE_INLINE_MAX\n"
+            "(256 KiB) if the fleet has no MILLRACE_BLOB_DIR.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

@@ -192,9 +192,24 @@ enum outcome for_each_operand(struct cli *cli, int first, enum outcome (*each)(s
 
 /* ---- showing ------------------------------------------------------------------- */
 
+/* Jansson prints 17 digits, which turn 0.1 into 0.10000000000000001. They stay only where 15 lose something. */
+static char *dump_briefly(const json_t *doc)
+{
+    const size_t flags = JSON_COMPACT | JSON_PRESERVE_ORDER | JSON_ENCODE_ANY;
+    char        *text = json_dumps(doc, flags | JSON_REAL_PRECISION(15));
+    json_t      *again = text ? json_loads(text, JSON_DECODE_ANY, NULL) : NULL;
+
+    if (!json_equal(doc, again)) {
+        free(text);
+        text = json_dumps(doc, flags);
+    }
+    json_decref(again);
+    return text;
+}
+
 void print_json(const json_t *doc)
 {
-    char *text = json_dumps(doc, JSON_COMPACT | JSON_PRESERVE_ORDER | JSON_ENCODE_ANY);
+    char *text = dump_briefly(doc);
 
     puts(text ? text : "{}");
     fflush(stdout); /* whoever reads it may be waiting */

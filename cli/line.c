@@ -5,11 +5,11 @@
  * "--name=VALUE", "-n VALUE", "-nVALUE"; behind "--" all are operands. Of an
  * option that is given twice the last counts, unless the verb walks them.
  */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/cli.h"
+#include "common/amount.h"
 #include "common/buf.h"
 
 const struct option common_options[] = {
@@ -25,7 +25,7 @@ const struct option common_options[] = {
                                 0, 0, NULL},
     [OPTION_JSON -
         COMMON] = {"json", 0, OPTION_FLAG, NULL, "print the gateway's JSON, a line for each answer", 0, 0, NULL},
-    [OPTION_PATIENCE - COMMON] = {"patience", 0, OPTION_COUNT, "SECONDS",
+    [OPTION_PATIENCE - COMMON] = {"patience", 0, OPTION_SECONDS, "DURATION",
                                   "how long to go on trying while the gateway is away or busy (10)", 0, 86400, NULL},
     [OPTION_HELP - COMMON] = {"help", 'h', OPTION_FLAG, NULL, "what the verb does and takes", 0, 0, NULL},
     [OPTION_VERSION - COMMON] = {"version", 0, OPTION_FLAG, NULL, "the version of this program", 0, 0, NULL},
@@ -65,23 +65,40 @@ static const struct option *option_row(const struct line *line, int option)
 
 /* ---- one word ----------------------------------------------------------------- */
 
-static bool is_number(const struct option *row, const char *text)
+static bool read_number(const struct option *row, const char *text, double *out)
 {
-    char  *end;
-    double value;
+    int64_t whole;
 
-    errno = 0;
-    value = row->type == OPTION_REAL ? strtod(text, &end) : (double)strtoll(text, &end, 10);
-    return *text >= '0' && *text <= '9' && !*end && !errno && value >= row->min && value <= row->max;
+    if (row->type == OPTION_INTERVAL)
+        return amount_read_seconds(text, out);
+    if (!amount_read(text, row->type == OPTION_SECONDS ? UNIT_SECONDS : UNIT_COUNT, &whole))
+        return false;
+    *out = (double)whole;
+    return true;
+}
+
+static bool check_number(const struct option *row, const char *text, struct fault *why)
+{
+    struct amount_text wanted;
+    double             value;
+
+    if (read_number(row, text, &value) && value >= row->min && value <= row->max)
+        return true;
+    if (row->type == OPTION_INTERVAL)
+        wanted = amount_wanted_seconds(row->min, row->max);
+    else
+        wanted = amount_wanted(row->type == OPTION_SECONDS ? UNIT_SECONDS : UNIT_COUNT, (int64_t)row->min,
+                               (int64_t)row->max);
+    return fault_set(why, ERR_PARAM, "--%s is '%.40s'; it takes %s", row->name, text, wanted.text) == ERR_OK;
 }
 
 static bool keep(struct line *line, int option, const char *value, struct fault *why)
 {
     const struct option *row = option_row(line, option);
+    bool is_number = row->type == OPTION_COUNT || row->type == OPTION_SECONDS || row->type == OPTION_INTERVAL;
 
-    if ((row->type == OPTION_COUNT || row->type == OPTION_REAL) && !is_number(row, value))
-        return fault_set(why, ERR_PARAM, "--%s is '%.40s'; it takes a %snumber from %.15g to %.15g", row->name, value,
-                         row->type == OPTION_COUNT ? "whole " : "", row->min, row->max) == ERR_OK;
+    if (is_number && !check_number(row, value, why))
+        return false;
     line->given = xrealloc(line->given, (size_t)(line->given_count + 1) * sizeof *line->given);
     line->given[line->given_count++] = (struct given){option, value};
     return true;
@@ -208,16 +225,15 @@ bool line_has(const struct line *line, int option) { return line_text(line, opti
 
 int64_t line_count(const struct line *line, int option, int64_t fallback)
 {
-    const char *text = line_text(line, option, NULL);
-
-    return text ? strtoll(text, NULL, 10) : fallback;
+    return (int64_t)line_real(line, option, (double)fallback);
 }
 
 double line_real(const struct line *line, int option, double fallback)
 {
     const char *text = line_text(line, option, NULL);
+    double      value;
 
-    return text ? strtod(text, NULL) : fallback;
+    return text && read_number(option_row(line, option), text, &value) ? value : fallback;
 }
 
 const char *line_next(const struct line *line, int option, int *at)

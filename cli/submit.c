@@ -13,9 +13,13 @@
 #include "cli/program/send.h"
 #include "cli/query.h"
 #include "common/base64.h"
+#include "common/encoding.h"
 #include "common/textfile.h"
+#include "common/verbatim.h"
 
 #define ARRAY_INPUT_MAX (256 << 10) /* bytes: it travels with each job */
+#define CHUNK_BYTES 65536
+#define INDEX "{index}"
 
 enum { FILE_OPTION, TYPE_OPTION, IDEMPOTENCY_OPTION, ARRAY_OPTION, JOBS_OPTION, GROUP_OPTION, WITH_OPTION };
 
@@ -27,8 +31,8 @@ static const struct option options[] = {
     [IDEMPOTENCY_OPTION] = {"idempotency-key", 0, OPTION_TEXT, "TEXT",
                             "the same text again gives the job that there is already", 0, 0, NULL},
     [ARRAY_OPTION] = {"array", 0, OPTION_TEXT, "A-B",
-                      "a job for each number from A to B, which stands for {index} in values and in the input", 0, 0,
-                      NULL},
+                      "a job for each number from A to B (10^9 at most), which stands for {index} in values and input",
+                      0, 0, NULL},
     [JOBS_OPTION] = {"jobs", 'j', OPTION_FILE, "FILE",
                      "the jobs of a file, a JSON object on each line; - for stdin. There is no KIND then", 0, 0, NULL},
     [GROUP_OPTION] = {"group", 0, OPTION_TEXT, "ID", "the group that the jobs join", 0, 0, NULL},
@@ -91,30 +95,61 @@ static enum outcome read_input(const char *file, struct buf *out)
     return fault ? give_up(EXIT_LOCAL, "%s: %s", file, strerror(fault)) : EXIT_OK;
 }
 
-/* The file as text where it is such, else as base64. */
+/* The gateway reads the input of a matrix as JSON only if the line has it as an object. */
+static enum outcome put_document(const char *file, struct buf *text, json_t *job)
+{
+    json_error_t error;
+    json_t      *input;
+
+    textfile_plain(text);
+    input = verbatim_load(text->data, text->len, &error);
+    if (json_is_object(input))
+        return json_object_set_new(job, "input", input) ? EXIT_LOCAL : EXIT_OK;
+    json_decref(input);
+    return give_up(EXIT_LOCAL, "%s holds no JSON object: %s", file, input ? "it is another value" : error.text);
+}
+
+/* As text where it is UTF-8, else as base64, in which the gateway replaces nothing. */
+static enum outcome put_bytes(const char *file, struct buf *bytes, json_t *job)
+{
+    json_t    *text = memchr(bytes->data, 0, bytes->len) ? NULL : json_stringn(bytes->data, bytes->len);
+    struct buf base64 = {0};
+
+    if (text)
+        return json_object_set_new(job, "input", text) ? EXIT_LOCAL : EXIT_OK;
+    base64_put(&base64, bytes->data, bytes->len);
+    json_object_set_new(job, "base64", json_stringn(base64.data, base64.len));
+    buf_free(&base64);
+    textfile_plain(bytes);
+    if (!memmem(bytes->data, bytes->len, INDEX, strlen(INDEX)))
+        return EXIT_OK;
+    if (strlen(bytes->data) == bytes->len)
+        return give_up(EXIT_LOCAL, "%s has " INDEX ", which is replaced in UTF-8 only; save the file as UTF-8", file);
+    complain("%s is no text, so " INDEX " in it stays as it is; pass the number in a parameter", file);
+    return EXIT_OK;
+}
+
+static const char *type_of(const struct line *line, const char *file)
+{
+    return line_text(line, TYPE_OPTION,
+                     file_is_called(file, ".json") ? "application/json" : "application/octet-stream");
+}
+
+/* Other kinds than matrix get the bytes of a JSON file unchanged, as they do without --array. */
 static enum outcome put_input(const struct line *line, json_t *job)
 {
     const char  *file = line_text(line, FILE_OPTION, NULL);
-    struct buf   text = {0}, base64 = {0};
-    json_t      *input;
-    enum outcome o = file ? read_input(file, &text) : EXIT_OK;
+    struct buf   bytes = {0};
+    enum outcome o;
 
-    if (!file || o) {
-        /* nothing to put */
-    } else if (!strcmp(line_text(line, TYPE_OPTION, file_is_called(file, ".json") ? "application/json" : ""),
-                       "application/json")) {
-        input = json_loadb(text.data, text.len, 0, NULL);
-        if (!json_is_object(input))
-            o = give_up(EXIT_LOCAL, "%s holds no JSON object", file);
-        json_object_set_new(job, "input", input);
-    } else if ((input = memchr(text.data, 0, text.len) ? NULL : json_stringn(text.data, text.len))) {
-        json_object_set_new(job, "input", input);
-    } else {
-        base64_put(&base64, text.data, text.len);
-        json_object_set_new(job, "base64", json_stringn(base64.data, base64.len));
-    }
-    buf_free(&text);
-    buf_free(&base64);
+    if (!file)
+        return EXIT_OK;
+    o = read_input(file, &bytes);
+    if (!o && !strcmp(line->operands[0], "matrix") && !strcmp(type_of(line, file), "application/json"))
+        o = put_document(file, &bytes, job);
+    else if (!o)
+        o = put_bytes(file, &bytes, job);
+    buf_free(&bytes);
     return o;
 }
 
@@ -137,8 +172,9 @@ static enum outcome submit_array(const struct line *line, struct bulk *b)
 /* A line with an array is cut into calls as one of the command line is. */
 static enum outcome submit_line(struct bulk *b, const char *text, size_t len)
 {
-    json_t      *job = memmem(text, len, "\"array\"", 7) ? json_loadb(text, len, 0, NULL) : NULL;
-    const char  *range = json_string_value(json_object_get(job, "array"));
+    json_t      *job = memmem(text, len, "\"array\"", 7) ? verbatim_load(text, len, NULL) : NULL;
+    json_t      *array = json_object_get(job, "array");
+    const char  *range = array && verbatim_typeof(array) == JSON_STRING ? json_string_value(array) : NULL;
     int64_t      from, to;
     enum outcome o;
 
@@ -150,26 +186,60 @@ static enum outcome submit_line(struct bulk *b, const char *text, size_t len)
     return o;
 }
 
-static enum outcome submit_file(const char *name, struct bulk *b)
+/* Submits the whole lines of text, and removes them. searched: so many of its first bytes have no line end. */
+static enum outcome submit_lines(struct bulk *b, struct buf *text, size_t searched)
 {
-    FILE        *file = !strcmp(name, "-") ? stdin : fopen(name, "re");
-    char        *text = NULL;
-    size_t       room = 0;
-    ssize_t      len;
+    size_t       at = 0;
     enum outcome o = EXIT_OK;
 
-    if (!file)
-        return give_up(EXIT_LOCAL, "%s: %s", name, strerror(errno));
-    while (!o && (len = getline(&text, &room, file)) > 0) {
-        while (len && strchr(" \t\r\n", text[len - 1]) && text[len - 1])
-            len--;
-        o = len ? submit_line(b, text, (size_t)len) : EXIT_OK;
+    for (const char *end;
+         !o && searched < text->len && (end = memchr(text->data + searched, '\n', text->len - searched));) {
+        const char *line = text->data + at;
+
+        searched = at = (size_t)(end + 1 - text->data);
+        line += encoding_mark_len(line, (size_t)(end - line));
+        while (end > line && end[-1] && strchr(" \t\r", end[-1]))
+            end--;
+        o = end > line ? submit_line(b, line, (size_t)(end - line)) : EXIT_OK;
     }
-    if (ferror(file))
-        o = give_up(EXIT_LOCAL, "%s: %s", name, strerror(errno));
-    free(text);
-    if (file != stdin)
-        fclose(file);
+    text->len -= at;
+    if (at)
+        memmove(text->data, text->data + at, text->len);
+    return o;
+}
+
+static enum outcome submit_stream(int fd, const char *name, struct bulk *b)
+{
+    struct encoding encoding = {0};
+    struct buf      text = {0};
+    enum outcome    o = EXIT_OK;
+
+    for (ssize_t got = 1; got && !o;) {
+        char   chunk[CHUNK_BYTES];
+        size_t searched = text.len;
+
+        got = read(fd, chunk, sizeof chunk);
+        if (got < 0) {
+            o = give_up(EXIT_LOCAL, "%s: %s", name, strerror(errno));
+            break;
+        }
+        if (got ? encoding_feed(&encoding, chunk, (size_t)got, encoding_append, &text, NULL)
+                : encoding_end(&encoding, encoding_append, &text, NULL))
+            abort(); /* encoding_append does not fail */
+        buf_text(&text, got ? "" : "\n");
+        o = submit_lines(b, &text, searched);
+    }
+    buf_free(&text);
+    return o;
+}
+
+static enum outcome submit_file(const char *name, struct bulk *b)
+{
+    int          fd = strcmp(name, "-") ? open(name, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    enum outcome o = fd < 0 ? give_up(EXIT_LOCAL, "%s: %s", name, strerror(errno)) : submit_stream(fd, name, b);
+
+    if (fd > STDIN_FILENO)
+        close(fd);
     return o;
 }
 
@@ -210,8 +280,7 @@ static enum outcome run_one(struct cli *cli)
     t.idempotency = line_text(line, IDEMPOTENCY_OPTION, NULL);
     t.body_file = file && !strcmp(file, "-") ? "/dev/stdin" : file;
     if (file)
-        t.content_type = line_text(line, TYPE_OPTION,
-                                   file_is_called(file, ".json") ? "application/json" : "application/octet-stream");
+        t.content_type = type_of(line, file);
     o = job_submit(cli, &t, file ? file_bytes(file) : 0, &job);
     if (o)
         return o;
@@ -310,12 +379,13 @@ const struct verb verb_submit = {
     .name = "submit",
     .operands = "[KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]",
     .summary = "Submit a job of any kind, or many, and print the ids",
-    .text = "The parameters are those of the kind, and those that every kind takes: timeout=SECONDS of one\n"
-            "attempt, deadline=SECONDS until it must have started, attempts=N on errors of its own, group=ID\n"
-            "that it joins, label=TEXT by which it is found, delay=SECONDS or not_before=TIME for a later start,\n"
+    .text = "The parameters are those of the kind, and those that every kind takes: timeout=DURATION of one\n"
+            "attempt, deadline=DURATION until it must have started, attempts=N on errors of its own, group=ID\n"
+            "that it joins, label=TEXT by which it is found, delay=DURATION or not_before=TIME for a later start,\n"
             "after=ID,ID for one after other jobs, result_of=ID,ID with their results as its input, priority=high\n"
             "or low. The id alone is printed, on a line. While the gateway is away the request is repeated, and\n"
-            "makes one job however often it arrived.\n"
+            "makes one job however often it arrived. A DURATION is seconds, or has units: 90, 5m, 1h30m.\n"
+            "An input may have 16 MiB for hash, 256 MiB for image, and 256 KiB with --array.\n"
             "\n"
             "With --array or --jobs some thousand jobs travel in each call. An id is printed for each, in order.\n"
             "What is refused is complained of, and the others go on.\n"

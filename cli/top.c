@@ -25,7 +25,7 @@
 enum { EVERY_OPTION };
 
 static const struct option options[] = {
-    [EVERY_OPTION] = {"every", 'e', OPTION_REAL, "SECONDS", "how often it is drawn (1)", 0.1, 3600, NULL},
+    [EVERY_OPTION] = {"every", 'e', OPTION_INTERVAL, "DURATION", "how often it is drawn (1)", 0.1, 3600, NULL},
     {0},
 };
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* clock.c - thin over clock_gettime. */
+/* clock.c - the clocks, and times as text. */
 #include "common/clock.h"
 
+#include <ctype.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -49,38 +49,88 @@ void wall_format(int64_t wall, char out[WALL_TEXT_BYTES])
     put_digits(out + 23, 3, (unsigned)(ms % 1000));
 }
 
-/* "Z", or how far the clock is ahead of UTC, "+02:00"; in a query a + may have become a blank. False: it is neither. */
-static bool parse_offset(const char *text, int *minutes)
-{
-    int hours = 0, rest = 0, len = 0;
+/* ---- reading: each take_ function moves *at past what it has read ------------------------------------------------ */
 
-    if (strcmp(text, "Z") == 0)
-        return true;
-    if (!*text || !strchr("+- ", *text) || sscanf(text + 1, "%2d:%2d%n", &hours, &rest, &len) != 2 || len != 5 ||
-        text[6] || strspn(text + 1, "0123456789:") != 5 || hours > 23 || rest > 59)
+static bool take_one_of(const char **at, const char *characters)
+{
+    bool is_there = **at && strchr(characters, **at);
+
+    *at += is_there;
+    return is_there;
+}
+
+static bool take_digits(const char **at, int least, int most, int *out)
+{
+    int count = 0;
+
+    for (*out = 0; count < most && isdigit((unsigned char)**at); count++)
+        *out = *out * 10 + *(*at)++ - '0';
+    return count >= least;
+}
+
+/* A separator and a field. Released versions take one digit, too. */
+static bool take_field(const char **at, const char *separators, int most, int *out)
+{
+    return take_one_of(at, separators) && take_digits(at, 1, 2, out) && *out <= most;
+}
+
+static bool take_date(const char **at, struct tm *t)
+{
+    static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    int              year, month;
+    bool             is_leap;
+
+    if (!take_digits(at, 4, 4, &year) || !take_field(at, "-", 12, &month) || !month)
         return false;
-    *minutes = (*text == '-' ? -1 : 1) * (hours * 60 + rest);
+    is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    t->tm_year = year - 1900;
+    t->tm_mon = month - 1;
+    return take_field(at, "-", days[month - 1] + (month == 2 && is_leap), &t->tm_mday) && t->tm_mday;
+}
+
+static bool take_time(const char **at, struct tm *t, int *ms)
+{
+    if (!take_field(at, "Tt ", 23, &t->tm_hour) || !take_field(at, ":", 59, &t->tm_min))
+        return false;
+    if (**at != ':')
+        return true;
+    if (!take_field(at, ":", 60, &t->tm_sec)) /* 60: a leap second */
+        return false;
+    if (!take_one_of(at, ".,"))
+        return true;
+    if (!isdigit((unsigned char)**at))
+        return false;
+    for (int place = 100; isdigit((unsigned char)**at); place /= 10)
+        *ms += place * (*(*at)++ - '0');
+    return true;
+}
+
+/* "Z", or how far the clock is ahead of UTC. In a query, a + may have become a blank. */
+static bool take_offset(const char **at, int *minutes)
+{
+    int sign, hours, rest = 0;
+
+    if (take_one_of(at, "Zz"))
+        return true;
+    if (**at == ' ' && !isdigit((unsigned char)(*at)[1])) /* "12:00:00 +0200", as git prints it */
+        ++*at;
+    sign = **at == '-' ? -1 : 1;
+    if (!take_one_of(at, "+- ") || !take_digits(at, 2, 2, &hours) || hours > 23)
+        return false;
+    if ((take_one_of(at, ":") || **at) && (!take_digits(at, 2, 2, &rest) || rest > 59))
+        return false;
+    *minutes = sign * (hours * 60 + rest);
     return true;
 }
 
 int64_t wall_parse(const char *text)
 {
     struct tm t = {0};
-    int       ms = 0, len = 0, more = 0, offset = 0;
+    int       ms = 0, offset = 0;
+    int64_t   wall;
 
-    if (sscanf(text, "%4d-%2d-%2dT%2d:%2d%n", &t.tm_year, &t.tm_mon, &t.tm_mday, &t.tm_hour, &t.tm_min, &len) != 5 ||
-        strspn(text, "0123456789-T:") < (size_t)len)
+    if (!take_date(&text, &t) || !take_time(&text, &t, &ms) || !take_offset(&text, &offset) || *text)
         return -1;
-    text += len;
-    if (sscanf(text, ":%2d%n", &t.tm_sec, &more) == 1)
-        text += more;
-    more = 0;
-    if (sscanf(text, ".%3d%n", &ms, &more) == 1 && more == 4)
-        text += more;
-    if (!parse_offset(text, &offset) || t.tm_mon < 1 || t.tm_mon > 12 || t.tm_mday < 1 || t.tm_mday > 31 ||
-        t.tm_hour > 23 || t.tm_min > 59 || t.tm_sec > 60 || t.tm_year < 1970)
-        return -1;
-    t.tm_year -= 1900;
-    t.tm_mon--;
-    return ((int64_t)timegm(&t) - (int64_t)offset * 60) * 1000 + ms;
+    wall = ((int64_t)timegm(&t) - (int64_t)offset * 60) * 1000 + ms;
+    return wall < 0 ? 0 : wall > WALL_MAX_MS ? WALL_MAX_MS : wall;
 }

@@ -21,8 +21,12 @@ int64_t wall_ms(void);
  * before 1970 or after WALL_MAX_MS is written as that limit. */
 void wall_format(int64_t wall, char out[WALL_TEXT_BYTES]);
 
-/* Reads what wall_format writes, also without the fraction or the seconds, and with another offset than that of UTC.
- * -1: it is no such time. */
+/* Reads RFC 3339, and what common programs print in its place: no seconds, a comma before the fraction, an offset as
+ * +0200 or +02. Digits beyond the millisecond are dropped; what lies before 1970 or after WALL_MAX_MS becomes that
+ * limit. -1: it is malformed, has no offset, or names a day that does not exist. */
 int64_t wall_parse(const char *text);
+
+/* What a refusal asks for. */
+#define WALL_WANTED "a date that exists, with a time and Z or an offset, as in 2026-12-31T23:59:59Z"
 
 #endif

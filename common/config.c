@@ -11,6 +11,7 @@
 
 #include "common/amount.h"
 #include "common/buf.h"
+#include "common/encoding.h"
 #include "common/log.h"
 #include "common/man.h"
 
@@ -55,17 +56,22 @@ static int choice_index(const char *words, const char *text)
 
 static enum err refuse(const struct row *row, const char *text, struct fault *why)
 {
+    const struct amount_text wanted = amount_wanted(unit_named(row->unit), row->min, row->max);
+
     switch (row->type) {
     case TEXT:
-        return fault_set(why, ERR_CONFIG, "%s takes %lld to %lld characters, not %zu", row->name, (long long)row->min,
-                         (long long)row->max, strlen(text));
+        if ((int64_t)strlen(text) < row->min)
+            return fault_set(why, ERR_CONFIG, "%s is '%s'; it takes a whole %s, such as %s", row->name, text, row->unit,
+                             row->fallback);
+        return fault_set(why, ERR_CONFIG, "%s is too long: it has %zu characters, and may have %lld", row->name,
+                         strlen(text), (long long)row->max);
     case CHOICE:
         return fault_set(why, ERR_CONFIG, "%s is '%.40s'; it takes one of %s", row->name, text, row->unit);
     case BOOL:
         return fault_set(why, ERR_CONFIG, "%s is '%.40s'; it takes 0 or 1", row->name, text);
     default:
-        return fault_set(why, ERR_CONFIG, "%s is '%.40s'; it takes a whole number of %s from %lld to %lld", row->name,
-                         text, row->unit, (long long)row->min, (long long)row->max);
+        return fault_set(why, ERR_CONFIG, "%s is '%.40s'; it takes %s: %s", row->name, text, wanted.text,
+                         row->sentence);
     }
 }
 
@@ -88,7 +94,7 @@ static enum err set(const struct row *row, const char *text, struct settings *ou
         *(setting_CHOICE *)field = (int)value;
         return ERR_OK;
     default:
-        if (!amount_read(text, row->type == BYTES, &value) || value < row->min || value > row->max)
+        if (!amount_read(text, unit_named(row->unit), &value) || value < row->min || value > row->max)
             return refuse(row, text, why);
         if (row->type == BOOL)
             *(setting_BOOL *)field = value;
@@ -102,24 +108,35 @@ static enum err set(const struct row *row, const char *text, struct settings *ou
 static enum err check_names(struct fault *why)
 {
     for (char **entry = environ; entry && *entry; entry++) { /* NULL behind clearenv */
-        size_t len = strcspn(*entry, "="), i = 0;
+        const char *name = *entry + encoding_mark_len(*entry, strlen(*entry));
+        size_t      len = strcspn(name, "="), i = 0;
 
-        if (strncmp(*entry, "MILLRACE_", 9) != 0)
+        if (strncmp(name, "MILLRACE_", 9) != 0)
             continue;
-        while (i < ROW_COUNT && (strlen(rows[i].name) != len || memcmp(rows[i].name, *entry, len) != 0))
+        while (i < ROW_COUNT && (strlen(rows[i].name) != len || memcmp(rows[i].name, name, len) != 0))
             i++;
         if (i == ROW_COUNT)
             return fault_set(why, ERR_CONFIG, "%.*s is no setting; --help lists those that are",
-                             len < 80 ? (int)len : 80, *entry);
+                             len < 80 ? (int)len : 80, name);
     }
     return ERR_OK;
+}
+
+/* A file of settings with a byte-order mark leaves the mark in front of its first name. */
+static const char *find_variable(const char *name)
+{
+    const char *text = getenv(name);
+    char        marked[80];
+
+    snprintf(marked, sizeof marked, ENCODING_MARK "%s", name);
+    return text ? text : getenv(marked);
 }
 
 /* Without blanks around it: a file of settings that was saved on Windows leaves "\r" behind each value. */
 static const char *value_of(const char *name)
 {
     static const char blanks[] = " \t\r\n";
-    const char       *text = getenv(name), *from;
+    const char       *text = find_variable(name), *from;
     size_t            len;
     char             *copy;
 
@@ -208,7 +225,8 @@ static void print_man(const char *program, enum program who, const char *purpose
     man_term("--help", NULL);
     puts("Print the options and the settings.");
     man_term("--version", NULL);
-    puts("Print the version.\n.SH SETTINGS\nValues in bytes take a suffix K, M or G.");
+    puts("Print the version.\n.SH SETTINGS\nSizes may be written as 512M, 1Gi or 1.5GB (powers of 1024), and "
+         "durations as 90s, 5m or 1h30m.");
     for (size_t i = 0; i < ROW_COUNT; i++)
         if (rows[i].who & (int)who)
             print_man_setting(&rows[i]);

@@ -7,6 +7,7 @@
 
 #include "common/amount.h"
 #include "common/clock.h"
+#include "common/job.h"
 #include "common/text.h"
 
 #define DIGITS_MAX 18
@@ -30,6 +31,9 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #undef TEXT
 };
 
+/* The other numbers are counts. */
+static const enum unit units[JOB_OPTION_COUNT] = {[JOB_OPTION_delay] = UNIT_SECONDS, [JOB_OPTION_memory] = UNIT_BYTES};
+
 enum job_option job_option_find(const char *name)
 {
     int i = 0;
@@ -39,25 +43,22 @@ enum job_option job_option_find(const char *name)
     return (enum job_option)i;
 }
 
-static bool is_plain_text(const char *text)
+static enum err refuse_number(enum job_option option, const char *value, struct fault *why)
 {
-    for (size_t len; *text; text += len) {
-        len = text_character(text, TEXT_ENDED);
-        if (!len || text_is_control(*text))
-            return false;
-    }
-    return true;
+    const struct job_option_row *row = &job_options[option];
+    const struct amount_text     wanted = amount_wanted(units[option], row->least, row->most);
+
+    return fault_set(why, ERR_PARAM, "%s must be %s, not '%.*s'", row->name, row->is_time ? WALL_WANTED : wanted.text,
+                     SHOWN_MAX, value);
 }
 
-static enum err check_number(const struct job_option_row *row, const char *value, struct fault *why)
+static enum err check_number(enum job_option option, const char *value, struct fault *why)
 {
-    size_t  len = strspn(value, "0123456789");
-    int64_t number = len && !value[len] && len <= DIGITS_MAX ? strtoll(value, NULL, 10) : -1;
+    const struct job_option_row *row = &job_options[option];
+    size_t                       len = strspn(value, "0123456789");
+    int64_t                      number = len && !value[len] && len <= DIGITS_MAX ? strtoll(value, NULL, 10) : -1;
 
-    if (number >= row->least && number <= row->most)
-        return ERR_OK;
-    return fault_set(why, ERR_PARAM, "%s must be a whole number from %lld to %lld, not '%.*s'", row->name,
-                     (long long)row->least, (long long)row->most, SHOWN_MAX, value);
+    return number >= row->least && number <= row->most ? ERR_OK : refuse_number(option, value, why);
 }
 
 static enum err check_word(const struct job_option_row *row, const char *value, struct fault *why)
@@ -78,30 +79,37 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
     size_t                       len = strlen(value);
 
     if (row->is_number)
-        return check_number(row, value, why);
+        return check_number(option, value, why);
     if (row->words)
         return check_word(row, value, why);
-    if (len >= (size_t)row->least && len <= (size_t)row->most && is_plain_text(value))
-        return ERR_OK;
-    return fault_set(why, ERR_PARAM, "%s must be text of %lld to %lld bytes without control characters, not '%.*s'",
-                     row->name, (long long)row->least, (long long)row->most, SHOWN_MAX, value);
+    if (!len)
+        return fault_set(why, ERR_PARAM, "%s is empty; give it a value or leave it out. %s", row->name, row->help);
+    if (len > (size_t)row->most && (option == JOB_OPTION_after || option == JOB_OPTION_result_of))
+        return fault_set(why, ERR_PARAM,
+                         "after and result_of take up to %d ids together; for more, put the jobs into a group and name "
+                         "the group",
+                         (int)(row->most + 1) / JOB_ID_BYTES);
+    return text_check(row->name, value, (size_t)row->most, "", why);
 }
 
 enum err job_option_read(enum job_option option, char **value, struct fault *why)
 {
     const struct job_option_row *row = &job_options[option];
     struct buf                   plain = {0};
-    int64_t                      number = row->is_time ? wall_parse(*value) : 0;
+    int64_t                      number;
 
-    if (number < 0)
-        return fault_set(why, ERR_PARAM, "%s must be a time such as 2026-12-31T23:59:59Z, not '%.*s'", row->name,
-                         SHOWN_MAX, *value);
-    if (row->is_time || (row->is_need && amount_read(*value, true, &number))) {
-        buf_printf(&plain, "%lld", (long long)number);
-        free(*value);
-        *value = buf_detach(&plain);
-    }
-    return job_option_check(option, *value, why);
+    if (!row->is_number)
+        return job_option_check(option, *value, why);
+    if (row->is_time)
+        number = wall_parse(*value);
+    else if (!amount_read(*value, units[option], &number))
+        number = -1;
+    if (number < row->least || number > row->most)
+        return refuse_number(option, *value, why);
+    buf_int(&plain, number);
+    free(*value);
+    *value = buf_detach(&plain);
+    return ERR_OK;
 }
 
 int64_t job_options_slots(const char *cores, const char *memory, int64_t slot_bytes)

@@ -49,8 +49,8 @@ enum job_option job_option_find(const char *name);
  * byte at least, without control characters. ERR_PARAM. */
 enum err job_option_check(enum job_option option, const char *value, struct fault *why) MUST_CHECK;
 
-/* The same for a value of a request, which may write a need as 512M or 2G, and a time as RFC 3339 has it: *value,
- * owned, becomes the plain number. */
+/* The same for a value of a request, which may write a size as 2G, a duration as 5m, and a time as RFC 3339 has it:
+ * *value, owned, becomes the plain number. */
 enum err job_option_read(enum job_option option, char **value, struct fault *why) MUST_CHECK;
 
 /* Slots of a worker that a job with these options takes (NULL: not given). slot_bytes: memory that one of its slots

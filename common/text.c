@@ -2,6 +2,8 @@
 /* text.c - see the header. */
 #include "common/text.h"
 
+#include <string.h>
+
 size_t text_character(const char *text, size_t len)
 {
     const unsigned char *s = (const unsigned char *)text;
@@ -40,6 +42,29 @@ size_t text_put_character(uint32_t c, char out[4])
 }
 
 bool text_is_control(char c) { return (unsigned char)c < 0x20 || c == 0x7f; }
+
+enum err text_check(const char *name, const char *text, size_t most, const char *allowed, struct fault *why)
+{
+    if (strlen(text) > most)
+        return fault_set(why, ERR_PARAM, "%.64s is too long: it has %zu bytes, and may have %zu", name, strlen(text),
+                         most);
+    for (size_t at = 0, len; text[at]; at += len) {
+        unsigned byte = (unsigned char)text[at];
+
+        len = text_character(text + at, TEXT_ENDED);
+        if (!len)
+            return fault_set(why, ERR_PARAM, "%.64s is not UTF-8: byte %zu is 0x%02x; send it as UTF-8", name, at + 1,
+                             byte);
+        if (text_is_control(text[at]) && !strchr(allowed, text[at]))
+            return fault_set(why, ERR_PARAM, "%.64s has %s at byte %zu; remove it, control characters are not allowed",
+                             name,
+                             strchr("\r\n", text[at]) ? "a line end"
+                             : byte == '\t'           ? "a tab"
+                                                      : "an invisible code",
+                             at + 1);
+    }
+    return ERR_OK;
+}
 
 /* U+0080 to U+009F; U+009B is as good as ESC [. */
 static bool is_high_control(const char *text) { return *text == '\xc2' && (unsigned char)text[1] - 0x80u < 0x20; }

@@ -7,6 +7,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/err.h"
+
 /* Bytes (1 to 4) of the UTF-8 character that text begins with, of len bytes, one at least; 0: it is malformed,
  * overlong, a surrogate, beyond U+10FFFF or cut short. A NUL ends a character, so TEXT_ENDED will do as len of what
  * ends with one. */
@@ -20,6 +22,10 @@ size_t text_unfinished(const char *text, size_t len);
 size_t text_put_character(uint32_t c, char out[4]);
 
 bool text_is_control(char c);
+
+/* Checks the value of a parameter: UTF-8 of at most `most` bytes, without control characters but the allowed ones.
+ * ERR_PARAM says which of these it is not. */
+enum err text_check(const char *name, const char *text, size_t most, const char *allowed, struct fault *why) MUST_CHECK;
 
 /* Makes what is to stay on one line, and is for a terminal too, fit for it: control characters become '?', also the two
  * bytes of one beyond ASCII, which some terminals obey. */

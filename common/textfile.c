@@ -4,67 +4,37 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/encoding.h"
 #include "common/text.h"
 
 #define CHUNK_BYTES 65536 /* what a pipe holds */
 #define KEY_FILE_MAX 65536
 #define BLANKS " \t\r\n\v\f"
-#define REPLACEMENT 0xfffd /* for half a character */
 
 /* ---- encodings ------------------------------------------------------------------ */
 
-/* The unit of UTF-16 at text + 2 * i; high: which of its two bytes comes first, 0 or 1. */
-static uint32_t unit_at(const struct buf *text, size_t i, int high)
+static void decode(struct buf *text)
 {
-    const unsigned char *at = (const unsigned char *)text->data + 2 * i;
+    struct encoding encoding = {0};
+    struct buf      out = {0};
 
-    return (uint32_t)at[high] << 8 | at[1 - high];
-}
-
-static void from_utf16(struct buf *text, int high)
-{
-    struct buf out = {0};
-    size_t     count = text->len / 2;
-
-    for (size_t i = 0; i < count; i++) {
-        uint32_t c = unit_at(text, i, high), low = i + 1 < count ? unit_at(text, i + 1, high) : 0;
-
-        if (c >= 0xd800 && c < 0xdc00 && low >= 0xdc00 && low < 0xe000) {
-            c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-            i++;
-        } else if (c >= 0xd800 && c < 0xe000) {
-            c = REPLACEMENT;
-        }
-        out.len += text_put_character(c, buf_reserve(&out, 4));
-    }
+    if (encoding_feed(&encoding, text->data, text->len, encoding_append, &out, NULL) ||
+        encoding_end(&encoding, encoding_append, &out, NULL))
+        abort(); /* encoding_append does not fail */
     buf_free(text);
     *text = out;
 }
 
-/* Text has no NUL: a first character with one is half of UTF-16, also without a mark. */
-static void decode(struct buf *text)
-{
-    const char *at = text->data;
-
-    if (text->len < 2)
-        return;
-    if ((at[0] == '\xff' && at[1] == '\xfe') || (at[0] && !at[1]))
-        from_utf16(text, 1);
-    else if ((at[0] == '\xfe' && at[1] == '\xff') || (!at[0] && at[1]))
-        from_utf16(text, 0);
-}
-
 void textfile_plain(struct buf *text)
 {
-    size_t from, to = 0;
+    size_t to = 0;
 
     decode(text);
-    from = text->len >= 3 && !memcmp(text->data, "\xef\xbb\xbf", 3) ? 3 : 0;
-    for (; from < text->len; from++) {
+    for (size_t from = 0; from < text->len; from++) {
         char c = text->data[from];
 
         if (c == '\r' && from + 1 < text->len && text->data[from + 1] == '\n')

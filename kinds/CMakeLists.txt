@@ -8,7 +8,7 @@ function(files_of out folder)
 endfunction()
 
 files_of(matrix_spec matrix/spec
-    spec picture intake format binary archive wire encoding cell preamble table reader key literal exact origin gather notation
+    spec picture intake format binary archive wire cell preamble table reader key literal exact origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
 files_of(command_spec command/spec spec list entry fill sent bundle language)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/amount.h"
 #include "common/numtext.h"
 #include "common/text.h"
 #include "kinds/kind.h"
@@ -23,14 +24,19 @@ void args_init(struct args *args)
         args->real[i] = NAN;
 }
 
-/* The refusal of one value, with what the row would take. */
+static bool is_duration(const struct param *p) { return unit_named(p->unit) == UNIT_SECONDS; }
+
+/* The refusal of a number, with what the row would take. */
 static enum err refuse(const struct param *p, const char *given, struct fault *why)
 {
     const char *space = *p->unit ? " " : "";
 
-    if (p->type == PARAM_TEXT || p->type == PARAM_REST || p->type == PARAM_LIST)
-        return fault_set(why, ERR_PARAM, "%s must be text of %.0f to %.0f bytes without control characters, not '%.*s'",
-                         p->name, p->min, p->max, SHOWN_MAX, given);
+    if (is_duration(p)) {
+        struct amount_text wanted = p->type == PARAM_INT ? amount_wanted(UNIT_SECONDS, (int64_t)p->min, (int64_t)p->max)
+                                                         : amount_wanted_seconds(p->min, p->max);
+
+        return fault_set(why, ERR_PARAM, "%s must be %s, not '%.*s'", p->name, wanted.text, SHOWN_MAX, given);
+    }
     if (p->type == PARAM_INT)
         return fault_set(why, ERR_PARAM, "%s must be a whole number from %.0f to %.0f%s%s, not '%.*s'", p->name, p->min,
                          p->max, space, p->unit, SHOWN_MAX, given);
@@ -42,30 +48,31 @@ static bool is_within(const struct param *p, double value) { return value >= p->
 
 /* ---- texts --------------------------------------------------------------- */
 
-/* Well-formed UTF-8 without control characters but these. */
-static bool is_text_with(const char *text, const char *allowed)
+/* A text that is too short, or has not the one length of its row, has the wrong form: the help names the right one. */
+static enum err check_text(const struct param *p, const char *name, const char *text, struct fault *why)
 {
-    for (size_t len; *text; text += len) {
-        len = text_character(text, TEXT_ENDED);
-        if (!len || (text_is_control(*text) && !strchr(allowed, *text)))
-            return false;
-    }
-    return true;
-}
+    double len = (double)strlen(text);
 
-static bool is_plain_text(const char *text) { return is_text_with(text, ""); }
+    if (len < p->min || (p->min == p->max && len > p->max))
+        return fault_set(why, ERR_PARAM, "%s cannot be '%.*s'; expected: %s", name, SHOWN_MAX, text, p->help);
+    return text_check(name, text, (size_t)p->max, p->type == PARAM_LIST ? "\n\r\t" : "", why);
+}
 
 static enum err refuse_room(const char *name, int most, struct fault *why)
 {
-    return fault_set(why, ERR_PARAM, "%.*s: the texts of one job have at most %d bytes in all", SHOWN_MAX, name, most);
+    return fault_set(
+        why, ERR_PARAM,
+        "%.*s: the texts of one job have at most %d bytes in all; send long ones in a file or as the input", SHOWN_MAX,
+        name, most);
 }
 
 static enum err keep_text(const struct param *p, struct args *args, int i, const char *text, struct fault *why)
 {
-    size_t len = strlen(text);
+    size_t   len = strlen(text);
+    enum err e = check_text(p, p->name, text, why);
 
-    if (!is_within(p, (double)len) || !is_plain_text(text))
-        return refuse(p, text, why);
+    if (e)
+        return e;
     if (len >= sizeof(args->text) - args->text_len)
         return refuse_room(p->name, PARAMS_TEXT_BYTES, why);
     memcpy(args->text + args->text_len, text, len + 1);
@@ -118,10 +125,10 @@ static enum err keep_rest(const struct param *p, struct args *args, const char *
 {
     size_t      name_len = strlen(name) + 1, len = strlen(text) + 1, start, at = 0;
     const char *other, *value;
+    enum err    e = check_text(p, name, text, why);
 
-    if (!is_within(p, (double)len - 1) || !is_text_with(text, p->type == PARAM_LIST ? "\n\r\t" : ""))
-        return fault_set(why, ERR_PARAM, "%.*s must be text of %.0f to %.0f bytes without control characters",
-                         SHOWN_MAX, name, p->min, p->max);
+    if (e)
+        return e;
     if (name_len + len > sizeof(args->rest) - args->rest_len)
         return refuse_room(name, PARAMS_REST_BYTES, why);
     for (start = 0; args_next_rest(args, &at, &other, &value) && strcmp(other, name) <= 0;)
@@ -200,6 +207,20 @@ static bool read_real(const char *text, double *out)
     return !*p && numtext_read(text, p, out);
 }
 
+static bool read_number(const struct param *p, const char *text, double *out)
+{
+    int64_t seconds;
+
+    if (p->type == PARAM_REAL) /* a plain decimal keeps its digits below the nanosecond */
+        return read_real(text, out) || (is_duration(p) && amount_read_seconds(text, out));
+    if (!is_duration(p))
+        return read_int(text, out);
+    if (!amount_read(text, UNIT_SECONDS, &seconds))
+        return false;
+    *out = (double)seconds;
+    return true;
+}
+
 enum err args_set(const struct kind_spec *kind, struct args *args, const char *name, const char *text,
                   struct fault *why)
 {
@@ -218,7 +239,7 @@ enum err args_set(const struct kind_spec *kind, struct args *args, const char *n
         return keep_rest(p, args, p->name, text, why);
     if (p->type == PARAM_TEXT)
         return keep_text(p, args, i, text, why);
-    if (!(p->type == PARAM_INT ? read_int(text, &value) : read_real(text, &value)) || !is_within(p, value))
+    if (!read_number(p, text, &value) || !is_within(p, value))
         return refuse(p, text, why);
     args->real[i] = value;
     args->integer[i] = (int64_t)value;
@@ -234,6 +255,11 @@ enum err args_complete(const struct kind_spec *kind, struct args *args, struct f
             continue;
         if (p->is_required && (p->type == PARAM_TEXT || p->type == PARAM_LIST))
             return fault_set(why, ERR_PARAM, "%s is missing: %s", p->name, p->help);
+        if (p->is_required && kind->intakes->begin) /* a document would have set it, so the body was taken as raw */
+            return fault_set(why, ERR_PARAM,
+                             "%s is missing: %s, which a body of raw numbers needs. If the body is JSON, send it with "
+                             "the content type application/json (millrace submit -t application/json)",
+                             p->name, p->help);
         if (p->is_required)
             return fault_set(why, ERR_PARAM, "%s is missing: %s, from %.15g to %.15g", p->name, p->help, p->min,
                              p->max);

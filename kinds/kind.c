@@ -97,15 +97,13 @@ enum err input_check_raw(const struct kind_spec *kind, const struct input *in, c
 {
     bool     is_blob = *in->refs;
     uint64_t in_blob = kind->raw_max > limits->inline_max ? kind->raw_max : limits->inline_max;
-    uint64_t most = limits->has_blobs || is_blob ? in_blob : limits->inline_max; /* of any input */
-    uint64_t here = is_blob ? in_blob : limits->inline_max;                      /* of one that comes like this */
+    uint64_t here = is_blob ? in_blob : limits->inline_max; /* of an input that comes like this */
     uint64_t bytes;
 
     if (!read_raw_size(in, &bytes))
         return fault_set(why, ERR_BODY, "the input's references do not name one blob and its size");
     if (!bytes && (is_blob || !kind->takes_empty))
-        return fault_set(why, ERR_BODY, "the body is empty; %s takes 1 to %llu bytes", kind->name,
-                         (unsigned long long)most);
+        return fault_set(why, ERR_BODY, "the body is empty; %s needs a file as its input", kind->name);
     if (bytes > here)
         return fault_set(why, ERR_TOO_LARGE, "the body has %llu bytes; the limit is %llu bytes",
                          (unsigned long long)bytes, (unsigned long long)here);

@@ -244,7 +244,7 @@ const char *args_next(const struct args *args, const char *name, size_t *at);
 /* Walks those names: *at is 0 to begin with; false behind the last. */
 bool args_next_rest(const struct args *args, size_t *at, const char **name, const char **value);
 
-/* Sets one value from text (plain decimal; no sign, blanks or exponent for
+/* Sets one value from text (a duration where the unit is seconds, else plain decimal; no sign, blanks or exponent for
  * PARAM_INT). Refuses unknown and repeated names: all values start absent
  * (args_init). */
 void     args_init(struct args *args);

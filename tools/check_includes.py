@@ -27,7 +27,7 @@ RULES = [
     (r"common/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|tls)\.c", GROUND, r"openssl/.*"),
-    (r"common/msg\.[ch]", GROUND, r"jansson\.h"),
+    (r"common/(msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).
     (r"kinds/matrix/spec/archive\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),

@@ -209,7 +209,7 @@ def test_pull_wants_a_top(fleet, query):
     refused(fleet.call("POST", "/pullCompleted" + query), 400, "bad-parameter", "top")
 
 
-@pytest.mark.parametrize("wait", ["x", "-1", "1e3", "", "nan"])
+@pytest.mark.parametrize("wait", ["x", "-1", "1x", "", "nan"])
 def test_wait_wants_seconds(fleet, wait):
     refused(fleet.call("GET", f"/jobs/0193489c-0000-7000-8000-000000000000?wait={wait}"), 400, "bad-parameter", "wait")
 

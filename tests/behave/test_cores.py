@@ -178,7 +178,7 @@ def test_the_memory_of_a_program_follows(fleet):
 def test_only_programs_have_needs_and_a_declared_parameter_keeps_its_meaning(fleet):
     refused(fleet.call("PUT", "/enqueue?iterations=1&cores=2", data=b"x"), 400, "bad-parameter", "cores")
     refused(fleet.call("POST", "/jobs/command?command=short&cores=0"), 400, "bad-parameter", "cores")
-    refused(fleet.call("POST", "/jobs/command?command=short&memory=2T"), 400, "bad-parameter", "memory")
+    refused(fleet.call("POST", "/jobs/command?command=short&memory=2X"), 400, "bad-parameter", "memory")
     start_worker(fleet, 2)
     job = submit(fleet, "own", cores="many", **{"job.cores": 2})
     assert fleet.wait_end(job)["cores"] == 2 and fleet.result(job).text == "many\n"

@@ -263,7 +263,7 @@ def test_what_a_call_does_not_take_is_refused_by_name(renewed_fleet):
                         ("/ends?limit=0", ("limit", "1000")), ("/ends?limit=1001", ("limit", "'1001'")),
                         ("/ends?after=" + "9" * 19, ("after",)), ("/ends?after=1&after=2", ("after", "twice")),
                         ("/ends?from=1", ("'from'", "after, limit and wait")), ("/ends?wait=x", ("wait",)),
-                        ("?wait=1s", ("wait",))):
+                        ("?wait=1y", ("wait",))):
         refused(fleet.call("GET", f"/groups/{group.id}{path}"), 400, "bad-parameter", *words)
     refused(fleet.call("POST", "/groups?nam=x"), 400, "bad-parameter", "'nam'")
     refused(fleet.call("POST", "/groups?name=" + "x" * 201), 400, "bad-parameter", "201", "200")

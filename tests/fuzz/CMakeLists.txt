@@ -17,6 +17,7 @@ add_fuzz_target(matrix_form form kind_specs ground)
 add_fuzz_target(npy npy kind_specs ground)
 add_fuzz_target(form multipart gateway_core)
 add_fuzz_target(orders orders gateway_core)
+add_fuzz_target(amount amount ground)
 add_fuzz_target(image image kind_image kind_specs ground)
 if(MILLRACE_SANITIZE STREQUAL "thread")
     # GLib's locks are futexes in a library that is not instrumented, so to TSan all threads of libvips race.

@@ -132,10 +132,10 @@ static void list__each_field_has_its_bounds(void **state)
         {"'input': 1", "input: it must be one of"},
         {"'input': 'file|directory'", "input: it must be one of"},
         {"'output': ''", "output: it must be one of stdout|file|directory"},
-        {"'timeout_s': 0", "timeout_s: it must be a whole number of seconds from 1"},
+        {"'timeout_s': 0", "timeout_s: it must be a duration in whole seconds from 1s"},
         {"'timeout_s': 1.5", "timeout_s"},
-        {"'memory_mib': 1", "memory_mib: it must be a whole number of MiB from 16"},
-        {"'memory_mib': '1G'", "memory_mib"},
+        {"'memory_mib': 1", "memory_mib: it must be a size from 16M"},
+        {"'memory_mib': '1X'", "memory_mib"},
         {"'retry': 75", "retry: it must be a list"},
         {"'retry': [0]", "retry: exit codes are whole numbers from 1 to 255"},
         {"'retry': [256]", "retry: exit codes"},
@@ -205,7 +205,7 @@ static void list__the_program_has_to_be_there_and_to_be_runnable(void **state)
 #define LIST                                                                                                           \
     "{'c': {'argv': ['/bin/x', '{in}', '-o{out}.png', '{{{size}}}', '{size}{mode}', '{mode}'],"                        \
     " 'input': 'file', 'output': 'file', 'parameters': {'size': {'pattern': '[0-9]{1,3}|auto'},"                       \
-    " 'mode': {'pattern': '(a|b)*', 'default': 'ab'}}, 'retry': [75, 137], 'timeout_s': 5, 'memory_mib': 20,"          \
+    " 'mode': {'pattern': '(a|b)*', 'default': 'ab'}}, 'retry': [75, 137], 'timeout_s': '5s', 'memory_mib': '20MB',"   \
     " 'environment': {'A': 'b=c'}, 'type': 'image/png', 'network': true}, 'd': {'argv': ['/bin/true']}}"
 
 static struct commands *list_of(const char *text)

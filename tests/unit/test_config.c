@@ -37,7 +37,15 @@ static void config__values_are_taken(void **state)
     setenv("MILLRACE_QUEUE_TYPE", "classic", 1);
     setenv("MILLRACE_INSECURE", "1", 1);
     setenv("PATH", "/bin", 1);
+    setenv("MILLRACE_MEMORY_MAX", "1.5Gi", 1);
+    setenv("MILLRACE_GRACE_SECONDS", "1h30m", 1);
+    setenv("MILLRACE_CONFIRM_DEADLINE_MS", "2.5s", 1);
+    setenv("\xef\xbb\xbfMILLRACE_SLOTS", "3", 1); /* the first line of a file with a byte-order mark */
     assert_int_equal(config_load(&s, &why), ERR_OK);
+    assert_int_equal(s.memory_max, 3 << 29);
+    assert_int_equal(s.grace_s, 5400);
+    assert_int_equal(s.confirm_ms, 2500);
+    assert_int_equal(s.slots, 3);
     assert_int_equal(s.outbox_max, 8 << 20);
     assert_int_equal(s.queue_type, QUEUE_TYPE_CLASSIC);
     assert_true(s.insecure);
@@ -89,7 +97,9 @@ static void config__malformed_values_are_refused_by_name(void **state)
     refused("MILLRACE_QUEUE_TYPE", "quor", "quorum|classic");
     refused("MILLRACE_INSECURE", "yes", "0 or 1");
     refused("MILLRACE_INSECURE", "2", "0 or 1");
-    refused("MILLRACE_LISTEN", "", "characters");
+    refused("MILLRACE_LISTEN", "", "such as 127.0.0.1");
+    refused("MILLRACE_HEARTBEAT_SECONDS", "5m", "from 2s to 1m");
+    refused("MILLRACE_MEMORY_MAX", "4", "a size from 64M to 1T");
 }
 
 static void config__an_unknown_name_is_refused(void **state)

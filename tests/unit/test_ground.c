@@ -114,7 +114,7 @@ static void clock__reads_times_of_any_offset(void **state)
     assert_int_equal(wall_parse("2025-11-20T14:50-08:00"), 1763679000000);
     for (const char *const *wrong =
              (const char *const[]){"", "2025-11-20T22:50:00", "2025-11-20T22:50:00+1:30", "2025-11-20T22:50:00+01:30x",
-                                   "2025-11-20T22:50:00+0130", "2025-11-20T22:50:00+24:00", "2025-11-20T22:50:00+-1:30",
+                                   "2025-11-20T22:50:00+013", "2025-11-20T22:50:00+24:00", "2025-11-20T22:50:00+-1:30",
                                    NULL};
          *wrong; wrong++)
         assert_int_equal(wall_parse(*wrong), -1);

@@ -119,7 +119,7 @@ static void keys__that_are_wrong_are_refused_with_their_line(void **state)
                                            {"ann:" HASH ":submit:bytes=1X", "500M"},
                                            {"ann:" HASH ":submit:expires=soon", "last day"},
                                            {"ann:" HASH ":submit:expires=2027-02-32", "last day"},
-                                           {"a\x01:" HASH ":submit", "a name of 1 to 128 bytes"}};
+                                           {"a\x01:" HASH ":submit", "the key's name has an invisible code"}};
     struct fault             why;
     struct key              *keys;
     char                     text[512];

@@ -76,19 +76,21 @@ static void args__integers_are_plain_decimals_within_their_bounds(void **state)
     assert_int_equal(args.integer[0], 7);
 }
 
-static void args__reals_are_plain_decimals_within_their_bounds(void **state)
+static void args__durations_are_within_their_bounds(void **state)
 {
-    static const char *const refused[] = {"", ".5", "5.", "-1", "86400.1", "nan", "inf", "1e2", "0x1p3", "1.5s"};
+    static const char *const refused[] = {"", ".", "-1", "86400.1", "25h", "nan", "inf", "0x1p3", "1.5x"};
     struct args              args;
     struct fault             why;
 
     (void)state;
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
         assert_int_equal(set(spin, "seconds", refused[i], &args, &why), ERR_PARAM);
-        assert_non_null(strstr(why.detail, "seconds must be a number from 0 to 86400 seconds, not '"));
+        assert_non_null(strstr(why.detail, "seconds must be a duration from 0 to 1d"));
     }
     assert_int_equal(set(spin, "seconds", "0.25", &args, &why), ERR_OK);
     assert_true(args.real[0] == 0.25);
+    assert_int_equal(set(spin, "seconds", "1m250ms", &args, &why), ERR_OK);
+    assert_true(args.real[0] == 60.25);
     assert_int_equal(set(spin, "seconds", "86400", &args, &why), ERR_OK);
 }
 
@@ -412,11 +414,11 @@ static void args__texts_are_refused_beyond_their_bounds(void **state)
     static const struct {
         const char *name, *text, *says;
     } refused[] = {
-        {"name", "", "name must be text of 1 to 8 bytes"},
-        {"name", "123456789", "name must be text of 1 to 8 bytes"},
-        {"name", "a\nb", "without control characters"},
-        {"name", "\xff", "name must be text"},
-        {"angle", "\x7f", "angle must be text of 0 to 600 bytes"},
+        {"name", "", "name cannot be ''"},
+        {"name", "123456789", "it has 9 bytes, and may have 8"},
+        {"name", "a\nb", "a line end at byte 2"},
+        {"name", "\xff", "name is not UTF-8"},
+        {"angle", "\x7f", "angle has an invisible code"},
         {"Angle", "1", "texts has no parameter 'Angle'"},
         {"", "1", "has no parameter ''"},
     };
@@ -451,7 +453,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kind__every_row_of_the_table_is_whole),
         cmocka_unit_test(args__integers_are_plain_decimals_within_their_bounds),
-        cmocka_unit_test(args__reals_are_plain_decimals_within_their_bounds),
+        cmocka_unit_test(args__durations_are_within_their_bounds),
         cmocka_unit_test(args__texts_and_other_names_come_back_from_their_json),
         cmocka_unit_test(args__texts_are_refused_beyond_their_bounds),
         cmocka_unit_test(args__unknown_repeated_and_missing_names_are_refused),

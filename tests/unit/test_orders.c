@@ -33,14 +33,14 @@ static void note_orders(struct orders *o, struct buf *out)
     }
 }
 
-static void expect(const char *text, const char *wanted)
+static void expect_bytes(const char *text, size_t len, const char *wanted)
 {
-    for (size_t piece = 1; piece <= strlen(text); piece++) {
+    for (size_t piece = 1; piece <= len; piece++) {
         struct orders *o = orders_new(LINE_MAX_BYTES);
         struct buf     found = {0};
 
-        for (size_t at = 0; at < strlen(text); at += piece) {
-            size_t left = strlen(text) - at;
+        for (size_t at = 0; at < len; at += piece) {
+            size_t left = len - at;
 
             orders_feed(o, text + at, left < piece ? left : piece);
             if (piece % 2)
@@ -54,6 +54,8 @@ static void expect(const char *text, const char *wanted)
         orders_free(o);
     }
 }
+
+static void expect(const char *text, const char *wanted) { expect_bytes(text, strlen(text), wanted); }
 
 static void orders__lines_may_be_cut_anywhere(void **state)
 {
@@ -85,12 +87,44 @@ static void orders__a_line_that_is_too_long_ends_where_it_ends(void **state)
     expect(text, "a ;!too-large;b ;");
 }
 
+static void orders__numbers_stay_as_they_were_written(void **state)
+{
+    (void)state;
+    expect("{\"kind\":\"a\",\"params\":{\"n\":[0.1,1.10,1.0,-0,1E-7,1e999,18446744073709551616,-5]}}",
+           "a n=0.1 n=1.10 n=1.0 n=-0 n=1E-7 n=1e999 n=18446744073709551616 n=-5 ;");
+    expect("{\"kind\":\"a\",\"input\":{\"x\": [0.1, 2], \"1.5\": \"\\\"2.50\\\\u0000\\\\\", \"y\": 2.50}}",
+           "a {\"x\":[0.1,2],\"1.5\":\"\\\"2.50\\\\u0000\\\\\",\"y\":2.50};");
+    expect("{\"kind\":1.5}\n{\"kind\":\"a\",\"input\":1.5}\n{\"kind\":\"a\",\"input\":{1.5:1}}\n"
+           "{\"kind\":\"a\",\"input\":{\"x\":01.5}}\n{\"kind\":\"a\",\"input\":{\"x\":1.5,\"y\":\"\\u00001\"}}\n",
+           "!bad-json;!bad-json;!bad-json;!bad-json;!bad-json;");
+}
+
+static void orders__the_index_reaches_into_an_object(void **state)
+{
+    (void)state;
+    expect("{\"kind\":\"a\",\"array\":\"1-2\",\"input\":{\"k{index}\":[{\"f\":\"p-{index}\"}]}}",
+           "a {\"k1\":[{\"f\":\"p-1\"}]};a {\"k2\":[{\"f\":\"p-2\"}]};");
+}
+
+static void orders__marks_and_utf16_are_decoded(void **state)
+{
+    static const char wide[] = "\xff\xfe{\0\"\0k\0i\0n\0d\0\"\0:\0\"\0\x3d\xd8\x00\xde\"\0}\0\r\0\n\0";
+
+    (void)state;
+    expect("\xef\xbb\xbf{\"kind\":\"a\"}\r\n\xef\xbb\xbf\r\n\xef\xbb\xbf{\"kind\":\"b\"}\r\n", "a ;b ;");
+    expect_bytes(wide, sizeof wide - 1, "\xf0\x9f\x98\x80 ;");
+    expect_bytes(wide + 2, sizeof wide - 3, "\xf0\x9f\x98\x80 ;");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(orders__lines_may_be_cut_anywhere),
         cmocka_unit_test(orders__a_range_is_a_job_for_each_number),
         cmocka_unit_test(orders__a_line_that_is_too_long_ends_where_it_ends),
+        cmocka_unit_test(orders__numbers_stay_as_they_were_written),
+        cmocka_unit_test(orders__the_index_reaches_into_an_object),
+        cmocka_unit_test(orders__marks_and_utf16_are_decoded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

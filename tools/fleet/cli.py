@@ -3,7 +3,6 @@
 
 import argparse
 import os
-import re
 import signal
 import sys
 import time
@@ -11,7 +10,7 @@ import time
 from fleet import process
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
-from fleet.supervisor import REPOSITORY, Supervisor
+from fleet.supervisor import REPOSITORY, Supervisor, seconds_of
 
 DEFAULT_DATA = os.path.join(REPOSITORY, ".millrace")
 SERVERS_DOWN_SECONDS = 60  # beyond the grace of the workers
@@ -73,9 +72,10 @@ def _slots(text):
 
 
 def _seconds(text):
-    if not re.fullmatch(r"\d+(\.\d+)?", text):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number of seconds")
-    return float(text)
+    try:
+        return seconds_of(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
 
 
 def _range(text):

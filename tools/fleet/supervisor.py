@@ -12,6 +12,7 @@ kernel kills its children (process.py), and the next `up` looks after the rest.
 import http.client
 import json
 import os
+import runpy
 import select
 import signal
 import socket
@@ -300,10 +301,17 @@ class Supervisor:
             keeper.kill()
 
 
+def seconds_of(text):
+    """The client's parser of durations, loaded without the rest of its package. Raises ValueError."""
+    return runpy.run_path(os.path.join(REPOSITORY, "clients", "python", "millrace", "durations.py"))["seconds_of"](text)
+
+
 def grace_seconds():
     """What workers may take after SIGTERM, and some more to hand their jobs back."""
-    text = os.environ.get("MILLRACE_GRACE_SECONDS", "")
-    return (int(text) if text.isdecimal() else 30) + 10
+    try:
+        return round(seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())) + 10
+    except (ValueError, OverflowError):  # the workers refuse the setting, and say why
+        return 10
 
 
 def _tail(path, lines=8):

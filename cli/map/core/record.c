@@ -4,7 +4,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
+
+#include "common/clock.h"
 
 static const struct {
     const char       *name;
@@ -24,17 +25,9 @@ static void copy_text(const json_t *doc, const char *name, char *out, size_t roo
 
 int64_t record_time_ms(const char *text)
 {
-    struct tm tm = {0};
-    int       ms = 0, end = 0;
+    int64_t wall = text ? wall_parse(text) : 0;
 
-    if (!text ||
-        sscanf(text, "%4d-%2d-%2dT%2d:%2d:%2d.%3dZ%n", &tm.tm_year, &tm.tm_mon, &tm.tm_mday, &tm.tm_hour, &tm.tm_min,
-               &tm.tm_sec, &ms, &end) != 7 ||
-        !end)
-        return 0;
-    tm.tm_year -= 1900;
-    tm.tm_mon--;
-    return (int64_t)timegm(&tm) * 1000 + ms;
+    return wall < 0 ? 0 : wall;
 }
 
 void record_read(const json_t *doc, struct record *out)

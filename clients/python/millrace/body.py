@@ -44,7 +44,7 @@ def body_of(data: Data) -> Body:
     if not _is_file(data):
         hint = "; pathlib.Path(name) is a file, text.encode() the text itself" if isinstance(data, str) else ""
         raise TypeError(f"an input is bytes, a Path, a file in binary mode or a dict, not {type(data).__name__}{hint}")
-    is_json = isinstance(data, os.PathLike) and os.fspath(data).endswith(".json")
+    is_json = isinstance(data, os.PathLike) and os.fspath(data).lower().endswith(".json")
     return Body("application/json" if is_json else "application/octet-stream", data)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
@@ -13,10 +12,12 @@ from urllib.parse import quote, urlencode
 from .body import Body, Data, File, body_of
 from .connections import Request
 from .download import Download
+from .durations import Duration, seconds_of
 from .gateways import Answer, Gateways
 from .group import Group
 from .job import Job
 from .many import submit_many
+from .parameters import plain
 from .settings import addresses, bearer_key, trust
 
 if TYPE_CHECKING:
@@ -34,10 +35,10 @@ class Client:
     patience   seconds for which a request is repeated while no gateway can take it
     """
 
-    def __init__(self, url: str | None = None, key: str | None = None, *, patience: float = 10,
+    def __init__(self, url: str | None = None, key: str | None = None, *, patience: Duration = 10,
                  ca_file: str | None = None) -> None:
         urls = addresses(url)
-        self._gateways = Gateways(urls, bearer_key(key, urls), patience, trust(ca_file, urls))
+        self._gateways = Gateways(urls, bearer_key(key, urls), seconds_of(patience), trust(ca_file, urls))
 
     def __enter__(self) -> Client:
         return self
@@ -55,8 +56,9 @@ class Client:
         """A new job. However often the request has to be sent, there will be one.
 
         data         bytes, a path, an open file; or a dict: of files (sent as a form), or of anything that JSON has
-        parameters   of the kind, and `timeout`, `deadline`, `attempts`, `group`, `delay`, `not_before`, `priority`
-                     (a datetime), `after` (jobs and groups); a list of anything else stands for several of a name
+        parameters   of the kind, and `timeout`, `deadline`, `delay` (seconds, "5m" or a timedelta), `not_before` (a
+                     datetime), `attempts`, `group`, `priority`, `after` (jobs and groups); a list of anything else
+                     stands for several of a name
         """
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
         answer = self.call("POST", f"/jobs/{quote(kind, safe='')}", data, headers=headers, **parameters)
@@ -94,10 +96,10 @@ class Client:
         """A new group: many jobs, followed and cancelled together."""
         return Group(self, self.call("POST", "/groups", name=name or None, is_repeatable=True).json())
 
-    def matmul(self, a: NDArray[Any], b: NDArray[Any], timeout: float | None = None) -> NDArray[Any]:
+    def matmul(self, a: NDArray[Any], b: NDArray[Any], timeout: Duration | None = None) -> NDArray[Any]:
         """a @ b, computed by the fleet."""
         from .matmul import matmul  # the only call that needs NumPy
-        return matmul(self, a, b, timeout)
+        return matmul(self, a, b, None if timeout is None else seconds_of(timeout))
 
     # -- blobs
 
@@ -147,18 +149,5 @@ class Client:
 
 
 def _query(parameters: Mapping[str, Any]) -> str:
-    given = {name: _text(value) for name, value in parameters.items() if value is not None}
+    given = plain(parameters)
     return "?" + urlencode(given, doseq=True, quote_via=quote) if given else ""
-
-
-def _text(value: Any) -> Any:
-    """As the gateway reads it: flags are 1 and 0, jobs and groups are their ids, with commas between, and a time
-    without a zone is a local one."""
-    if isinstance(value, bool):
-        return int(value)
-    if isinstance(value, datetime):
-        return value.astimezone().isoformat(timespec="milliseconds")
-    several = value if isinstance(value, (list, tuple)) else [value]
-    if several and all(isinstance(each, (Group, Job)) for each in several):
-        return ",".join(each.id for each in several)
-    return value

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .body import Data
+from .durations import Duration
 from .job import Job
 from .polls import polls
 
@@ -54,14 +55,14 @@ class Group:
     def refresh(self) -> Group:
         return self._ask("GET", "")
 
-    def wait(self, timeout: float | None = None) -> Group:
+    def wait(self, timeout: Duration | None = None) -> Group:
         """Returns when the group is closed and all its jobs have ended. TimeoutError: some go on."""
         for seconds in polls(timeout):
             if self._ask("GET", "", wait=seconds).record["state"] == "ended":
                 return self
         raise TimeoutError(f"group {self.id} is {self.record['state']}: {self.record['jobs']}")
 
-    def as_completed(self, timeout: float | None = None) -> Iterator[Job]:
+    def as_completed(self, timeout: Duration | None = None) -> Iterator[Job]:
         """Each job when it has ended, however it ended, up to the last one of a closed group."""
         after = 0
         for seconds in polls(timeout):

@@ -6,6 +6,7 @@ import io
 import os
 from typing import TYPE_CHECKING, Any
 
+from .durations import Duration
 from .errors import JobCancelled, JobFailed, Refused
 from .polls import polls
 
@@ -45,7 +46,7 @@ class Job:
     def refresh(self) -> Job:
         return self._ask()
 
-    def wait(self, timeout: float | None = None) -> Job:
+    def wait(self, timeout: Duration | None = None) -> Job:
         """Returns when the job has completed, failed or was cancelled. TimeoutError: it goes on."""
         for seconds in polls(timeout):
             if self._ask(wait=seconds).state in ENDS:
@@ -58,7 +59,7 @@ class Job:
 
     # -- the result: each of these waits for it; JobFailed, JobCancelled: there is none
 
-    def result(self, timeout: float | None = None, *, headers: dict[str, str] | None = None) -> bytes:
+    def result(self, timeout: Duration | None = None, *, headers: dict[str, str] | None = None) -> bytes:
         """All bytes of it."""
         for seconds in polls(timeout):
             try:
@@ -67,18 +68,18 @@ class Job:
                 self._go_on_after(refused)
         raise TimeoutError(f"job {self.id} has no result yet; ask again, or cancel()")
 
-    def json(self, timeout: float | None = None) -> Any:
+    def json(self, timeout: Duration | None = None) -> Any:
         """Of a hash, a product, or a program that prints JSON."""
         import json
         return json.loads(self.result(timeout))
 
-    def array(self, timeout: float | None = None) -> NDArray[Any]:
+    def array(self, timeout: Duration | None = None) -> NDArray[Any]:
         """Of a product."""
         import numpy
         array: NDArray[Any] = numpy.load(io.BytesIO(self.result(timeout, headers=NPY)), allow_pickle=False)
         return array
 
-    def save(self, path: str | os.PathLike[str], timeout: float | None = None) -> None:
+    def save(self, path: str | os.PathLike[str], timeout: Duration | None = None) -> None:
         """As a file of any size. A product called *.npy, *.csv or *.tsv is written as that, else as JSON."""
         self.wait(timeout)
         kinds = {".npy": NPY["Accept"], ".csv": "text/csv", ".tsv": "text/tab-separated-values"}

@@ -11,9 +11,11 @@ from .body import Body
 from .connections import Request
 from .errors import GatewayAway, Refused
 from .gateways import OVER_LIMIT, Answer, Failure, Gateways
+from .parameters import plain
 
 JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # of a call, but for its last line
 JOBS_MIN = 100  # of a call after one that met a limit of the key
+ARRAY_MAX = 10 ** 9  # the gateway sees only pieces of a range, so it cannot refuse the whole
 
 
 class Lines:
@@ -62,13 +64,15 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
 
 
 def _line(job: Mapping[str, Any]) -> bytes:
+    if isinstance(job.get("params"), Mapping):
+        job = {**job, "params": plain(job["params"])}
     return json.dumps(job).encode() + b"\n"
 
 
 def _array(job: Mapping[str, Any]) -> Array | None:
     """None also for a wrong range: the gateway says what is wrong with it."""
     ends = re.fullmatch(r"([0-9]+)-([0-9]+)", str(job["array"])) if "array" in job else None
-    return Array(job, int(ends[1]), int(ends[2])) if ends and int(ends[1]) <= int(ends[2]) else None
+    return Array(job, int(ends[1]), int(ends[2])) if ends and int(ends[1]) <= int(ends[2]) <= ARRAY_MAX else None
 
 
 def _batches(jobs: Iterable[Mapping[str, Any]]) -> Iterator[Lines | Array]:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
+from .durations import Duration, seconds_of
+
 POLL_SECONDS = 50  # gateways answer after 55, proxies give up after 60
 
 
-def polls(timeout: float | None) -> Iterator[float]:
+def polls(timeout: Duration | None) -> Iterator[float]:
     """How long each request may wait, until all of them together have taken `timeout` seconds; None: without end."""
-    until = None if timeout is None else time.monotonic() + timeout
+    until = None if timeout is None else time.monotonic() + seconds_of(timeout)
     while True:
         left = POLL_SECONDS if until is None else until - time.monotonic()
         yield round(min(max(left, 0), POLL_SECONDS), 3)

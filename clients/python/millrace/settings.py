@@ -70,6 +70,8 @@ def _first_line(path: str) -> str:
         data = file.read(65536)
     if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
         text = data.decode("utf-16", "replace")
+    elif 0 in data[:2]:  # UTF-16 without a mark
+        text = data.decode("utf-16-le" if data[0] else "utf-16-be", "replace")
     else:
         text = data.decode("utf-8-sig", "replace")
     return next((line.strip() for line in text.splitlines() if line.strip()), "")

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/amount.h"
 #include "common/buf.h"
 #include "kinds/command/spec/fill.h"
 
@@ -257,24 +258,27 @@ static enum err read_params(const struct reader *r, const json_t *value)
 
 /* ---- limits and the end ------------------------------------------------------------- */
 
-static enum err read_whole(const struct reader *r, const json_t *value, int64_t min, int64_t max, const char *unit,
-                           int64_t *out)
+/* A number in the unit of the field, or a string such as "5m" or "2G". */
+static enum err read_amount(const struct reader *r, const json_t *value, int64_t min, int64_t max, enum unit unit,
+                            int64_t *out)
 {
-    *out = json_integer_value(value);
-    if (json_is_integer(value) && *out >= min && *out <= max)
-        return ERR_OK;
-    return refuse(r, "it must be a whole number of %s from %lld to %lld", unit, (long long)min, (long long)max);
+    char              *text = text_of(value) ? xstrdup(text_of(value)) : json_dumps(value, JSON_ENCODE_ANY);
+    bool               is_right = amount_read(text, unit, out) && *out >= min && *out <= max;
+    struct amount_text wanted = amount_wanted(unit, min, max);
+
+    free(text);
+    return is_right ? ERR_OK : refuse(r, "it must be %s", wanted.text);
 }
 
 static enum err read_timeout(const struct reader *r, const json_t *value)
 {
-    return read_whole(r, value, 1, TIMEOUT_MAX_S, "seconds", &r->command->timeout_s);
+    return read_amount(r, value, 1, TIMEOUT_MAX_S, UNIT_SECONDS, &r->command->timeout_s);
 }
 
 static enum err read_memory(const struct reader *r, const json_t *value)
 {
-    int64_t  mib;
-    enum err e = read_whole(r, value, MEMORY_MIN_MIB, MEMORY_MAX_MIB, "MiB", &mib);
+    int64_t  mib = 0;
+    enum err e = read_amount(r, value, MEMORY_MIN_MIB, MEMORY_MAX_MIB, UNIT_MIB, &mib);
 
     r->command->memory_max = (uint64_t)mib << 20;
     return e;

@@ -20,7 +20,7 @@
 enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB };
 
 static const struct param params[] = {
-    [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent"},
+    [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
     [ROW_ENV] = {"env", PARAM_TEXT, 1, 64, false, NAN, "", "the environment; the first one that the key may use"},
     [ROW_NAME] = {"name", PARAM_TEXT, 1, NAME_MAX_BYTES, false, NAN, "", "what the program finds its input called"},
     [ROW_ARG] = {"arg", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, true, NAN, "",

@@ -14,8 +14,8 @@ static const struct param params[] = {
                  "what is done, in this order, as in rotate:45,scale:0.5"},
     [ARG_QUALITY] = {"quality", PARAM_INT, 1, 100, false, NAN, "", "of a result that is JPEG or WebP"},
     [ARG_STRIP] = {"strip", PARAM_INT, 0, 1, false, 0, "", "1: the result has no metadata but its colour profile"},
-    [ARG_BACKGROUND] = {"background", PARAM_TEXT, 6, 6, false, NAN, "bytes",
-                        "what shows in corners that a rotation opens, red, green and blue in hex"},
+    [ARG_BACKGROUND] = {"background", PARAM_TEXT, 6, 6, false, NAN, "",
+                        "six hex digits as in ff8000, without #: the colour of corners that a rotation opens"},
     {.type = PARAM_END},
 };
 

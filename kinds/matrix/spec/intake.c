@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/encoding.h"
 #include "kinds/matrix/spec/archive.h"
 #include "kinds/matrix/spec/binary.h"
-#include "kinds/matrix/spec/encoding.h"
 #include "kinds/matrix/spec/format.h"
 #include "kinds/matrix/spec/gather.h"
 #include "kinds/matrix/spec/origin.h"

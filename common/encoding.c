@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* encoding.c - see the header. */
-#include "kinds/matrix/spec/encoding.h"
+#include "common/encoding.h"
 
 #include <string.h>
 
+#include "common/buf.h"
 #include "common/text.h"
 
 #define PIECE_BYTES 4096 /* of UTF-8 that are handed on at one time */
-#define UTF8_BYTES 4     /* room for a character */
+#define UNIT_BYTES_MAX 6 /* that one unit of UTF-16 can add: a replacement and a character */
+#define REPLACEMENT 0xfffd
 
 /* ---- which it is ------------------------------------------------------------ */
 
@@ -20,21 +22,29 @@ static size_t decide(struct encoding *e)
     bool                 has_big = len > 1 && b[0] == 0xfe && b[1] == 0xff;
 
     e->is = ENCODING_BYTES;
-    if (has_little || (len > 1 && b[0] && !b[1])) /* a table begins with what ASCII has */
+    if (has_little || (len > 1 && b[0] && !b[1])) /* text has no NUL, and begins with ASCII */
         e->is = ENCODING_LITTLE;
     if (has_big || (len > 1 && !b[0] && b[1]))
         e->is = ENCODING_BIG;
     if (has_little || has_big)
         return 2;
-    return len == 3 && !memcmp(b, "\xef\xbb\xbf", 3) ? 3 : 0;
+    return encoding_mark_len((const char *)b, len);
 }
 
 /* ---- UTF-16 -------------------------------------------------------------------- */
 
-/* Appends one unit; halves of a pair, which no number has, become U+FFFD each. */
-static char *put_unit(char *out, unsigned unit)
+/* Appends what one more unit completes. Half a surrogate pair becomes U+FFFD. */
+static char *put_unit(struct encoding *e, char *out, unsigned unit)
 {
-    return out + text_put_character(unit >= 0xd800 && unit < 0xe000 ? 0xfffd : unit, out);
+    unsigned high = e->high;
+    bool     is_low = unit >= 0xdc00 && unit < 0xe000;
+
+    e->high = unit >= 0xd800 && unit < 0xdc00 ? unit : 0;
+    if (high && is_low)
+        return out + text_put_character(0x10000 + ((high - 0xd800) << 10) + (unit - 0xdc00), out);
+    if (high)
+        out += text_put_character(REPLACEMENT, out);
+    return e->high ? out : out + text_put_character(is_low ? REPLACEMENT : unit, out);
 }
 
 static enum err convert(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx,
@@ -48,9 +58,10 @@ static enum err convert(struct encoding *e, const char *bytes, size_t len, encod
         if (e->held_len < 2)
             continue;
         e->held_len = 0;
-        out = put_unit(out, e->is == ENCODING_BIG ? (unsigned)e->held[0] << 8 | e->held[1]
-                                                  : (unsigned)e->held[1] << 8 | e->held[0]);
-        if (out > text + PIECE_BYTES - UTF8_BYTES) {
+        out = put_unit(e, out,
+                       e->is == ENCODING_BIG ? (unsigned)e->held[0] << 8 | e->held[1]
+                                             : (unsigned)e->held[1] << 8 | e->held[0]);
+        if (out > text + PIECE_BYTES - UNIT_BYTES_MAX) {
             err = to(ctx, text, (size_t)(out - text), why);
             out = text;
         }
@@ -94,5 +105,22 @@ enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encodi
 
 enum err encoding_end(struct encoding *e, encoding_fn *to, void *ctx, struct fault *why)
 {
-    return e->is == ENCODING_UNKNOWN ? begin(e, to, ctx, why) : ERR_OK;
+    enum err err = e->is == ENCODING_UNKNOWN ? begin(e, to, ctx, why) : ERR_OK;
+    char     text[4];
+
+    return err || !e->high ? err : to(ctx, text, text_put_character(REPLACEMENT, text), why);
+}
+
+enum err encoding_append(void *ctx, const char *text, size_t len, struct fault *why)
+{
+    (void)why;
+    buf_append(ctx, text, len);
+    return ERR_OK;
+}
+
+size_t encoding_mark_len(const char *text, size_t len)
+{
+    size_t mark = strlen(ENCODING_MARK);
+
+    return len >= mark && memcmp(text, ENCODING_MARK, mark) == 0 ? mark : 0;
 }
