@@ -8,6 +8,7 @@
 #include "api/cron.h"
 #include "api/orders.h"
 #include "common/clock.h"
+#include "common/verbatim.h"
 
 #define LATE_MS 60000 /* gateways were away, not merely slow */
 #define NAME_BYTES 200
@@ -49,7 +50,7 @@ static enum err check_members(const json_t *document, struct fault *why)
         if (i == count && strcmp(name, "job") != 0)
             return fault_set(why, ERR_PARAM,
                              "a schedule has no member '%.60s', but cron, job, zone, name, overlap and missed", name);
-        if (i < count ? !json_is_string(value) : !json_is_object(value))
+        if (verbatim_typeof(value) != (i < count ? JSON_STRING : JSON_OBJECT))
             return fault_set(why, ERR_JSON, "%s is to be %s", name, i < count ? "a text" : "an object");
     }
     if (!json_object_get(document, "cron") || !json_object_get(document, "job"))
@@ -95,7 +96,7 @@ enum err schedule_read(const char *text, size_t len, struct schedule **out, stru
     json_error_t     error;
     enum err         e;
 
-    s->document = json_loadb(text, len, JSON_REJECT_DUPLICATES, &error);
+    s->document = verbatim_load(text, len, &error);
     if (json_is_object(s->document))
         e = read_document(s, why);
     else
@@ -117,22 +118,14 @@ void schedule_free(struct schedule *s)
     free(s);
 }
 
-static void put(const json_t *value, struct buf *out)
-{
-    char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
-
-    buf_printf(out, "%s", text);
-    free(text);
-}
-
-void schedule_put_text(const struct schedule *s, struct buf *out) { put(s->document, out); }
+void schedule_put_text(const struct schedule *s, struct buf *out) { verbatim_put(s->document, out); }
 
 struct orders *schedule_orders(const struct schedule *s)
 {
     struct buf     text = {0};
     struct orders *orders;
 
-    put(json_object_get(s->document, "job"), &text);
+    verbatim_put(json_object_get(s->document, "job"), &text);
     orders = orders_new(text.len);
     orders_feed(orders, text.data, text.len);
     orders_end(orders);
@@ -185,14 +178,14 @@ static void put_text(struct buf *out, const char *name, const char *text)
 void schedule_to_json(const char *id, const json_t *fields, struct buf *out)
 {
     const char *text = text_of(fields, "text", "{}"), *name;
-    json_t     *document = json_loads(text, 0, NULL), *value;
+    json_t     *document = verbatim_load(text, strlen(text), NULL), *value;
     bool        is_paused = json_object_get(fields, "paused");
 
     buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
     json_object_foreach(document, name, value)
     {
         buf_printf(out, ",\"%s\":", name);
-        put(value, out);
+        verbatim_put(value, out);
     }
     json_decref(document);
     put_text(out, "sender", text_of(fields, "sender", ""));

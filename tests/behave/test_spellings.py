@@ -126,6 +126,13 @@ def test_the_client_prints_numbers_without_made_up_digits(fleet, client):
         assert f'"seconds":{seconds}}}' in client.out("status", "--json", fleet.submit("spin", seconds=seconds))
 
 
+def test_numbers_of_a_schedule_stay_as_they_were_written(fleet):
+    body = '{"cron":"0 0 29 2 *","job":{"kind":"spin","params":{"seconds":0.1,"label":1.10}}}'
+    made = fleet.call("POST", "/schedules", data=body)
+    assert '{"seconds":0.1,"label":1.10}' in made.text
+    assert fleet.job(fleet.call("POST", f"/schedules/{made.json()['id']}/run").json()["id"])["label"] == "1.10"
+
+
 def test_the_file_of_an_array_is_not_altered_but_for_the_index(fleet, client, tmp_path):
     file, words = tmp_path / "input.json", ("submit", "hash", "iterations=1", "--array", "1-2", "-f")
     file.write_text('{"x": 0.10, "part": {index}}\n')
