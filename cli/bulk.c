@@ -202,7 +202,7 @@ enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to)
     enum outcome o = flush(b);
 
     for (int done = 0; from <= to && !o; from += done) {
-        int64_t last = to - from < b->most ? to : from + b->most - 1;
+        int64_t    last = to - from < b->most ? to : from + b->most - 1;
         struct buf text = {0};
 
         json_object_set_new(line, "array", json_sprintf("%" PRId64 "-%" PRId64, from, last));

@@ -14,12 +14,12 @@ __extension__ typedef unsigned __int128 wide;
 #define MANTISSA_MAX ((wide)1 << 66) /* later digits are dropped; ten times this, times any scale, is below CEILING */
 #define CEILING ((wide)1 << 120)     /* amounts stop growing here */
 #define EXPONENT_DIGITS_MAX 3
-#define SECOND_NS INT64_C(1000000000)
+#define SECOND_NS UINT64_C(1000000000)
 #define DURATION_UNITS "a bare number counts %s; ms, s, m, h and d may follow it"
 
 static const struct {
     const char *name;
-    int64_t     scale; /* in bytes or nanoseconds */
+    uint64_t    scale; /* in bytes or nanoseconds */
 } units[] = {
     [UNIT_COUNT] = {"", 1},
     [UNIT_BYTES] = {"bytes", 1},
@@ -31,12 +31,12 @@ static const struct {
 
 /* The largest first. The first name is the one that is printed. */
 struct suffix {
-    int64_t     scale;
+    uint64_t    scale;
     const char *names[6];
 };
 
 static const struct suffix sizes[] = {
-    {INT64_C(1) << 40, {"T", "Ti", "TB", "TiB"}},
+    {UINT64_C(1) << 40, {"T", "Ti", "TB", "TiB"}},
     {1 << 30, {"G", "Gi", "GB", "GiB"}},
     {1 << 20, {"M", "Mi", "MB", "MiB"}},
     {1 << 10, {"K", "Ki", "KB", "KiB"}},
@@ -142,9 +142,9 @@ static const struct suffix *take_suffix(const char **at, const struct suffix *ro
 }
 
 /* Adds number * scale to sum, whose exponent is 0. */
-static void add_scaled(struct number *sum, struct number n, int64_t scale)
+static void add_scaled(struct number *sum, struct number n, uint64_t scale)
 {
-    n.digits *= (wide)scale;
+    n.digits *= scale;
     for (; n.exponent > 0 && n.digits < CEILING; n.exponent--)
         n.digits *= 10;
     for (; n.exponent < 0; n.exponent++) {
@@ -181,7 +181,7 @@ static bool read_sum(const char *text, enum unit unit, struct number *sum, bool 
 bool amount_read(const char *text, enum unit unit, int64_t *out)
 {
     struct number sum;
-    wide          scale = (wide)units[unit].scale, value;
+    wide          scale = units[unit].scale, value;
     bool          has_suffix, has_fraction;
 
     if (!read_sum(text, unit, &sum, &has_suffix))
@@ -221,13 +221,13 @@ bool amount_read_range(const char *text, int64_t *from, int64_t *to)
 struct amount_text amount_format(int64_t value, enum unit unit)
 {
     const struct suffix *row = suffixes_of(unit);
-    wide                 base = (wide)value * (wide)units[unit].scale;
+    wide                 base = (wide)(uint64_t)value * units[unit].scale;
     struct amount_text   out;
 
-    while (row->scale && base % (wide)row->scale)
+    while (row->scale && base % row->scale)
         row++;
     if (value && row->scale)
-        snprintf(out.text, sizeof out.text, "%lld%s", (long long)(base / (wide)row->scale), row->names[0]);
+        snprintf(out.text, sizeof out.text, "%lld%s", (long long)(base / row->scale), row->names[0]);
     else
         snprintf(out.text, sizeof out.text, "%lld", (long long)value);
     return out;

@@ -475,7 +475,7 @@ def test_the_manual_page_is_one(tmp_path):
     shown = subprocess.run(["man", "--warnings", "-l", tmp_path / "millrace.1"], capture_output=True, text=True,
                            env={**os.environ, "LC_ALL": "C.UTF-8", "MANWIDTH": "100"})
     assert shown.returncode == 0 and shown.stderr == ""
-    assert "EXIT STATUS" in shown.stdout and "--patience SECONDS" in shown.stdout
+    assert "EXIT STATUS" in shown.stdout and "--patience DURATION" in shown.stdout
 
 
 def complete_in_bash(line):
