@@ -8,12 +8,15 @@ x-hardened: &hardened
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  tmpfs: [/tmp]
+  tmpfs: ["/tmp:exec"] # jobs run binaries that were sent or compiled there; Docker's default is noexec
   restart: unless-stopped
 
 x-servers: &servers
   MILLRACE_AMQP_URL: amqp://millrace:${MILLRACE_BROKER_PASSWORD:-inside-only}@broker:5672/%2F
   MILLRACE_REDIS_URL: redis://store:6379/0
+
+# A file, not one of the configs below: Compose cannot write those into a read-only container.
+x-environments: &environments ./k8s/components/programs/environments.json:/etc/millrace/environments.json:ro
 
 x-needs: &needs
   broker: {condition: service_healthy}
@@ -50,7 +53,10 @@ services:
       <<: *servers
       MILLRACE_INSECURE: 1 # only the door below reaches it
       MILLRACE_METRICS_PORT: 9090
-    volumes: ["blobs:/var/lib/millrace/blobs"]
+      # Programs are accepted only if PROGRAM_KEYS names a key file.
+      MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS:+/etc/millrace/environments.json}
+      MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS:+/etc/millrace/keys}
+    volumes: ["blobs:/var/lib/millrace/blobs", *environments, "${PROGRAM_KEYS:-/dev/null}:/etc/millrace/keys:ro"]
     depends_on: *needs
 
   worker:
@@ -63,6 +69,22 @@ services:
       MILLRACE_GRACE_SECONDS: 30
     stop_grace_period: 45s
     volumes: ["blobs:/var/lib/millrace/blobs"]
+    depends_on: *needs
+
+  # Kind run: the programs and Python functions that clients send.
+  worker-python:
+    <<: *hardened
+    profiles: [programs]
+    image: millrace-worker-python
+    build: {context: ., dockerfile: docker/Dockerfile.worker, target: worker-python}
+    environment:
+      <<: *servers
+      MILLRACE_KINDS: run
+      MILLRACE_ENVIRONMENTS_FILE: /etc/millrace/environments.json
+      MILLRACE_SLOTS: 1
+      MILLRACE_GRACE_SECONDS: 30
+    stop_grace_period: 45s
+    volumes: ["blobs:/var/lib/millrace/blobs", *environments]
     depends_on: *needs
 
   # One port for both gateways. TCP alone: bodies of gigabytes and long polls go through untouched.
@@ -143,7 +165,7 @@ configs:
         - job_name: gateways
           dns_sd_configs: [{names: [api], type: A, port: 9090, refresh_interval: 5s}]
         - job_name: workers
-          dns_sd_configs: [{names: [worker], type: A, port: 9090, refresh_interval: 5s}]
+          dns_sd_configs: [{names: [worker, worker-python], type: A, port: 9090, refresh_interval: 5s}]
         - job_name: broker
           static_configs: [{targets: ["broker:15692"]}]
         - job_name: queues

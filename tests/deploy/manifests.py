@@ -38,6 +38,7 @@ RENDERINGS = {
     "eks-scaledjob": ("eks", ("scaledjob",)),
     "eks-calendar": ("eks", ("calendar", "tolerance")),
     "eks-pause": ("eks", ("pause",)),
+    "local-pause": ("local", ("pause",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
     "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }

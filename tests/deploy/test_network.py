@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from manifests import each_rendering, selects
+from manifests import ROOT, Cluster, build, each_rendering, selects
 
 
 @dataclass(frozen=True)
@@ -69,8 +69,9 @@ def has_port(rule, port):
 
 def is_meant(peer, end):
     if "ipBlock" in peer:
-        network = ipaddress.ip_network(peer["ipBlock"]["cidr"])
-        return not end.namespace and ipaddress.ip_address(end.address) in network
+        is_in, *is_excepted = (ipaddress.ip_address(end.address) in ipaddress.ip_network(cidr)
+                               for cidr in (peer["ipBlock"]["cidr"], *peer["ipBlock"].get("except", ())))
+        return not end.namespace and is_in and not any(is_excepted)
     if "namespaceSelector" in peer:
         in_space = selects(peer["namespaceSelector"], {"kubernetes.io/metadata.name": end.namespace})
     else:
@@ -134,3 +135,30 @@ def test_where_services_are_followed_before_policies_the_servers_own_port_is_ope
     server = End(address="10.64.0.10")
     assert allows(cluster, BROKER, server, 6443) and allows(cluster, WORKER, server, 6443)
     assert not allows(cluster, STORE, server, 6443) and not allows(cluster, WORKER, server, 2049)
+
+
+def with_component(overlay, name):
+    built = build(overlay, [ROOT / "k8s/components" / name])
+    assert not built.returncode, built.stderr
+    cluster = Cluster(overlay, built.stdout)
+    assert {one["metadata"]["namespace"] for one in cluster.all("NetworkPolicy")} == {cluster.namespace}
+    return cluster
+
+
+@pytest.mark.parametrize("overlay", ["local", "eks"])
+def test_egress_opens_callbacks_and_managed_servers_and_no_more(overlay):
+    cluster = with_component(overlay, "egress")
+    assert allows(cluster, API, ANYBODY, 443) and not allows(cluster, API, METADATA, 80)
+    for source in API, WORKER:
+        for server in ANYBODY, End(address="10.1.2.3"):
+            assert allows(cluster, source, server, 5671) and allows(cluster, source, server, 6379)
+    assert [one for one in DENIED if allows(cluster, *one)] == [(API, ANYBODY, 443)]
+
+
+@pytest.mark.parametrize("overlay", ["local", "eks"])
+def test_egress_for_programs_opens_the_web_to_their_pods_alone(overlay):
+    cluster = with_component(overlay, "egress-programs")
+    for kind in "command", "run", "hash":
+        worker = End((*WORKER.labels, ("app.kubernetes.io/component", kind)), HERE)
+        assert allows(cluster, worker, ANYBODY, 443) == (kind != "hash")
+        assert not allows(cluster, worker, METADATA, 80) and not allows(cluster, worker, End(address="10.1.2.3"), 80)

@@ -67,6 +67,20 @@ def test_plain_scalers_name_no_namespace_so_that_an_overlay_may_move_them(cluste
     assert {trigger["type"] for one in cluster.all("ScaledObject") for trigger in one["spec"]["triggers"]} == {"rabbitmq"}
 
 
+@pytest.mark.parametrize("before", [[], ["scaledjob"], [ROOT / "k8s/components/programs"]],
+                         ids=["plain", "jobs", "run"])
+def test_pause_takes_the_overlays_namespace_and_size_of_a_pod(before):
+    built = build("local", [*before, "pause"])
+    assert not built.returncode, built.stderr
+    cluster = Cluster("local", built.stdout)
+    assert {one["metadata"].get("namespace", "default") for one in cluster.objects} == {"default"}
+    for one in cluster.all("ScaledObject"):
+        assert one["spec"]["advanced"]["scalingModifiers"]["target"] == "1"
+        for trigger in one["spec"]["triggers"][1:]:
+            service, = re.fullmatch(r"http://([\w-]+)\.default\.svc:9090/metrics", trigger["metadata"]["url"]).groups()
+            cluster.get("Service", service)
+
+
 def test_paused_programs_count_their_slots():
     cluster = Cluster("eks", build("eks", [ROOT / "k8s/components/programs", "pause"]).stdout)
     for kind in "command", "run":

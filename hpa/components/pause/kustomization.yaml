@@ -15,7 +15,7 @@ patches:
           name: paused
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_kind_paused{kind="matrix"}
       - op: add
@@ -25,7 +25,7 @@ patches:
           name: running
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_jobs{kind="matrix",state="in-progress"}
       - op: add
@@ -41,7 +41,7 @@ patches:
           name: paused
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_kind_paused{kind="hash"}
       - op: add
@@ -51,7 +51,7 @@ patches:
           name: running
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_jobs{kind="hash",state="in-progress"}
       - op: add
@@ -67,7 +67,7 @@ patches:
           name: paused
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_kind_paused{kind="spin"}
       - op: add
@@ -77,7 +77,7 @@ patches:
           name: running
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_jobs{kind="spin",state="in-progress"}
       - op: add
@@ -93,7 +93,7 @@ patches:
           name: paused
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_kind_paused{kind="image"}
       - op: add
@@ -103,7 +103,7 @@ patches:
           name: running
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_jobs{kind="image",state="in-progress"}
       - op: add
@@ -119,7 +119,7 @@ patches:
           name: paused
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_kind_paused{kind="command"}
       - op: add
@@ -129,7 +129,7 @@ patches:
           name: running
           metadata:
             targetValue: "1"
-            url: http://millrace-api-scaling.millrace:9090/metrics
+            url: http://millrace-api-scaling.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_jobs{kind="command",state="in-progress"}
       - op: add
@@ -141,3 +141,35 @@ patches:
       - op: add
         path: /spec/advanced/scalingModifiers
         value: {formula: slots, target: "4"}
+replacements: # the overlay's size of a pod, and its namespace
+  - source: {kind: ScaledObject, name: millrace-worker-matrix, fieldPath: spec.triggers.0.metadata.value}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-matrix}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+  - source: {kind: ScaledObject, name: millrace-worker-hash, fieldPath: spec.triggers.0.metadata.value}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-hash}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+  - source: {kind: ScaledObject, name: millrace-worker-spin, fieldPath: spec.triggers.0.metadata.value}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-spin}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+  - source: {kind: ScaledObject, name: millrace-worker-image, fieldPath: spec.triggers.0.metadata.value}
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-image}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+  - source: {group: keda.sh, name: millrace-worker-command, fieldPath: spec.triggers.0.metadata.value} # also a ScaledJob
+    targets:
+      - select: {kind: ScaledObject, name: millrace-worker-command}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+      - select: {kind: ScaledObject, name: millrace-worker-run}
+        fieldPaths: [spec.advanced.scalingModifiers.target]
+  - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
+    targets:
+      - select: {kind: ScaledObject, labelSelector: millrace-counts!=slots}
+        fieldPaths: ["spec.triggers.[name=paused].metadata.url", "spec.triggers.[name=running].metadata.url"]
+        options: {delimiter: ., index: 1}
+      - select: {name: millrace-api-scaling}
+        fieldPaths: [metadata.namespace]
+      - select: {name: millrace-gateway-scaling}
+        fieldPaths: [metadata.namespace]
