@@ -35,7 +35,8 @@ static void answer_act(struct request *r, const char *id, const struct store_act
 
     buf_printf(&body, "{\"id\":\"%s\",\"act\":\"%s\",\"state\":\"%s\",\"jobs\":%lld,\"refused\":%lld", id, act->verb,
                act->has_ended ? "done" : "running", (long long)act->jobs, (long long)act->refused);
-    buf_printf(&body, ",\"dry_run\":%s,\"links\":{\"self\":\"/acts/%s\"}}\n", act->is_dry ? "true" : "false", id);
+    buf_printf(&body, ",\"dry_run\":%s,\"links\":{\"self\":\"%s/acts/%s\"}}\n", act->is_dry ? "true" : "false",
+               request_prefix(r), id);
     request_answer(r, status, "application/json", &body);
 }
 

@@ -233,7 +233,7 @@ static void on_job(void *ctx, const struct store_reply *reply)
         callback_free(t);
         return;
     }
-    record_to_json(t->owner->gw, reply->record, &t->body);
+    record_to_json(t->owner->gw, "", reply->record, &t->body);
     tell(t, reply->record->options[JOB_OPTION_callback], reply->record->options[JOB_OPTION_sender]);
 }
 
@@ -245,7 +245,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
         callback_free(t);
         return;
     }
-    group_to_json(t->key + 4, reply->group, &t->body);
+    group_to_json("", t->key + 4, reply->group, &t->body);
     tell(t, reply->group->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "");
 }
 

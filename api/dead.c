@@ -149,7 +149,7 @@ static void put_replayed(const struct replay *p, struct buf *out)
 
     buf_printf(out, "{\"id\":\"%s\",\"kind\":\"%s\"", *p->bundle ? p->bundle : p->jobs[0]->id, p->jobs[0]->kind);
     if (!*p->bundle) {
-        buf_printf(out, ",\"links\":{\"self\":\"/jobs/%s\"}}\n", p->jobs[0]->id);
+        buf_printf(out, ",\"links\":{\"self\":\"%s/jobs/%s\"}}\n", request_prefix(p->request), p->jobs[0]->id);
         return;
     }
     buf_text(out, ",\"jobs\":[");

@@ -130,11 +130,11 @@ extern const struct handler stats_handler, metrics_handler, healthz_handler, rea
 
 #define GROUP_NAME_BYTES 200 /* of the name of a group, without a NUL */
 
-/* record_json.c: appends the record as clients see it. */
-void record_to_json(const struct gateway *gw, const struct record *record, struct buf *out);
+/* record_json.c: appends the record as clients see it. prefix: of its links (request_prefix). */
+void record_to_json(const struct gateway *gw, const char *prefix, const struct record *record, struct buf *out);
 
 /* The same of several, as an array; one that has expired: {"id","state":"expired"}. */
-void records_to_json(const struct gateway *gw, const struct record *records, size_t count, struct buf *out);
+void records_to_json(const struct request *r, const struct record *records, size_t count, struct buf *out);
 
 /* accounts.c: appends what store_accounts answered, as metrics. */
 void accounts_put_metrics(const struct store_reply *reply, struct buf *out);
@@ -158,7 +158,7 @@ void answer_job_trouble(struct request *r, enum store_answer answer);
 struct pieces *result_pieces(struct gateway *gw, const struct store_reply *reply);
 
 /* groups.c: appends a group as clients see it; says that there is none. */
-void        group_to_json(const char *id, const struct store_group *group, struct buf *out);
+void        group_to_json(const char *prefix, const char *id, const struct store_group *group, struct buf *out);
 const char *group_state_name(const struct store_group *group);
 void        answer_no_group(struct request *r, const char *id);
 

@@ -44,7 +44,7 @@ static void put_summary(const struct store_group *group, struct buf *out)
     buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);
 }
 
-void group_to_json(const char *id, const struct store_group *group, struct buf *out)
+void group_to_json(const char *prefix, const char *id, const struct store_group *group, struct buf *out)
 {
     char created[WALL_TEXT_BYTES];
 
@@ -63,14 +63,15 @@ void group_to_json(const char *id, const struct store_group *group, struct buf *
     if (*group->called)
         buf_printf(out, ",\"called\":%s", group->called);
     put_summary(group, out);
-    buf_printf(out, ",\"links\":{\"self\":\"/groups/%s\",\"ends\":\"/groups/%s/ends\"}}\n", id, id);
+    buf_printf(out, ",\"links\":{\"self\":\"%s/groups/%s\",\"ends\":\"%s/groups/%s/ends\"}}\n", prefix, id, prefix,
+               id);
 }
 
 static void answer_group(struct request *r, int status, const char *id, const struct store_group *group)
 {
     struct buf body = {0};
 
-    group_to_json(id, group, &body);
+    group_to_json(request_prefix(r), id, group, &body);
     request_answer(r, status, "application/json", &body);
 }
 
@@ -284,7 +285,7 @@ static void answer_ends(struct request *r, const struct store_reply *reply)
     struct buf body = {0};
 
     buf_text(&body, "{\"ends\":");
-    records_to_json(request_gateway(r), reply->records, reply->record_count, &body);
+    records_to_json(r, reply->records, reply->record_count, &body);
     buf_printf(&body, ",\"next\":%lld,\"state\":\"%s\"}\n", (long long)reply->position,
                state_names[reply->group->state]);
     request_answer(r, 200, "application/json", &body);

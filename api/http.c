@@ -232,6 +232,21 @@ static const char *path_of(const char *target, char host[static HOST_BYTES])
     return target[scheme + len] ? target + scheme + len : "/";
 }
 
+/* A client that appends a link to the gateway's URL, as millrace 0.2.0 and the examples do, sends the prefix twice, and
+ * the proxy removes it once. Only routes with an id are found this way, so that a proxy's rule for a path such as
+ * /metrics cannot be evaded. */
+static void route_appended_link(struct request *r, const char *path)
+{
+    size_t len = strlen(r->prefix);
+    char   allow[64];
+
+    if (strncmp(path, r->prefix, len) != 0 || path[len] != '/')
+        return;
+    r->route = route_find(r->http->config.routes, "GET", path + len, &r->segment, allow);
+    if (!r->segment)
+        r->route = NULL;
+}
+
 /* ---- who asks ---------------------------------------------------------------- */
 
 /* Not by a session: a page of another site may make use of it. */
@@ -298,7 +313,11 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
     r->link->request = r;
     connection_enter(r->link, IN_BODY);
     encoding = request_header(r, MHD_HTTP_HEADER_TRANSFER_ENCODING);
-    r->route = route_find(h->config.routes, method, path_of(path, host), &r->segment, allow);
+    request_read_prefix(r);
+    path = path_of(path, host);
+    r->route = route_find(h->config.routes, method, path, &r->segment, allow);
+    if (!r->route && !*allow && r->prefix && !strcmp(method, "GET"))
+        route_appended_link(r, path);
     if (r->segment)
         job_id_lower(r->segment);
     if (r->route)
@@ -453,6 +472,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
         free(r->headers[i].value);
     caller_free(&r->caller);
     free(r->segment);
+    free(r->prefix);
     standby_end(r);
     free(r);
     *state = NULL;

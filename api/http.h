@@ -77,6 +77,7 @@ struct call_answer {
     const char *type; /* common/schema.h, or a media type; NULL: no body, CALL_RESULT: any form of a result */
 };
 #define CALL_RESULT "*"
+#define CALL_LINES "application/x-ndjson of " /* before a type: a JSON document of that type in each line */
 
 /* One row per method and path. A segment "*" matches any one segment, whose
  * text request_segment returns. What stands behind access describes the call
@@ -152,6 +153,9 @@ void request_peer(const struct request *r, char out[PEER_BYTES]);
 /* Whether it came over TLS, to us or to a trusted proxy in front. */
 bool request_is_secure(const struct request *r);
 
+/* The path under which a trusted proxy serves the gateway, such as "/millrace"; else "". Links begin with it. */
+const char *request_prefix(const struct request *r);
+
 /* Whether the client has closed his side by now. */
 bool request_has_left(const struct request *r);
 
@@ -177,7 +181,8 @@ void *request_state(const struct request *r);
 
 /* ---- how it is answered ----------------------------------------------- */
 
-/* One more header of the coming answer; name is static, value is copied. At most 8. */
+/* One more header of the coming answer; name is static, value is copied. At most 8. A Location is given as a
+ * path of the gateway, and gets the request's prefix. */
 void request_add_header(struct request *r, const char *name, const char *value);
 
 /* Answers: body is taken (emptied). content_type is static, or once the body has come borrowed. The second answer to a

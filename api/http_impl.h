@@ -52,6 +52,7 @@ struct http {
     struct connection  *connections;
     struct pem_files   *certificate;            /* NULL: plain HTTP */
     struct proxies     *proxies;                /* owned */
+    bool                has_warned_of_prefix;
     struct route_counts counts[ROUTES_MAX + 1]; /* the last: no route */
 };
 
@@ -80,6 +81,7 @@ struct request {
     bool                   is_head;
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */
+    char                  *prefix;       /* owned; NULL: none */
     void                  *state;
     bool                   is_counting; /* held before its start: for the key's rate, or for room for its body */
     bool                   has_started; /* start was called, gone is owed */
@@ -115,6 +117,9 @@ void request_send_early(struct request *r);
 
 /* Appends the head of an answer that goes past libmicrohttpd, but for how it ends. */
 void request_put_head(const struct request *r, const char *content_type, struct buf *out);
+
+/* Sets r->prefix from X-Forwarded-Prefix. The first header that has to be ignored is logged. */
+void request_read_prefix(struct request *r);
 
 /* Counts the answer in the metrics. */
 void request_count(const struct request *r);

@@ -10,9 +10,9 @@
 #define RECORD_END "}\n" /* of what record_to_json writes */
 
 /* The record, with its attempts. */
-static void job_to_json(const struct gateway *gw, const struct record *record, struct buf *out)
+static void job_to_json(const struct request *r, const struct record *record, struct buf *out)
 {
-    record_to_json(gw, record, out);
+    record_to_json(request_gateway(r), request_prefix(r), record, out);
     out->len -= sizeof RECORD_END - 1;
     attempts_put(record, out);
     buf_text(out, RECORD_END);
@@ -22,7 +22,7 @@ void answer_record(struct request *r, int status, const struct record *record)
 {
     struct buf body = {0};
 
-    job_to_json(request_gateway(r), record, &body);
+    job_to_json(r, record, &body);
     request_answer(r, status, "application/json", &body);
 }
 
@@ -100,7 +100,7 @@ static void answer_reply(struct request *r, const struct store_reply *reply)
     a = xcalloc(1, sizeof *a);
     a->request = r;
     a->kind = kind_find(record->kind);
-    job_to_json(request_gateway(r), record, &a->body);
+    job_to_json(r, record, &a->body);
     served_ask(request_gateway(r)->served, answer_waiting, a);
 }
 

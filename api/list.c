@@ -79,7 +79,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     }
     for (size_t i = 0; i < reply->record_count; i++) {
         buf_text(&l->body, l->body.len ? "," : "");
-        record_to_json(request_gateway(l->request), &reply->records[i], &l->body);
+        record_to_json(request_gateway(l->request), request_prefix(l->request), &reply->records[i], &l->body);
     }
     l->limit -= (int64_t)reply->record_count;
     l->after = reply->position;

@@ -178,6 +178,15 @@ static json_t *describe_results(void)
     return content;
 }
 
+/* OpenAPI 3.1 has no notation for a sequence of documents; by convention the schema is that of one line. */
+static json_t *describe_line(const char *type)
+{
+    json_t *schema = openapi_type(type);
+
+    json_object_set_new(schema, "description", json_string("Each line is one such JSON object."));
+    return schema;
+}
+
 /* type: as of an answer. */
 static json_t *describe_content(const char *type)
 {
@@ -186,7 +195,9 @@ static json_t *describe_content(const char *type)
     if (!strcmp(type, CALL_RESULT))
         return describe_results();
     content = json_object();
-    if (strchr(type, '/'))
+    if (!strncmp(type, CALL_LINES, strlen(CALL_LINES)))
+        add_form(content, "application/x-ndjson", describe_line(type + strlen(CALL_LINES)));
+    else if (strchr(type, '/'))
         add_form(content, type, json_object());
     else
         add_form(content, "application/json", openapi_type(type));
@@ -374,17 +385,17 @@ static json_t *describe_gateway(const struct gateway *gw)
 
     for (const struct route *route = gateway_routes; route->method; route++)
         add_route(paths, route);
-    return json_pack("{s:s, s:{s:s, s:s, s:s, s:{s:s, s:s}}, s:[{s:s}], s:o, s:o, s:{s:o, s:o, s:{s:{s:s, s:s}}}}",
-                     "openapi", "3.1.0", "info", "title", "Millrace", "version", MILLRACE_VERSION, "description",
+    return json_pack("{s:s, s:{s:s, s:s, s:s, s:{s:s, s:s}}, s:o, s:o, s:{s:o, s:o, s:{s:{s:s, s:s}}}}", "openapi",
+                     "3.1.0", "info", "title", "Millrace", "version", MILLRACE_VERSION, "description",
                      "A fleet for CPU-bound jobs. A later version may add fields, parameters and codes, and removes "
                      "none. HEAD works where GET does.",
-                     "license", "name", "Apache License 2.0", "identifier", "Apache-2.0", "servers", "url", "/",
-                     "security", gw->auth ? json_pack("[{s:[]}]", "key") : json_array(), "paths", paths, "components",
-                     "schemas", openapi_schemas(), "examples", describe_errors(), "securitySchemes", "key", "type",
-                     "http", "scheme", "bearer");
+                     "license", "name", "Apache License 2.0", "identifier", "Apache-2.0", "security",
+                     gw->auth ? json_pack("[{s:[]}]", "key") : json_array(), "paths", paths, "components", "schemas",
+                     openapi_schemas(), "examples", describe_errors(), "securitySchemes", "key", "type", "http",
+                     "scheme", "bearer");
 }
 
-/* It takes some milliseconds, and stays the same. */
+/* All but `servers`. It takes some milliseconds, and stays the same. */
 static char *print_description(const struct gateway *gw)
 {
     json_t *document = describe_gateway(gw);
@@ -406,8 +417,8 @@ static void openapi_end(struct request *r)
     }
     if (!gw->description)
         gw->description = print_description(gw);
-    buf_text(&body, gw->description);
-    buf_text(&body, "\n");
+    buf_append(&body, gw->description, strlen(gw->description) - 1); /* without its closing brace */
+    buf_printf(&body, ",\"servers\":[{\"url\":\"%s\"}]}\n", *request_prefix(r) ? request_prefix(r) : "/");
     request_answer(r, 200, "application/json", &body);
 }
 

@@ -59,6 +59,15 @@ static void unpack(const struct page_file *f, struct buf *out)
     unpacker_free(unpacker);
 }
 
+static void add_file_headers(struct request *r)
+{
+    request_add_header(r, "Content-Security-Policy", POLICY);
+    request_add_header(r, "X-Content-Type-Options", "nosniff");
+    request_add_header(r, "Referrer-Policy", "no-referrer");
+    request_add_header(r, "Cache-Control", "no-cache"); /* kept, and asked about: a new gateway has new files */
+    request_add_header(r, "Vary", "Accept, Accept-Encoding");
+}
+
 static void answer_file(struct request *r, const struct page_file *f)
 {
     const char *codings = request_header(r, "Accept-Encoding");
@@ -67,11 +76,7 @@ static void answer_file(struct request *r, const struct page_file *f)
     struct buf  body = {0};
 
     snprintf(etag, sizeof etag, "\"%s%s\"", f->tag, takes_gzip ? "-gzip" : "");
-    request_add_header(r, "Content-Security-Policy", POLICY);
-    request_add_header(r, "X-Content-Type-Options", "nosniff");
-    request_add_header(r, "Referrer-Policy", "no-referrer");
-    request_add_header(r, "Cache-Control", "no-cache"); /* kept, and asked about: a new gateway has new files */
-    request_add_header(r, "Vary", "Accept, Accept-Encoding");
+    add_file_headers(r);
     if (!request_conditions(r, etag, (int64_t)(takes_gzip ? f->packed_len : f->len)))
         return;
     if (takes_gzip) {
@@ -83,13 +88,35 @@ static void answer_file(struct request *r, const struct page_file *f)
     request_answer(r, 200, type_of(f->name), &body);
 }
 
+/* index.html names its files by relative paths, which fail if a proxy serves it as /PREFIX, without a slash at the end.
+ * So a prefix that is known is written into them. */
+static void answer_index(struct request *r)
+{
+    const struct page_file *f = find("index.html");
+    struct buf              plain = {0}, body = {0};
+    char                   *text, *rest;
+
+    if (!*request_prefix(r)) {
+        answer_file(r, f);
+        return;
+    }
+    unpack(f, &plain);
+    rest = text = buf_detach(&plain);
+    for (char *quote; (quote = strstr(rest, "\"page/")); rest = quote + 1)
+        buf_printf(&body, "%.*s\"%s/", (int)(quote - rest), rest, request_prefix(r));
+    buf_text(&body, rest);
+    free(text);
+    add_file_headers(r);
+    request_answer(r, 200, type_of(f->name), &body);
+}
+
 /* Browsers ask for HTML by name. Programs do not: they are told that there is nothing here, as ever. */
 static void page_end(struct request *r)
 {
     const char *accept = request_header(r, "Accept");
 
     if (accept && strcasestr(accept, "text/html")) {
-        answer_file(r, find("index.html"));
+        answer_index(r);
         return;
     }
     request_add_header(r, "Vary", "Accept");

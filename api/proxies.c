@@ -64,3 +64,18 @@ struct address proxies_client(const struct proxies *p, struct address from, char
     }
     return from;
 }
+
+const char *proxies_prefix(char *header)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/-._~%@:+=";
+    char             *comma = strrchr(header, ','), *path = comma ? comma + 1 : header;
+    size_t            len;
+
+    path += strspn(path, " \t");
+    len = strlen(path);
+    while (len && path[len - 1] == '/')
+        path[--len] = '\0';
+    if (len && (*path != '/' || len > PREFIX_BYTES_MAX || strspn(path, allowed) != len))
+        return NULL;
+    return strstr(path, "//") ? NULL : path; /* a link that begins with two slashes leads to another host */
+}

@@ -19,4 +19,11 @@ bool proxies_trust(const struct proxies *p, const struct address *from);
  * it was called from; changed. Read from its end as long as trusted proxies wrote it. */
 struct address proxies_client(const struct proxies *p, struct address from, char *forwarded);
 
+#define PREFIX_BYTES_MAX 200
+
+/* The path under which a proxy serves the gateway: the last value of X-Forwarded-Prefix, without slashes at its end.
+ * Points into header, which is changed. The result needs no escaping in JSON, HTML or a cookie. NULL: the value is not
+ * such a path. */
+const char *proxies_prefix(char *header);
+
 #endif

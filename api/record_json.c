@@ -57,7 +57,7 @@ static void put_options(struct buf *out, const struct record *r)
         }
 }
 
-void record_to_json(const struct gateway *gw, const struct record *r, struct buf *out)
+void record_to_json(const struct gateway *gw, const char *prefix, const struct record *r, struct buf *out)
 {
     buf_printf(out, "{\"id\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\"", r->id, r->kind, job_state_name(r->state));
     buf_printf(out, ",\"attempt\":%lld,\"max_attempts\":%lld,\"losses\":%lld,\"errors\":%lld", (long long)r->attempt,
@@ -96,10 +96,11 @@ void record_to_json(const struct gateway *gw, const struct record *r, struct buf
         buf_printf(out, ",\"verified\":%s", r->verified);
     if (r->called && *r->called)
         buf_printf(out, ",\"called\":%s", r->called);
-    buf_printf(out, ",\"links\":{\"self\":\"/jobs/%s\",\"result\":\"/jobs/%s/result\"}}\n", r->id, r->id);
+    buf_printf(out, ",\"links\":{\"self\":\"%s/jobs/%s\",\"result\":\"%s/jobs/%s/result\"}}\n", prefix, r->id, prefix,
+               r->id);
 }
 
-void records_to_json(const struct gateway *gw, const struct record *records, size_t count, struct buf *out)
+void records_to_json(const struct request *r, const struct record *records, size_t count, struct buf *out)
 {
     buf_text(out, "[");
     for (size_t i = 0; i < count; i++) {
@@ -107,7 +108,7 @@ void records_to_json(const struct gateway *gw, const struct record *records, siz
         if (records[i].state == JOB_STATE_COUNT)
             buf_printf(out, "{\"id\":\"%s\",\"state\":\"expired\"}", records[i].id);
         else
-            record_to_json(gw, &records[i], out);
+            record_to_json(request_gateway(r), request_prefix(r), &records[i], out);
     }
     buf_text(out, "]");
 }

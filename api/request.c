@@ -113,14 +113,51 @@ void request_peer(const struct request *r, char out[PEER_BYTES])
     free(forwarded);
 }
 
+static void warn_of_prefix(struct request *r, const struct address *peer, const char *reason)
+{
+    char text[PEER_BYTES];
+
+    if (r->http->has_warned_of_prefix)
+        return;
+    r->http->has_warned_of_prefix = true;
+    address_format(peer, text);
+    log_event(EVENT_PREFIX_IGNORED, LOG_TEXT("peer", text), LOG_TEXT("reason", reason));
+}
+
+void request_read_prefix(struct request *r)
+{
+    struct address peer;
+    char          *header;
+    const char    *prefix;
+
+    if (!request_header(r, "X-Forwarded-Prefix"))
+        return;
+    peer = peer_of(r);
+    header = join_lines(r, "X-Forwarded-Prefix");
+    prefix = proxies_prefix(header);
+    if (!prefix)
+        warn_of_prefix(r, &peer, "X-Forwarded-Prefix must be a path such as /millrace");
+    else if (!proxies_trust(r->http->proxies, &peer))
+        warn_of_prefix(r, &peer, "if this peer is your proxy, add it to MILLRACE_TRUSTED_PROXIES");
+    else
+        r->prefix = xstrdup(prefix);
+    free(header);
+}
+
+const char *request_prefix(const struct request *r) { return r->prefix ? r->prefix : ""; }
+
 /* ---- answering --------------------------------------------------------- */
 
 void request_add_header(struct request *r, const char *name, const char *value)
 {
+    struct buf text = {0};
+
     if (r->is_answered || r->header_count == HEADERS_MAX)
         return;
+    if (r->prefix && !strcmp(name, MHD_HTTP_HEADER_LOCATION))
+        buf_printf(&text, "%s%s", r->prefix, value);
     r->headers[r->header_count].name = name;
-    r->headers[r->header_count++].value = xstrdup(value);
+    r->headers[r->header_count++].value = text.len ? buf_detach(&text) : xstrdup(value);
 }
 
 void request_hold(struct request *r)

@@ -60,7 +60,7 @@
     .params = PARAMS({"first", "integer", 1, NUMBER_MAX, 1, .help = "The number of the first job of this body."}),     \
     .headers = PARAMS({"Idempotency-Key", "text", 1, MANY_KEY_BYTES, .help = "With a job's number it is its key."},    \
                       {"traceparent", "text", .help = "W3C trace context, for the logs."}),                            \
-    .body = "application/x-ndjson", .answers = ANSWERS({200, "application/x-ndjson"}),                                 \
+    .body = CALL_LINES "JobLine", .answers = ANSWERS({200, CALL_LINES "JobAnswer"}),                                   \
     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)
 #define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED
 
@@ -261,7 +261,7 @@ const struct route gateway_routes[] = {
      .params = PARAMS({"follow", "integer", 0, 1, .help = "1: the answer goes on until the group has ended."},
                       {"order", "text", .help = "`ended`, the default, or `submitted`."},
                       {"after", "text", .help = "With order=submitted: the id of the last job that the client has."}),
-     .answers = ANSWERS({200, "application/x-ndjson"}, {200, "application/x-tar"}),
+     .answers = ANSWERS({200, CALL_LINES "JobResult"}, {200, "application/x-tar"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"GET", "/groups/*", &group_get_handler, NULL, NULL, ACCESS_SEE_GROUP,
      .help = "Gives a group, with the number of its jobs in each state.",

@@ -182,7 +182,7 @@ static void put_text(struct buf *out, const char *name, const char *text)
     buf_json(out, text);
 }
 
-void schedule_to_json(const char *id, const json_t *fields, struct buf *out)
+void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out)
 {
     const char *text = text_of(fields, "text", "{}"), *name;
     json_t     *document = json_loads(text, 0, NULL), *value;
@@ -202,5 +202,5 @@ void schedule_to_json(const char *id, const json_t *fields, struct buf *out)
     put_time(out, "last_at", number_of(fields, "ran"));
     put_text(out, "last_job", text_of(fields, "job", ""));
     put_text(out, "note", text_of(fields, "note", ""));
-    buf_printf(out, ",\"links\":{\"self\":\"/schedules/%s\"}}", id);
+    buf_printf(out, ",\"links\":{\"self\":\"%s/schedules/%s\"}}", prefix, id);
 }

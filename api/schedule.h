@@ -34,6 +34,6 @@ bool schedule_is_single(const struct schedule *s);
 bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, int64_t *next_ms);
 
 /* Appends what clients see of it. fields: as the store has them (common/store/lua/schedule.lua). */
-void schedule_to_json(const char *id, const json_t *fields, struct buf *out);
+void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out);
 
 #endif

@@ -18,11 +18,11 @@
 
 /* ---- answers -------------------------------------------------------------------------- */
 
-static void put_item(const struct store_item *item, struct buf *out)
+static void put_item(const struct request *r, const struct store_item *item, struct buf *out)
 {
     json_t *fields = json_loadb(item->data, item->len, 0, NULL);
 
-    schedule_to_json(item->id, fields, out);
+    schedule_to_json(request_prefix(r), item->id, fields, out);
     json_decref(fields);
 }
 
@@ -70,7 +70,7 @@ static void answer_schedule(struct request *r, int status, const struct store_re
     struct buf body = {0};
 
     log_change(r, reply->items->id);
-    put_item(reply->items, &body);
+    put_item(r, reply->items, &body);
     buf_text(&body, "\n");
     request_answer(r, status, "application/json", &body);
 }
@@ -201,7 +201,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
         if (!access_has_id(request_caller(ctx), reply->items[i].id))
             continue;
         buf_text(&body, before);
-        put_item(&reply->items[i], &body);
+        put_item(ctx, &reply->items[i], &body);
         before = ",\n";
     }
     buf_text(&body, "]}\n");

@@ -73,10 +73,11 @@ static bool is_over_tls(const struct request *r)
 
 static void set_cookie(struct request *r, const char *value, int lasts_s)
 {
-    struct buf cookie = {0};
+    const char *prefix = request_prefix(r);
+    struct buf  cookie = {0};
 
-    buf_printf(&cookie, COOKIE "=%s; Path=/; Max-Age=%d; HttpOnly; SameSite=Strict%s", value, lasts_s,
-               is_over_tls(r) ? "; Secure" : "");
+    buf_printf(&cookie, COOKIE "=%s; Path=%s; Max-Age=%d; HttpOnly; SameSite=Strict%s", value, *prefix ? prefix : "/",
+               lasts_s, is_over_tls(r) ? "; Secure" : "");
     request_add_header(r, "Set-Cookie", cookie.data);
     buf_free(&cookie);
 }

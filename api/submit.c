@@ -678,8 +678,10 @@ void submit_tell(struct request *r, const struct outcome *o)
                                  o->is_held ? "\",\"held\":\"outbox" : "",
                                  o->is_reused ? "\",\"reused\":true" : "\"",
                                  ",\"links\":{\"self\":\"",
+                                 request_prefix(r),
                                  path,
                                  "\",\"result\":\"",
+                                 request_prefix(r),
                                  path,
                                  "/result\"}}\n"};
     struct buf        body = {0};

@@ -28,7 +28,7 @@ static enum outcome wait_act(struct cli *cli, json_t **act)
         struct transfer t;
 
         usleep(LOOK_US);
-        transfer_init(&t, "GET", "%s", text_of(json_object_get(*act, "links"), "self"));
+        transfer_init(&t, "GET", "/acts/%s", text_of(*act, "id"));
         json_decref(*act);
         o = call_json(cli, &t, act);
     }

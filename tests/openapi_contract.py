@@ -10,6 +10,7 @@ The description allows fields that a later version adds. Here none may come that
 """
 
 import copy
+import json
 
 import jsonschema
 
@@ -77,4 +78,8 @@ class Contract:
             assert answer.json()["code"] in content["examples"], f"{where}: {answer.text}"
         if media in ("application/json", PROBLEM) and answer.status_code != 206:
             self.validate(content["schema"], answer.json())
+        if media == "application/x-ndjson":
+            assert content["schema"], f"{where} has no schema for its lines"
+            for line in answer.text.splitlines():
+                self.validate(content["schema"], json.loads(line))
         return answer

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* acts.js - what can be done with jobs, messages and groups. Each act asks first, and shows the same as a line for a
  * shell. */
-import { call, json } from "./api.js";
+import { call, json, urlOf } from "./api.js";
 import { confirm, toast } from "./parts.js";
 import { mayChange } from "./rights.js";
 import { capital, many } from "./words.js";
@@ -14,7 +14,7 @@ export const needKey = () => {
 
 /** A line for a shell that does what this page does. */
 export const curl = (words, path) =>
-    `curl ${key.isNeeded ? '-H "Authorization: Bearer $MILLRACE_API_KEY" ' : ""}${words}${words && " "}'${location.origin}${path}'`;
+    `curl ${key.isNeeded ? '-H "Authorization: Bearer $MILLRACE_API_KEY" ' : ""}${words}${words && " "}'${urlOf(path)}'`;
 
 /* path and method of the call; what is asked, and what was done */
 const VERBS = {
@@ -133,7 +133,7 @@ async function finish(begun) {
     let found = begun;
     while (found.state === "running") {
         await new Promise((resolve) => setTimeout(resolve, 1000));
-        found = await json("GET", found.links.self);
+        found = await json("GET", `/acts/${found.id}`);
     }
     return found;
 }

@@ -14,6 +14,22 @@ export class Problem extends Error {
 
 const KEPT_MS = 60000;
 
+/* A proxy may serve the gateway below a prefix. That comes from the link that was opened, and ends up in lines for a
+ * shell, so quotes and the like are encoded. */
+const PREFIX = new URL("..", import.meta.url).pathname
+    .slice(0, -1)
+    .replace(/[^\w/%.~@:+=-]/g, (character) => `%${character.charCodeAt(0).toString(16)}`);
+
+/** The URL of a path of the gateway. */
+export const urlOf = (path) => `${location.origin}${PREFIX}${path}`;
+
+/** Retry-After is a number of seconds or, from a proxy, perhaps a date. */
+function secondsToWait(headers) {
+    const after = headers.get("Retry-After"),
+        now = Date.parse(headers.get("Date")) || Date.now();
+    return Math.max(Number(after) || (Date.parse(after) - now) / 1000 || 1, 1);
+}
+
 /** The Response of a call that succeeds; throws a Problem for any other.
  * @param {string} method
  * @param {string} path
@@ -21,7 +37,7 @@ const KEPT_MS = 60000;
 export async function call(method, path, { headers, ...more } = {}) {
     /* A session may only change something with this header: no other site can make a browser send it. */
     const own = method === "GET" ? {} : { "X-Millrace-Page": "1" };
-    const answer = await fetch(path, { method, headers: { ...own, ...headers }, ...more }).catch((error) => {
+    const answer = await fetch(urlOf(path), { method, headers: { ...own, ...headers }, ...more }).catch((error) => {
         throw error.name === "AbortError"
             ? error
             : new Problem({ code: "no-answer", detail: "The gateway does not answer." });
@@ -29,7 +45,7 @@ export async function call(method, path, { headers, ...more } = {}) {
     hear(answer.headers.get("Date"));
     /* The rate of the key lets it in soon. Other limits may take hours: of those the person is told. */
     if (answer.status === 429 && !/"(waiting|bytes)"/.test(answer.headers.get("RateLimit") ?? "")) {
-        const seconds = (Number(answer.headers.get("Retry-After")) || 1) + Math.random();
+        const seconds = secondsToWait(answer.headers) + Math.random();
         await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
         return call(method, path, { headers, ...more });
     }

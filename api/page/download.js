@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* download.js - links to results, with a name for the file. */
+import { urlOf } from "./api.js";
 import { h, icon } from "./parts.js";
 import { bytes, short } from "./words.js";
 
@@ -17,7 +18,7 @@ export const download = (job, type, word) =>
         "a",
         {
             class: "button",
-            href: `/jobs/${job.id}/result${word ? `?accept=${encodeURIComponent(type)}` : ""}`,
+            href: urlOf(`/jobs/${job.id}/result${word ? `?accept=${encodeURIComponent(type)}` : ""}`),
             download: `${job.kind}-${short(job.id).slice(1)}.${extension(type)}`,
         },
         icon("down"),

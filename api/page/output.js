@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* output.js - what the program of a job prints, while it runs and afterwards. */
-import { json } from "./api.js";
+import { json, urlOf } from "./api.js";
 import { live } from "./live.js";
 import { h, icon, panel, tell } from "./parts.js";
 
@@ -35,7 +35,7 @@ class Output {
         );
         this.link = h(
             "a",
-            { class: "button bare small push", href: this.path, download: `${id}.txt`, hidden: true },
+            { class: "button bare small push", href: urlOf(this.path), download: `${id}.txt`, hidden: true },
             icon("down", 14),
             "Download",
         );

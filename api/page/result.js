@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* result.js - what came of a job: numbers, a picture, text, or a file to download. */
-import { call, json } from "./api.js";
+import { call, json, urlOf } from "./api.js";
 import { download, extension, plain } from "./download.js";
 import { code, h, panel } from "./parts.js";
 import { bytes } from "./words.js";
@@ -15,7 +15,7 @@ const isText = (type) => /^text\/|[/+](json|xml|yaml|javascript)$/.test(type);
 
 function picture(job) {
     const note = h("p");
-    const img = h("img", { src: `/jobs/${job.id}/result`, alt: `The picture that this job made` });
+    const img = h("img", { src: urlOf(`/jobs/${job.id}/result`), alt: `The picture that this job made` });
     img.addEventListener("load", () => {
         note.textContent = `${img.naturalWidth} × ${img.naturalHeight} pixels, ${extension(plain(job.result.content_type))}`;
     });

@@ -63,7 +63,7 @@ function row(schedule, again) {
     const button = (verb) => {
         const { path, ...question } = ACTS[verb];
         const act = async () => {
-            await once({ ...question, path: `${schedule.links.self}${path}` });
+            await once({ ...question, path: `/schedules/${schedule.id}${path}` });
             again();
         };
         return h(

@@ -4,14 +4,14 @@
  * Each tab that is seen tells the others once a second which events it wants. The one that has been seen longest reads
  * the stream and passes every event on. A hidden tab takes no part, so it does not matter when the browser freezes it.
  * Web Locks would elect one only over HTTPS, and browsers of phones lack shared workers. */
-import { Problem, call } from "./api.js";
+import { Problem, call, urlOf } from "./api.js";
 
 const BEAT_MS = 1000;
 const GREETING_MS = 50; /* for the others to answer a new tab, before it reads the stream itself */
 const GONE_MS = 3500; /* a tab that is silent for so long has crashed */
 const SILENT_MS = 10000; /* a stream that is silent for so long is lost: `status` comes each second */
 
-const channel = new BroadcastChannel("events");
+const channel = new BroadcastChannel(urlOf("/events")); /* one host may serve several fleets */
 const others = new Map(); /* by rank: {types, at} */
 
 let wanted = [],

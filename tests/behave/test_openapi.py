@@ -138,13 +138,11 @@ def many_jobs(client):
     lines = [{"kind": "hash", "params": {"iterations": 1, "reuse": 1}, "input": "many"},
              {"kind": "hash", "params": {"iterations": 1}, "base64": "eA==", "array": "1-2"},
              {"kind": "hash", "params": {"iterations": 1}, "blob": blob}, {"kind": "spin"}]
-    for line in lines:
-        client.contract.validate(schema("JobLine"), line)
     for path in "/jobs", "/groups/{id}/jobs":
+        for line in lines:
+            client.contract.check_body("POST", path, "application/x-ndjson", line)
         for _ in range(2):
-            answer = client("POST", path, 200, group, data="\n".join(map(json.dumps, lines)))
-            for line in answer.text.splitlines():
-                client.contract.validate(schema("JobAnswer"), json.loads(line))
+            client("POST", path, 200, group, data="\n".join(map(json.dumps, lines)))
         client("POST", path, 400, group, "first=0")
     client("POST", "/groups/{id}/jobs", 404, "none")
 

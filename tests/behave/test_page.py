@@ -75,7 +75,7 @@ def files(fleet):
         answer = fleet.call("GET", path, headers=BROWSER)
         assert answer.status_code == 200, path
         found[path] = answer
-        names = re.findall(r'"/page/([\w.]+)"|from "\./([\w.]+)"', answer.text)
+        names = re.findall(r'"page/([\w.]+)"|from "\./([\w.]+)"', answer.text)
         left += {f"/page/{''.join(name)}" for name in names} - set(found) - set(left)
     return found
 

@@ -58,6 +58,26 @@ static void proxies__are_addresses_and_networks(void **state)
     proxies_free(NULL);
 }
 
+static void prefix__is_the_last_value_if_that_is_a_plain_path(void **state)
+{
+    static const char *const rows[][2] = {
+        {"/a", "/a"},  {"/a/b.c//", "/a/b.c"}, {"/", ""},      {"", ""},        {"/x, /a%20b", "/a%20b"},
+        {"a", NULL},   {"//host", NULL},       {"/a b", NULL}, {"/a\"b", NULL}, {"/a;Domain=x", NULL},
+        {"/<a", NULL}, {"/\\host", NULL},      {"/a?b", NULL}, {"/a&b", NULL},  {"http://host/a", NULL}};
+    char header[PREFIX_BYTES_MAX + 2];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        snprintf(header, sizeof header, "%s", rows[i][0]);
+        if (rows[i][1])
+            assert_string_equal(proxies_prefix(header), rows[i][1]);
+        else
+            assert_null(proxies_prefix(header));
+    }
+    snprintf(header, sizeof header, "/%0*d", PREFIX_BYTES_MAX, 0);
+    assert_null(proxies_prefix(header));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -65,6 +85,7 @@ int main(void)
         cmocka_unit_test(proxies__in_a_row_lead_to_the_client_and_not_to_what_he_claims),
         cmocka_unit_test(proxies__that_say_nothing_of_use_are_the_client),
         cmocka_unit_test(proxies__are_addresses_and_networks),
+        cmocka_unit_test(prefix__is_the_last_value_if_that_is_a_plain_path),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

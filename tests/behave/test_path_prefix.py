@@ -1,0 +1,191 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A gateway behind nginx, under a path prefix, with the configuration of docs/proxies.md."""
+
+import hashlib
+import io
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+from urllib.parse import urljoin
+
+import pytest
+import requests
+from PIL import Image
+
+from browser import Browser
+from cli import Client
+from harness import REPOSITORY, eventually, free_port, refused
+from python_client import millrace
+
+KEY = {"Authorization": "Bearer secret"}
+TOLD, UNTOLD = "/tools/millrace", "/untold"  # nginx sends X-Forwarded-Prefix for the first only
+SCHEDULE = {"cron": "0 0 29 2 *", "name": "leap day", "job": {"kind": "spin", "params": {"seconds": 0}}}
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    keys = tmp_path_factory.mktemp("keys") / "keys"
+    keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}:admin\n")
+    fleet = make_standing_fleet(standing_servers)
+    fleet.start_gateway(MILLRACE_API_KEY_FILE=keys, MILLRACE_TRUSTED_PROXIES="127.0.0.1")
+    fleet.start_worker()
+    return fleet
+
+
+def is_served(url):
+    try:
+        return requests.get(url, timeout=60).ok
+    except requests.ConnectionError:
+        return False
+
+
+@pytest.fixture(scope="module")
+def site(fleet, tmp_path_factory):
+    """The origin of nginx, which answers 404 outside the two prefixes."""
+    folder, port = tmp_path_factory.mktemp("nginx"), free_port()
+    page = Path(REPOSITORY, "docs/proxies.md").read_text(encoding="utf-8")
+    block = re.search(r"```nginx\n(.*?)```", page, re.DOTALL)[1].replace("http://127.0.0.1:8080", fleet.gateways[0].url)
+    untold = re.sub(r".*X-Forwarded-Prefix.*", "", block).replace("/millrace", UNTOLD)
+    temporary = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (folder / "nginx.conf").write_text(f"""daemon off; master_process off; pid nginx.pid; events {{}}
+        http {{ access_log off; {temporary}
+            server {{ listen 127.0.0.1:{port}; location / {{ return 404; }}
+                {block.replace("/millrace", TOLD)} {untold} }} }}""")
+    program = shutil.which("nginx") or "/usr/sbin/nginx"
+    with subprocess.Popen([program, "-p", folder, "-c", "nginx.conf", "-e", "stderr"]) as nginx:
+        try:
+            eventually(lambda: is_served(f"http://127.0.0.1:{port}{TOLD}/healthz"), deadline=60)
+            yield f"http://127.0.0.1:{port}"
+        finally:
+            nginx.kill()
+
+
+def call(method, url, **more):
+    answer = requests.request(method, url, headers=KEY, timeout=70, **more)
+    assert answer.ok, f"{method} {url}: {answer.status_code} {answer.text}"
+    return answer
+
+
+def links_in(answer):
+    found = [path for links in re.findall(r'"links":(\{.*?\})', answer.text) for path in json.loads(links).values()]
+    return found + ([answer.headers["Location"]] if "Location" in answer.headers else [])
+
+
+def test_every_link_and_location_leads_through_the_proxy(site):
+    base = site + TOLD
+    group = call("POST", f"{base}/groups")
+    job = call("POST", f"{base}/jobs/hash?iterations=1&group={group.json()['id']}", data=b"x")
+    answers = [group, job, call("GET", f"{base}/jobs/{job.json()['id']}?wait=50"),
+               call("POST", f"{base}/schedules", json=SCHEDULE), call("PUT", f"{base}/blobs", data=b"x"),
+               call("POST", f"{base}/jobs/retry?state=failed&dry_run=1"),
+               call("GET", f"{base}/groups/{group.json()['id']}/ends"),
+               *(call("GET", f"{base}/{name}") for name in ("jobs", "groups", "schedules"))]
+    for answer in answers:
+        assert links_in(answer), answer.url
+        for link in links_in(answer):
+            assert link.startswith(TOLD + "/"), answer.url
+            call("GET", urljoin(answer.url, link))
+
+
+def test_a_link_may_be_appended_to_the_url_but_other_paths_get_no_second_name(site):
+    base = site + TOLD
+    job = call("POST", f"{base}/jobs/spin?seconds=0").json()
+    assert call("GET", base + job["links"]["self"]).json()["id"] == job["id"]
+    refused(requests.get(f"{base}{TOLD}/metrics", headers=KEY, timeout=60), 404, "not-found")
+    refused(requests.post(f"{base}{TOLD}/jobs/spin?seconds=0", headers=KEY, timeout=60), 404, "not-found")
+
+
+def test_openapi_and_the_cookie_have_the_prefix_of_each_request(site):
+    for prefix, path in (TOLD, TOLD), (UNTOLD, "/"), (TOLD, TOLD):
+        assert call("GET", f"{site}{prefix}/openapi.json").json()["servers"] == [{"url": path}]
+        for method in "POST", "DELETE":
+            assert f"; Path={path};" in call(method, f"{site}{prefix}/session").headers["Set-Cookie"]
+
+
+def test_the_page_finds_its_files_from_a_url_without_a_slash_at_the_end(fleet):
+    page = fleet.call("GET", "/", headers={"Accept": "text/html", "X-Forwarded-Prefix": "/a/"}).text
+    files = re.findall(r'"([^"]+\.(?:css|js))"', page)
+    assert files and all(urljoin("http://host/a", file).startswith("http://host/a/page/") for file in files)
+    assert page.endswith("</html>\n")
+
+
+def test_a_prefix_from_an_untrusted_peer_is_ignored_with_one_warning(fleet):
+    gateway = fleet.start_gateway()
+    for _ in range(2):
+        answer = fleet.call("POST", "/groups", gateway, headers={"X-Forwarded-Prefix": "/a"})
+        assert answer.headers["Location"].startswith("/groups/")
+    gateway.stop()
+    warning, = gateway.events("prefix-ignored")
+    assert warning["peer"] == "127.0.0.1" and "MILLRACE_TRUSTED_PROXIES" in warning["reason"]
+
+
+@pytest.mark.parametrize("prefix", [TOLD, UNTOLD])
+def test_both_clients_take_a_url_with_a_path(site, prefix, tmp_path):
+    data = bytes(3 << 20)  # more than nginx takes by default
+    (tmp_path / "data").write_bytes(data)
+    program = Client(f"{site}{prefix}/", MILLRACE_API_KEY="secret")
+    job = program.out("submit", "hash", "iterations=1", "-f", tmp_path / "data")
+    assert program.out("wait", job) == f"{job} completed"
+    assert hashlib.sha512(data).hexdigest() in program.out("result", job)
+    with millrace.Client(site + prefix, "secret") as client:
+        assert hashlib.sha512(data).hexdigest() in str(client.submit("hash", data, iterations=1).result())
+
+
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory):
+    with Browser(tmp_path_factory.mktemp("browser")) as browser:
+        yield browser
+
+
+def sign_in(browser, base):
+    browser.call("Network.clearBrowserCookies")
+    browser.open(base + "/")
+    browser.sees("Sign in", deadline=60)
+    browser.write("secret", "#key")
+    browser.press("Enter")
+    browser.sees("RabbitMQ and Redis are healthy.", deadline=60)  # from the stream of events
+
+
+@pytest.mark.parametrize("prefix", [TOLD, UNTOLD])
+def test_the_page_works_and_stays_below_the_prefix(site, prefix, browser):
+    base, picture = site + prefix, io.BytesIO()
+    Image.new("RGB", (8, 8)).save(picture, "png")
+    job = call("POST", f"{base}/jobs/image?ops=gray", data=picture.getvalue()).json()["id"]
+    call("POST", f"{base}/schedules", json=SCHEDULE)
+    browser.open("about:blank")
+    browser.requests.clear()
+    sign_in(browser, base)
+    browser.open(f"{base}/#/jobs/{job}")
+    eventually(lambda: browser.run("document.querySelector('main img')?.naturalWidth"), deadline=60)
+    assert browser.run("document.querySelector('a[download]').href") == f"{base}/jobs/{job}/result"
+    browser.open(f"{base}/#/schedules")
+    browser.click("button", "Pause")
+    paused = browser.text("tbody").count("paused")
+    browser.sees(f"'{base}/schedules/", "dialog")  # the line for a shell
+    browser.click("dialog button", "Pause")
+    eventually(lambda: browser.text("tbody").count("paused") > paused, deadline=60)
+    browser.click("button", "Sign out")
+    browser.sees("One of those in the gateway's key file.", deadline=60)
+    assert [url for url in browser.requests if not url.startswith((base + "/", "data:"))] == []
+    assert [line for line in browser.console if "401" not in line] == []  # a call may cross the sign-out
+
+
+def test_a_link_puts_nothing_into_the_line_for_a_shell(site, browser):
+    """nginx resolves the encoded dots and slash, so the page also loads from this URL."""
+    call("POST", f"{site}{TOLD}/schedules", json=SCHEDULE)
+    sign_in(browser, site + UNTOLD)
+    browser.open(f"{site}{UNTOLD}/'$(id)'/..%2F/#/schedules")
+    browser.click("button", "Run now")
+    browser.sees("/%27%24%28id%29%27/", "dialog")
+
+
+def test_tabs_under_different_prefixes_share_no_stream(site, browser):
+    """The prefixes could be two fleets, and a tab would then show the numbers of the other one."""
+    sign_in(browser, site + UNTOLD)  # its cookie is for the whole host
+    browser.requests.clear()
+    browser.new_window()
+    browser.open(f"{site}{TOLD}/")
+    browser.sees("RabbitMQ and Redis are healthy.", deadline=60)
+    assert any(url.startswith(f"{site}{TOLD}/events") for url in browser.requests)
