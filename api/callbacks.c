@@ -5,6 +5,9 @@
  * minute, and sends the record as GET /jobs/ID or GET /groups/ID shows it. If the receiver does not answer with 2xx, it
  * hears of it again later, for a day. A gateway that dies after the receiver had it leaves it to another one, so
  * receivers may hear of the same end twice; the header Millrace-Delivery is the same then.
+ *
+ * A 429 or 503 with Retry-After pauses all callbacks of the same sender to that host. The pause is kept in Redis, so it
+ * holds for every gateway. It is per sender, because a host may serve many, and one of them must not stall the others.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +27,7 @@
 #define TURN_MS 15000 /* for which one waits behind others to its host */
 #define GIVE_UP_MS INT64_C(86400000)
 #define WAIT_MAX_MS INT64_C(3600000)
+#define PAUSED "its host has asked for a pause with Retry-After"
 #define KEY_BYTES (JOB_ID_BYTES + 4) /* job:ID, set:ID */
 
 struct callbacks {
@@ -45,6 +49,8 @@ struct callback {
     int64_t           since_ms;     /* wall */
     struct callback  *next;         /* in the line */
     char             *url, *sender; /* owned */
+    char             *receiver;     /* owned: SENDER@HOST, the name of its pause */
+    int64_t           pause_ms;     /* the next try comes no sooner */
     struct buf        body;         /* until it is sent */
     int64_t           lined_ms;     /* mono */
     int64_t           called_ms;    /* mono; 0: it was not called */
@@ -58,6 +64,7 @@ static void callback_free(struct callback *t)
 
     free(t->url);
     free(t->sender);
+    free(t->receiver);
     buf_free(&t->body);
     free(t);
     c->active--;
@@ -73,14 +80,18 @@ static void on_noted(void *ctx, const struct store_reply *reply)
 
 /* ---- what came of it ------------------------------------------------------------------ */
 
-/* Doubles with each try. */
+/* Doubles with each try. Callbacks that a pause has held back are spread over that time behind it: all at once they
+ * would meet the receiver's limit again. */
 static int64_t wait_ms(const struct callback *t)
 {
     int64_t ms = t->tries < 12 ? INT64_C(1000) << t->tries : WAIT_MAX_MS;
 
     if (wall_ms() - t->since_ms >= GIVE_UP_MS)
         return 0;
-    return ms < WAIT_MAX_MS ? ms : WAIT_MAX_MS;
+    ms = ms < WAIT_MAX_MS ? ms : WAIT_MAX_MS;
+    if (t->pause_ms && !t->called_ms)
+        return t->pause_ms + random() % ms;
+    return ms > t->pause_ms ? ms : t->pause_ms;
 }
 
 /* For those who look at the record: JSON, owned by the caller. */
@@ -151,11 +162,36 @@ static void leave_line(struct callback *t, int status, const char *why)
 
 static void move_line(struct callbacks *c);
 
-static void on_answered(void *ctx, int status, const char *why)
+static void on_paused(void *ctx, const struct store_reply *reply)
+{
+    (void)ctx;
+    (void)reply; /* if the pause was not stored, the receiver asks for it again */
+}
+
+static void pause_receiver(const struct callback *refused)
+{
+    struct callbacks *c = refused->owner;
+
+    store_callback_pause(c->gw->store, refused->receiver, refused->pause_ms, on_paused, NULL);
+    for (struct callback *t = c->line, *next; t; t = next) {
+        next = t->next;
+        if (t->called_ms || strcmp(t->receiver, refused->receiver) != 0)
+            continue;
+        t->pause_ms = refused->pause_ms;
+        leave_line(t, 0, PAUSED);
+    }
+}
+
+static void on_answered(void *ctx, int status, int64_t retry_after_s, const char *why)
 {
     struct callback  *t = ctx;
     struct callbacks *c = t->owner;
 
+    if (retry_after_s > 0) {
+        t->pause_ms = retry_after_s < GIVE_UP_MS / 1000 ? retry_after_s * 1000 : GIVE_UP_MS;
+        if (status == 429 || status == 503)
+            pause_receiver(t);
+    }
     leave_line(t, status, why);
     if (!c->is_stopped)
         move_line(c);
@@ -209,10 +245,28 @@ static void move_line(struct callbacks *c)
     }
 }
 
+static void on_pause_read(void *ctx, const struct store_reply *reply)
+{
+    struct callback *t = ctx;
+
+    if (t->owner->is_stopped) {
+        callback_free(t);
+    } else if (reply->answer == STORE_LATER) {
+        t->pause_ms = reply->wait_ms;
+        on_posted(t, 0, PAUSED);
+    } else {
+        t->lined_ms = mono_ms();
+        *find_in_line(t->owner, NULL) = t;
+        try_turn(t);
+    }
+}
+
 /* sender: the name of the key that it is signed with; NULL: of one without a name. */
 static void tell(struct callback *t, const char *url, const char *sender)
 {
     struct fault why;
+    struct buf   receiver = {0};
+    char         host[SILENT_BYTES];
 
     if (receivers_check_url(t->owner->gw->settings.callback_hosts, url, &why)) { /* the list is another one by now */
         on_posted(t, 0, why.detail);
@@ -220,9 +274,9 @@ static void tell(struct callback *t, const char *url, const char *sender)
     }
     t->url = xstrdup(url);
     t->sender = xstrdup(sender ? sender : "");
-    t->lined_ms = mono_ms();
-    *find_in_line(t->owner, NULL) = t;
-    try_turn(t);
+    buf_printf(&receiver, "%s@%s", t->sender, silent_host(url, host) ? host : url);
+    t->receiver = buf_detach(&receiver);
+    store_callback_pause(t->owner->gw->store, t->receiver, 0, on_pause_read, t);
 }
 
 static void on_job(void *ctx, const struct store_reply *reply)

@@ -58,12 +58,15 @@ static void post_free(struct post *t)
 static void post_end(struct post *t, CURLcode code)
 {
     long        status = 0;
+    curl_off_t  retry_after_s = 0;
     const char *why =
         t->is_refused ? "its address is not public, and not in MILLRACE_CALLBACK_HOSTS" : curl.easy_strerror(code);
 
-    if (!code)
+    if (!code) {
         curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
-    t->fn(t->ctx, (int)status, code ? why : "");
+        curl.easy_getinfo(t->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
+    }
+    t->fn(t->ctx, (int)status, retry_after_s, code ? why : "");
     post_free(t);
 }
 
@@ -90,7 +93,7 @@ static curl_socket_t on_open(void *ctx, curlsocktype purpose, struct curl_sockad
     return CURL_SOCKET_BAD;
 }
 
-/* What a receiver answers beside its status interests nobody. */
+/* The body of an answer is not used. */
 static size_t on_answer(char *bytes, size_t size, size_t count, void *ctx)
 {
     (void)bytes;
@@ -216,7 +219,7 @@ void posts_stop(struct posts *p)
         return;
     for (struct post *t = p->first, *next; t; t = next) {
         next = t->next;
-        t->fn(t->ctx, 0, "the gateway stops");
+        t->fn(t->ctx, 0, 0, "the gateway stops");
         post_free(t);
     }
     curl.multi_cleanup(p->multi);

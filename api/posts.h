@@ -4,6 +4,7 @@
 #define MILLRACE_POSTS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <uv.h>
 
 #include "common/buf.h"
@@ -19,8 +20,9 @@ struct posts *posts_new(uv_loop_t *loop, const char *receivers);
 /* Posts under way end, and say so. To be called while the loop can run on; accepts NULL. */
 void posts_stop(struct posts *p);
 
-/* status: of the answer; 0: there was none, and why says why not. */
-typedef void posted_fn(void *ctx, int status, const char *why);
+/* status: of the answer; 0: there was none, and why says why not. retry_after_s: what its Retry-After asks for, in
+ * either form; 0 or less: nothing. */
+typedef void posted_fn(void *ctx, int status, int64_t retry_after_s, const char *why);
 
 /* body moves; headers, NULL at the end, are copied. fn is called later, once. */
 void post_send(struct posts *p, const char *url, const char *const headers[], struct buf *body, posted_fn *fn,

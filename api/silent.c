@@ -7,8 +7,7 @@
 
 #define REST_MS 30000 /* longer than a call takes */
 
-/* What stands before the path. */
-static bool read_host(const char *url, char out[static SILENT_BYTES])
+bool silent_host(const char *url, char out[static SILENT_BYTES])
 {
     const char *begin = strstr(url, "://");
     size_t      len = begin ? strcspn(begin + 3, "/?#") : 0;
@@ -31,7 +30,7 @@ static int find(const struct silent *s, const char *host)
 bool silent_is(struct silent *s, const char *url, int64_t now_ms)
 {
     char host[SILENT_BYTES];
-    int  at = read_host(url, host) ? find(s, host) : -1;
+    int  at = silent_host(url, host) ? find(s, host) : -1;
 
     if (at < 0)
         return false;
@@ -45,7 +44,7 @@ bool silent_is_same_host(const char *url, const char *other)
 {
     char host[SILENT_BYTES], others[SILENT_BYTES];
 
-    return read_host(url, host) && read_host(other, others) && strcmp(host, others) == 0;
+    return silent_host(url, host) && silent_host(other, others) && strcmp(host, others) == 0;
 }
 
 void silent_note(struct silent *s, const char *url, bool has_answered, int64_t now_ms)
@@ -53,7 +52,7 @@ void silent_note(struct silent *s, const char *url, bool has_answered, int64_t n
     char host[SILENT_BYTES];
     int  at, oldest = 0;
 
-    if (!read_host(url, host))
+    if (!silent_host(url, host))
         return;
     at = find(s, host);
     if (has_answered) {

@@ -22,6 +22,9 @@ struct silent {
  * of that. */
 bool silent_is(struct silent *s, const char *url, int64_t now_ms);
 
+/* The host of a URL, with its port. False: it has none that fits. */
+bool silent_host(const char *url, char out[static SILENT_BYTES]);
+
 /* Whether both name the same host and port. */
 bool silent_is_same_host(const char *url, const char *other);
 

@@ -3,7 +3,7 @@ set(scripts boot create accept outbox outbox_take outbox_done get read cancel re
     claim renew finish split fail drain beat idle_slots leave set_make set_get set_ends set_close list counts audit lost quota accounts
     discard reclaim spent work say hear said workers set_list set_states tile_states history_note history events act pause why
     bundle_create group_order join
-    bundle readers buried environments reuse callback_take callback_done schedule due lanes)
+    bundle readers buried environments reuse callback_take callback_done callback_pause schedule due lanes)
 set(texts ${CMAKE_CURRENT_SOURCE_DIR}/lua/lib.lua ${CMAKE_CURRENT_SOURCE_DIR}/lua/rare.lua
     ${CMAKE_CURRENT_SOURCE_DIR}/lua/group.lua ${CMAKE_CURRENT_SOURCE_DIR}/lua/set.lua
     ${CMAKE_CURRENT_SOURCE_DIR}/lua/find.lua ${CMAKE_CURRENT_SOURCE_DIR}/lua/fetched.lua)

@@ -22,3 +22,12 @@ void store_callback_done(struct store *s, const char *key, const char *mark, int
     call_text(c, called);
     call_run(c);
 }
+
+void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_callback_pause, fn, ctx);
+
+    call_text(c, receiver);
+    call_int(c, pause_ms);
+    call_run(c);
+}

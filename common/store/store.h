@@ -275,6 +275,10 @@ void store_callback_take(struct store *s, int64_t count, store_fn *fn, void *ctx
 void store_callback_done(struct store *s, const char *key, const char *mark, int64_t wait_ms, const char *called,
                          store_fn *fn, void *ctx);
 
+/* Pauses the callbacks to a receiver for at least pause_ms; 0 only asks. LATER with wait_ms while it is paused; OK,
+ * DOWN. */
+void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx);
+
 /* ---- gateway: schedules (calls_verbs.c) -------------------------------------- */
 
 /* words: a verb of schedule.lua and its arguments, up to NULL. OK with items: of each schedule its id, and a JSON
