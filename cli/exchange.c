@@ -360,7 +360,8 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     curl_easy_setopt(x->easy, CURLOPT_USERAGENT, "millrace/" MILLRACE_VERSION);
     curl_easy_setopt(x->easy, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(x->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(x->easy, CURLOPT_NOPROXY, "*"); /* a gateway is one's own */
+    curl_easy_setopt(x->easy, CURLOPT_PROXY, x->proxy ? x->proxy : ""); /* never that of HTTPS_PROXY and the like */
+    curl_easy_setopt(x->easy, CURLOPT_NOPROXY, "");
     curl_easy_setopt(x->easy, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(x->easy, CURLOPT_TCP_KEEPALIVE, 1L);
     curl_easy_setopt(x->easy, CURLOPT_TCP_KEEPIDLE, PROBE_IDLE_S);
@@ -415,6 +416,29 @@ static void read_answer(struct exchange *x)
     buf_reserve(&t->answer, 1)[0] = '\0';
 }
 
+/* What the proxy answered to CONNECT; 0: it was not asked. */
+static long tunnel_status_of(const struct exchange *x)
+{
+    long status = 0;
+
+    curl_easy_getinfo(x->easy, CURLINFO_HTTP_CONNECTCODE, &status);
+    return status;
+}
+
+/* True if the proxy has refused the call for good; outcome and reason are then set. */
+static bool judge_proxy(struct exchange *x, const char *url)
+{
+    long tunnel = tunnel_status_of(x);
+
+    if (x->proxy && (tunnel == 407 || x->t->status == 407))
+        set_outcome(x->t, EXIT_AWAY, "the proxy answered 407: MILLRACE_PROXY needs a valid USER:PASSWORD@");
+    else if (tunnel / 100 == 4)
+        set_outcome(x->t, EXIT_AWAY, "%s: the proxy of MILLRACE_PROXY refuses to connect there (%ld)", url, tunnel);
+    else
+        return false;
+    return true;
+}
+
 static bool is_repeatable(const struct transfer *t) { return !strcmp(t->method, "GET") || t->idempotency; }
 
 /* What to do about a certificate that was refused: "" unless its authority is not known. */
@@ -430,13 +454,15 @@ static const char *advice_of(struct exchange *x)
 static enum verdict judge_break(struct exchange *x, CURLcode code, const char *url)
 {
     struct transfer *t = x->t;
-    bool             is_unsent = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
+    bool             is_unsent = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+                     code == CURLE_COULDNT_RESOLVE_PROXY || tunnel_status_of(x) >= 500;
 
     if (x->is_too_long)
         set_outcome(t, EXIT_AWAY, "%s answers more than %u bytes", url, ANSWER_BYTES_MAX);
     else
-        set_outcome(t, code == CURLE_SSL_CACERT_BADFILE ? EXIT_LOCAL : EXIT_AWAY, "%s: %s%s", url,
-                    x->error[0] ? x->error : curl_easy_strerror(code), advice_of(x));
+        set_outcome(t, code == CURLE_SSL_CACERT_BADFILE ? EXIT_LOCAL : EXIT_AWAY, "%s%s: %s%s", url,
+                    x->proxy ? " through MILLRACE_PROXY" : "", x->error[0] ? x->error : curl_easy_strerror(code),
+                    advice_of(x));
     if (x->is_too_long || code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
         code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL)
         return VERDICT_END;
@@ -487,7 +513,7 @@ enum verdict exchange_end(struct exchange *x, CURLcode code, const char *url)
     enum verdict     v = VERDICT_END;
 
     read_answer(x);
-    if (x->is_settled) {
+    if (x->is_settled || judge_proxy(x, url)) {
         /* outcome and reason are there */
     } else if (code == CURLE_OK || (t->status >= 400 && !x->is_too_long)) {
         v = judge_answer(x, code, url);

@@ -36,6 +36,7 @@ enum verdict {
 struct exchange {
     struct exchange   *prev, *next; /* in one of the client's two lists */
     struct transfer   *t;           /* borrowed */
+    const char        *proxy;       /* borrowed; NULL: none */
     CURL              *easy;
     struct curl_slist *headers;
     curl_mime         *mime;

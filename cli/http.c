@@ -32,6 +32,7 @@ struct http {
     int     url_count, current;
     char   *bearer; /* "Authorization: Bearer KEY"; NULL */
     char   *ca_file;
+    char   *proxy; /* NULL: none */
     int64_t patience_ms;
     void (*notice)(void *ctx, const char *text);
     void            *notice_ctx;
@@ -132,6 +133,7 @@ static void begin(struct http *h, struct exchange *x)
     curl_easy_reset(x->easy);
     if (h->ca_file)
         curl_easy_setopt(x->easy, CURLOPT_CAINFO, h->ca_file);
+    x->proxy = h->proxy;
     x->gateway = h->current;
     x->has_others = h->url_count > 1;
     if (!exchange_begin(x, h->urls[x->gateway], h->bearer)) {
@@ -296,6 +298,20 @@ static bool take_urls(struct http *h, const char *list, struct fault *why)
     return is_fine;
 }
 
+/* libcurl knows more forms; this one is what the Python client takes as well. */
+static bool is_proxy_url(const char *text)
+{
+    CURLU *url = curl_url();
+    char  *port = NULL;
+    bool   is_fine = !strncmp(text, "http://", 7) && !curl_url_set(url, CURLUPART_URL, text, 0) &&
+                   !curl_url_get(url, CURLUPART_PORT, &port, 0);
+    const char *rest = is_fine ? text + 7 + strcspn(text + 7, "/?#") : "";
+
+    curl_free(port);
+    curl_url_cleanup(url);
+    return is_fine && (!*rest || !strcmp(rest, "/"));
+}
+
 enum outcome http_new(const struct http_config *config, struct http **out, struct fault *why)
 {
     struct http *h;
@@ -303,6 +319,10 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
 
     if (config->key && !is_sayable(config->key)) {
         fault_set(why, ERR_PARAM, "the key has blanks or other characters that no key has");
+        return EXIT_USAGE;
+    }
+    if (config->proxy && !is_proxy_url(config->proxy)) {
+        fault_set(why, ERR_PARAM, "MILLRACE_PROXY must be http://HOST:PORT or http://USER:PASSWORD@HOST:PORT");
         return EXIT_USAGE;
     }
     if (curl_global_init(CURL_GLOBAL_DEFAULT))
@@ -320,6 +340,7 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
         h->bearer = buf_detach(&bearer);
     }
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
+    h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;
     http_set_patience(h, config->patience_ms, config->notice, config->notice_ctx);
     h->watched = -1;
     curl_multi_setopt(h->multi, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT);
@@ -350,6 +371,7 @@ void http_free(struct http *h)
         free(h->urls[--h->url_count]);
     free(h->bearer);
     free(h->ca_file);
+    free(h->proxy);
     free(h);
 }
 

@@ -43,6 +43,7 @@ struct http_config {
     const char *url;         /* http://host:port, or https; or several gateways of one fleet, with commas; copied */
     const char *key;         /* bearer key, NULL: none; copied, and in no message */
     const char *ca_file;     /* PEM: authorities that are trusted beside those of the system; NULL: none; copied */
+    const char *proxy;       /* MILLRACE_PROXY; NULL: none; copied, and its password is in no message */
     int64_t     patience_ms; /* 0: no gateway is asked twice */
     /* once for each transfer that begins to be repeated; NULL: nobody wants to know */
     void (*notice)(void *ctx, const char *text);

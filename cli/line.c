@@ -21,7 +21,7 @@ const struct option common_options[] = {
                              "the gateway's bearer key, or @FILE that holds it; else MILLRACE_API_KEY", 0, 0, NULL},
     [OPTION_CACERT - COMMON] = {"cacert", 0, OPTION_TEXT, "FILE",
                                 "PEM file with the authority of the gateway's certificate, if the system does not "
-                                "trust it; else MILLRACE_TLS_CA_FILE",
+                                "trust it; else MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE",
                                 0, 0, NULL},
     [OPTION_JSON -
         COMMON] = {"json", 0, OPTION_FLAG, NULL, "print the gateway's JSON, a line for each answer", 0, 0, NULL},

@@ -67,19 +67,27 @@ static void notice(void *ctx, const char *reason)
     complain("%s; trying again", reason);
 }
 
+/* An empty variable counts as absent. */
+static const char *variable(const char *name, const char *fallback)
+{
+    const char *value = getenv(name);
+
+    return value && *value ? value : fallback;
+}
+
 static enum outcome connect_gateway(struct cli *cli)
 {
-    const char *url = getenv("MILLRACE_URL"), *key = getenv("MILLRACE_API_KEY"),
-               *ca_file = getenv("MILLRACE_TLS_CA_FILE");
+    const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
     char              *text = NULL;
     struct http_config config = {.patience_ms = line_count(&cli->line, OPTION_PATIENCE, 10) * 1000};
     struct fault       why;
     enum outcome       o;
 
-    config.url = line_text(&cli->line, OPTION_URL, url && *url ? url : "http://127.0.0.1:8080");
-    config.key = line_text(&cli->line, OPTION_KEY, key && *key ? key : NULL);
-    config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file && *ca_file ? ca_file : NULL);
-    if (!config.key)
+    config.url = line_text(&cli->line, OPTION_URL, variable("MILLRACE_URL", "http://127.0.0.1:8080"));
+    config.key = line_text(&cli->line, OPTION_KEY, variable("MILLRACE_API_KEY", NULL));
+    config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file);
+    config.proxy = variable("MILLRACE_PROXY", NULL);
+    if (!config.key && !config.proxy) /* the key of this machine must not leave it */
         config.key = text = local_key(config.url);
     config.notice = isatty(STDERR_FILENO) ? notice : NULL;
     if (config.key && !text && config.key[0] == '@') {

@@ -54,7 +54,9 @@ static enum outcome run(struct cli *cli)
          " The next one is asked when one cannot be reached or is busy.\n"
          ".TP\n.B MILLRACE_API_KEY\nThe key, or @FILE, where \\fB\\-\\-key\\fR gives none. Others on the machine see a "
          "command line, not this.\n"
-         ".TP\n.B MILLRACE_TLS_CA_FILE\nThe file of \\fB\\-\\-cacert\\fR, where that is not given.");
+         ".TP\n.B MILLRACE_PROXY\nAn HTTP proxy for all calls: http://[USER:PASSWORD@]HOST:PORT. No other is used.\n"
+         ".TP\n.B MILLRACE_TLS_GATEWAY_CA_FILE\nThe file of \\fB\\-\\-cacert\\fR, where that is not given.\n"
+         ".TP\n.B MILLRACE_TLS_CA_FILE\nThe same, where neither is given.");
     puts(".SH EXAMPLES\n.nf\nmillrace matmul A.npy B.npy \\-o C.npy\n"
          "id=$(millrace submit hash iterations=1000000 \\-f photo.jpg)\n"
          "millrace wait \"$id\" && millrace result \"$id\"\nmillrace ls \\-\\-state failed \\-\\-json\n.fi");

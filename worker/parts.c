@@ -165,6 +165,8 @@ enum err parts_open_blobs(struct worker *w, struct fault *why)
         return fault_set(why, ERR_CONFIG, "MILLRACE_BLOB_URL needs a directory as its cache: set MILLRACE_BLOB_DIR");
     if (!settings->blob_dir[0])
         return ERR_OK;
+    if (settings->tls_gateway_ca_file[0])
+        config.tls.authorities = settings->tls_gateway_ca_file;
     if (!strncmp(settings->blob_url, "https://", 8) && tls_check(&config.tls, &inner))
         return fault_set(why, ERR_CONFIG, "MILLRACE_BLOB_URL: %s", inner.detail);
     if (settings->blob_key_file[0] && textfile_read_key(settings->blob_key_file, &key, &inner))

@@ -354,7 +354,8 @@ def test_clients_are_told_whom_to_trust(secure_fleet, authority, monkeypatch, tm
         assert client.job(job).state == "completed"
 
 
-def test_workers_fetch_blobs(secure_fleet, authority, make_fleet, standing_servers, tmp_path):
+@pytest.mark.parametrize("setting", ["MILLRACE_TLS_CA_FILE", "MILLRACE_TLS_GATEWAY_CA_FILE"])
+def test_workers_fetch_blobs(secure_fleet, authority, make_fleet, standing_servers, tmp_path, setting):
     gateway = secure_fleet.gateways[0]
     secure_fleet.workers[0].stop()
     apart = make_fleet(standing_servers, MILLRACE_BLOB_URL=gateway.url,
@@ -363,6 +364,6 @@ def test_workers_fetch_blobs(secure_fleet, authority, make_fleet, standing_serve
     job = secure_fleet.submit_hash(b"x" * 90_000)
     assert "certificate" in eventually(lambda: stranger.events("blobs-away"))[0]["reason"]
     stranger.stop()
-    apart.start_worker(MILLRACE_TLS_CA_FILE=authority.path)
+    apart.start_worker(**{setting: authority.path})
     assert secure_fleet.wait_end(job)["state"] == "completed"
     secure_fleet.workers[0].start()

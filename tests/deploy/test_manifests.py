@@ -200,6 +200,15 @@ def test_images_are_those_that_are_built(cluster):
     assert cluster.pod("millrace-rabbitmq").container["image"] == everywhere["broker"]["image"]
 
 
+def test_compose_has_workers_for_programs_whose_tmp_can_execute():
+    services = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
+    assert services["worker"]["tmpfs"] == services["worker-python"]["tmpfs"] == ["/tmp:exec"]
+    assert services["worker-python"]["environment"]["MILLRACE_KINDS"] == "run"
+    for name in "api", "worker-python":
+        (source, target, _), = (one.split(":") for one in services[name]["volumes"] if "environments" in one)
+        assert (ROOT / source).is_file() and target in services[name]["environment"]["MILLRACE_ENVIRONMENTS_FILE"]
+
+
 def test_every_image_has_its_dockerfile():
     names = {pod.container["image"].split(":")[0] for pod in ours(rendered("eks"))}
     script = (ROOT / "deploy" / "local").read_text()
@@ -390,5 +399,6 @@ def test_gateways_with_https_show_the_certificate_that_is_issued_for_them(overla
     probes = [gateway.container[f"{name}Probe"]["httpGet"]["port"] for name in ("startup", "readiness", "liveness")]
     assert {gateway.port(port) for port in probes} == {int(env["MILLRACE_METRICS_PORT"])}  # that one speaks HTTP
     workers = [pod for pod in cluster.pods if pod.app == "millrace-worker"]
+    assert not any("MILLRACE_TLS_CA_FILE" in pod.env(cluster) for pod in workers)  # managed servers stay trusted
     urls = {urllib.parse.urlsplit(pod.env(cluster).get("MILLRACE_BLOB_URL", "")) for pod in workers}
     assert all(not url.netloc or (url.scheme == "https" and url.hostname in certificate["dnsNames"]) for url in urls)

@@ -30,7 +30,8 @@ class Client:
 
     url        the gateway, or several with commas between them; else MILLRACE_URL, else http://127.0.0.1:8080
     key        the bearer key, or @FILE that holds it; else MILLRACE_API_KEY
-    ca_file    PEM file with the authority of an https gateway that the system does not trust; else MILLRACE_TLS_CA_FILE
+    ca_file    PEM file with the authority of an https gateway that the system does not trust; else
+               MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE
     patience   seconds for which a request is repeated while no gateway can take it
     """
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import os
+import re
 import select
 import socket
 import ssl
@@ -14,6 +15,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from .body import Body
+from .settings import PORTS, Proxy
 
 SILENCE_SECONDS = 150  # a long poll is silent for a minute
 FAULTS = (OSError, http.client.HTTPException)
@@ -39,9 +41,18 @@ class NotSent(Lost):
     """There was no connection: the gateway has not seen the request."""
 
 
+class ProxyRefused(Lost):
+    """The proxy does not pass the request on, and would not the next time."""
+
+    def __init__(self, status: int) -> None:
+        super().__init__("the proxy answered 407: MILLRACE_PROXY needs a valid USER:PASSWORD@" if status == 407
+                         else f"the proxy of MILLRACE_PROXY refuses to connect there ({status})")
+
+
 class Connections:
-    def __init__(self, url: str, connect_seconds: float, trust: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, connect_seconds: float, trust: ssl.SSLContext | None, proxy: Proxy | None) -> None:
         self.url = url
+        self.proxy = proxy
         self._parts = urlsplit(url)
         self._connect_seconds = connect_seconds
         self._trust = trust  # for https
@@ -55,8 +66,10 @@ class Connections:
         # A gateway may close a kept connection just now, and one could not know whether it has seen the request.
         connection = self._take() if request.is_repeatable else self._connect()
         try:
-            is_whole = _send(connection, self._parts.path, request)
+            is_whole = _send(connection, self._addressed(request))
             response = _response(connection)
+            if self.proxy and response.status == 407:
+                raise ProxyRefused(response.status)
             yield response
             if is_whole and response.isclosed() and connection.sock:
                 self._give(connection)
@@ -70,6 +83,14 @@ class Connections:
         with self._lock:
             while self._idle:
                 self._idle.pop().close()
+
+    def _addressed(self, request: Request) -> Request:
+        """A proxy gets a plain request with its whole URL. An encrypted one goes through a tunnel as it is."""
+        if not self.proxy or self._parts.scheme == "https":
+            return request._replace(path=self._parts.path + request.path)
+        host = self._parts.netloc.rpartition("@")[2]
+        return request._replace(path=f"http://{host}{self._parts.path}{request.path}",
+                                headers={**request.headers, **self.proxy.headers})
 
     def _take(self) -> http.client.HTTPConnection:
         with self._lock:
@@ -87,18 +108,23 @@ class Connections:
             self._idle.append(connection)
 
     def _new(self) -> http.client.HTTPConnection:
-        host, port, seconds = self._parts.hostname or "", self._parts.port, self._connect_seconds
-        if self._parts.scheme == "https":
-            return http.client.HTTPSConnection(host, port, timeout=seconds, context=self._trust)
-        return http.client.HTTPConnection(host, port, timeout=seconds)
+        gateway = self._parts.hostname or "", self._parts.port or PORTS[self._parts.scheme]
+        host, port = (self.proxy.host, self.proxy.port) if self.proxy else gateway
+        if self._parts.scheme != "https":
+            return http.client.HTTPConnection(host, port, timeout=self._connect_seconds)
+        connection = http.client.HTTPSConnection(host, port, timeout=self._connect_seconds, context=self._trust)
+        if self.proxy:
+            connection.set_tunnel(*gateway, headers=dict(self.proxy.headers))
+        return connection
 
     def _connect(self) -> http.client.HTTPConnection:
         connection = self._new()
         try:
             connection.connect()
-        except OSError as error:
+        except FAULTS as error:
             connection.close()
-            raise NotSent(error) from error
+            refusal = re.match(r"Tunnel connection failed: (4\d\d)", str(error))  # http.client has it in no field
+            raise (ProxyRefused(int(refusal[1])) if refusal else NotSent(error)) from error
         connection.sock.settimeout(SILENCE_SECONDS)
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for name, value in PROBES.items():
@@ -125,10 +151,10 @@ def _response(connection: http.client.HTTPConnection) -> http.client.HTTPRespons
         raise Lost(error) from error
 
 
-def _send(connection: http.client.HTTPConnection, prefix: str, request: Request) -> bool:
+def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
     """False: the gateway answers, or has closed the connection, before the body is complete."""
     body = request.body
-    connection.putrequest(request.method, prefix + request.path, skip_accept_encoding=True)
+    connection.putrequest(request.method, request.path, skip_accept_encoding=True)
     for name, value in request.headers.items():
         connection.putheader(name, value)
     if body:
@@ -151,6 +177,8 @@ def _send(connection: http.client.HTTPConnection, prefix: str, request: Request)
 
 
 def _has_input(sock: socket.socket) -> bool:
+    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails for descriptors above 1023
+        return bool(select.select([sock], [], [], 0)[0])
     poll = select.poll()
     poll.register(sock, select.POLLIN)
     return bool(poll.poll(0))

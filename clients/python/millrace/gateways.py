@@ -14,17 +14,20 @@ import ssl
 import time
 from collections.abc import Callable
 from email.message import Message
+from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
-from .connections import Connections, Lost, NotSent, Request, read
+from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Download
 from .errors import GatewayAway, refusal
+from .settings import http_proxy
 
 OVER_LIMIT = 429
 AGAIN = (502, 503, 504)
 NOTICE_SECONDS = 60  # between two warnings of a limit
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the second where another gateway may answer sooner
 PAUSE_SECONDS, PAUSE_MAX_SECONDS = 0.1, 3.0
+RETRY_AFTER_MAX_SECONDS = 86400
 
 
 class Answer(NamedTuple):
@@ -48,7 +51,7 @@ class Gateways:
 
     def __init__(self, urls: list[str], key: str, patience: float, trust: ssl.SSLContext | None) -> None:
         seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
-        self._gateways = [Connections(url, seconds, trust) for url in urls]
+        self._gateways = [Connections(url, seconds, trust, http_proxy()) for url in urls]
         self._current = 0
         self._headers = {"User-Agent": "millrace-python", **({"Authorization": f"Bearer {key}"} if key else {})}
         self._patience = patience
@@ -70,7 +73,7 @@ class Gateways:
                 if self.make_room and '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
                     self.make_room()
                 reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
-                self.wait_for_limit(_seconds(outcome.headers.get("Retry-After")), reason)
+                self.wait_for_limit(_retry_after(outcome.headers), reason)
                 patience = Patience(self._patience, len(self._gateways))
                 continue
             if isinstance(outcome, Answer):
@@ -125,9 +128,9 @@ def _attempt(gateway: Connections, request: Request, into: Download | None) -> A
     try:
         answer = _exchange(gateway, request, into)
     except Lost as lost:
-        fault = _away(gateway.url, lost)
+        fault = _away(gateway, lost)
         may_repeat = request.is_repeatable or isinstance(lost, NotSent)
-        if isinstance(lost.__cause__, ssl.SSLCertVerificationError) or not may_repeat:
+        if isinstance(lost.__cause__, ssl.SSLCertVerificationError) or isinstance(lost, ProxyRefused) or not may_repeat:
             raise fault from lost
         return Failure(fault)
     if answer.status < 400 or answer.status == OVER_LIMIT:
@@ -135,7 +138,7 @@ def _attempt(gateway: Connections, request: Request, into: Download | None) -> A
     refused = refusal(gateway.url, answer.status, answer.body)
     if answer.status not in AGAIN:
         raise refused
-    return Failure(GatewayAway(str(refused)), _seconds(answer.headers.get("Retry-After")))
+    return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
 
 
 def _exchange(gateway: Connections, request: Request, into: Download | None) -> Answer:
@@ -148,10 +151,18 @@ def _exchange(gateway: Connections, request: Request, into: Download | None) -> 
         return Answer(response.status, response.headers, read(response))
 
 
-def _away(url: str, lost: Lost) -> GatewayAway:
+def _away(gateway: Connections, lost: Lost) -> GatewayAway:
     hint = ". Does a fleet run there? MILLRACE_URL or Client(url) names another" if isinstance(lost, NotSent) else ""
-    return GatewayAway(f"{url}: {lost}{hint}")
+    way = " through MILLRACE_PROXY" if gateway.proxy and not isinstance(lost, ProxyRefused) else ""
+    return GatewayAway(f"{gateway.url}{way}: {lost}{hint}")
 
 
-def _seconds(text: str | None) -> float | None:
-    return float(text) if text and text.isdecimal() else None
+def _retry_after(headers: Message) -> float | None:
+    """In seconds. A proxy before the gateway may name a date instead. None: no wait is asked for."""
+    text = headers.get("Retry-After", "").strip()
+    date = parsedate_tz(text)
+    try:
+        seconds = mktime_tz(date) - time.time() if date else int(text)
+    except (ValueError, OverflowError):
+        return None
+    return min(seconds, RETRY_AFTER_MAX_SECONDS) if seconds > 0 else None

@@ -1,15 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Address and key of a fleet, from arguments or the environment, as the program `millrace` reads them."""
+"""Address, key and proxy of a fleet, from arguments or the environment, as the program `millrace` reads them."""
 from __future__ import annotations
 
+import base64
 import os
 import re
 import ssl
-from urllib.parse import urlsplit
+from typing import NamedTuple
+from urllib.parse import unquote_to_bytes, urlsplit
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 GATEWAYS_MAX = 16
 PORTS = {"http": 80, "https": 443}
+
+
+class Proxy(NamedTuple):
+    host: str
+    port: int
+    headers: dict[str, str]  # its credentials; the gateway does not get them
+
+
+def http_proxy() -> Proxy | None:
+    """That of MILLRACE_PROXY. HTTPS_PROXY and the like do not count: most fleets are inside the network."""
+    text = os.environ.get("MILLRACE_PROXY")
+    if not text:
+        return None
+    parts = urlsplit(text)
+    has_form = re.fullmatch(r"http://[^/?#\s]+:[0-9]+/?", text) and int(text.rstrip("/").rpartition(":")[2]) < 65536
+    if not (has_form and parts.hostname and parts.port):
+        raise ValueError("MILLRACE_PROXY must be http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")
+    login = base64.b64encode(unquote_to_bytes(f"{parts.username}:{parts.password or ''}")).decode()
+    return Proxy(parts.hostname, parts.port, {"Proxy-Authorization": f"Basic {login}"} if parts.username else {})
 
 
 def addresses(url: str | None) -> list[str]:
@@ -43,6 +64,8 @@ def _key_of_this_machine(urls: list[str]) -> str:
     parts = urlsplit(urls[0])
     if len(urls) > 1 or parts.hostname not in ("127.0.0.1", "::1", "localhost") or parts.path:
         return ""
+    if http_proxy() or not hasattr(os, "geteuid"):  # on Windows the file's owner cannot be checked
+        return ""
     config = os.environ.get("XDG_CONFIG_HOME", "")
     folder = config if config.startswith("/") else os.path.expanduser("~/.config")
     path = os.path.join(folder, "millrace", f"{parts.port or PORTS[parts.scheme]}.key")
@@ -58,7 +81,7 @@ def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
     if not any(url.startswith("https") for url in urls):
         return None
     context = ssl.create_default_context()
-    file = ca_file or os.environ.get("MILLRACE_TLS_CA_FILE")
+    file = ca_file or os.environ.get("MILLRACE_TLS_GATEWAY_CA_FILE") or os.environ.get("MILLRACE_TLS_CA_FILE")
     if file:
         context.load_verify_locations(file)
     return context

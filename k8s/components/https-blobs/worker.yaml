@@ -10,7 +10,7 @@ spec:
         - name: worker
           env:
             - {name: MILLRACE_BLOB_URL, value: "https://millrace-api.millrace.svc:8080"}
-            - {name: MILLRACE_TLS_CA_FILE, value: /etc/millrace/tls/ca.crt}
+            - {name: MILLRACE_TLS_GATEWAY_CA_FILE, value: /etc/millrace/tls/ca.crt}
           volumeMounts:
             - {name: authority, mountPath: /etc/millrace/tls, readOnly: true}
       volumes:
