@@ -1,6 +1,6 @@
 # The ground floor: what every program stands on. store and broker each hide
 # one library; nobody else links it.
-add_library(ground STATIC err.c log.c clock.c text.c textfile.c buf.c amount.c config.c metrics.c job.c job_options.c blobname.c msg.c bundle.c retry.c numtext.cc checksum.c filemap.c library.c health.c address.c network.c url.c man.c family.c tape.c checkpoint.c base64.c apart.c tar.c untar.c)
+add_library(ground STATIC err.c log.c clock.c text.c textfile.c buf.c amount.c config.c metrics.c job.c job_options.c blobname.c msg.c bundle.c retry.c numtext.cc checksum.c filemap.c library.c health.c address.c network.c url.c man.c family.c tape.c checkpoint.c base64.c apart.c tar.c untar.c untar_tree.c)
 target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash ${CMAKE_DL_LIBS})
 
 # SHA-256, for who needs it: libcrypto comes with it.

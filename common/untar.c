@@ -8,6 +8,7 @@
 
 #include "common/buf.h"
 #include "common/tar.h"
+#include "common/untar_tree.h"
 
 #define ENTRIES_MAX 100000
 #define PATH_BYTES 4096      /* as the kernel takes them */
@@ -33,6 +34,7 @@ struct untar {
     char                    *path, *target; /* owned: of the next entry, as notes said; NULL */
     uint64_t                 size;          /* the same; UINT64_MAX: they said nothing */
     size_t                   count;
+    struct untar_tree        tree;
     bool                     has_ended; /* by a block of zeros */
 };
 
@@ -51,6 +53,7 @@ void untar_free(struct untar *u)
     if (!u)
         return;
     buf_free(&u->notes);
+    untar_tree_free(&u->tree);
     free(u->path);
     free(u->target);
     free(u);
@@ -127,26 +130,32 @@ static bool tidy_path(char *path)
     return true;
 }
 
-/* Whether a link at path leads to a place inside: ".." only in front, and no more of them than path has folders. What
- * lies between may itself be a link, but then one that was checked, too. */
-static bool is_inside(const char *path, const char *target)
-{
-    int depth = 0;
+/* ---- what is no tar ------------------------------------------------------------------- */
 
-    for (const char *c = path; *c; c++)
-        depth += *c == '/';
-    if (*target == '/' || !*target || strlen(target) >= PATH_BYTES)
-        return false;
-    while (strncmp(target, "../", 3) == 0 || strcmp(target, "..") == 0) {
-        if (depth-- == 0)
-            return false;
-        target += target[2] ? 3 : 2;
-        target += strspn(target, "/");
-    }
-    for (; *target; target += strcspn(target, "/"), target += strspn(target, "/"))
-        if (strcspn(target, "/") == 2 && strncmp(target, "..", 2) == 0)
-            return false;
-    return true;
+#define REPACK "unpack it, and send a plain tar of its files (tar -cf)"
+
+/* start: the first bytes of the body. */
+static enum err refuse_body(const char *start, size_t len, struct fault *why)
+{
+    static const struct {
+        const char *magic, *what;
+    } formats[] = {
+        {"\x1f\x8b", "compressed with gzip (.tar.gz): send it with 'Content-Encoding: gzip', or decompress it"},
+        {"PK\3\4", "a zip file: " REPACK},
+        {"PK\5\6", "a zip file: " REPACK},
+        {"7z\xbc\xaf", "a 7z file: " REPACK},
+        {"Rar!\x1a", "a rar file: " REPACK},
+        {"BZh", "compressed with bzip2 (.tar.bz2): decompress it first"},
+        {"\3757zXZ", "compressed with xz (.tar.xz): decompress it first"},
+        {"\x28\xb5\x2f\xfd", "compressed with zstd (.tar.zst): decompress it first"},
+        {"\x04\x22\x4d\x18", "compressed with lz4 (.tar.lz4): decompress it first"},
+    };
+
+    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+        if (len >= strlen(formats[i].magic) && memcmp(start, formats[i].magic, strlen(formats[i].magic)) == 0)
+            return fault_set(why, ERR_BODY, "the body is no tar archive, but %s", formats[i].what);
+    return fault_set(why, ERR_BODY, "the body is no tar archive%s; a single file is sent with ?name=FILE",
+                     len < TAR_BLOCK ? ", or one that is cut short" : "");
 }
 
 /* ---- what describes the next entry --------------------------------------------------- */
@@ -231,8 +240,7 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
     }
     if (!tidy_path(u->path))
         return refuse(out->path, "a name that is absolute, has '..' in it, or is too long", why);
-    if ((out->type == UNTAR_LINK && !is_inside(u->path, u->target)) ||
-        (out->type == UNTAR_TWIN && (!tidy_path(u->target) || !*u->target)))
+    if (out->type == UNTAR_TWIN && (!tidy_path(u->target) || !*u->target))
         return refuse(out->path, "a link that leads out of the folder", why);
     out->target = out->type == UNTAR_LINK || out->type == UNTAR_TWIN ? u->target : NULL;
     out->is_executable = read_number(h->mode, sizeof h->mode, &mode) && mode & 0111;
@@ -264,6 +272,17 @@ static void forget_names(struct untar *u)
     u->size = UINT64_MAX;
 }
 
+static enum err enter(struct untar *u, const struct untar_entry *entry, struct fault *why)
+{
+    const char *flaw = untar_tree_add(&u->tree, entry);
+
+    if (flaw)
+        return refuse(entry->path, flaw, why);
+    if (entry->type == UNTAR_TWIN && strcmp(entry->path, entry->target) == 0) /* GNU tar, for a file named twice */
+        return ERR_OK;
+    return u->face->begin ? u->face->begin(u->ctx, entry, why) : ERR_OK;
+}
+
 static enum err begin_entry(struct untar *u, const struct header *h, uint64_t size, struct fault *why)
 {
     struct untar_entry entry = {0};
@@ -282,8 +301,8 @@ static enum err begin_entry(struct untar *u, const struct header *h, uint64_t si
         u->left = u->padding = 0; /* whatever is said of the size: there are no contents */
     if (!e && !*entry.path && entry.type != UNTAR_FOLDER)
         e = refuse(".", "which is no name of a file", why);
-    if (!e && *entry.path && u->face->begin)
-        e = u->face->begin(u->ctx, &entry, why);
+    if (!e && *entry.path)
+        e = enter(u, &entry, why);
     forget_names(u);
     return e;
 }
@@ -311,7 +330,7 @@ static enum err take_header(struct untar *u, struct fault *why)
     }
     if (!has_its_sum(h) || !read_number(h->size, sizeof h->size, &size))
         return u->count ? fault_set(why, ERR_BODY, "the archive is damaged behind its entry number %zu", u->count)
-                        : fault_set(why, ERR_BODY, "the body is no tar archive");
+                        : refuse_body(u->block, sizeof u->block, why);
     if (u->size != UINT64_MAX && !is_note(h->type))
         size = u->size;
     if (size > INT64_MAX)
@@ -366,6 +385,8 @@ enum err untar_feed(struct untar *u, const char *bytes, size_t len, struct fault
 
 enum err untar_end(const struct untar *u, struct fault *why)
 {
+    if (u->have && !u->count)
+        return refuse_body(u->block, u->have, why);
     if (u->left || u->have || u->note)
         return fault_set(why, ERR_BODY, "the archive is cut short");
     return u->count ? ERR_OK : fault_set(why, ERR_BODY, "the archive has no files");

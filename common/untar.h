@@ -6,7 +6,8 @@
  *
  * Takes what GNU tar, BSD tar and Python write: ustar, GNU's long names, PAX. An entry is a file, a folder, a symbolic
  * link that stays inside, or a second name of an earlier file. Absolute names, names with "..", devices, pipes and
- * sparse files are refused.
+ * sparse files are refused, and so is an entry that does not fit those before it (untar_tree.h). Of two entries with
+ * one name the later counts.
  *
  * Source: "Basic Tar Format" and "GNU Extensions to the Archive Format" of the GNU tar manual; pax in POSIX.1-2017.
  */

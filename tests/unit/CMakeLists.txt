@@ -33,6 +33,10 @@ target_link_libraries(reader-probe PRIVATE kind_specs)
 add_executable(quantity-probe quantity_probe.c)
 target_link_libraries(quantity-probe PRIVATE place_core)
 
+# Helpers of test_packers.py, test_quoting.py and test_unpacking.py.
+add_executable(unpack-probe unpack_probe.c)
+target_link_libraries(unpack-probe PRIVATE kind_command)
+
 # Helpers of tests/deploy/test_arm64.py, which compares the seccomp filters of two architectures.
 add_executable(walls-probe walls_probe.c)
 target_link_libraries(walls-probe PRIVATE kind_command)

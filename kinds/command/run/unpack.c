@@ -52,9 +52,11 @@ static int put(struct unpacking *u, int parent, const char *name, const struct u
     const char *twin;
     int         other, rc;
 
+    /* The later entry of a name counts. A folder stays for a folder; for anything else it is empty. */
+    if (unlinkat(parent, name, 0) && errno == EISDIR && entry->type != UNTAR_FOLDER)
+        (void)unlinkat(parent, name, AT_REMOVEDIR);
     if (entry->type == UNTAR_FOLDER)
         return mkdirat(parent, name, S_IRWXU) && errno != EEXIST ? -1 : 0;
-    (void)unlinkat(parent, name, 0); /* the later entry of a name counts */
     if (entry->type == UNTAR_LINK)
         return symlinkat(entry->target, parent, name);
     if (entry->type == UNTAR_FILE) {

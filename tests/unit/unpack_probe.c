@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unpack-probe FOLDER < TAR - unpacks a file as a worker does. Exits with 1 for what the reader refuses, and so a
+ * gateway does, and with 2 for what only the unpacking finds. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "kinds/command/run/unpack.h"
+
+static void add(void *ctx, const void *bytes, size_t len) { (void)ctx, (void)bytes, (void)len; }
+
+static bool is_right(void *ctx) { return !ctx; }
+
+int main(int argc, char **argv)
+{
+    int          root = argc == 2 ? open(argv[1], O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    struct stat  s;
+    struct fault why;
+    enum err     e;
+
+    if (root < 0 || fstat(STDIN_FILENO, &s))
+        return 3;
+    e = unpack(STDIN_FILENO, (uint64_t)s.st_size, root, false, &(struct unpack_check){NULL, add, is_right}, &why);
+    if (!e)
+        return 0;
+    fputs(why.detail, stderr);
+    return e == ERR_BODY ? 1 : 2;
+}
