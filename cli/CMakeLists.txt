@@ -8,13 +8,16 @@ target_link_libraries(map_core PUBLIC ground PkgConfig::jansson)
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c
     place/explain.c table.c)
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
+# The packer of --with, likewise.
+add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
+target_link_libraries(pack_core PUBLIC ground)
 add_executable(millrace main.c line.c localkey.c interrupt.c http.c exchange.c fetch.c jobs.c views.c
     submit.c bulk.c status.c why.c wait.c result.c logs.c cancel.c retry.c ls.c filter.c many.c forget.c pause.c matmul.c hash.c stats.c workers.c top.c dead.c audit.c
     place.c place/kubectl.c completion.c help.c version.c man.c stream.c watch.c
     map.c map/run/options.c map/run/show.c map/run/run.c map/run/slot.c map/run/follow.c map/run/silence.c map/run/fetched.c
     map/run/summary.c map/run/report.c map/run/thumbs.c
-    run.c program/send.c program/pack.c program/ignore.c)
-target_link_libraries(millrace PRIVATE map_core place_core ground sha256 PkgConfig::libcurl)
+    run.c program/send.c)
+target_link_libraries(millrace PRIVATE map_core place_core pack_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)
 # The shells' completion comes from the same tables.

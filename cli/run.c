@@ -95,8 +95,9 @@ const struct verb verb_run = {
     .operands = "-- PROGRAM ARGUMENT...",
     .summary = "Run a program of this machine on the fleet",
     .text =
-        "--with names the files and folders that the program needs; they are sent if the fleet lacks them, without\n"
-        "what .gitignore leaves out. {in} in an argument is the path of the input, {out} that for the result.\n"
+        "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
+        "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"
+        "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
         "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n",
     .options = options,
     .takes_program = true,

@@ -82,6 +82,13 @@ enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)
     return size % BLOCK ? put(ctx, zeros, BLOCK - size % BLOCK) : ERR_OK;
 }
 
+enum err tar_put_folder(const char *path, tar_put_fn *put, void *ctx)
+{
+    enum err e = put_long(path, put, ctx);
+
+    return e ? e : put_header((struct header){.mode = "0000755", .type = '5'}, path, 0, put, ctx);
+}
+
 enum err tar_end(tar_put_fn *put, void *ctx)
 {
     static const char zeros[2 * BLOCK];

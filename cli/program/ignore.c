@@ -13,13 +13,18 @@
 #define FILE_MAX (1 << 20)
 #define PART_BYTES 256 /* a longer one names no file */
 
-/* The last blank that counts: those behind it do not, unless there is a backslash in front of them. */
+/* Without blanks at the end, unless a backslash escapes them. */
 static size_t length_of(const char *line)
 {
-    size_t len = strcspn(line, "\r\n");
+    size_t end = strcspn(line, "\r\n"), len = 0;
 
-    while (len && line[len - 1] == ' ' && !(len > 1 && line[len - 2] == '\\'))
-        len--;
+    for (size_t i = 0; i < end; i++) {
+        bool is_escape = line[i] == '\\' && i + 1 < end;
+
+        i += is_escape;
+        if (is_escape || line[i] != ' ')
+            len = i + 1;
+    }
     return len;
 }
 
@@ -41,7 +46,7 @@ void ignore_add(struct ignore *i, const char *line, const char *base)
     rule.is_anchored = memchr(line, '/', len);
     if (len && *line == '/')
         line++, len--;
-    if (!len)
+    if (!len || line[len - 1] == '/') /* no path has an empty part */
         return;
     rule.pattern = strndup(line, len);
     rule.base = xstrdup(base);
@@ -66,34 +71,79 @@ enum err ignore_read(struct ignore *i, const char *file, const char *base, struc
     return e;
 }
 
-static bool is_part(const char *pattern, size_t pattern_len, const char *part, size_t len)
+/* The "]" that closes the set that begins at this "["; NULL if there is none. */
+static const char *end_of_set(const char *at)
 {
-    char one[PART_BYTES], other[PART_BYTES];
+    at += 1 + (at[1] == '!' || at[1] == '^');
+    for (at += *at == ']'; *at && *at != ']'; at++) {
+        size_t class = strncmp(at, "[:", 2) == 0 ? 2 + strspn(at + 2, "abcdefghijklmnopqrstuvwxyz") : 0;
 
-    if (pattern_len >= sizeof one || len >= sizeof other)
-        return false;
-    memcpy(one, pattern, pattern_len);
-    memcpy(other, part, len);
-    one[pattern_len] = other[len] = '\0';
-    return fnmatch(one, other, 0) == 0;
+        if (class && strncmp(at + class, ":]", 2) == 0)
+            at += class + 1;
+        else if (*at == '\\' && at[1])
+            at++;
+    }
+    return *at ? at : NULL;
 }
 
+/* Up to the first slash that is not in a set. NULL: a set is not closed, and for git the pattern matches nothing. */
+static const char *end_of_part(const char *at)
+{
+    for (; *at && *at != '/'; at++) {
+        if (*at == '\\' && at[1] && at[1] != '/')
+            at++;
+        else if (*at == '[' && !(at = end_of_set(at)))
+            return NULL;
+    }
+    return at;
+}
+
+/* Compares the first parts of both. Returns the rest of the pattern if they match, else NULL. */
+static const char *match_part(const char *pattern, const char *path)
+{
+    const char *end = end_of_part(pattern);
+    size_t      len = strcspn(path, "/");
+    char        one[PART_BYTES], other[PART_BYTES];
+
+    if (!end || end - pattern >= PART_BYTES || len >= PART_BYTES)
+        return NULL;
+    memcpy(one, pattern, (size_t)(end - pattern));
+    memcpy(other, path, len);
+    one[end - pattern] = other[len] = '\0';
+    return fnmatch(one, other, 0) == 0 ? end + (*end == '/') : NULL;
+}
+
+static const char *next_part(const char *path)
+{
+    path += strcspn(path, "/");
+    return path + (*path == '/');
+}
+
+/* After a mismatch only the last "**" takes one more part, so the time is at most the product of both lengths. */
 static bool is_match(const char *pattern, const char *path)
 {
-    size_t      len = strcspn(pattern, "/"), part = strcspn(path, "/");
-    const char *rest = pattern + len + (pattern[len] == '/');
+    const char *after_stars = NULL, *retry = NULL;
 
-    if (!*pattern || !*path)
-        return !*pattern && !*path;
-    if (len == 2 && memcmp(pattern, "**", 2) == 0) {
-        if (!*rest) /* all that is inside */
+    while (*path) {
+        size_t      stars = strspn(pattern, "*");
+        const char *rest;
+
+        if (stars >= 2 && !pattern[stars])
             return true;
-        for (const char *at = path; *at; at += strcspn(at, "/"), at += *at == '/')
-            if (is_match(rest, at))
-                return true;
-        return false;
+        if (stars >= 2 && pattern[stars] == '/') {
+            pattern = after_stars = next_part(pattern);
+            retry = path;
+        } else if ((rest = match_part(pattern, path))) {
+            pattern = rest;
+            path = next_part(path);
+        } else if (after_stars) {
+            pattern = after_stars;
+            path = retry = next_part(retry);
+        } else {
+            return false;
+        }
     }
-    return is_part(pattern, len, path, part) && is_match(rest, path + part + (path[part] == '/'));
+    return !*pattern;
 }
 
 static bool fits(const struct ignore_rule *r, const char *path, bool is_folder)

@@ -13,12 +13,13 @@
 #include <unistd.h>
 
 #include "cli/program/ignore.h"
+#include "cli/program/omitted.h"
 #include "common/tar.h"
 
 #define DEPTH_MAX 64
 
 struct entry {
-    char    *name; /* owned: in the program */
+    char    *name; /* owned: in the program; that of an empty folder ends with a slash */
     char    *path; /* owned: here */
     uint64_t size;
     bool     is_executable;
@@ -27,10 +28,13 @@ struct entry {
 struct packing {
     struct entry      *entries; /* owned */
     size_t             count;
+    size_t             file_count;
     uint64_t           bytes;
     struct ignore      ignore;
-    const char *const *skipped;
-    struct fault      *why;
+    struct omitted     omitted;
+    const char *const *paths, *const *skipped;
+    size_t        skipped_count; /* how often one of those folders was met */
+    struct fault *why;
 };
 
 static enum err refuse(struct packing *p, const char *path)
@@ -49,6 +53,12 @@ static char *join(const char *folder, const char *name)
 
 /* ---- what there is ------------------------------------------------------------------- */
 
+static void append(struct packing *p, struct entry entry)
+{
+    p->entries = xrealloc(p->entries, (p->count + 1) * sizeof *p->entries);
+    p->entries[p->count++] = entry;
+}
+
 static enum err add_file(struct packing *p, const char *path, const char *name, const struct stat *s)
 {
     p->bytes += (uint64_t)s->st_size;
@@ -56,47 +66,60 @@ static enum err add_file(struct packing *p, const char *path, const char *name, 
         return fault_set(p->why, ERR_TOO_LARGE,
                          "the program has more than %d MiB with %.200s; what .gitignore leaves out is not sent",
                          (int)(PACK_MAX >> 20), path);
-    p->entries = xrealloc(p->entries, (p->count + 1) * sizeof *p->entries);
-    p->entries[p->count++] =
-        (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0};
+    append(p, (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0});
+    p->file_count++;
     return ERR_OK;
 }
 
-static bool is_same_folder(const struct stat *s, const char *path)
+static bool is_at(const struct stat *s, const char *path)
 {
     struct stat other;
 
     return stat(path, &other) == 0 && other.st_ino == s->st_ino && other.st_dev == s->st_dev;
 }
 
-/* from_top: the path as .gitignore files see it. */
-static bool is_left_out(const struct packing *p, const char *name, const char *from_top, const struct stat *s)
+static bool is_skipped(const struct packing *p, const struct stat *s)
 {
-    if (strcmp(name, ".git") == 0 || (S_ISDIR(s->st_mode) && strcmp(name, "__pycache__") == 0))
-        return true;
-    for (const char *const *skipped = p->skipped; S_ISDIR(s->st_mode) && skipped && *skipped; skipped++)
-        if (is_same_folder(s, *skipped))
+    for (const char *const *skipped = p->skipped; skipped && *skipped; skipped++)
+        if (is_at(s, *skipped))
             return true;
-    return ignore_has(&p->ignore, from_top, S_ISDIR(s->st_mode));
+    return false;
+}
+
+static void omit(struct packing *p, const char *name, bool is_folder, enum omission_reason reason)
+{
+    char *shown = is_folder ? join(name, "") : xstrdup(name);
+
+    omitted_add(&p->omitted, shown, reason);
+    free(shown);
 }
 
 static enum err add_folder(struct packing *p, const char *path, const char *name, const char *from_top, int depth);
 
+/* from_top: the folder as .gitignore files see it. */
 static enum err add_entry(struct packing *p, const char *folder, const char *file, const char *name,
                           const char *from_top, int depth)
 {
     char       *path = join(folder, file), *inner = join(name, file), *seen = join(from_top, file);
     struct stat s, target;
+    bool        is_there = lstat(path, &s) == 0, has_target = is_there && stat(path, &target) == 0;
+    bool        leads_to_folder = has_target && S_ISDIR(target.st_mode);
     enum err    e = ERR_OK;
 
-    if (lstat(path, &s))
+    if (!is_there)
         e = refuse(p, path);
-    else if (is_left_out(p, file, seen, &s))
+    else if (strcmp(file, ".git") == 0 || (S_ISDIR(s.st_mode) && strcmp(file, "__pycache__") == 0))
         e = ERR_OK;
+    else if (leads_to_folder && is_skipped(p, &target))
+        p->skipped_count++;
+    else if (ignore_has(&p->ignore, seen, S_ISDIR(s.st_mode)))
+        omit(p, inner, leads_to_folder, OMITTED_IGNORED);
     else if (S_ISDIR(s.st_mode))
         e = add_folder(p, path, inner, seen, depth + 1);
-    else if (stat(path, &target) == 0 && S_ISREG(target.st_mode))
+    else if (has_target && S_ISREG(target.st_mode))
         e = add_file(p, path, inner, &target);
+    else
+        omit(p, inner, leads_to_folder, leads_to_folder ? OMITTED_FOLDER_LINK : OMITTED_SPECIAL);
     free(path);
     free(inner);
     free(seen);
@@ -107,16 +130,21 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
 {
     DIR           *stream = depth > DEPTH_MAX ? NULL : opendir(path);
     char          *ignored = join(path, ".gitignore"), *base = *from_top ? join(from_top, "") : xstrdup("");
+    size_t         met = p->count + p->skipped_count;
     struct dirent *entry;
     enum err       e = ERR_OK;
 
     if (!stream)
         e = depth > DEPTH_MAX ? fault_set(p->why, ERR_PARAM, "%.300s lies too deep", path) : refuse(p, path);
-    if (stream && depth)
+    if (stream)
         e = ignore_read(&p->ignore, ignored, base, p->why);
     while (stream && !e && (entry = readdir(stream)))
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             e = add_entry(p, path, entry->d_name, name, from_top, depth);
+    /* Not one that only holds the outputs of map: it appears with the first run, and would make --resume see another
+     * program. */
+    if (*name && met == p->count + p->skipped_count)
+        append(p, (struct entry){.name = join(name, ""), .path = xstrdup(path)});
     if (stream)
         closedir(stream);
     free(ignored);
@@ -144,14 +172,17 @@ static size_t top_of(const char *path)
     return strlen(path);
 }
 
-/* Reads the files that hold for a folder, from the top down. *seen: the folder as seen from there; owned. */
-static enum err read_above(struct packing *p, const char *folder, char **seen)
+/* Reads the .gitignore files above the working folder. *seen: that folder as seen from the top; owned. */
+static enum err read_above(struct packing *p, char **seen)
 {
-    char    *real = realpath(folder, NULL);
-    size_t   top = real ? top_of(real) : 0;
+    char    *real = realpath(".", NULL);
+    size_t   top;
     enum err e = ERR_OK;
 
-    for (size_t at = top; real; at += 1 + strcspn(real + at + 1, "/")) {
+    if (!real)
+        return refuse(p, ".");
+    top = top_of(real);
+    for (size_t at = top; !e && real[at]; at += 1 + strcspn(real + at + 1, "/")) {
         char *file, *base;
 
         if (asprintf(&file, "%.*s/.gitignore", (int)at, real) < 0 ||
@@ -161,10 +192,8 @@ static enum err read_above(struct packing *p, const char *folder, char **seen)
         e = ignore_read(&p->ignore, file, base, p->why);
         free(file);
         free(base);
-        if (e || !real[at])
-            break;
     }
-    *seen = xstrdup(real && real[top] ? real + top + 1 : "");
+    *seen = xstrdup(real[top] ? real + top + 1 : "");
     free(real);
     return e;
 }
@@ -191,9 +220,12 @@ static char *name_of(const char *path)
     return buf_detach(&name);
 }
 
+/* ".", "./" and the like. */
+static bool is_dot(const char *path) { return *path == '.' && !path[strspn(path, "./")] && !strstr(path, ".."); }
+
 static enum err add_path(struct packing *p, const char *path)
 {
-    char       *name = name_of(path), *from_top;
+    char       *name = name_of(path), *from_top = NULL;
     struct stat s;
     enum err    e;
 
@@ -204,9 +236,9 @@ static enum err add_path(struct packing *p, const char *path)
     } else if (!S_ISDIR(s.st_mode)) {
         e = fault_set(p->why, ERR_PARAM, "%.300s is neither a file nor a folder", path);
     } else {
-        e = read_above(p, path, &from_top);
+        e = is_dot(path) ? read_above(p, &from_top) : ERR_OK;
         if (!e)
-            e = add_folder(p, path, name, from_top, 0);
+            e = add_folder(p, path, name, from_top ? from_top : "", 0);
         free(from_top);
         ignore_free(&p->ignore);
     }
@@ -249,24 +281,83 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
 }
 
-enum err pack(const char *const *paths, const char *const *skipped, struct buf *out, struct fault *why)
+/* The entries are sorted. */
+static const struct entry *find(const struct packing *p, const char *name)
 {
-    struct packing p = {.skipped = skipped, .why = why};
+    return p->count ? bsearch(&(struct entry){.name = (char *)name}, p->entries, p->count, sizeof *p->entries, by_name)
+                    : NULL;
+}
+
+static bool is_folder(const char *name) { return name[strlen(name) - 1] == '/'; }
+
+/* A file with the name of one of the folders in this name; NULL if there is none. */
+static const struct entry *find_in_the_way(const struct packing *p, const char *name)
+{
+    char               *folder = xstrdup(name), *slash;
+    const struct entry *found = NULL;
+
+    while (!found && (slash = strrchr(folder, '/'))) {
+        *slash = '\0';
+        found = find(p, folder);
+    }
+    free(folder);
+    return found;
+}
+
+static enum err refuse_both(struct packing *p, const struct entry *one, const struct entry *other)
+{
+    return fault_set(p->why, ERR_PARAM,
+                     "%.200s and %.200s would have the same name, %.200s; start in a folder above both, and name them "
+                     "by relative paths",
+                     one->path, other->path, one->name);
+}
+
+static enum err put_entry(struct packing *p, size_t index, struct buf *out)
+{
+    const struct entry *entry = &p->entries[index], *other = find_in_the_way(p, entry->name);
+    struct stat         s;
+
+    if (other)
+        return refuse_both(p, other, entry);
+    if (!index || strcmp(entry->name, entry[-1].name) != 0)
+        return is_folder(entry->name) ? tar_put_folder(entry->name, put, out) : put_file(p, entry, out);
+    if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_at(&s, entry[-1].path)))
+        return ERR_OK;
+    return refuse_both(p, &entry[-1], entry);
+}
+
+/* Whether what one path left out was brought in by another. */
+static bool is_sent(const void *ctx, const char *name)
+{
+    const struct packing *p = ctx;
+    bool                  is_found = find(p, name) != NULL;
+
+    for (const char *const *path = p->paths; !is_found && is_folder(name) && *path; path++) {
+        char *named = name_of(*path), *folder = join(named, "");
+
+        is_found = strcmp(folder, name) == 0;
+        free(named);
+        free(folder);
+    }
+    return is_found;
+}
+
+enum err pack(const char *const *paths, const char *const *skipped, struct buf *out, struct buf *notice,
+              struct fault *why)
+{
+    struct packing p = {.paths = paths, .skipped = skipped, .why = why};
     enum err       e = ERR_OK;
 
     for (; *paths && !e; paths++)
         e = add_path(&p, *paths);
-    if (!e && !p.count)
-        e = fault_set(why, ERR_PARAM, "there is no file to send; what .gitignore leaves out is not sent");
     if (p.count)
         qsort(p.entries, p.count, sizeof *p.entries, by_name);
+    if (!e)
+        omitted_print(&p.omitted, is_sent, &p, notice);
+    if (!e && !p.file_count)
+        e = fault_set(why, ERR_PARAM, "there is no file to send; what .gitignore leaves out is not sent");
     for (size_t i = 0; i < p.count && !e; i++)
-        if (i && strcmp(p.entries[i].name, p.entries[i - 1].name) == 0 &&
-            strcmp(p.entries[i].path, p.entries[i - 1].path) != 0)
-            e = fault_set(why, ERR_PARAM, "%.200s and %.200s would have the same name", p.entries[i - 1].path,
-                          p.entries[i].path);
-        else if (!i || strcmp(p.entries[i].name, p.entries[i - 1].name) != 0)
-            e = put_file(&p, &p.entries[i], out);
+        e = put_entry(&p, i, out);
     if (!e)
         e = tar_end(put, out);
     for (size_t i = 0; i < p.count; i++) {
@@ -274,5 +365,6 @@ enum err pack(const char *const *paths, const char *const *skipped, struct buf *
         free(p.entries[i].path);
     }
     free(p.entries);
+    omitted_free(&p.omitted);
     return e;
 }

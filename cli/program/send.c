@@ -46,13 +46,17 @@ static enum outcome upload(struct cli *cli, const struct buf *tar)
 
 enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES])
 {
-    struct buf     tar = {0};
+    struct buf     tar = {0}, notice = {0};
     struct fault   why;
     struct sha256 *sum;
-    enum err       e = pack(program->with, program->not, &tar, &why);
+    enum err       e = pack(program->with, program->not, &tar, &notice, &why);
     bool           is_there = program->is_dry;
-    enum outcome   o = e ? give_up(e == ERR_IO ? EXIT_LOCAL : EXIT_USAGE, "%s", why.detail) : EXIT_OK;
+    enum outcome   o;
 
+    if (notice.len)
+        complain("%s", notice.data);
+    buf_free(&notice);
+    o = e ? give_up(e == ERR_IO ? EXIT_LOCAL : EXIT_USAGE, "%s", why.detail) : EXIT_OK;
     if (!o) {
         sum = sha256_new();
         sha256_add(sum, tar.data, tar.len);

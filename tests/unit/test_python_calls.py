@@ -138,7 +138,7 @@ def test_another_version_of_python_is_refused_by_the_worker(folder, tmp_path, mo
 
 
 def names(extra=()):
-    return tarfile.open(fileobj=io.BytesIO(program.archive([*program.own_modules(), *extra]))).getnames()
+    return tarfile.open(fileobj=io.BytesIO(program.archive(extra, program.own_modules()))).getnames()
 
 
 def test_own_modules_are_sent_and_installed_ones_are_not(tmp_path, monkeypatch):
@@ -155,7 +155,9 @@ def test_own_modules_are_sent_and_installed_ones_are_not(tmp_path, monkeypatch):
     import helpers  # noqa: F401
     import model  # noqa: F401
     import loose_parts.part  # noqa: F401
-    sent = names()
+    with pytest.warns(UserWarning, match="model/.secret"):
+        sent = names()
+    del sys.modules["model"]
     assert {"helpers.py", "model/__init__.py", "model/weights.txt", "loose_parts/part.py"} <= {*sent}
     assert {program.RUNNER, "cloudpickle/__init__.py"} <= {*sent}
     assert f"__pycache__/helpers.{sys.implementation.cache_tag}.pyc" in sent

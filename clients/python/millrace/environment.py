@@ -46,7 +46,7 @@ class Environment:
                 self._modules = len(sys.modules)
                 files = self._files | program.own_modules()
                 if files != self._sent or not self._program:
-                    packed = program.archive(files)
+                    packed = program.archive(self._files, program.own_modules())
                     self._program = hashlib.sha256(packed).hexdigest()
                     if not self._is_known(self._program):
                         self._put(packed, files)

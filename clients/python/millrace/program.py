@@ -10,12 +10,17 @@ import importlib.util
 import io
 import marshal
 import os
+import posixpath
 import site
+import stat
 import sys
 import sysconfig
 import tarfile
-from collections.abc import Iterable, Iterator
+import warnings
+from collections.abc import Iterable
 from pathlib import Path
+
+from .files import Selection
 
 RUNNER = "millrace_call.py"
 # Later versions mark what else holds an object, so the same source would give other bytes in another process. But only
@@ -29,18 +34,25 @@ def check(paths: Iterable[Path]) -> None:
         path.stat()
 
 
-def archive(paths: Iterable[Path]) -> bytes:
-    """A tar with these files and folders, and what their functions need. It is the same for the same files."""
-    files = {RUNNER: Path(__file__).with_name("call.py")}
-    for path in [_package("cloudpickle"), Path(__file__).parent, *paths]:
-        files.update(_below(path))
+def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
+    """A tar with the paths that the user named, the imported modules, and what functions need to run.
+
+    It is the same for the same files. Warns of what is left out. ValueError: two files would have the same name.
+    """
+    chosen = Selection()
+    chosen.add_file(RUNNER, Path(__file__).with_name("call.py"))
+    runtime = _package("cloudpickle"), Path(__file__).parent
+    for module in [*runtime, *sorted(modules, key=_import_order)]:
+        chosen.add_module(module, is_quiet=module in runtime)
+    chosen.add_named(paths)
+    if notice := chosen.notice():
+        warnings.warn(notice, stacklevel=2)
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
-        for name, path in sorted(files.items()):
-            data = path.read_bytes()
-            _add(tar, name, data)
-            if path.suffix == ".py" and (code := _compiled(data, name)):
-                _add(tar, importlib.util.cache_from_source(name, optimization=""), code)
+        for name, path in sorted(chosen.entries.items()):
+            _add_path(tar, name, path)
+        for alias, name in sorted(chosen.aliases().items()):
+            _add_alias(tar, alias, name)
     return packed.getvalue()
 
 
@@ -68,16 +80,16 @@ def _package(name: str) -> Path:
     return Path(spec.origin).parent
 
 
-def _below(path: Path) -> Iterator[tuple[str, Path]]:
-    """A file by its name, or all files of a folder with the folder's name before theirs."""
-    if path.is_file():
-        yield path.name, path
-        return
-    for folder, inner, names in os.walk(path):
-        inner[:] = [name for name in inner if name != "__pycache__" and not name.startswith(".")]
-        for file in (Path(folder, name) for name in names if not name.startswith(".")):
-            if file.is_file():  # no pipe, no link to nowhere
-                yield str(Path(path.name, file.relative_to(path))), file
+def _import_order(module: Path) -> tuple[int, Path]:
+    """Of two parts of a namespace package, the one that is earlier in sys.path wins."""
+    folders = [Path(entry).absolute() for entry in sys.path]
+    return folders.index(module.parent) if module.parent in folders else len(folders), module
+
+
+def _cache_name(name: str) -> str:
+    """importlib's cache_from_source would follow PYTHONPYCACHEPREFIX and the separator of this machine."""
+    folder, file = posixpath.split(name.removesuffix(".py"))
+    return posixpath.join(folder, "__pycache__", f"{file}.{sys.implementation.cache_tag}.pyc")
 
 
 def _compiled(source: bytes, name: str) -> bytes:
@@ -90,7 +102,33 @@ def _compiled(source: bytes, name: str) -> bytes:
     return importlib.util.MAGIC_NUMBER + unchecked + marshal.dumps(code, MARSHAL_VERSION)
 
 
-def _add(tar: tarfile.TarFile, name: str, data: bytes) -> None:
+def _add_path(tar: tarfile.TarFile, name: str, path: Path) -> None:
+    if name.endswith("/"):
+        _add_folder(tar, name)
+        return
+    data = path.read_bytes()
+    _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
+    if name.endswith(".py") and (code := _compiled(data, name)):
+        _add(tar, _cache_name(name), code, 0o644)
+
+
+def _add_alias(tar: tarfile.TarFile, alias: str, name: str) -> None:
+    """A hard link, so that the bytes travel once."""
+    if name.endswith("/"):
+        _add_folder(tar, alias)
+        return
+    member = tarfile.TarInfo(alias)
+    member.type, member.linkname = tarfile.LNKTYPE, name
+    tar.addfile(member)
+
+
+def _add_folder(tar: tarfile.TarFile, name: str) -> None:
     member = tarfile.TarInfo(name)
-    member.size = len(data)
+    member.type, member.mode = tarfile.DIRTYPE, 0o755
+    tar.addfile(member)
+
+
+def _add(tar: tarfile.TarFile, name: str, data: bytes, mode: int) -> None:
+    member = tarfile.TarInfo(name)
+    member.size, member.mode = len(data), mode
     tar.addfile(member, io.BytesIO(data))

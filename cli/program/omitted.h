@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* omitted.h - what the packer left out of a program, and the one line that reports it. */
+#ifndef MILLRACE_CLI_OMITTED_H
+#define MILLRACE_CLI_OMITTED_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/buf.h"
+
+enum omission_reason { OMITTED_IGNORED, OMITTED_FOLDER_LINK, OMITTED_SPECIAL, OMITTED_REASONS };
+
+struct omission {
+    char                *name; /* owned: as the program would see it; a folder ends with a slash */
+    enum omission_reason reason;
+};
+
+struct omitted {
+    struct omission *list; /* owned */
+    size_t           count;
+};
+
+void omitted_add(struct omitted *o, const char *name, enum omission_reason reason);
+
+/* Appends the line, without a line end; nothing if nothing is missing. Names for which is_sent is true do not count:
+ * another path has brought them in. */
+void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const char *name), const void *ctx,
+                   struct buf *line);
+
+void omitted_free(struct omitted *o);
+
+#endif

@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which files of this machine are sent with a program, and under which names.
+
+docs/sending-files.md has the rules. The C client follows them too (cli/program/pack.c), and tests/unit/test_packers.py
+holds both to one table. Names have forward slashes on every system; that of a folder ends with one.
+"""
+from __future__ import annotations
+
+import os
+import posixpath
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from pathlib import Path, PurePath
+
+from . import ignore
+
+BYTES_MAX = 1 << 30  # of all files: more means that the wrong folder was named
+EXAMPLES_MAX = 3
+# Hidden files that tools put into packages and no program reads: not worth a warning.
+LITTER = {".DS_Store", ".gitattributes", ".gitignore", ".gitkeep", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache",
+          ".ruff_cache"}
+# Why something is left out: the words for one, and for several.
+Reason = tuple[str, str]
+IGNORED = "by .gitignore", "by .gitignore"
+HIDDEN = "hidden in an imported package", "hidden in imported packages"
+FOLDER_LINK = "link to a folder", "links to folders"
+SPECIAL = "broken link or special file", "broken links or special files"
+
+
+def name_of(path: PurePath) -> str:
+    """A relative path stays as it is; of one that is absolute or leads upwards, the last part remains."""
+    if path.anchor or ".." in path.parts:
+        return next((part for part in reversed(path.parts) if part not in {"..", path.anchor}), "")
+    return "/".join(path.parts)
+
+
+class Selection:
+    """Collects the files of a program. Its methods raise OSError if something cannot be read, and ValueError if two
+    files would have the same name."""
+
+    def __init__(self) -> None:
+        self.entries: dict[str, Path] = {}  # files and empty folders, by their names in the program
+        self._named: set[str] = set()
+        self._omitted: dict[str, Reason] = {}
+        self._bytes = 0
+
+    def add_file(self, name: str, path: Path) -> None:
+        """A file or, if the name ends with a slash, an empty folder."""
+        if name not in self.entries:
+            self.entries[name] = path
+            self._bytes += 0 if name.endswith("/") else path.stat().st_size
+        elif not name.endswith("/") and not path.samefile(self.entries[name]):
+            raise _clash(name, self.entries[name], path)
+        if self._bytes > BYTES_MAX:
+            raise ValueError(f"the program has more than {BYTES_MAX >> 20} MiB with {path}; name less in files=")
+
+    def add_module(self, path: Path, *, is_quiet: bool) -> None:
+        """An imported file or package. .gitignore does not apply: it often lists generated and compiled modules.
+
+        is_quiet: what is left out is not reported.
+        """
+        omitted = {} if is_quiet else self._omitted
+        for name, found in _walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]:
+            if name not in self.entries:  # as in an import, the first one wins
+                self.add_file(name, found)
+
+    def add_named(self, paths: Iterable[Path]) -> None:
+        """What the user named. It comes last."""
+        for path in sorted(paths):
+            name = name_of(path)
+            if path.is_dir():
+                name = posixpath.join(name, "")
+                place, rules = ((), []) if path.parts else _rules_above()
+                for inner, found in _walk(path, name, place, rules, self._omitted):
+                    self.add_file(inner, found)
+            elif path.is_file():
+                self.add_file(name, path)
+            else:
+                path.stat()
+                raise ValueError(f"{path} is neither a file nor a folder")
+            self._named.add(name)
+        for name, path in self.entries.items():
+            while name := posixpath.dirname(name):
+                if name in self.entries:
+                    raise _clash(name, self.entries[name], path)
+
+    def aliases(self) -> dict[str, str]:
+        """Second names, each with the entry that it stands for.
+
+        Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. A last part that is ambiguous names
+        nothing.
+        """
+        short = {name: posixpath.basename(name.rstrip("/")) for name in self._named if "/" in name.rstrip("/")}
+        uses = Counter([*short.values(), *{name.partition("/")[0] for name in self.entries}])
+        found: dict[str, str] = {}
+        for named, last in short.items():
+            if uses[last] == 1:
+                inside = [name for name in self.entries if name.startswith(named)] if named.endswith("/") else [named]
+                found |= {last + name.removeprefix(named.rstrip("/")): name for name in inside}
+        return found
+
+    def notice(self) -> str:
+        """One line that counts what was left out; empty if nothing was."""
+        missing = sorted(self._omitted.keys() - self.entries.keys() - self._named)
+        counts = []
+        for reason in IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
+            if names := [name for name in missing if self._omitted[name] == reason]:
+                examples = names[:EXAMPLES_MAX] + ["..."] * (len(names) > EXAMPLES_MAX)
+                counts.append(f"{len(names)} {reason[len(names) > 1]} ({', '.join(examples)})")
+        has_remedy = any(self._omitted[name] != SPECIAL for name in missing)
+        remedy = "; to send one, name it in files=" if has_remedy else ""
+        return f"left out of the program: {', '.join(counts)}{remedy}" if counts else ""
+
+
+def _clash(name: str, one: Path, other: Path) -> ValueError:
+    return ValueError(f"{one} and {other} would have the same name, {name}; start in a folder above both, and name "
+                      "them by relative paths")
+
+
+def _rules_above() -> tuple[ignore.Parts, list[ignore.Rule]]:
+    """Where the working folder lies in its repository, and the rules of the folders above it."""
+    here = Path.cwd()
+    top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
+    parts = here.relative_to(top).parts
+    place = tuple(map(os.fsencode, parts))
+    return place, [rule for depth in range(len(parts))
+                   for rule in ignore.read(top.joinpath(*parts[:depth], ".gitignore"), place[:depth])]
+
+
+def _walk(folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
+          omitted: dict[str, Reason]) -> Iterator[tuple[str, Path]]:
+    """The files and empty folders at any depth, with their names. The rest goes into omitted.
+
+    place: the folder as the rules see it. rules: those from above; None in an imported package.
+    """
+    if rules is not None:
+        rules = rules + ignore.read(folder / ".gitignore", place)
+    is_empty = True
+    for path in folder.iterdir():
+        name = prefix + path.name + ("/" if path.is_dir() else "")
+        inner = (*place, os.fsencode(path.name))
+        is_folder = name.endswith("/") and not path.is_symlink()
+        if path.name == ".git" or (is_folder and path.name == "__pycache__") or (rules is None and path.name in LITTER):
+            continue
+        if rules is None and path.name.startswith("."):
+            omitted[name] = HIDDEN
+        elif rules and ignore.is_ignored(rules, inner, is_folder):
+            omitted[name] = IGNORED
+        elif is_folder or path.is_file():
+            is_empty = False
+            yield from _walk(path, name, inner, rules, omitted) if is_folder else [(name, path)]
+        else:
+            omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL
+    if is_empty and prefix:
+        yield prefix, folder

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pack-probe PATH.. - the packer of --with without a gateway: the tar on stdout, its notice or error on stderr. */
+#include <stdio.h>
+
+#include "cli/program/pack.h"
+
+int main(int argc, char **argv)
+{
+    struct buf   tar = {0}, notice = {0};
+    struct fault why;
+    enum err     e = pack((const char *const *)argv + (argc > 0), NULL, &tar, &notice, &why);
+
+    if (e || notice.len)
+        fputs(e ? why.detail : notice.data, stderr);
+    if (!e)
+        fwrite(tar.data, 1, tar.len, stdout);
+    buf_free(&tar);
+    buf_free(&notice);
+    return e != ERR_OK;
+}

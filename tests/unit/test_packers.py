@@ -1,0 +1,223 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is sent with a program: one table for the packer of the C client and that of the Python client, and both
+against git."""
+import io
+import os
+import random
+import subprocess
+import sys
+import tarfile
+import warnings
+from pathlib import Path, PureWindowsPath
+from typing import NamedTuple
+
+import pytest
+
+from harness import BUILD
+from python_client import millrace  # noqa: F401 (puts the package on the path)
+from millrace import files, program
+
+RUNTIME = program.RUNNER, "cloudpickle", "millrace"
+
+
+class RefusedError(Exception):
+    pass
+
+
+def pack_in_c(paths):
+    """The tar, and what the user reads."""
+    ended = subprocess.run([os.path.join(BUILD, "pack-probe"), *paths], capture_output=True, check=False)
+    if ended.returncode == 1:
+        raise RefusedError(os.fsdecode(ended.stderr))
+    assert ended.returncode == 0, ended.stderr
+    return ended.stdout, os.fsdecode(ended.stderr).replace("with --with", "OPTION")
+
+
+def pack_in_python(paths):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        try:
+            packed = program.archive(map(Path, paths))
+        except (OSError, ValueError) as error:
+            raise RefusedError(str(error)) from error
+    return packed, "\n".join(str(one.message) for one in caught).replace("in files=", "OPTION")
+
+
+@pytest.fixture(params=[pack_in_c, pack_in_python], ids=["c", "python"])
+def pack(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(program, "_compiled", lambda *_: b"")  # most of Python's time, and no part of the rules
+    return request.param
+
+
+def listing(packed):
+    """As `ls -F` marks them, without Python's runtime and second names."""
+    with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
+        return sorted(one.name + ("/" if one.isdir() else "*" if one.mode & 0o100 else "") for one in tar
+                      if one.name.partition("/")[0] not in RUNTIME and not one.islnk())
+
+
+def make(tree, ignores):
+    """Words as of `ls -F`: folder/, program*, pipe|, link@target. A file holds its own name."""
+    for word in tree:
+        name, _, target = word.partition("@")
+        path = Path(name.rstrip("*|"))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if target:
+            path.symlink_to(target)
+        elif word.endswith("/"):
+            path.mkdir()
+        elif word.endswith("|"):
+            os.mkfifo(path)
+        else:
+            path.write_bytes(os.fsencode(name))
+            path.chmod(0o755 if word.endswith("*") else 0o644)
+    for folder, text in ignores.items():
+        Path(folder, ".gitignore").write_bytes(text if isinstance(text, bytes) else text.encode())
+
+
+class Case(NamedTuple):
+    tree: str
+    ignores: dict
+    paths: str
+    sent: str
+    notice: str = ""
+    start: str = "."
+
+
+REMEDY = "; to send one, name it OPTION"
+PROJECT = ".git/HEAD fit.py top.csv data/a.csv data/deep/b.csv"
+CSV = {".": "*.csv\n"}
+LONG = "d" * 120
+CASES = {
+    "dot obeys": Case(PROJECT, CSV, ".", ".gitignore data/deep/ fit.py",
+                      "3 by .gitignore (data/a.csv, data/deep/b.csv, top.csv)" + REMEDY),
+    "dot obeys what is above": Case(PROJECT + " data/x", CSV, "./", "deep/ x",
+                                    "2 by .gitignore (a.csv, deep/b.csv)" + REMEDY, "data"),
+    "but only in a repository": Case("data/a.csv", CSV, ".", "a.csv", start="data"),
+    "named folder": Case(PROJECT, CSV, "data", "data/a.csv data/deep/b.csv"),
+    "named folder that is ignored": Case(PROJECT, {".": "data/\n"}, "./data//deep/", "data/deep/b.csv"),
+    "named file": Case(PROJECT, CSV, "top.csv data/a.csv", "data/a.csv top.csv"),
+    "absolute folder": Case(PROJECT, CSV, "ROOT/data", "data/a.csv data/deep/b.csv"),
+    "upwards": Case(PROJECT, CSV, "../../data/deep ../../top.csv", "deep/b.csv top.csv", start="data/deep"),
+    "parent": Case(PROJECT, CSV, "..", "a.csv deep/b.csv", start="data/deep"),
+    "own rules apply": Case(PROJECT, {"data": "/a.csv\n"}, "data", "data/.gitignore data/deep/b.csv",
+                            "1 by .gitignore (data/a.csv)" + REMEDY),
+    "rules stay with their path": Case("a/x b/x", {"a": "x\n"}, "a b", "a/.gitignore b/x",
+                                       "1 by .gitignore (a/x)" + REMEDY),
+    "named too, so not counted": Case(PROJECT, {".": "*.csv\ndata\n"}, ". data top.csv fit.py",
+                                      ".gitignore data/a.csv data/deep/b.csv fit.py top.csv"),
+    "counted once": Case("a/x a/y", {"a": "x"}, ". a", "a/.gitignore a/y", "1 by .gitignore (a/x)" + REMEDY),
+    "many": Case("a b c d/1 d/2", {".": "?"}, ".", ".gitignore", "4 by .gitignore (a, b, c, ...)" + REMEDY),
+    "utf-16": Case("a b", {".": "a\r\n".encode("utf-16")}, ".", ".gitignore b", "1 by .gitignore (a)" + REMEDY),
+    "hidden files": Case("d/.config d/.in/x d/.git/HEAD d/__pycache__/x", {}, "d", "d/.config d/.in/x"),
+    "modes": Case("tool* d/tool* d/text", {}, "tool d", "d/text d/tool* tool*"),
+    "empty folders": Case(f"d/x d/out/ d/{LONG}/ e/", {}, "d e", f"d/{LONG}/ d/out/ d/x e/"),
+    "one last part": Case("train/data test/data", {}, "train/data test/data", "test/data train/data"),
+    "one file twice": Case("a", {}, "a ./a ROOT/a .", "a"),
+    "links": Case("x/f* d/file@../x/f d/folder@../x d/broken@no d/loop@loop d/pipe|", {}, "d", "d/file*",
+                  "1 link to a folder (d/folder/), 3 broken links or special files (d/broken, d/loop, d/pipe)"
+                  + REMEDY),
+    "named link": Case("x/f d/folder@../x", {}, "d d/folder", "d/ d/folder/f"),
+    "odd names": Case(f"d/a\\b d/é d/\udcff d/-x d/{LONG}", {}, "d", f"d/-x d/a\\b d/{LONG} d/é d/\udcff"),
+}
+
+
+@pytest.mark.parametrize("case", CASES.values(), ids=CASES)
+def test_what_is_sent_and_what_is_counted(pack, tmp_path, case):
+    make(case.tree.split(), case.ignores)
+    os.chdir(case.start)
+    packed, notice = pack([path.replace("ROOT", str(tmp_path)) for path in case.paths.split()])
+    assert listing(packed) == case.sent.split()
+    assert notice == (case.notice and f"left out of the program: {case.notice}")
+
+
+@pytest.mark.parametrize(("tree", "ignores", "paths", "words"), [
+    ("a/x b/x", {}, "ROOT/a/x ROOT/b/x", "a/x and .*b/x would have the same name"),
+    ("a/d/x b/d/x", {}, "ROOT/a/d ROOT/b/d", "a/d/x and .*b/d/x would have the same name"),
+    ("a/x x/y x.z", {}, "ROOT/a/x x x.z", "a/x and x/y would have the same name"),
+    ("pipe|", {}, "pipe", "neither a file nor a folder"),
+    ("a", {}, "b", "No such file"),
+    ("a", {".": "*.log\n\0\na\n"}, ".", "NUL"),
+])
+def test_what_is_refused(pack, tmp_path, tree, ignores, paths, words):
+    make(tree.split(), ignores)
+    with pytest.raises(RefusedError, match=words):
+        pack([path.replace("ROOT", str(tmp_path)) for path in paths.split()])
+
+
+NAMES = ["a", "b", "ab", "B", "a.c", ".a", "a b", "a ", "a\\", "#a", "!a", "[a", "]", "-", "7", "é", "*a"]
+PATTERNS = ["a", "b", "*", "**", "***", "?", "??", "a*", "*b", "*.c", "a**b", "*a*", "[ab]", "[!a]", "[^a]", "[a-c]*",
+            "[]]", "[a-]", "[c-a]", "[[:upper:][:digit:]]", "[[:no:]]", "[a", "\\[a", "a\\ ", "a ", "a\\\\ ", "a\\",
+            "#a", "\\#a", "\\!a", "\\*a", "é", "a b", "", "[\\]]", "[!]", "[^/]*.c"]
+
+
+def test_patterns_mean_what_they_mean_to_git(pack):
+    dice = random.Random(1)
+
+    def rule():
+        parts = "/".join(dice.choices(PATTERNS + ["a", "**", "*"] * 6, k=dice.choice([1, 1, 2, 3])))
+        return dice.choice(["", "", "!"]) + dice.choice(["", "", "/"]) + parts + dice.choice(["", "", "/"])
+
+    lists = [[pattern] for pattern in PATTERNS] + [["**/" * 40 + "x"], ["*a" * 40 + "x"]]
+    lists += [[rule() for _ in range(6)] for _ in range(60)]
+    for number, rules in enumerate(lists):
+        tree = [*NAMES[2:], "a/a/a", "a/a/b/ab", "a/b", "a/a.c", "b/a", "b/b/a/b", "b/7"]
+        make([f"{number}/{name}" for name in tree],
+             {f"{number}": "\n".join(rules[:4]), f"{number}/a": "\r\n".join([*rules[4:], ""])})
+    git = ["git", "-c", "core.ignoreCase=false"]
+    subprocess.run([*git, "init", "-q"], check=True)
+    kept = subprocess.check_output([*git, "ls-files", "-oz", "--exclude-per-directory=.gitignore"], text=True)
+    sent = {name for name in listing(pack(["."])[0]) if not name.endswith("/")}
+    differences = sent ^ set(kept.split("\0")[:-1])
+    assert not differences, [(name, lists[int(name.partition("/")[0])]) for name in sorted(differences)]
+
+
+# ---- only in Python --------------------------------------------------------------------------
+
+
+def unpacked(tmp_path, paths, modules=()):
+    """By GNU tar."""
+    folder = tmp_path / "unpacked"
+    folder.mkdir()
+    subprocess.run(["tar", "-x", "-C", folder], input=program.archive(map(Path, paths), modules), check=True)
+    return folder
+
+
+def test_python__a_last_part_is_a_name_too_unless_it_is_ambiguous(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    make(["in/a.csv", "in/set/b", "in/set/out/", "train/data", "test/data", "top", "in/top"], {})
+    folder = unpacked(tmp_path, ["in/a.csv", "in/set", "train/data", "test/data", "top", "in/top"])
+    assert [(folder / name).read_text() for name in ("a.csv", "set/b", "top")] == ["in/a.csv", "in/set/b", "top"]
+    assert (folder / "set/out").is_dir()
+    assert not (folder / "data").exists()
+
+
+def test_python__an_imported_package_keeps_what_git_ignores(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    make(["model/_version.py", "model/tool*", "model/.env", "model/.table"], {"model": "_version.py\n.env"})
+    with pytest.warns(UserWarning, match=r"1 hidden in an imported package \(model/.env\); to send one"):
+        folder = unpacked(tmp_path, ["model/.table"], [tmp_path / "model"])
+    assert sorted(os.listdir(folder / "model")) == [".table", "__pycache__", "_version.py", "tool"]
+    assert os.access(folder / "model/tool", os.X_OK)
+
+
+def test_python__the_earlier_part_of_a_namespace_package_wins(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    make(["a/space/both", "a/space/own", "b/space/both"], {})
+    for folder in "ab":
+        monkeypatch.syspath_prepend(tmp_path / folder)
+    space = unpacked(tmp_path, [], [tmp_path / "a/space", tmp_path / "b/space"]) / "space"
+    assert {path.name: path.read_text() for path in space.iterdir()} == {"both": "b/space/both", "own": "a/space/own"}
+
+
+def test_python__a_prefix_for_caches_does_not_change_the_program(tmp_path, monkeypatch):
+    plain = program.archive([])
+    monkeypatch.setattr(sys, "pycache_prefix", str(tmp_path))
+    assert program.archive([]) == plain
+
+
+@pytest.mark.parametrize(("path", "name"), [(r"data\deep\a.csv", "data/deep/a.csv"), (r"C:\data\a.csv", "a.csv"),
+                                            (r"..\data", "data"), (r"\\host\share\a", "a"), ("C:\\", "")])
+def test_python__names_from_windows_have_slashes(path, name):
+    assert files.name_of(PureWindowsPath(path)) == name
