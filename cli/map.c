@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
@@ -213,6 +214,36 @@ static enum run_end go(struct map *m, double *wall_s)
     return end;
 }
 
+static bool is_tar(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot && strcasecmp(dot, ".tar") == 0;
+}
+
+/* A result is a tar only if the program wrote several files, so the form can differ from one input to the next. */
+static void warn_of_mixed_outputs(const struct map *m)
+{
+    bool          is_sent = target_is_of_kind(m->state.target, "run");
+    size_t        tars = 0, others = 0;
+    struct buf    memory = {0};
+    struct ending end;
+
+    if (!is_sent && !target_is_of_kind(m->state.target, "command"))
+        return;
+    for (size_t i = 0; i < m->plan.count; i++)
+        if (m->plan.files[i].state == PLAN_DONE && !m->plan.files[i].is_gone && !is_tar(plan_name(&m->plan, i)) &&
+            state_read_end(&m->state, &m->plan, i, &memory, &end))
+            ++*(is_tar(end.output) ? &tars : &others);
+    buf_free(&memory);
+    if (tars && others)
+        complain("the outputs have two forms: %zu as a tar, where the program wrote several files into {out}, and %zu "
+                 "as the only file that it wrote; %s",
+                 tars, others,
+                 is_sent ? "a new run with --param output=tar makes a tar of each"
+                         : "a command that writes the tar itself gives one form");
+}
+
 static void finish(struct map *m, enum run_end end, double wall_s)
 {
     bool                 may_ask = end == RUN_ALL || end == RUN_HALTED;
@@ -221,6 +252,7 @@ static void finish(struct map *m, enum run_end end, double wall_s)
     struct fault         why;
     char                *report = NULL;
 
+    warn_of_mixed_outputs(m);
     summary_make(&m->state, &m->plan, wall_s, &summary);
     if (report_write(&config, &report, &why))
         complain("%s", why.detail);
@@ -323,7 +355,7 @@ static enum outcome send_program(struct map *m)
     enum outcome              outcome = program_send(m->cli, &program, &target);
 
     if (outcome == EXIT_OK)
-        o->target = buf_detach(&target);
+        map_options_aim(o, &m->cli->line, &target);
     buf_free(&target);
     return outcome;
 }

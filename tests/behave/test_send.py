@@ -5,10 +5,13 @@ import hashlib
 import json
 import os
 import subprocess
+import sys
+import tarfile
 
 import pytest
 
 from harness import BUILD
+from python_client import PACKAGE
 
 FIT = "import sys; open(sys.argv[2], 'w').write(open(sys.argv[1]).read().upper() + __import__('own').END)"
 
@@ -145,6 +148,58 @@ def test_a_folder_of_files_goes_through_a_program(fleet, here):
     (inputs / "d.txt").write_text("new")
     millrace(fleet, here, "map", "--resume", "photos/", "out/")
     assert (here / "out" / "d.txt").read_text() == "NEW!"
+
+
+def test_what_is_left_out_is_counted_and_the_outputs_of_map_do_not_change_the_program(fleet, here):
+    (here / ".gitignore").write_text("own.py\ntexts\n")
+    (here / "texts").mkdir()
+    (here / "texts" / "a.txt").write_text("a")
+    assert "1 by .gitignore (own.py)" in millrace(fleet, here, "map", "-w", ".", "texts", "no", "--", "false", status=1)
+    for _ in range(2):
+        millrace(fleet, here, "map", "--resume", "-w", ".", "texts", "runs/of/today", "--", "cat")
+
+
+def test_python_sends_named_files_as_they_are_and_no_hidden_file_of_a_package(fleet, here):
+    for name in "train/data", "test/data", "bin/tool", "model/__init__.py", "model/.env":
+        (here / name).parent.mkdir(exist_ok=True)
+        (here / name).write_text(f"#!/bin/sh\n#{name}\n")
+    (here / "bin/tool").chmod(0o755)
+    script = f"""if True:
+        import millrace, model, subprocess
+        with millrace.Executor({fleet.gateways[0].url!r}, "one", files=["train/data", "test/data", "bin/tool"]) as pool:
+            line = "./tool && bin/tool && tail -qn1 train/data test/data && ls -A model"
+            print(pool.submit(subprocess.check_output, line, shell=True, text=True).result())"""
+    ended = subprocess.run([sys.executable, "-B", "-c", script], cwd=here, env=os.environ | {"PYTHONPATH": PACKAGE},
+                           capture_output=True, text=True, check=False)
+    assert ended.stdout.split() == ["#train/data", "#test/data", "__init__.py", "__pycache__"], ended.stderr
+    assert "1 hidden in an imported package (model/.env)" in ended.stderr
+
+
+def test_a_file_name_does_not_change_a_shell_line(fleet, here):
+    names = "first draft.txt", "it's $(x); \"y\".txt"
+    (here / "texts").mkdir()
+    for name in names:
+        (here / "texts" / name).write_text("one\ntwo\n")
+    line = 'out=$(cat {in} | wc -l); echo ${out}; basename "{in}"'
+    millrace(fleet, here, "map", "texts", "out", "--", "sh", "-c", line)
+    assert [(here / "out" / name).read_text() for name in names] == [f"2\n{name}\n" for name in names]
+    said = millrace(fleet, here, "map", "texts", "raw", "--", "python3", "-c", "print(open(r'{in}').read())", status=1)
+    assert "cannot be quoted" in said and (here / "raw" / names[0]).exists()
+
+
+def test_map_warns_of_outputs_in_two_forms_and_can_make_one(fleet, here):
+    (here / "texts").mkdir()
+    for name, text in ("one.txt", "1\n"), ("two.txt", "1\n2\n"):
+        (here / "texts" / name).write_text(text)
+    (here / "texts" / "none.txt").touch()  # it fails, so that the helper returns what the client said
+    line = "--", "split", "-l", "1", "{in}", "{out}/"
+    assert "--param output=tar" in millrace(fleet, here, "map", "texts", "mixed", *line, status=1)
+    assert (here / "mixed" / "one.txt").read_text() == "1\n"
+    assert "two forms" not in millrace(fleet, here, "map", "-p", "output=tar", "texts", "tars", *line, status=1)
+    for name, members in ("one.tar", ["aa"]), ("two.tar", ["aa", "ab"]):
+        with tarfile.open(here / "tars" / name) as tar:
+            assert tar.getnames() == members
+    assert "needs {out}" in millrace(fleet, here, "run", "-p", "output=tar", "--", "true", status=3)
 
 
 def test_the_clients_of_this_user_find_the_key_of_his_fleet(fleet, here):

@@ -36,6 +36,8 @@ target_link_libraries(quantity-probe PRIVATE place_core)
 # Helpers of test_packers.py, test_quoting.py and test_unpacking.py.
 add_executable(pack-probe pack_probe.c)
 target_link_libraries(pack-probe PRIVATE pack_core)
+add_executable(quote-probe quote_probe.c)
+target_link_libraries(quote-probe PRIVATE kind_specs)
 add_executable(unpack-probe unpack_probe.c)
 target_link_libraries(unpack-probe PRIVATE kind_command)
 

@@ -274,6 +274,25 @@ static void fill__values_stand_for_their_placeholders_within_one_argument(void *
     commands_free(list);
 }
 
+static void fill__a_name_is_quoted_for_a_shell_or_refused(void **state)
+{
+    struct commands      *list = list_of("{'c': {'argv': ['/bin/sh', '-c', 'wc {in} # {in}'], 'input': 'file'},"
+                                         " 'd': {'argv': ['/bin/perl', '-e', 'q({in})'], 'input': 'file'}}");
+    struct args           args = args_of((const char *const[]){"command", "c", "name", "a;$b", NULL});
+    const struct command *c;
+    struct fault          why;
+    char                **argv;
+
+    (void)state;
+    assert_int_equal(command_choose(list, &args, &c, &why), ERR_OK);
+    argv = command_argv(c, &args, &(struct places){"/in/a;$b", "/out", "/state"});
+    assert_string_equal(argv[2], "wc /\"in/a;\\$b\" # /in/a;$b");
+    args = args_of((const char *const[]){"command", "d", "name", "a)b", NULL});
+    assert_int_equal(command_choose(list, &args, &c, &why), ERR_BODY);
+    strings_free(argv);
+    commands_free(list);
+}
+
 static void fill__what_does_not_match_is_refused(void **state)
 {
     static const char *const cases[][6] = {
@@ -627,6 +646,7 @@ int main(void)
         cmocka_unit_test(list__the_program_has_to_be_there_and_to_be_runnable),
         cmocka_unit_test(list__the_fields_are_what_they_say),
         cmocka_unit_test(fill__values_stand_for_their_placeholders_within_one_argument),
+        cmocka_unit_test(fill__a_name_is_quoted_for_a_shell_or_refused),
         cmocka_unit_test(fill__what_does_not_match_is_refused),
         cmocka_unit_test(fill__a_pattern_matches_all_of_a_value_however_it_is_written),
         cmocka_unit_test(spec__an_input_is_checked_by_what_the_command_takes),

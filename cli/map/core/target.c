@@ -11,7 +11,7 @@
 #include "cli/query.h"
 #include "common/text.h"
 
-static bool is_of_kind(const char *target, const char *kind)
+bool target_is_of_kind(const char *target, const char *kind)
 {
     size_t len = strlen(kind);
 
@@ -71,19 +71,19 @@ void target_put_file(const char *target, const struct try_limits *limits, const 
 {
     target_put(target, limits, out);
     query_put(out, "group", group);
-    if ((is_of_kind(target, "command") || is_of_kind(target, "run")) && !find_param(target, "name"))
+    if ((target_is_of_kind(target, "command") || target_is_of_kind(target, "run")) && !find_param(target, "name"))
         put_input_name(out, name);
 }
 
-bool target_has_pictures(const char *target) { return is_of_kind(target, "image"); }
+bool target_has_pictures(const char *target) { return target_is_of_kind(target, "image"); }
 
 const char *target_result_type(const char *target)
 {
     const char *ops = find_param(target, "ops"), *format = ops ? strstr(ops, "convert:") : NULL;
 
-    if (is_of_kind(target, "hash"))
+    if (target_is_of_kind(target, "hash"))
         return "application/json";
-    if (!format || !is_of_kind(target, "image"))
+    if (!format || !target_is_of_kind(target, "image"))
         return "";
     format += strlen("convert:");
     return names_type_of(format, strcspn(format, ",&"));

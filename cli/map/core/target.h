@@ -26,6 +26,7 @@ void target_put(const char *target, const struct try_limits *limits, struct buf 
 void target_put_file(const char *target, const struct try_limits *limits, const char *group, const char *name,
                      struct buf *out);
 
+bool target_is_of_kind(const char *target, const char *kind);
 bool target_has_pictures(const char *target); /* the files are images, and the others are in the way */
 
 /* The content type of the results, as far as the target tells; "": as the file's. */

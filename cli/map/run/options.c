@@ -43,7 +43,7 @@ const struct option map_option_rows[] = {
     [WITH] = {"with", 'w', OPTION_FILE, "PATH",
               "a file or folder that the program behind \"--\" needs; may be repeated", 0, 0, NULL},
     [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment of that program (the first one)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the kind or command; may be repeated", 0, 0,
+    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the jobs; may be repeated", 0, 0,
                NULL},
     [JOBS] = {"jobs", 'j', OPTION_COUNT, "N", "files under way at a time, at most (64)", 1, 4096, NULL},
     [RETRIES] = {"retries", 0, OPTION_COUNT, "N", "how often the fleet tries a file whose fault may pass", 1, 100,
@@ -79,18 +79,23 @@ static void put_ops(const char *ops, struct buf *target)
     free(copy);
 }
 
-static enum err put_query(const struct line *line, struct buf *target, struct fault *why)
+static enum err put_params(const struct line *line, struct buf *target, struct fault *why)
 {
     const char *param;
 
-    if (line_has(line, COMMAND))
-        query_put(target, "command", line_text(line, COMMAND, NULL));
-    if (line_has(line, OPS))
-        put_ops(line_text(line, OPS, NULL), target);
     for (int at = 0; (param = line_next(line, PARAM, &at));)
         if (!query_put_pair(target, param))
             return fault_set(why, ERR_PARAM, "--param takes NAME=VALUE, not '%.80s'", param);
     return ERR_OK;
+}
+
+static enum err put_query(const struct line *line, struct buf *target, struct fault *why)
+{
+    if (line_has(line, COMMAND))
+        query_put(target, "command", line_text(line, COMMAND, NULL));
+    if (line_has(line, OPS))
+        put_ops(line_text(line, OPS, NULL), target);
+    return put_params(line, target, why);
 }
 
 /* KIND?QUERY; NULL when the line says nothing of it. */
@@ -105,7 +110,7 @@ static enum err make_target(const struct line *line, char **out, struct fault *w
         e = fault_set(why, ERR_PARAM, "--%s goes with --kind %s", line_has(line, COMMAND) ? "command" : "ops", implied);
     if (!e && line_has(line, COMMAND) && line_has(line, OPS))
         e = fault_set(why, ERR_PARAM, "--command and --ops do not go together");
-    if (!e && !kind && line_has(line, PARAM))
+    if (!e && !kind && !line->program && line_has(line, PARAM))
         e = fault_set(why, ERR_PARAM, "--kind is missing: what is to be done with the files?");
     query_escape(&target, kind ? kind : "");
     if (!e)
@@ -185,6 +190,12 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
     if (make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
         return ERR_PARAM;
     return read_program(line, out, why);
+}
+
+void map_options_aim(struct map_options *o, const struct line *line, struct buf *target)
+{
+    (void)put_params(line, target, &(struct fault){0}); /* map_options_read has checked them */
+    o->target = buf_detach(target);
 }
 
 void map_options_free(struct map_options *o)

@@ -25,6 +25,10 @@ extern const struct option map_option_rows[];
 
 /* Reads the command line; options_free ends it in any case. ERR_PARAM. */
 enum err map_options_read(const struct line *line, struct map_options *out, struct fault *why) MUST_CHECK;
-void     map_options_free(struct map_options *o);
+
+/* Sets the target to that of the program that was sent, which is taken, with each --param added. */
+void map_options_aim(struct map_options *o, const struct line *line, struct buf *target);
+
+void map_options_free(struct map_options *o);
 
 #endif

@@ -60,7 +60,7 @@ static enum err take_all(struct collect *c, int folder, const struct names *n)
     return names_archive(n, folder, put_plain, c);
 }
 
-enum err collect_folder(struct collect *c, int folder)
+enum err collect_folder(struct collect *c, int folder, bool wants_tar)
 {
     struct names n = {.what = "output folder", .why = &c->outlet.task->why};
     enum err     e = names_read(&n, folder);
@@ -68,7 +68,7 @@ enum err collect_folder(struct collect *c, int folder)
     if (!e && !n.count)
         e = fault_set(n.why, ERR_COMMAND, "the program left no file in its output folder");
     if (!e)
-        e = n.count == 1 ? take_one(c, folder, &n) : take_all(c, folder, &n);
+        e = n.count == 1 && !wants_tar ? take_one(c, folder, &n) : take_all(c, folder, &n);
     strings_free(n.list);
     return e;
 }

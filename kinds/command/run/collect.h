@@ -25,8 +25,8 @@ void collect_open(struct collect *c, struct task *task);
 enum err collect_write(struct collect *c, const void *bytes, size_t len) MUST_CHECK;
 
 /* Takes the files of the folder, which nobody may write to any more; folder is borrowed. ERR_COMMAND where there is
- * none, or something else than files and folders. */
-enum err collect_folder(struct collect *c, int folder) MUST_CHECK;
+ * none, or something else than files and folders. wants_tar: also of a single file. */
+enum err collect_folder(struct collect *c, int folder, bool wants_tar) MUST_CHECK;
 
 /* The result is whole. type: what the operator says it is, "": found out. */
 void collect_close(struct collect *c, const char *type);

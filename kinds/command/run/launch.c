@@ -340,7 +340,7 @@ static enum err take_folder(struct run *r)
     } else if (inner >= 0) {
         close(inner);
     }
-    e = collect_folder(&r->collect, fd);
+    e = collect_folder(&r->collect, fd, r->launch->wants_tar);
     close(fd);
     return e;
 }

@@ -20,6 +20,7 @@ struct launch {
     const char              *path;          /* PATH of the program, unless the command has one; NULL: ours */
     const struct command    *environment;   /* whose warm interpreter may run it, in the room; NULL: none */
     bool                     may_be_folder; /* output is a file, but the program may make a folder in its place */
+    bool                     wants_tar;     /* also of a single file */
     const void              *ctx;
     /* The program and its arguments; owned by the caller. */
     char **(*argv)(const struct launch *l, const struct args *args, const struct places *places);

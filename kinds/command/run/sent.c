@@ -124,6 +124,7 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
                             .room = &room,
                             .environment = environment,
                             .may_be_folder = true,
+                            .wants_tar = sent_wants_tar(task->args),
                             .ctx = j,
                             .argv = make_argv,
                             .prepare = prepare};
@@ -149,6 +150,8 @@ enum err run_run(struct task *task)
 
     if (!e)
         e = sent_read(task->args, &in, &j.sent, &task->why);
+    if (!e)
+        e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && j.sent.program)
         e = unpacked_open(j.sent.program, task->blob_fds[j.sent.program_blob], task->blob_bytes[j.sent.program_blob],
                           &j.program, &task->why);

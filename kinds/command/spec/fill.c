@@ -2,10 +2,13 @@
 /* fill.c - see the header. */
 #include "kinds/command/spec/fill.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/buf.h"
+#include "kinds/command/spec/quote.h"
 #include "kinds/command/spec/rows.h"
 
 #define SHOWN_MAX 60 /* bytes of a refused value that the detail repeats */
@@ -76,6 +79,27 @@ enum err command_check_name(const char *name, struct fault *why)
                      SHOWN_MAX, name);
 }
 
+static bool fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out);
+
+enum err command_refuse_name(const char *name, struct fault *why)
+{
+    return fault_set(why, ERR_BODY,
+                     "the name '%.*s' cannot be quoted where {in} stands in the text of the program; rename the file, "
+                     "or pass {in} as an argument of its own",
+                     SHOWN_MAX, name);
+}
+
+static enum err check_quoting(const struct command *c, const struct args *args, struct fault *why)
+{
+    char in[NAME_MAX + 2], **argv;
+    bool is_quoted;
+
+    snprintf(in, sizeof in, "/%s", c->input == INPUT_FILE ? command_input_name(args) : "");
+    is_quoted = fill_all(c, args, &(struct places){in, "/", "/"}, &argv);
+    strings_free(argv);
+    return is_quoted ? ERR_OK : command_refuse_name(in + 1, why);
+}
+
 enum err command_choose(const struct commands *list, const struct args *args, const struct command **out,
                         struct fault *why)
 {
@@ -91,6 +115,8 @@ enum err command_choose(const struct commands *list, const struct args *args, co
     e = command_check_name(command_input_name(args), why);
     if (!e)
         e = check_params(c, args, why);
+    if (!e)
+        e = check_quoting(c, args, why);
     if (!e)
         *out = c;
     return e;
@@ -110,49 +136,53 @@ static bool is_called(const struct piece *p, const char *name)
     return p->is_name && strlen(name) == p->len && memcmp(name, p->start, p->len) == 0;
 }
 
-/* The value for a placeholder; the list was checked, so there is one. */
-static const char *value_of(const struct command *c, const struct args *args, const struct places *places,
-                            const struct piece *piece)
+/* The value of the parameter that the placeholder names; NULL: it names a path. */
+static const char *value_of(const struct command *c, const struct args *args, const struct piece *piece)
 {
-    const struct command_param *p = c->params;
-    const char                 *given;
-
-    while (p < c->params + c->param_count && !is_called(piece, p->name))
-        p++;
-    if (p == c->params + c->param_count)
-        return places->state;
-    given = args_rest(args, p->name);
-    return given ? given : p->fallback;
+    for (const struct command_param *p = c->params; p < c->params + c->param_count; p++)
+        if (is_called(piece, p->name))
+            return args_rest(args, p->name) ? args_rest(args, p->name) : p->fallback;
+    return NULL;
 }
 
-static char *fill(const struct command *c, const struct args *args, const char *text, const struct places *places)
+static const char *path_of(const struct places *places, const struct piece *piece)
 {
-    struct buf   filled = {0};
-    struct piece piece;
+    if (is_called(piece, PLACEHOLDER_IN))
+        return places->in;
+    return is_called(piece, PLACEHOLDER_OUT) ? places->out : places->state;
+}
 
-    while (piece_next(&text, &piece) > 0) {
-        if (!piece.is_name)
-            buf_append(&filled, piece.start, piece.len);
-        else if (is_called(&piece, PLACEHOLDER_IN))
-            buf_text(&filled, places->in);
-        else if (is_called(&piece, PLACEHOLDER_OUT))
-            buf_text(&filled, places->out);
-        else
-            buf_text(&filled, value_of(c, args, places, &piece));
+/* False: a path could not be quoted. *out is owned in either case. */
+static bool fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out)
+{
+    size_t count = 0;
+    bool   is_quoted = true;
+
+    while (c->argv[count])
+        count++;
+    *out = xcalloc(count + 1, sizeof **out);
+    for (size_t i = 0; i < count; i++) {
+        struct buf   filled = {0};
+        struct piece piece;
+        const char  *value;
+
+        for (const char *text = c->argv[i]; piece_next(&text, &piece) > 0;)
+            if (!piece.is_name)
+                buf_append(&filled, piece.start, piece.len);
+            else if ((value = value_of(c, args, &piece)))
+                buf_text(&filled, value);
+            else
+                is_quoted &= quote_path(*out, i, &filled, path_of(places, &piece));
+        (*out)[i] = buf_detach(&filled);
     }
-    return buf_detach(&filled);
+    return is_quoted;
 }
 
 char **command_argv(const struct command *c, const struct args *args, const struct places *places)
 {
-    size_t count = 0;
     char **argv;
 
-    while (c->argv[count])
-        count++;
-    argv = xcalloc(count + 1, sizeof *argv);
-    for (size_t i = 0; i < count; i++)
-        argv[i] = fill(c, args, c->argv[i], places);
+    (void)fill_all(c, args, places, &argv); /* command_choose has tried the name */
     return argv;
 }
 

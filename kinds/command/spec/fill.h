@@ -3,7 +3,7 @@
  *
  * An argument of argv may contain {in}, {out}, {state} and the {name} of a parameter, any number of them, and {{ and }}
  * for the braces themselves. Whatever is put there stays within that one argument: there is no shell, and nothing is
- * split.
+ * split. If the argument is itself the text of a program, paths are quoted for it (quote.h).
  */
 #ifndef MILLRACE_COMMAND_FILL_H
 #define MILLRACE_COMMAND_FILL_H
@@ -30,12 +30,15 @@ struct piece {
 int piece_next(const char **at, struct piece *out);
 
 /* The command that args name, every parameter declared, given or with a default, and matching its pattern; the file
- * name fit to be one. ERR_PARAM. */
+ * name fit to be one. ERR_PARAM; ERR_BODY as command_refuse_name. */
 enum err command_choose(const struct commands *list, const struct args *args, const struct command **out,
                         struct fault *why) MUST_CHECK;
 
 /* Whether an input file may be called so. ERR_PARAM. */
 enum err command_check_name(const char *name, struct fault *why) MUST_CHECK;
+
+/* For an input whose name quote_path cannot quote. ERR_BODY, so that `millrace map` fails this file and goes on. */
+enum err command_refuse_name(const char *name, struct fault *why);
 
 /* The name under which a program finds its input. Borrowed from args. */
 const char *command_input_name(const struct args *args);

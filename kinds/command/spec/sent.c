@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,13 +12,14 @@
 #include "common/job.h"
 #include "kinds/command/spec/bundle.h"
 #include "kinds/command/spec/fill.h"
+#include "kinds/command/spec/quote.h"
 #include "kinds/render.h"
 
 #define NAME_MAX_BYTES 255     /* of a file, by most file systems */
 #define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is below it */
 #define INPUT_NAME "input"
 
-enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB };
+enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT };
 
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent"},
@@ -27,20 +29,30 @@ static const struct param params[] = {
                  "what is run, and its arguments, in order"},
     [ROW_BLOB] = {"blob", PARAM_LIST, 38, 37 + NAME_MAX_BYTES, false, NAN, "",
                   "ID/FILE: a blob as one more input file"},
+    [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: the files in {out} are a tar even if it is one"},
     {.type = PARAM_END},
 };
 
 /* ---- arguments -------------------------------------------------------------------- */
+
+/* ${in} and ${out} are variables of a shell, of Perl or of JavaScript, and no placeholders. */
+static bool is_at(const char *arg, const char *at, const char *placeholder)
+{
+    return strncmp(at, placeholder, strlen(placeholder)) == 0 && (at == arg || at[-1] != '$');
+}
 
 bool sent_says(const struct args *args, const char *text)
 {
     const char *arg;
 
     for (size_t at = 0; (arg = args_next(args, "arg", &at));)
-        if (strstr(arg, text))
-            return true;
+        for (const char *found = arg; (found = strstr(found, text)); found++)
+            if (is_at(arg, found, text))
+                return true;
     return false;
 }
+
+bool sent_wants_tar(const struct args *args) { return args_text(args, ROW_OUTPUT) != NULL; }
 
 /* Where the placeholder for the state begins, if the argument is nothing but --NAME=, it, and a path behind it: a line
  * of a program's text may have the same in it and mean something else. */
@@ -52,41 +64,61 @@ static const char *find_state(const char *arg)
     return strncmp(at, SENT_STATE, sizeof SENT_STATE - 1) == 0 && (!*behind || *behind == '/') ? at : NULL;
 }
 
-static char *fill(const char *arg, const struct places *places)
+/* Sets argv[index]. False: a path could not be quoted. */
+static bool fill(const char *arg, const struct places *places, char **argv, size_t index)
 {
     struct buf  filled = {0};
     const char *state = find_state(arg);
+    bool        is_quoted = true;
 
-    if (state) {
-        buf_append(&filled, arg, (size_t)(state - arg));
-        buf_text(&filled, places->state);
-        arg = state + sizeof SENT_STATE - 1;
-    }
-    while (*arg) {
-        bool is_in = strncmp(arg, SENT_IN, sizeof SENT_IN - 1) == 0;
-        bool is_out = strncmp(arg, SENT_OUT, sizeof SENT_OUT - 1) == 0;
+    for (const char *at = arg; *at;) {
+        const char *path = at == state                ? places->state
+                           : is_at(arg, at, SENT_IN)  ? places->in
+                           : is_at(arg, at, SENT_OUT) ? places->out
+                                                      : NULL;
 
-        if (is_in || is_out)
-            buf_text(&filled, is_in ? places->in : places->out);
+        if (path)
+            is_quoted &= quote_path(argv, index, &filled, path);
         else
-            buf_append(&filled, arg, 1);
-        arg += is_in ? sizeof SENT_IN - 1 : is_out ? sizeof SENT_OUT - 1 : 1;
+            buf_append(&filled, at, 1);
+        at += path ? strcspn(at, "}") + 1 : 1;
     }
-    return buf_detach(&filled);
+    argv[index] = buf_detach(&filled);
+    return is_quoted;
+}
+
+/* *out is owned in either case. */
+static bool fill_all(const struct args *args, const struct places *places, char ***out)
+{
+    size_t      count = 0, at = 0;
+    const char *arg;
+    bool        is_quoted = true;
+
+    while (args_next(args, "arg", &at))
+        count++;
+    *out = xcalloc(count + 1, sizeof **out);
+    for (at = count = 0; (arg = args_next(args, "arg", &at));)
+        is_quoted &= fill(arg, places, *out, count++);
+    return is_quoted;
 }
 
 char **sent_argv(const struct args *args, const struct places *places)
 {
-    size_t      count = 0, at = 0;
-    const char *arg;
-    char      **argv;
+    char **argv;
 
-    while (args_next(args, "arg", &at))
-        count++;
-    argv = xcalloc(count + 1, sizeof *argv);
-    for (at = count = 0; (arg = args_next(args, "arg", &at));)
-        argv[count++] = fill(arg, places);
+    (void)fill_all(args, places, &argv); /* sent_check_quoting has tried the name */
     return argv;
+}
+
+enum err sent_check_quoting(const struct args *args, const struct sent *s, struct fault *why)
+{
+    char in[NAME_MAX_BYTES + 2], **argv;
+    bool is_quoted;
+
+    snprintf(in, sizeof in, "/%s", s->is_folder ? "" : s->files->name);
+    is_quoted = fill_all(args, &(struct places){in, "/", "/"}, &argv);
+    strings_free(argv);
+    return is_quoted ? ERR_OK : command_refuse_name(in + 1, why);
 }
 
 enum err sent_environment(const struct commands *environments, const struct args *args, const struct command **out,
@@ -314,7 +346,7 @@ static enum err check(const struct args *args, const struct input *in, const str
                       uint64_t *result_bytes, struct fault *why)
 {
     const struct command *environment;
-    const char           *first = args_rest(args, "arg");
+    const char           *first = args_rest(args, "arg"), *output = args_text(args, ROW_OUTPUT);
     struct sent           sent;
     enum err              e = sent_environment(limits->environments, args, &environment, why);
 
@@ -323,6 +355,8 @@ static enum err check(const struct args *args, const struct input *in, const str
         return e;
     if (!first || !*first)
         return fault_set(why, ERR_PARAM, "the first arg is what is run; it cannot be empty");
+    if (output && (strcmp(output, "tar") != 0 || !sent_says(args, SENT_OUT)))
+        return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
     e = sent_read(args, in, &sent, why);
     sent_free(&sent);
     return e;

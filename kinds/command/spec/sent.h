@@ -45,8 +45,15 @@ void     sent_free(struct sent *s);
 enum err sent_environment(const struct commands *environments, const struct args *args, const struct command **out,
                           struct fault *why) MUST_CHECK;
 
-/* Whether an argument has this text in it. */
+/* Whether the result is a tar even if it has one file. */
+bool sent_wants_tar(const struct args *args);
+
+/* Whether an argument has this text, which begins with a placeholder. */
 bool sent_says(const struct args *args, const char *text);
+
+/* Whether sent_argv can quote the name of the input. Only workers ask: a long line takes too long to scan for the event
+ * loop of a gateway. ERR_BODY. */
+enum err sent_check_quoting(const struct args *args, const struct sent *s, struct fault *why) MUST_CHECK;
 
 /* The program and its arguments, with paths for their placeholders, NULL behind the last. Owned: strings_free. */
 char **sent_argv(const struct args *args, const struct places *places);

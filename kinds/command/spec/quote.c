@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* quote.c - see the header. */
+#include "kinds/command/spec/quote_impl.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#define ARGUMENT_MAX (128 << 10) /* bytes; execve takes no longer one */
+
+static const struct literals python = {"#", "", true, BACKTICK_OTHER};
+static const struct literals javascript = {"//", "", false, BACKTICK_TEMPLATE};
+static const struct literals perl = {"#", "$@", false, BACKTICK_SHELL};
+static const struct literals ruby = {"#", "#", false, BACKTICK_SHELL};
+static const struct literals php = {"//", "$", false, BACKTICK_SHELL};
+static const struct literals simple = {"#", "", false, BACKTICK_OTHER};
+
+/* Lists are words between blanks. */
+static const struct interpreter {
+    const char            *names;    /* without a version at the end */
+    const struct literals *literals; /* NULL: a shell */
+    const char            *letters;  /* the short options that announce text; "": the first operand is text */
+    const char            *longs;    /* the long ones */
+    const char            *valued;   /* other options whose value is the next word */
+} interpreters[] = {
+    {"sh bash dash ash ksh mksh zsh fish", NULL, "c", "--command", "--rcfile --init-file"},
+    {"trap", NULL, "", "", ""},
+    {"python pypy", &python, "c", "", "-W -X"},
+    {"node nodejs", &javascript, "ep", "--eval --print", "-r --require --input-type"},
+    {"perl", &perl, "eE", "", "-I"},
+    {"ruby", &ruby, "e", "", "-I -r"},
+    {"php", &php, "r", "", "-d"},
+    {"Rscript R", &simple, "e", "", ""},
+    {"awk gawk mawk nawk", &simple, "", "", "-F -v"},
+};
+
+const char *quote_text(struct buf *b)
+{
+    *buf_reserve(b, 1) = '\0';
+    return b->data;
+}
+
+void quote_each(struct buf *path, const char *characters, const char *front, const char *back)
+{
+    struct buf out = {0};
+
+    for (const char *c = quote_text(path); *c; c++)
+        if (strchr(characters, *c))
+            buf_printf(&out, "%s%c%s", front, *c, back);
+        else
+            buf_append(&out, c, 1);
+    buf_free(path);
+    *path = out;
+}
+
+static bool is_listed(const char *list, const char *word, size_t len)
+{
+    for (; *list; list += strcspn(list, " "), list += *list == ' ')
+        if (strcspn(list, " ") == len && memcmp(list, word, len) == 0)
+            return true;
+    return false;
+}
+
+static const struct interpreter *find_interpreter(const char *word)
+{
+    const char *slash = strrchr(word, '/'), *name = slash ? slash + 1 : word;
+    size_t      len = strlen(name);
+
+    while (len && strchr("0123456789.", name[len - 1]))
+        len--;
+    for (size_t i = 0; i < sizeof interpreters / sizeof *interpreters; i++)
+        if (is_listed(interpreters[i].names, name, len))
+            return &interpreters[i];
+    return NULL;
+}
+
+static bool is_option(const char *word) { return *word == '-' || *word == '+'; }
+
+/* A shell takes its "c" anywhere among the letters. The others take the text as the value of the last one. */
+static bool announces_text(const struct interpreter *in, const char *option)
+{
+    if (strncmp(option, "--", 2) == 0)
+        return is_listed(in->longs, option, strlen(option));
+    if (in->literals && strchr("MIWX", option[1])) /* the rest is a value: perl -Mlocale */
+        return false;
+    return option[1] && strpbrk(in->literals ? option + strlen(option) - 1 : option, in->letters);
+}
+
+static bool takes_value(const struct interpreter *in, const char *option)
+{
+    if (!in->literals && option[1] != '-' && strchr("oO", option[strlen(option) - 1])) /* -euo pipefail */
+        return true;
+    return is_listed(in->valued, option, strlen(option));
+}
+
+enum next_word { NEXT_TEXT, NEXT_SCRIPT, NEXT_OTHER };
+
+/* What the interpreter takes the word after these arguments for. NEXT_SCRIPT: it has no program yet. */
+static enum next_word read_options(const struct interpreter *in, char *const *words, size_t count)
+{
+    bool is_text = !*in->letters;
+
+    for (size_t i = 0; i < count; i++) {
+        if (!is_option(words[i]) || (!*in->letters && strncmp(words[i], "-f", 2) == 0)) /* awk -f FILE */
+            return NEXT_OTHER;
+        if (announces_text(in, words[i]) && in->literals) {
+            if (++i == count)
+                return NEXT_TEXT;
+            if (in->literals->has_prefixes || i + 1 == count) /* all but Python take one text after another */
+                return NEXT_OTHER;
+            continue;
+        }
+        is_text |= announces_text(in, words[i]);
+        if (takes_value(in, words[i]) && ++i == count)
+            return NEXT_OTHER;
+    }
+    return is_text ? NEXT_TEXT : NEXT_SCRIPT;
+}
+
+static bool quote_for(const struct interpreter *in, const char *before, struct buf *path, int depth)
+{
+    return in->literals ? quote_in_code(in->literals, before, path, depth) : quote_in_shell(before, path, depth);
+}
+
+/* eval joins its arguments to one line. */
+static bool quote_in_eval(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+{
+    struct buf line = {0};
+    bool       is_quoted;
+
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&line, "%s ", words[i]);
+    buf_text(&line, before);
+    is_quoted = quote_in_shell(quote_text(&line), path, depth);
+    buf_free(&line);
+    return is_quoted;
+}
+
+/* An interpreter may follow any program that starts others: env, timeout, xargs, a script. There the argument must have
+ * text before the path, or `grep sh -c {in}` would be taken for a shell. */
+bool quote_in_argument(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+{
+    if (depth && count && strcmp(words[0], "eval") == 0)
+        return quote_in_eval(words + 1, count - 1, before, path, depth);
+    for (size_t i = 0; i < count && (!i || *before); i++) {
+        const struct interpreter *in = find_interpreter(words[i]);
+        bool                      is_attached = *before == '-'; /* --eval=TEXT, -cTEXT */
+
+        if (!in || (in->literals && !*before))
+            continue;
+        if (!is_attached && read_options(in, words + i + 1, count - i - 1) == NEXT_TEXT)
+            return quote_for(in, before, path, depth);
+        if (is_attached && in->literals && read_options(in, words + i + 1, count - i - 1) == NEXT_SCRIPT &&
+            (is_listed(in->longs, before, strcspn(before, "=")) || (before[1] && strchr(in->letters, before[1]))))
+            return quote_for(in, before, path, depth);
+    }
+    return true;
+}
+
+bool quote_in_stdin(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+{
+    for (size_t i = 0; i < count && *before; i++) {
+        const struct interpreter *in = find_interpreter(words[i]);
+        size_t                    end = i + 1;
+
+        while (end < count && strcmp(words[end], "-") != 0 && strcmp(words[end], "-s") != 0)
+            end++;
+        if (in && read_options(in, words + i + 1, end - i - 1) == NEXT_SCRIPT)
+            return quote_for(in, before, path, depth);
+    }
+    return true;
+}
+
+static bool is_plain(const char *path)
+{
+    while (isalnum((unsigned char)*path) || (unsigned char)*path > 127 || (*path && strchr("/._-", *path)))
+        path++;
+    return !*path;
+}
+
+bool quote_path(char *const *words, size_t count, struct buf *arg, const char *path)
+{
+    struct buf quoted = {0};
+    bool       is_quoted;
+
+    buf_text(&quoted, path);
+    is_quoted =
+        is_plain(path) || (arg->len < ARGUMENT_MAX && quote_in_argument(words, count, quote_text(arg), &quoted, 0));
+    buf_text(arg, is_quoted ? quote_text(&quoted) : path);
+    buf_free(&quoted);
+    return is_quoted;
+}
