@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fuzz_quote.c - a file name, the words of a command and the text before {in}, separated by NUL bytes: quoting the name
+ * ends, and leaves that text as it is. */
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "kinds/command/spec/quote.h"
+
+#define WORDS_MAX 16
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf input = {0}, arg = {0};
+    char      *words[WORDS_MAX];
+    size_t     count = 0;
+
+    buf_text(&input, "/");
+    buf_append(&input, data, size);
+    buf_append(&input, "", 1);
+    for (size_t at = 0; at < input.len && count < WORDS_MAX; at += strlen(input.data + at) + 1)
+        words[count++] = xstrdup(input.data + at);
+    if (count >= 2) {
+        const char *before = words[count - 1];
+
+        buf_text(&arg, before);
+        quote_path(words + 1, count - 2, &arg, words[0]);
+        if (arg.len <= strlen(before) || memcmp(arg.data, before, strlen(before)) != 0)
+            abort();
+    }
+    while (count)
+        free(words[--count]);
+    buf_free(&arg);
+    buf_free(&input);
+    return 0;
+}
