@@ -8,7 +8,8 @@ function(files_of out folder)
 endfunction()
 
 files_of(matrix_spec matrix/spec
-    spec picture intake format binary archive wire encoding cell preamble table reader key literal exact origin gather notation
+    spec picture intake format binary archive wire encoding cell preamble table reader key literal exact
+    origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
 files_of(command_spec command/spec spec list entry fill sent bundle language)
@@ -52,7 +53,8 @@ foreach(library IN ITEMS kind_runs kind_runs_flip)
 endforeach()
 
 # Images, with a library that takes time to load: linked by a program of its own.
-files_of(image_run image/run run decode colours gamma chain encode lossless sniff prepare
+files_of(image_run image/run run decode samples colours bands gamma chain encode lossless sniff prepare
     notes/notes notes/exif notes/tiff notes/jpeg notes/png notes/webp notes/xmp notes/resources notes/pictures)
 add_library(kind_image STATIC ${image_run})
-target_link_libraries(kind_image PUBLIC kind_raw kind_specs PRIVATE PkgConfig::vips PkgConfig::libturbojpeg m)
+target_link_libraries(kind_image PUBLIC kind_raw kind_specs PRIVATE PkgConfig::vips PkgConfig::libturbojpeg
+    PkgConfig::zlib m)

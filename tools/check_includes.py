@@ -34,6 +34,7 @@ RULES = [
     (r"kinds/\w+/spec(?:\.c|/.*)", rf"{GROUND}|{SPECS}|kinds/KIND/(\w+\.h|spec/.*)", r"jansson\.h"),
     (r"kinds/hash/run/.*", RUNS, r"openssl/.*"),
     (r"kinds/matrix/run/blas\.c", RUNS, r"cblas\.h|blis\.h"),
+    (r"kinds/image/run/notes/png\.c", RUNS, r"zlib\.h"),
     (r"kinds/image/run/(?:sniff\.|gamma\.|notes/).*", RUNS, r"(?!)"),
     (r"kinds/image/run/lossless\.[ch]", RUNS, r"turbojpeg\.h"),
     (r"kinds/image/run/.*", RUNS, r"vips/.*"),

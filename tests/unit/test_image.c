@@ -257,7 +257,7 @@ static void notes__those_of_a_jpeg_for_pixels_that_changed(void **state)
 
     (void)state;
     read_jpeg(&notes, &b);
-    assert_int_equal(notes.x_dpi, 72);
+    assert_int_equal(notes.resolution.x, 72);
     notes_renew(&notes, IMAGE_JPEG, IMAGE_JPEG, &view);
     assert_int_equal(notes.xmp.len, 47);
     assert_memory_equal(notes.xmp.data, "<x tiff:Orientation=\"1\" tiff:ImageWidth='300'/>", 47);

@@ -22,20 +22,32 @@ static int blur(VipsImage *in, VipsImage **out, double sigma, double unused)
     return vips_gaussblur(in, out, sigma, NULL);
 }
 
-/* Colours count by how much of them is to be seen, or what is transparent would shine through at the edges. */
+/* Colours count by how much of them is to be seen, or what is transparent would shine through at the edges. libvips
+ * knows the range of alpha for 8 and 16 bits only. */
+static enum err weigh(struct pipeline *p, VipsBandFormat format, bool is_undone)
+{
+    if (format != VIPS_FORMAT_UCHAR && format != VIPS_FORMAT_USHORT)
+        return pipeline_weigh(p, is_undone);
+    return pipeline_step(p, (is_undone ? vips_unpremultiply : vips_premultiply)(p->image, &p->next, NULL));
+}
+
+/* The integer filters of libvips are exact enough for 8 bits without a sign. They are off by 64 in 16 bits, and
+ * overflow in 32, as those for doubles do. */
 static enum err filter_visible(struct pipeline *p, filter *run, double a, double b)
 {
     VipsBandFormat format = p->image->BandFmt;
-    bool           has_alpha = vips_image_hasalpha(p->image);
+    bool           has_alpha = pipeline_has_straight_alpha(p);
     enum err       e = ERR_OK;
 
-    if (has_alpha)
-        e = pipeline_step(p, vips_premultiply(p->image, &p->next, NULL));
+    if (format != VIPS_FORMAT_UCHAR)
+        e = pipeline_step(p, vips_cast(p->image, &p->next, VIPS_FORMAT_FLOAT, NULL));
+    if (!e && has_alpha)
+        e = weigh(p, format, false);
     if (!e)
         e = pipeline_step(p, run(p->image, &p->next, a, b));
     if (!e && has_alpha)
-        e = pipeline_step(p, vips_unpremultiply(p->image, &p->next, NULL));
-    return e || !has_alpha ? e : pipeline_round(p, format);
+        e = weigh(p, format, true);
+    return e || p->image->BandFmt == format ? e : pipeline_round(p, format);
 }
 
 /* ---- sizes --------------------------------------------------------------- */
@@ -97,16 +109,16 @@ static enum err turn(struct pipeline *p, const struct image_op *op)
 {
     static const VipsAngle quarters[] = {VIPS_ANGLE_D0, VIPS_ANGLE_D90, VIPS_ANGLE_D180, VIPS_ANGLE_D270};
     int                    quarter = image_quarter_turns(op->number);
-    enum err               e = pipeline_step(p, vips_rot(p->image, &p->next, quarters[quarter], NULL));
 
-    return e || quarter % 2 == 0 ? e : pipeline_exchange_dpi(p);
+    p->is_on_side ^= quarter % 2;
+    return pipeline_step(p, vips_rot(p->image, &p->next, quarters[quarter], NULL));
 }
 
 static enum err rotate(struct pipeline *p, const struct image_op *op, int number)
 {
     double           ink[BANDS_MAX], angle = op->number * G_PI / 180;
     double           c = fabs(cos(angle)), s = fabs(sin(angle));
-    int              count = pipeline_background(p, p->image, ink, BANDS_MAX);
+    int              count = pipeline_background(p, ink, BANDS_MAX);
     bool             has_alpha = vips_image_hasalpha(p->image);
     VipsArrayDouble *background;
     enum err         e = check_size(p, c * p->width + s * p->height, s * p->width + c * p->height, op, number);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "kinds/image/run/gamma.h"
-#include "kinds/image/run/notes/tiff.h"
+#include "kinds/image/run/notes/png.h"
 
 #define PROFILE_SPACE 16 /* where a profile names the kind of its colours, in 4 letters */
 #define OVERSHOOT 16     /* of white: how far beyond black or white a sharpened edge goes */
@@ -38,15 +38,54 @@ static enum err transform(struct pipeline *p, bool is_embedded)
     return e;
 }
 
+static bool is_gray(const struct pipeline *p) { return p->image->Bands - vips_image_hasalpha(p->image) < 3; }
+
+bool pipeline_has_profile(const struct pipeline *p) { return has_profile(p, is_gray(p) ? "GRAY" : "RGB "); }
+
 enum err pipeline_standard(struct pipeline *p)
 {
-    bool is_gray = p->image->Bands - vips_image_hasalpha(p->image) < 3;
-
-    if (has_profile(p, is_gray ? "GRAY" : "RGB "))
+    if (pipeline_has_profile(p))
         return transform(p, true);
     if (vips_image_get_typeof(p->image, VIPS_META_ICC_NAME)) /* of other colours: it means nothing */
         vips_image_remove(p->image, VIPS_META_ICC_NAME);
     return ERR_OK;
+}
+
+/* The background is given in sRGB. Sets what the image's profile calls it, from 0 to 255, if that can be found. */
+static void match_background(const struct pipeline *p, double colour[3])
+{
+    VipsImage  *dot = vips_image_new_from_memory_copy(p->background, 3, 1, 1, 3, VIPS_FORMAT_UCHAR);
+    VipsImage  *lab = NULL, *own = NULL;
+    uint16_t   *samples = NULL;
+    const void *profile;
+    size_t      len;
+
+    if (dot && !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len) &&
+        !vips_icc_import(dot, &lab, "input_profile", "srgb", NULL)) {
+        vips_image_set_blob_copy(lab, VIPS_META_ICC_NAME, profile, len);
+        if (!vips_icc_export(lab, &own, "depth", 16, NULL))
+            samples = vips_image_write_to_memory(own, &len);
+    }
+    for (int i = 0; i < 3 && samples; i++)
+        colour[i] = samples[own->Bands < 3 ? 0 : i] / 257.0;
+    vips_error_clear();
+    g_free(samples);
+    g_clear_object(&own);
+    g_clear_object(&lab);
+    g_clear_object(&dot);
+}
+
+int pipeline_background(const struct pipeline *p, double *out, int most)
+{
+    double c[3] = {p->background[0], p->background[1], p->background[2]};
+    double range = p->image->BandFmt == VIPS_FORMAT_USHORT ? 257 : 1;
+    int    count = p->image->Bands < most ? p->image->Bands : most;
+
+    if (pipeline_has_profile(p) && c[0] + c[1] + c[2] < 3 * UINT8_MAX) /* white is white in every profile */
+        match_background(p, c);
+    for (int i = 0; i < count; i++)
+        out[i] = rint(range * (is_gray(p) ? 0.2126 * c[0] + 0.7152 * c[1] + 0.0722 * c[2] : c[i < 3 ? i : 2]));
+    return count;
 }
 
 /* ---- samples ------------------------------------------------------------- */
@@ -66,8 +105,7 @@ static unsigned used(const struct image_plan *plan)
     return bits;
 }
 
-/* Whether nobody has to know what black and white are: a TIFF can keep samples of any type then. */
-static bool keeps_samples(const struct pipeline *p)
+bool pipeline_keeps_samples(const struct pipeline *p)
 {
     return p->to == IMAGE_TIFF && !p->samples.is_negative &&
            !(used(p->plan) & (BIT(OP_ROTATE) | BIT(OP_GRAY) | BIT(OP_SHARPEN)));
@@ -115,7 +153,22 @@ static enum err measure(struct pipeline *p, double ends[2])
     if (e)
         return e;
     memcpy(ends, p->image->data, 2 * sizeof *ends); /* of a matrix whose first row begins with them */
-    return pipeline_step(p, pipeline_load(p, 1, &p->next));
+    e = pipeline_step(p, pipeline_load(p, 1, &p->next));
+    return e ? e : pipeline_drop_data(p);
+}
+
+/* Makes 16 bits of samples from 0 to white, with straight alpha and with 0 for black. */
+static enum err stretch(struct pipeline *p, double white)
+{
+    double   factors[2] = {-1, 1}, offsets[2] = {UINT16_MAX, 0}; /* alpha is never a negative */
+    enum err e = pipeline_step(p, vips_linear1(p->image, &p->next, UINT16_MAX / white, 0, NULL));
+
+    if (!e && p->bands.is_multiplied)
+        e = pipeline_step(p, vips_unpremultiply(p->image, &p->next, "max_alpha", (double)UINT16_MAX, NULL));
+    p->bands.is_multiplied = false;
+    if (!e && p->samples.is_negative)
+        e = pipeline_step(p, vips_linear(p->image, &p->next, factors, offsets, p->image->Bands == 2 ? 2 : 1, NULL));
+    return e ? e : pipeline_round(p, VIPS_FORMAT_USHORT);
 }
 
 static enum err make_deep(struct pipeline *p)
@@ -133,11 +186,7 @@ static enum err make_deep(struct pipeline *p)
                          "to 0 to %s, or have a TIFF made by operations other than gray, sharpen and a slanted rotate",
                          vips_enum_nick(VIPS_TYPE_BAND_FORMAT, p->image->BandFmt), ends[0], ends[1],
                          vips_band_format_isint(p->image->BandFmt) ? "65535" : "1");
-    e = pipeline_step(p, vips_linear1(p->image, &p->next, UINT16_MAX / white, 0.5, NULL));
-    if (!e)
-        e = pipeline_step(p, vips_cast(p->image, &p->next, VIPS_FORMAT_USHORT, NULL));
-    if (!e && p->samples.is_negative)
-        e = pipeline_step(p, vips_invert(p->image, &p->next, NULL));
+    e = stretch(p, white);
     if (!e)
         e = pipeline_step(p, vips_copy(p->image, &p->next, "interpretation", type, NULL));
     return e || type == VIPS_INTERPRETATION_GREY16 ? e : pipeline_standard(p); /* such profiles often have no gamma */
@@ -151,77 +200,67 @@ static enum err check_samples(struct pipeline *p)
         return ERR_OK;
     if (p->samples.is_whole && p->samples.bits <= 16) /* they came multiplied by their transparency */
         return pipeline_round(p, p->samples.bits > 8 ? VIPS_FORMAT_USHORT : VIPS_FORMAT_UCHAR);
-    return keeps_samples(p) ? ERR_OK : make_deep(p);
+    return pipeline_keeps_samples(p) ? ERR_OK : make_deep(p);
 }
 
 /* ---- files --------------------------------------------------------------- */
 
-enum { TAG_KIND = 254, TAG_BITS = 258, TAG_COLOURS = 262, TAG_PER_PIXEL = 277, TAG_FORMAT = 339 };
-enum { FORMAT_WHOLE = 1, FORMAT_SIGNED, FORMAT_FLOAT, FORMAT_COUNT };
-
-static unsigned read_tag(const struct tiff *t, uint64_t dir, unsigned id, unsigned missing)
+/* The Lab of a TIFF is relative to D50, as that of profiles is; vips_colourspace would take it for D65. */
+static enum err convert_lab(struct pipeline *p)
 {
-    struct tiff_tag tag;
+    VipsImage *bits = NULL, *deep = NULL, *alpha = NULL;
+    bool       is_deep = p->samples.bits > 8;
+    enum err   e = ERR_OK;
 
-    return tiff_find(t, dir, id, &tag) ? (unsigned)tiff_number(t, &tag, 0) : missing;
+    if (p->image->BandFmt == VIPS_FORMAT_SHORT && p->image->Bands > 3) /* its alpha has 16 bits without a sign */
+        e = pipeline_step(p, vips_extract_band(p->image, &bits, 3, NULL) ||
+                                 vips_copy(bits, &deep, "format", VIPS_FORMAT_USHORT, NULL) ||
+                                 vips_linear1(deep, &alpha, is_deep ? 1 : 1 / 257.0, 0, NULL) ||
+                                 vips_extract_band(p->image, &p->next, 0, "n", 3, NULL));
+    if (!e)
+        e = pipeline_step(p, vips_colourspace(p->image, &p->next, VIPS_INTERPRETATION_LAB, NULL));
+    if (!e)
+        e = pipeline_step(
+            p, vips_icc_export(p->image, &p->next, "output_profile", "srgb", "depth", is_deep ? 16 : 8, NULL));
+    if (!e && alpha)
+        e = pipeline_step(p, vips_bandjoin2(p->image, alpha, &p->next, NULL));
+    if (!e && alpha)
+        e = pipeline_round(p, is_deep ? VIPS_FORMAT_USHORT : VIPS_FORMAT_UCHAR);
+    g_clear_object(&alpha);
+    g_clear_object(&deep);
+    g_clear_object(&bits);
+    return e;
 }
 
-/* DNG, NEF and their like are TIFF files that begin with a small preview; CR2 has a mark. */
-static bool is_raw(const struct tiff *t, uint64_t first)
+/* libpng drops profiles that other programs use, so it is read here. Other chunks may stand for one. */
+static enum err read_png_profile(struct pipeline *p)
 {
-    return read_tag(t, first, TAG_KIND, 0) & 1 || (t->len > 10 && memcmp(t->bytes + 8, "CR", 2) == 0);
-}
+    unsigned char made[GAMMA_PROFILE_BYTES];
+    struct buf    profile = {0};
 
-/* Refuses what libvips would refuse without a name. */
-static enum err read_tiff(struct pipeline *p)
-{
-    static const char *const names[FORMAT_COUNT] = {"", "", "signed ", "floating-point "};
-    struct tiff              t;
-    uint64_t                 first;
-    unsigned                 bits, format;
-
-    if (!tiff_open(&t, p->file->bytes, p->file->len, &first))
-        return ERR_OK;
-    if (is_raw(&t, first))
-        return fault_set(&p->task->why, ERR_BODY,
-                         "not an image that can be read: it is a camera's raw file; export it as TIFF or JPEG first");
-    bits = read_tag(&t, first, TAG_BITS, 1);
-    format = read_tag(&t, first, TAG_FORMAT, FORMAT_WHOLE);
-    p->samples.bits = (int)bits;
-    p->samples.is_whole = format == FORMAT_WHOLE;
-    p->samples.is_negative = !p->samples.is_whole && read_tag(&t, first, TAG_COLOURS, 1) == 0;
-    p->samples.is_bilevel = bits == 1 && read_tag(&t, first, TAG_PER_PIXEL, 1) == 1;
-    if ((bits & (bits - 1)) == 0 && bits <= 32 && (format != FORMAT_FLOAT || bits == 32))
-        return ERR_OK;
-    return fault_set(&p->task->why, ERR_BODY,
-                     "the image has %ssamples of %u bits; those of 1, 2, 4, 8, 16 and 32 bits are taken, and "
-                     "floating-point ones of 32",
-                     format < FORMAT_COUNT ? names[format] : "", bits);
-}
-
-enum { PNG_DEPTH = 24, PNG_COLOUR_TYPE };
-
-enum err pipeline_samples(struct pipeline *p)
-{
-    const unsigned char *file = p->file->bytes;
-
-    if (p->from == IMAGE_TIFF)
-        return read_tiff(p);
-    p->samples.is_bilevel =
-        p->from == IMAGE_PNG && p->file->len > PNG_COLOUR_TYPE && file[PNG_DEPTH] == 1 && file[PNG_COLOUR_TYPE] == 0;
+    png_read_profile(&profile, p->file->bytes, p->file->len);
+    if (!profile.len) {
+        if (gamma_is_hdr(p->file->bytes, p->file->len) && !pipeline_keeps_gamma(p))
+            return fault_set(&p->task->why, ERR_BODY,
+                             "the image is an HDR one (PQ or HLG), which only its cICP chunk tells: keep it a PNG, "
+                             "without gray and strip, or export it as SDR first");
+        buf_append(&profile, made, gamma_profile(p->file->bytes, p->file->len, made));
+        p->has_made_profile = profile.len > 0;
+    }
+    if (profile.len)
+        vips_image_set_blob_copy(p->image, VIPS_META_ICC_NAME, profile.data, profile.len);
+    buf_free(&profile);
     return ERR_OK;
 }
 
 enum err pipeline_colours(struct pipeline *p)
 {
-    unsigned char profile[GAMMA_PROFILE_BYTES];
-    size_t        len = 0;
-    enum err      e;
+    enum err e = p->from == IMAGE_PNG ? read_png_profile(p) : pipeline_drop_data(p);
 
-    if (p->from == IMAGE_PNG && !pipeline_keeps_gamma(p))
-        len = gamma_profile(p->file->bytes, p->file->len, profile);
-    if (len)
-        vips_image_set_blob_copy(p->image, VIPS_META_ICC_NAME, profile, len);
+    if (e)
+        return e;
+    if (p->samples.is_ycbcr)
+        return pipeline_convert_ycbcr(p);
     switch (p->image->Type) {
     case VIPS_INTERPRETATION_MULTIBAND:
     case VIPS_INTERPRETATION_B_W:
@@ -233,10 +272,15 @@ enum err pipeline_colours(struct pipeline *p)
         return check_samples(p);
     case VIPS_INTERPRETATION_CMYK:
         return transform(p, has_profile(p, "CMYK"));
-    default: /* Lab and its like, which need no profile */
+    case VIPS_INTERPRETATION_LABQ:
+    case VIPS_INTERPRETATION_LABS:
+    case VIPS_INTERPRETATION_LAB:
+        e = convert_lab(p);
+        break;
+    default: /* XYZ and its like */
         e = pipeline_step(p, vips_colourspace(p->image, &p->next, VIPS_INTERPRETATION_sRGB, NULL));
-        if (!e)
-            vips_image_remove(p->image, VIPS_META_ICC_NAME);
-        return e;
     }
+    if (!e)
+        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* what has none is sRGB */
+    return e;
 }

@@ -13,7 +13,7 @@
 
 int pipeline_load(const struct pipeline *p, int shrink, VipsImage **out)
 {
-    void  *bytes = (void *)p->file->bytes; /* libvips only reads it */
+    void  *bytes = p->patched.len ? p->patched.data : (void *)p->file->bytes; /* libvips only reads it */
     size_t len = p->file->len;
 
     switch (p->from) {
@@ -90,9 +90,8 @@ static enum err make_upright(struct pipeline *p, int orientation)
     if (orientation == 1)
         return ERR_OK;
     e = pipeline_gather(p);
-    if (!e)
-        e = pipeline_step(p, vips_autorot(p->image, &p->next, NULL));
-    return e || orientation < 5 ? e : pipeline_exchange_dpi(p);
+    p->is_on_side = orientation >= 5;
+    return e ? e : pipeline_step(p, vips_autorot(p->image, &p->next, NULL));
 }
 
 enum err pipeline_decode(struct pipeline *p)

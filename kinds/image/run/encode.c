@@ -10,7 +10,6 @@
 #include "kinds/image/run/notes/png.h"
 #include "kinds/image/run/notes/webp.h"
 
-#define MM_PER_INCH 25.4
 #define WEBP_BYTES_PER_PIXEL 16 /* libwebp holds the whole image, its planes, and what it tries */
 #define TIFF_BYTES_FACTOR 1     /* its writer goes back and forth in the file, which is in memory therefore */
 
@@ -70,22 +69,31 @@ static enum err forget(struct pipeline *p)
     return e;
 }
 
-/* What the file said, true for the new image. */
-static void collect(const struct pipeline *p, struct notes *notes, const struct notes_view *view)
+/* The profile that the result gets. A PNG must not have one for other colours than its own. */
+static void take_profile(const struct pipeline *p, struct buf *out)
 {
     const void *profile;
     size_t      len;
 
+    out->len = 0;
+    if (p->to == IMAGE_PNG && (!pipeline_has_profile(p) || (p->has_made_profile && pipeline_keeps_gamma(p))))
+        return;
+    if (vips_image_get_typeof(p->image, VIPS_META_ICC_NAME) &&
+        !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len))
+        buf_append(out, profile, len);
+}
+
+/* What the file said, true for the new image. The resolution is the file's own: libvips makes one up if it has none. */
+static void collect(const struct pipeline *p, struct notes *notes, struct notes_view *view)
+{
     notes_read(notes, p->from, p->file->bytes, p->file->len);
+    notes_resolve(notes, p->is_on_side, view);
     notes_renew(notes, p->from, p->to, view);
     if (p->task->args->integer[ARG_STRIP])
         notes_strip(notes);
-    else if (p->to == IMAGE_WEBP && !notes->exif.len && fabs(view->x_dpi - NOTES_DPI) > 1)
-        exif_make(&notes->exif, view); /* it has no other place for a resolution */
-    notes->profile.len = 0;
-    if (vips_image_get_typeof(p->image, VIPS_META_ICC_NAME) &&
-        !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len))
-        notes_add(&notes->profile, profile, len);
+    if (p->to == IMAGE_TIFF || (p->to == IMAGE_WEBP && !p->task->args->integer[ARG_STRIP])) /* no other place for it */
+        exif_add_resolution(&notes->exif, view);
+    take_profile(p, &notes->profile);
 }
 
 /* ---- pixels --------------------------------------------------------------- */
@@ -100,7 +108,7 @@ static enum err flatten(struct pipeline *p)
 
     if (p->to != IMAGE_JPEG || !vips_image_hasalpha(p->image))
         return ERR_OK;
-    count = pipeline_background(p, p->image, ink, p->image->Bands > 3 ? 3 : p->image->Bands - 1);
+    count = pipeline_background(p, ink, p->image->Bands > 3 ? 3 : p->image->Bands - 1);
     background = vips_array_double_new(ink, count);
     e = pipeline_step(p, vips_flatten(p->image, &p->next, "background", background, NULL));
     vips_area_unref(VIPS_AREA(background));
@@ -117,7 +125,7 @@ struct stream {
 };
 
 /* The head of a JPEG is all in the first block that libvips writes: it has thousands of bytes, or is the only one.
- * That of a PNG includes the profile, and may take several. */
+ * That of a PNG ends with the first chunk of pixels, and may take several. */
 static enum err begin(struct stream *s)
 {
     const unsigned char *bytes = (const unsigned char *)s->held.data;
@@ -159,6 +167,7 @@ static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, c
     g_signal_connect(target, "write", G_CALLBACK(on_write), &s);
     if (s.is_png) {
         png_write_notes(&head, notes);
+        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* it is among the notes: libpng drops some without a word */
         rc = vips_pngsave_target(p->image, target, "bitdepth", pipeline_depth(p), NULL);
     } else {
         jpeg_write_notes(&head, notes, view, true);
@@ -222,6 +231,7 @@ static int save_tiff(struct pipeline *p, struct outlet *outlet, const struct not
     int        rc = make_tiff(p, &bytes, &len);
 
     if (!rc) {
+        pipeline_label_bands(p, bytes, len);
         exif_write_tiff(&tail, bytes, len, notes);
         rc = write_parts(outlet, &head, bytes, len, &tail);
     }
@@ -250,8 +260,6 @@ static int save(struct pipeline *p, struct outlet *outlet)
     struct notes       notes = {0};
     struct notes_view  view = {.width = p->width,
                                .height = p->height,
-                               .x_dpi = p->image->Xres * MM_PER_INCH,
-                               .y_dpi = p->image->Yres * MM_PER_INCH,
                                .is_moved = p->is_turned || has_any(p->plan, MOVING),
                                .is_scaled = has_any(p->plan, BIT(OP_SCALE) | BIT(OP_FIT)),
                                .is_changed = p->is_turned || p->plan->count,

@@ -112,7 +112,7 @@ static enum err write_out(struct task *task, const unsigned char *file, size_t l
 static bool move_blocks(struct task *task, const struct image_plan *plan, const struct filemap *file,
                         struct notes *notes, enum err *e)
 {
-    struct notes_view view = {.x_dpi = notes->x_dpi, .y_dpi = notes->y_dpi};
+    struct notes_view view = {0};
     unsigned char    *out = NULL;
     unsigned long     len = 0;
     int               op;
@@ -122,13 +122,12 @@ static bool move_blocks(struct task *task, const struct image_plan *plan, const 
         return false;
     }
     view.is_changed = view.is_moved = op != TJXOP_NONE;
-    if (!turns[op].xx) { /* it lies on its side */
-        view.x_dpi = notes->y_dpi;
-        view.y_dpi = notes->x_dpi;
-    }
+    notes_resolve(notes, !turns[op].xx, &view);
     notes_renew(notes, IMAGE_JPEG, IMAGE_JPEG, &view);
     if (task->args->integer[ARG_STRIP])
         notes_strip(notes);
+    else if (jpeg_skip_head(out, len) == JPEG_START) /* CMYK and RGB have no JFIF to hold it */
+        exif_add_resolution(&notes->exif, &view);
     *e = write_out(task, out, len, notes, &view);
     tjFree(out);
     return true;

@@ -58,13 +58,6 @@ enum err pipeline_round(struct pipeline *p, VipsBandFormat format)
     return e ? e : pipeline_step(p, vips_cast(p->image, &p->next, format, NULL));
 }
 
-enum err pipeline_exchange_dpi(struct pipeline *p)
-{
-    double x = p->image->Xres, y = p->image->Yres;
-
-    return x == y ? ERR_OK : pipeline_step(p, vips_copy(p->image, &p->next, "xres", y, "yres", x, NULL));
-}
-
 enum err pipeline_afford(struct pipeline *p, double bytes)
 {
     double most = MEMORY_SHARE * (double)p->task->memory_max, all = (double)vips_tracked_get_mem() + bytes;
@@ -106,19 +99,6 @@ void pipeline_watch(struct pipeline *p, double part)
     g_signal_connect(p->image, "eval", G_CALLBACK(on_eval), p);
 }
 
-int pipeline_background(const struct pipeline *p, const VipsImage *image, double *out, int most)
-{
-    const unsigned char *c = p->background;
-    bool                 has_alpha = vips_image_hasalpha((VipsImage *)image);
-    double               range = image->BandFmt == VIPS_FORMAT_USHORT ? 257 : 1;
-    int                  count = image->Bands < most ? image->Bands : most;
-    bool                 is_gray = image->Bands - has_alpha < 3;
-
-    for (int i = 0; i < count; i++)
-        out[i] = range * (is_gray ? 0.2126 * c[0] + 0.7152 * c[1] + 0.0722 * c[2] : c[i < 3 ? i : 2]);
-    return count;
-}
-
 /* ---- the job -------------------------------------------------------------- */
 
 static enum err process(struct pipeline *p)
@@ -154,6 +134,7 @@ enum err image_run(struct task *task)
         e = process(&p);
     if (p.image)
         g_object_unref(p.image);
+    buf_free(&p.patched);
     filemap_close(&file);
     vips_error_clear();
     if (!e)

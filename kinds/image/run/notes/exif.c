@@ -3,12 +3,16 @@
 #include "kinds/image/run/notes/exif.h"
 
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "kinds/image/run/notes/pictures.h"
 #include "kinds/image/run/notes/tiff.h"
 
 #define HEAD 8
+#define ENTRY 12
+#define RESOLUTION_TAGS 3
+#define NO_UNIT 1
 #define INCH 2
 #define CENTIMETRE 3
 
@@ -52,30 +56,31 @@ static double read_ratio(const struct tiff *t, uint64_t dir, unsigned id)
 {
     struct tiff_tag tag;
 
-    if (!tiff_find(t, dir, id, &tag) || tag.type != TIFF_RATIONAL || !tag.len || !tiff_get(t, tag.at + 4, 4))
+    if (!tiff_find(t, dir, id, &tag))
         return 0;
-    return (double)tiff_get(t, tag.at, 4) / (double)tiff_get(t, tag.at + 4, 4);
+    return tag.type == TIFF_RATIONAL ? tiff_ratio(t, &tag, 0)
+           : tag.type <= TIFF_LONG   ? (double)tiff_number(t, &tag, 0) /* against the standard, but libtiff takes it */
+                                     : 0;
 }
 
-static void read_resolution(const struct tiff *t, uint64_t dir, double *x_dpi, double *y_dpi)
+static struct resolution read_resolution(const struct tiff *t, uint64_t dir)
 {
     struct tiff_tag tag;
     uint64_t        unit = tiff_find(t, dir, TAG_RESOLUTION_UNIT, &tag) ? tiff_number(t, &tag, 0) : INCH;
     double          x = read_ratio(t, dir, TAG_X_RESOLUTION), y = read_ratio(t, dir, TAG_Y_RESOLUTION);
+    double          factor = unit == CENTIMETRE ? 2.54 : 1;
 
-    if (x <= 0 || y <= 0 || (unit != INCH && unit != CENTIMETRE))
-        return;
-    *x_dpi = unit == CENTIMETRE ? 2.54 * x : x;
-    *y_dpi = unit == CENTIMETRE ? 2.54 * y : y;
+    if (x <= 0 || y <= 0)
+        return (struct resolution){0};
+    return (struct resolution){factor * x, factor * y, unit == INCH || unit == CENTIMETRE};
 }
 
-void exif_resolution(const struct buf *exif, double *x_dpi, double *y_dpi)
+struct resolution exif_resolution(const struct buf *exif)
 {
     struct tiff t;
     uint64_t    first;
 
-    if (tiff_open(&t, exif->data, exif->len, &first))
-        read_resolution(&t, first, x_dpi, y_dpi);
+    return tiff_open(&t, exif->data, exif->len, &first) ? read_resolution(&t, first) : (struct resolution){0};
 }
 
 /* ---- correcting ---------------------------------------------------------- */
@@ -86,27 +91,32 @@ static void set_number(const struct tiff *t, unsigned char *bytes, const struct 
         tiff_put(bytes + tag->at, t->is_big, value, tag->type == TIFF_SHORT ? 2 : 4);
 }
 
+/* With as many decimals as there is room for: a microscope has millions of pixels in an inch, a map less than one. */
+static void put_ratio(unsigned char to[8], bool is_big, double value)
+{
+    double scale = 1;
+
+    while (scale < 1e9 && value * scale != floor(value * scale) && value * scale * 10 <= UINT32_MAX)
+        scale *= 10;
+    tiff_put(to, is_big, (uint64_t)fmin(round(value * scale), UINT32_MAX), 4);
+    tiff_put(to + 4, is_big, (uint64_t)scale, 4);
+}
+
 static void set_ratio(const struct tiff *t, unsigned char *bytes, const struct tiff_tag *tag, double value)
 {
-    int scale = value == floor(value) ? 1 : 1000;
-
-    if (tag->type != TIFF_RATIONAL || !tag->len)
-        return;
-    tiff_put(bytes + tag->at, t->is_big, (uint64_t)round(fmin(value, 1e6) * scale), 4);
-    tiff_put(bytes + tag->at + 4, t->is_big, (uint64_t)scale, 4);
+    if (tag->type == TIFF_RATIONAL && tag->len)
+        put_ratio(bytes + tag->at, t->is_big, value);
 }
 
 static bool is_same(double a, double b) { return fabs(a - b) <= 0.001 * b; }
 
 static void renew_directory(const struct tiff *t, unsigned char *bytes, uint64_t offset, const struct notes_view *view)
 {
-    double          x = 0, y = 0;
-    bool            is_resolved;
-    struct tiff_dir dir;
-    struct tiff_tag tag;
+    struct resolution has = read_resolution(t, offset), r = {view->x_dpi, view->y_dpi, !view->is_unitless};
+    bool              is_resolved = !r.x || (is_same(has.x, r.x) && is_same(has.y, r.y) && has.has_unit == r.has_unit);
+    struct tiff_dir   dir;
+    struct tiff_tag   tag;
 
-    read_resolution(t, offset, &x, &y);
-    is_resolved = is_same(x, view->x_dpi) && is_same(y, view->y_dpi);
     if (!tiff_enter(t, offset, &dir))
         return;
     while (tiff_next(t, &dir, &tag)) {
@@ -117,11 +127,11 @@ static void renew_directory(const struct tiff *t, unsigned char *bytes, uint64_t
         else if (tag.id == TAG_HEIGHT || tag.id == TAG_PIXEL_HEIGHT)
             set_number(t, bytes, &tag, (uint64_t)view->height);
         else if (tag.id == TAG_X_RESOLUTION && !is_resolved)
-            set_ratio(t, bytes, &tag, view->x_dpi);
+            set_ratio(t, bytes, &tag, r.x);
         else if (tag.id == TAG_Y_RESOLUTION && !is_resolved)
-            set_ratio(t, bytes, &tag, view->y_dpi);
+            set_ratio(t, bytes, &tag, r.y);
         else if (tag.id == TAG_RESOLUTION_UNIT && !is_resolved)
-            set_number(t, bytes, &tag, INCH);
+            set_number(t, bytes, &tag, r.has_unit ? INCH : NO_UNIT);
     }
 }
 
@@ -233,9 +243,6 @@ static const struct {
                   {300, 301},     {317, 347},     {400, 404},     {433, 435},     {512, 532},     {559, 559},
                   {32781, 32781}, {32995, 32998}, {34675, 34675}, {34732, 34732}, {37724, 37724}, {50674, 50677}};
 
-/* Those that stand in a TIFF file on their own. */
-static const unsigned size_tags[] = {TAG_ORIENTATION, TAG_X_RESOLUTION, TAG_Y_RESOLUTION, TAG_RESOLUTION_UNIT};
-
 /* Those for which notes have a place of their own. */
 static const unsigned note_tags[] = {TAG_XMP, TAG_IPTC, TAG_RESOURCES};
 
@@ -280,18 +287,69 @@ void exif_read_tiff(struct notes *notes, const unsigned char *file, size_t len)
     tiff_put((unsigned char *)notes->exif.data + 4, t.is_big, offset, 4);
 }
 
-void exif_make(struct buf *exif, const struct notes_view *view)
+static bool is_resolution_tag(unsigned id)
 {
-    static const unsigned char empty[8] = {0}, inch[2] = {INCH}; /* the least significant byte comes first */
-    struct tiff_list           list = {.count = 0};
-    struct tiff                x, y, unit;
+    return id == TAG_X_RESOLUTION || id == TAG_Y_RESOLUTION || id == TAG_RESOLUTION_UNIT;
+}
 
-    tiff_add_bytes(&list, &x, TAG_X_RESOLUTION, TIFF_RATIONAL, empty, sizeof empty);
-    tiff_add_bytes(&list, &y, TAG_Y_RESOLUTION, TIFF_RATIONAL, empty, sizeof empty);
-    tiff_add_bytes(&list, &unit, TAG_RESOLUTION_UNIT, TIFF_SHORT, inch, sizeof inch);
-    buf_append(exif, "II*\0\x08\0\0\0", HEAD);
-    tiff_write(exif, 0, false, &list);
-    exif_renew(exif, view);
+/* Appends a directory of the three tags, with their values, as tiff_write does. */
+static uint32_t write_resolution(struct buf *out, size_t start, bool is_big, const struct notes_view *view)
+{
+    struct tiff_list list = {.count = 0};
+    struct tiff      as[RESOLUTION_TAGS];
+    unsigned char    x[8], y[8], unit[2] = {view->is_unitless ? NO_UNIT : INCH}; /* least significant byte first */
+
+    put_ratio(x, false, view->x_dpi);
+    put_ratio(y, false, view->y_dpi);
+    tiff_add_bytes(&list, &as[0], TAG_X_RESOLUTION, TIFF_RATIONAL, x, sizeof x);
+    tiff_add_bytes(&list, &as[1], TAG_Y_RESOLUTION, TIFF_RATIONAL, y, sizeof y);
+    tiff_add_bytes(&list, &as[2], TAG_RESOLUTION_UNIT, TIFF_SHORT, unit, sizeof unit);
+    return tiff_write(out, start, is_big, &list);
+}
+
+static int compare_big(const void *a, const void *b) { return memcmp(a, b, 2); }
+
+static int compare_little(const void *a, const void *b)
+{
+    const unsigned char *x = a, *y = b;
+
+    return (x[1] << 8 | x[0]) - (y[1] << 8 | y[0]);
+}
+
+/* A new first directory goes behind all else, with the old one's entries as they are: no value moves. */
+void exif_add_resolution(struct buf *exif, const struct notes_view *view)
+{
+    struct buf      tail = {0}, entries = {0};
+    struct tiff     t;
+    struct tiff_dir dir;
+    struct tiff_tag tag;
+    uint64_t        first;
+    unsigned char   count[2], next[4] = {0};
+
+    if (!view->x_dpi || (view->is_unitless && view->x_dpi == view->y_dpi) || exif_resolution(exif).x)
+        return;
+    if (!exif->len)
+        buf_append(exif, "II*\0\0\0\0", HEAD);
+    if (!tiff_open(&t, exif->data, exif->len, &first))
+        return;
+    if (tiff_enter(&t, first, &dir)) {
+        while (tiff_next(&t, &dir, &tag) && entries.len < (size_t)TIFF_TAGS_MAX * ENTRY)
+            if (!is_resolution_tag(tag.id))
+                buf_append(&entries, t.bytes + tag.entry, ENTRY);
+        if (!dir.left && t.len - dir.at >= sizeof next)
+            memcpy(next, t.bytes + dir.at, sizeof next);
+    }
+    first = write_resolution(&tail, exif->len, t.is_big, view); /* for its values and entries: nothing leads to it */
+    buf_append(&entries, tail.data + (first - exif->len) + sizeof count, (size_t)RESOLUTION_TAGS * ENTRY);
+    qsort(entries.data, entries.len / ENTRY, ENTRY, t.is_big ? compare_big : compare_little);
+    buf_append(exif, tail.data, tail.len);
+    tiff_put((unsigned char *)exif->data + 4, t.is_big, exif->len, 4);
+    tiff_put(count, t.is_big, entries.len / ENTRY, sizeof count);
+    buf_append(exif, count, sizeof count);
+    buf_append(exif, entries.data, entries.len);
+    buf_append(exif, next, sizeof next);
+    buf_free(&tail);
+    buf_free(&entries);
 }
 
 bool exif_write_tiff(struct buf *tail, unsigned char *file, size_t len, const struct notes *notes)
@@ -305,13 +363,14 @@ bool exif_write_tiff(struct buf *tail, unsigned char *file, size_t len, const st
     if (!tiff_open(&t, file, len, &first) || t.is_wide || !tiff_enter(&t, first, &dir))
         return false;
     while (tiff_next(&t, &dir, &tag))
-        tiff_add(&list, &t, &tag);
+        if (!is_resolution_tag(tag.id))
+            tiff_add(&list, &t, &tag);
     tiff_add_bytes(&list, &parts[0], TAG_XMP, TIFF_BYTE, notes->xmp.data, notes->xmp.len);
     tiff_add_bytes(&list, &parts[1], TAG_IPTC, TIFF_UNDEFINED, notes->iptc.data, notes->iptc.len);
     tiff_add_bytes(&list, &parts[2], TAG_RESOURCES, TIFF_BYTE, notes->resources.data, notes->resources.len);
     if (tiff_open(&exif, notes->exif.data, notes->exif.len, &inner) && tiff_enter(&exif, inner, &dir))
         while (tiff_next(&exif, &dir, &tag))
-            if (!is_pixel_tag(tag.id) && !is_among(tag.id, size_tags, sizeof size_tags / sizeof *size_tags))
+            if (!is_pixel_tag(tag.id) && tag.id != TAG_ORIENTATION)
                 tiff_add(&list, &exif, &tag);
     tiff_put(file + 4, t.is_big, tiff_write(tail, len, t.is_big, &list), 4);
     return true;

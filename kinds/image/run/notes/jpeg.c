@@ -4,11 +4,9 @@
  * A file is a row of segments, FF, a code, and two bytes of length (which count themselves), until the scan begins. */
 #include "kinds/image/run/notes/jpeg.h"
 
-#include <math.h>
 #include <stdint.h>
 #include <string.h>
 
-#include "kinds/image/run/notes/exif.h"
 #include "kinds/image/run/notes/pictures.h"
 
 enum {
@@ -117,12 +115,18 @@ static bool is_note(const struct segment *s)
 
 static void read_density(struct notes *notes, const unsigned char *content, size_t len)
 {
-    double unit = len < 12 ? 0 : content[7] == 1 ? 1 : content[7] == 2 ? 2.54 : 0;
+    double unit;
+    int    x, y;
 
-    if (!unit || !(content[8] | content[9]) || !(content[10] | content[11]))
+    if (len < 12)
         return;
-    notes->x_dpi = unit * (content[8] << 8 | content[9]);
-    notes->y_dpi = unit * (content[10] << 8 | content[11]);
+    unit = content[7] == 1 ? 1 : content[7] == 2 ? 2.54 : 0;
+    x = content[8] << 8 | content[9];
+    y = content[10] << 8 | content[11];
+    if (x && y && unit)
+        notes->resolution = (struct resolution){unit * x, unit * y, true};
+    else if (x && y && x != y) /* 1:1 is JFIF's way to say nothing */
+        notes->resolution = (struct resolution){x, y, false};
 }
 
 static void read_segment(struct notes *notes, const unsigned char *file, const struct segment *s)
@@ -164,11 +168,9 @@ void jpeg_read_notes(struct notes *notes, const unsigned char *file, size_t len)
 {
     struct segment s = {.end = JPEG_START};
 
-    notes->x_dpi = notes->y_dpi = NOTES_DPI;
     while (next_segment(file, len, &s))
         if (is_note(&s))
             read_segment(notes, file, &s);
-    exif_resolution(&notes->exif, &notes->x_dpi, &notes->y_dpi);
 }
 
 void jpeg_renew_own(struct buf *own)
@@ -217,12 +219,14 @@ static void add_segment(struct buf *out, int code, const char *mark, size_t mark
 
 static void add_density(struct buf *out, const struct notes_view *view)
 {
-    unsigned      x = (unsigned)fmin(fmax(round(view->x_dpi), 1), 65535);
-    unsigned      y = (unsigned)fmin(fmax(round(view->y_dpi), 1), 65535);
-    unsigned char fields[] = {
-        1, 1, 1, (unsigned char)(x >> 8), (unsigned char)x, (unsigned char)(y >> 8), (unsigned char)y,
-        0, 0}; /* version 1.1, per inch, and no thumbnail */
+    unsigned      density[2];
+    unsigned char fields[9] = {1, 1}; /* version 1.1, the unit, the densities, and no thumbnail */
 
+    fields[2] = notes_density(view, 1, UINT16_MAX, density);
+    for (int i = 0; i < 2; i++) {
+        fields[3 + 2 * i] = (unsigned char)(density[i] >> 8);
+        fields[4 + 2 * i] = (unsigned char)density[i];
+    }
     add_segment(out, CODE_APP0, MARK("JFIF\0"), fields, sizeof fields);
 }
 

@@ -2,6 +2,7 @@
 /* notes.c - see the header. */
 #include "kinds/image/run/notes/notes.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "kinds/image/run/notes/exif.h"
@@ -47,6 +48,41 @@ void notes_read(struct notes *notes, enum image_format from, const unsigned char
     default: /* a GIF has none that matter */
         break;
     }
+}
+
+/* How much a resolution says. Programs that know none write 72 or 96. */
+static int weight(const struct resolution *r)
+{
+    if (!r->has_unit)
+        return r->x > 0;
+    return r->x == r->y && (r->x == 72 || r->x == 96) ? 2 : 3;
+}
+
+void notes_resolve(const struct notes *notes, bool is_on_side, struct notes_view *view)
+{
+    struct resolution exif = exif_resolution(&notes->exif);
+    struct resolution r = weight(&exif) > weight(&notes->resolution) ? exif : notes->resolution;
+
+    if (exif.has_unit && fabs(exif.x - r.x) < 1 && fabs(exif.y - r.y) < 1)
+        r = exif; /* the same, and not rounded */
+    view->x_dpi = is_on_side ? r.y : r.x;
+    view->y_dpi = is_on_side ? r.x : r.y;
+    view->is_unitless = !r.has_unit;
+}
+
+bool notes_density(const struct notes_view *view, double per_inch, double most, unsigned out[2])
+{
+    double x = view->x_dpi, y = view->y_dpi, larger = fmax(x, y), factor = 1 / per_inch;
+    bool   fits = !view->is_unitless && rint(fmin(x, y) * factor) >= 1 && rint(larger * factor) <= most;
+
+    out[0] = out[1] = 1;
+    if (!fits && x == y)
+        return false;
+    if (!fits)
+        factor = larger <= most && x == floor(x) && y == floor(y) ? 1 : most / larger;
+    out[0] = (unsigned)fmax(rint(x * factor), 1);
+    out[1] = (unsigned)fmax(rint(y * factor), 1);
+    return fits;
 }
 
 static void remove_pictures(struct notes *notes, enum image_format from, const struct notes_view *view)

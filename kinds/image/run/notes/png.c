@@ -5,9 +5,10 @@
  * that a chunk may be copied into a file with other pixels. */
 #include "kinds/image/run/notes/png.h"
 
-#include <math.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 #include "kinds/image/run/notes/pictures.h"
 
@@ -16,6 +17,8 @@
 #define CHUNK_SUM 4
 #define SMALL 0x20 /* this bit tells a small letter */
 #define METRES_PER_INCH 0.0254
+
+#define PROFILE_HEAD "icc\0" /* its name; the NUL that ends this string stands for deflate */
 
 #define XMP_HEAD "XML:com.adobe.xmp\0\0\0\0" /* its name, not compressed, in no language, without a translation */
 #define XMP_HEAD_LEN 22
@@ -53,6 +56,45 @@ static bool is_colour(const struct png_chunk *c)
     return png_is(c, "gAMA") || png_is(c, "cHRM") || png_is(c, "sRGB") || png_is(c, "cICP");
 }
 
+static void read_resolution(struct notes *notes, const struct png_chunk *c)
+{
+    double unit;
+
+    if (c->len != 9 || !get(c->bytes) || !get(c->bytes + 4))
+        return;
+    unit = c->bytes[8] == 1 ? METRES_PER_INCH : 1;
+    notes->resolution =
+        (struct resolution){unit * (double)get(c->bytes), unit * (double)get(c->bytes + 4), c->bytes[8] == 1};
+}
+
+/* packed: a stream of zlib. A profile begins with its length. */
+static void unpack_profile(struct buf *profile, const unsigned char *packed, size_t packed_len)
+{
+    unsigned char head[4] = {0};
+    uLongf        len = sizeof head;
+    int           rc = uncompress(head, &len, packed, packed_len);
+
+    if (rc != Z_BUF_ERROR || get(head) <= sizeof head || get(head) > NOTES_PART_MAX)
+        return;
+    len = get(head) + 3; /* some writers fill it up to a multiple of 4 */
+    if (uncompress((unsigned char *)buf_reserve(profile, len), &len, packed, packed_len) == Z_OK)
+        profile->len += len;
+}
+
+void png_read_profile(struct buf *profile, const unsigned char *file, size_t len)
+{
+    struct png_chunk c = {.end = SIGNATURE};
+
+    while (png_next(file, len, &c) && !png_is(&c, "IDAT")) {
+        size_t head = png_is(&c, "iCCP") ? strnlen((const char *)c.bytes, c.len) + 2 : c.len; /* name, NUL, method */
+
+        if (head < c.len) {
+            unpack_profile(profile, c.bytes + head, c.len - head);
+            return;
+        }
+    }
+}
+
 void png_read_notes(struct notes *notes, const unsigned char *file, size_t len)
 {
     struct png_chunk c = {.end = SIGNATURE};
@@ -62,7 +104,9 @@ void png_read_notes(struct notes *notes, const unsigned char *file, size_t len)
             notes_set_exif(notes, c.bytes, c.len);
         else if (png_is(&c, "iTXt") && begins(&c, XMP_HEAD, XMP_HEAD_LEN) && !notes->xmp.len)
             notes_add(&notes->xmp, c.bytes + XMP_HEAD_LEN, c.len - XMP_HEAD_LEN);
-        else if (is_colour(&c) || (c.bytes[-1] & SMALL && !png_is(&c, "pHYs"))) /* which libvips writes */
+        else if (png_is(&c, "pHYs"))
+            read_resolution(notes, &c);
+        else if (is_colour(&c) || c.bytes[-1] & SMALL)
             notes_add(&notes->own, file + c.at, c.end - c.at);
     }
 }
@@ -106,18 +150,6 @@ static void put(struct buf *out, size_t value)
     buf_append(out, bytes, sizeof bytes);
 }
 
-static uint32_t sum(const char *bytes, size_t len)
-{
-    uint32_t value = UINT32_MAX;
-
-    while (len--) {
-        value ^= (unsigned char)*bytes++;
-        for (int bit = 0; bit < 8; bit++)
-            value = value >> 1 ^ (value & 1 ? 0xedb88320 : 0);
-    }
-    return ~value;
-}
-
 static void add_chunk(struct buf *out, const char *name, const char *head, size_t head_len, const struct buf *bytes)
 {
     size_t start = out->len + 4;
@@ -128,11 +160,26 @@ static void add_chunk(struct buf *out, const char *name, const char *head, size_
     buf_append(out, name, 4);
     buf_append(out, head, head_len);
     buf_append(out, bytes->data, bytes->len);
-    put(out, sum(out->data + start, out->len - start));
+    put(out, crc32_z(0, (const unsigned char *)out->data + start, out->len - start));
+}
+
+static void add_profile(struct buf *out, const struct buf *profile)
+{
+    struct buf packed = {0};
+    uLongf     len = compressBound(profile->len);
+
+    if (!profile->len)
+        return;
+    if (compress((unsigned char *)buf_reserve(&packed, len), &len, (const unsigned char *)profile->data, profile->len))
+        abort(); /* out of memory, as in buf.h */
+    packed.len = len;
+    add_chunk(out, "iCCP", PROFILE_HEAD, sizeof PROFILE_HEAD, &packed);
+    buf_free(&packed);
 }
 
 void png_write_notes(struct buf *out, const struct notes *notes)
 {
+    add_profile(out, &notes->profile);
     buf_append(out, notes->own.data, notes->own.len);
     add_chunk(out, "eXIf", "", 0, &notes->exif);
     add_chunk(out, "iTXt", XMP_HEAD, XMP_HEAD_LEN, &notes->xmp);
@@ -140,11 +187,15 @@ void png_write_notes(struct buf *out, const struct notes *notes)
 
 static void add_resolution(struct buf *out, const struct notes_view *view)
 {
-    struct buf bytes = {0};
+    struct buf    bytes = {0};
+    unsigned      density[2];
+    unsigned char is_metric = notes_density(view, METRES_PER_INCH, INT32_MAX, density);
 
-    put(&bytes, (size_t)fmin(rint(view->x_dpi / METRES_PER_INCH), INT32_MAX));
-    put(&bytes, (size_t)fmin(rint(view->y_dpi / METRES_PER_INCH), INT32_MAX));
-    buf_append(&bytes, "\1", 1); /* the unit: metres */
+    if (!is_metric && density[0] == density[1])
+        return;
+    put(&bytes, density[0]);
+    put(&bytes, density[1]);
+    buf_append(&bytes, &is_metric, 1);
     add_chunk(out, "pHYs", "", 0, &bytes);
     buf_free(&bytes);
 }
@@ -161,9 +212,8 @@ size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, 
         if (png_is(&c, "IHDR")) {
             buf_append(out, file, c.end);
             buf_append(out, notes->data, notes->len);
-        } else if (png_is(&c, "pHYs")) {
             add_resolution(out, view);
-        } else if (!png_is(&c, "eXIf")) {
+        } else if (!png_is(&c, "eXIf") && !png_is(&c, "pHYs")) {
             buf_append(out, file + c.at, c.end - c.at);
         }
     }

@@ -19,6 +19,9 @@ bool png_is(const struct png_chunk *c, const char *name);
 
 void png_read_notes(struct notes *notes, const unsigned char *file, size_t len);
 
+/* Appends the profile of the iCCP chunk; nothing if there is none, or it is damaged or beyond NOTES_PART_MAX. */
+void png_read_profile(struct buf *profile, const unsigned char *file, size_t len);
+
 /* Removes the chunks from own that show the old image, or do not tell its colours any more. */
 void png_renew_own(struct buf *own, const struct notes_view *view);
 
@@ -26,7 +29,8 @@ void png_renew_own(struct buf *own, const struct notes_view *view);
 void png_write_notes(struct buf *out, const struct notes *notes);
 
 /* Appends what goes before the pixels of a file that libvips writes: its chunks, those of png_write_notes, and the
- * view's resolution. Returns the offset of the first IDAT chunk; 0, with `out` incomplete, if len ends too early. */
+ * view's resolution, if any. Returns the offset of the first IDAT chunk; 0, with `out` incomplete, if len ends too
+ * early. */
 size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, const struct buf *notes,
                         const struct notes_view *view);
 

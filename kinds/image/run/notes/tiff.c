@@ -109,6 +109,15 @@ uint64_t tiff_number(const struct tiff *t, const struct tiff_tag *tag, uint64_t 
     return tiff_get(t, tag->at + index * size, (int)size);
 }
 
+double tiff_ratio(const struct tiff *t, const struct tiff_tag *tag, uint64_t index)
+{
+    size_t at = tag->at + index * 8;
+
+    if (tag->type != TIFF_RATIONAL || !tag->len || index >= tag->count || !tiff_get(t, at + 4, 4))
+        return 0;
+    return (double)tiff_get(t, at, 4) / (double)tiff_get(t, at + 4, 4);
+}
+
 /* ---- writing ------------------------------------------------------------- */
 
 static bool is_directory(unsigned id)

@@ -63,6 +63,9 @@ bool tiff_find(const struct tiff *t, uint64_t offset, unsigned id, struct tiff_t
 /* A number of a tag that has whole ones; 0 if there is none at this index. */
 uint64_t tiff_number(const struct tiff *t, const struct tiff_tag *tag, uint64_t index);
 
+/* The same of a tag that has ratios. */
+double tiff_ratio(const struct tiff *t, const struct tiff_tag *tag, uint64_t index);
+
 /* A whole number of 1 to 8 bytes, in the order of a file. */
 uint64_t tiff_get(const struct tiff *t, size_t at, int bytes);
 void     tiff_put(unsigned char *to, bool is_big, uint64_t value, int bytes);
