@@ -8,7 +8,7 @@ function(files_of out folder)
 endfunction()
 
 files_of(matrix_spec matrix/spec
-    spec picture intake format binary archive wire encoding cell preamble table reader key literal exact
+    spec picture intake format binary archive wire encoding cell lookalike preamble table reader key literal exact
     origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)

@@ -117,6 +117,49 @@ def test_what_commas_mean(probe, content, expected):
     assert taken.operands()[1].tolist() == expected
 
 
+@pytest.mark.parametrize("number", [
+    "\u22121", "\u20131", "5%", "(1)", "1.0D+00", "$5", "5\u20ac", "\u00a35", "USD5", "1/2", "0x1F", "1_000",
+    "1+2j", "5kg", "<0.01", '="1"', "[1]", "\uff11", "\u0661", "\u00bd", "\u200e1", "1e", "TRUE", "-nan",
+    "-Infinity", "<NA>", "1.#INF", "np.float64(1.5)", "2020-01-01", "12:30",
+    pytest.param("9" * 5000, id="long")])
+def test_a_first_row_in_another_spelling_is_no_header(probe, number):
+    for above in "", "x,y,z\n":
+        for row in f"{number},{number},{number}\n", f"{number},NA,\n":
+            array, detail = read(probe, above + row + PLAIN)
+            assert array is None
+            assert detail.startswith(f"part A: row {1 + bool(above)}, column 1: '{number[:40]}' is not")
+
+
+@pytest.mark.parametrize("content, words", [
+    ("5%\n3\n4\n", "'5%' is not a number; write it as a plain one, or begin the row with '# ' if it has names"),
+    ("1.0D+00 2.0D+00 3.0D+00\n" + PLAIN, "row 1, column 1"),
+    ("\u22121,2,3,4\n" + PLAIN, "row 1, column 1"),
+    ("\u20131;\u20ac2;\u00a33\r\n".encode("cp1252") + GERMAN.encode(), "row 1, column 1"),
+    ("0,1,2\n" + PLAIN, "pandas: header=False"),
+    ('"V1" "V2"\n"1" 0.5 1.5\n"2" 3.5 4.5\n', "R: row.names=FALSE"),
+    ('"x"\n"1" 0.5\n"2" 3.5\n', "R: row.names=FALSE"),
+    ("     a    b\n0  0.5  1.5\n1  3.5  4.5\n", "column 1 has no name and seems to number the rows")])
+def test_a_doubtful_header_is_refused(probe, content, words):
+    array, detail = read(probe, content)
+    assert array is None and words in detail
+
+
+@pytest.mark.parametrize("above", [
+    "x1,x2,x3", "1st,2nd,3rd", "2020Q1,2020Q2,2020Q3", "mean,25%,50%", "#1,#2,#3", "1/s,1/m,1/kg", "(m),(s),(%)",
+    "\u03b11,\u03b12,\u03b13", "\u9ad81,\u9ad82,\u9ad83", "Europe,info,nano", "# 5%,7%,9%", "2020-01-01",
+    "1.2.2020 12:30", "2020 results", "-----", "Berlin, March"])
+def test_names_and_titles_may_have_digits(probe, above):
+    array, detail = read(probe, above + "\n" + PLAIN)
+    assert array is not None and array.tolist() == EXPECTED, detail
+
+
+@pytest.mark.parametrize("content", ["0,1,2\n3,4,5\n", "0.0,1,2\n" + PLAIN, "a,b,c\n0,1,2\n" + PLAIN,
+                                     "My data\n1 0 0\n0 1 0\n", "# x\n1 0 0\n2 1 0\n", "n a b\n1 0 0\n2 1 0\n"])
+def test_data_may_count(probe, content):
+    array, detail = read(probe, content)
+    assert array is not None and array.shape == (sum(line[0].isdigit() for line in content.splitlines()), 3), detail
+
+
 def dress(dice, array):
     """A table with these numbers, as some program may write it."""
     separator, comma = dice.choice([(",", False), (";", True), (";", False), ("\t", True), ("\t", False), (" ", False)])

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "kinds/matrix/spec/lookalike.h"
+
 #define SHOWN 40 /* bytes of a field that a detail repeats */
 
 typedef unsigned long long ull;
@@ -17,21 +19,25 @@ struct line {
     uint64_t    fields;         /* all of them */
     uint64_t    width;          /* up to the last field that is not empty */
     uint64_t    numbers, words; /* how many */
+    uint64_t    names;          /* words that do not look like numbers */
     uint64_t    bad;            /* the first field that is no number */
     enum cell   bad_is;
     const char *bad_from, *bad_to;
-    bool        begins_with_word;
+    bool        begins_with_name;
 };
 
 static void count_field(struct line *l, enum cell is, const char *p, const char *end)
 {
+    bool is_name = is == CELL_WORD && !lookalike_is_number(p, end);
+
     l->fields++;
     if (is != CELL_EMPTY)
         l->width = l->fields;
     l->numbers += is != CELL_WORD && is != CELL_EMPTY && is != CELL_MISSING;
     l->words += is == CELL_WORD;
+    l->names += is_name;
     if (l->fields == 1)
-        l->begins_with_word = is == CELL_WORD;
+        l->begins_with_name = is_name;
     if (is == CELL_NUMBER || l->bad)
         return;
     l->bad = l->fields;
@@ -183,11 +189,21 @@ static bool is_comment(const struct above *a)
 /* width: of the first row of numbers. */
 static enum err check_line(const struct above *a, const struct line *l, uint64_t width, struct fault *why)
 {
-    bool is_title = l->begins_with_word && l->width != width;
-    bool is_of_words = l->words && !l->numbers;
+    bool is_of_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
+    bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_is == CELL_WORD && (l->names || !has_gap) &&
+                                            lookalike_is_title(a->start, a->end));
 
-    if (!l->width || is_title || is_of_words || is_comment(a))
+    if (!l->width || (is_title && l->width != width) || (is_of_words && l->names) || is_comment(a))
         return ERR_OK;
+    if (is_of_words && l->bad_is == CELL_WORD) {
+        const char *from = l->bad_from, *to = l->bad_to;
+
+        cell_trim(&from, &to);
+        return fault_set(why, ERR_BODY,
+                         "row %llu, column %llu: '%.*s' is not a number; write it as a plain one, or begin the row "
+                         "with '# ' if it has names",
+                         (ull)a->row, (ull)l->bad, (int)(to - from < SHOWN ? to - from : SHOWN), from);
+    }
     return cell_refuse(l->bad_is, l->bad_from, l->bad_to, a->row, l->bad, why);
 }
 
@@ -265,4 +281,19 @@ enum err preamble_check(const struct preamble *p, bool is_found, struct fault *w
             return e;
     }
     return check_names(p, &above, &numbers, why);
+}
+
+bool preamble_lacks_name(const struct preamble *p)
+{
+    const char  *first = p->text.data + p->line;
+    struct above a = {0};
+    struct line  names;
+
+    while (next_line(p, p->line, &a))
+        ;
+    if (!a.row || is_comment(&a))
+        return false;
+    names = read_line(a.start, a.end, p->dialect.separator, true);
+    return !names.numbers && (names.width > 1 || (names.width && *first == '"')) && /* one word may be a title */
+           names.width + 1 == read_line(first, line_end(p), p->dialect.separator, true).width;
 }

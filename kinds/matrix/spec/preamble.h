@@ -4,7 +4,7 @@
  *
  * Above the numbers there may be rows of words, blank rows, comments, and titles such as "Station;12" that begin with a
  * word and have another width than the table. Any other row that has a number beside a word or a gap is a row with a
- * fault.
+ * fault, and so is one whose words are all numbers in another spelling (lookalike.h).
  */
 #ifndef MILLRACE_MATRIX_PREAMBLE_H
 #define MILLRACE_MATRIX_PREAMBLE_H
@@ -36,6 +36,9 @@ bool preamble_end(struct preamble *p);
 
 /* Whether all above the numbers may be there; where none were found: says what is wrong. ERR_BODY. */
 enum err preamble_check(const struct preamble *p, bool is_found, struct fault *why) MUST_CHECK;
+
+/* Whether the line right above the numbers seems to name all their columns but the first. After preamble_check. */
+bool preamble_lacks_name(const struct preamble *p);
 
 /* Says why a field is no number. ERR_BODY. */
 enum err cell_refuse(enum cell is, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why);

@@ -4,9 +4,11 @@
 
 #include <string.h>
 
+#include "kinds/matrix/spec/notation.h"
+
 void table_begin(struct table *t, struct gather *g, int operand)
 {
-    *t = (struct table){.gather = g, .operand = operand};
+    *t = (struct table){.gather = g, .operand = operand, .may_number_columns = true};
     gather_open(g, operand);
 }
 
@@ -37,6 +39,34 @@ static enum err push(struct table *t, double value, const char *text, const char
     memcpy(numbers->data + numbers->len, &value, sizeof value);
     numbers->len += sizeof value;
     t->numbers++;
+    return ERR_OK;
+}
+
+/* R and pandas write numbers for names where rows or columns have none. Only all of the table tells them from data. */
+static void follow_numbering(struct table *t, double value, const char *text, const char *end)
+{
+    if (t->may_number_rows && !t->numbers) {
+        t->first_number = t->rows ? t->first_number : value;
+        t->may_number_rows =
+            (t->first_number == 0 || t->first_number == 1) && value == t->first_number + (double)t->rows;
+    }
+    if (t->may_number_columns) {
+        bool is_whole = skip_digits(text + (*text == '-'), end) == end;
+
+        t->may_number_columns = t->rows ? !is_whole : is_whole && value == (double)t->numbers;
+    }
+}
+
+static enum err check_numbering(const struct table *t, struct fault *why)
+{
+    if (t->may_number_rows && t->rows > 1)
+        return fault_set(why, ERR_BODY,
+                         "column 1 has no name and seems to number the rows; give it a name, or write the table "
+                         "without it (R: row.names=FALSE)");
+    if (t->may_number_columns && t->rows > 1 && t->cols > 2 && t->first_line == 1)
+        return fault_set(why, ERR_BODY,
+                         "row 1 seems to number the columns; write the table without it (pandas: header=False), or "
+                         "write its 0 as 0.0 if it is data");
     return ERR_OK;
 }
 
@@ -76,6 +106,7 @@ static enum err take_field(struct table *t, const char *p, const char *end, stru
     if (t->rows && t->fields > t->cols)
         return fault_set(why, ERR_BODY, "row %llu, column %llu: the rows above have %llu column%s", (ull)t->line,
                          (ull)t->fields, (ull)t->cols, t->cols == 1 ? "" : "s");
+    follow_numbering(t, value, room, text_end);
     return push(t, value, room, text_end, why);
 }
 
@@ -172,6 +203,7 @@ static enum err begin_numbers(struct table *t, bool is_found, struct fault *why)
     if (e)
         return e;
     t->has_begun = true;
+    t->may_number_rows = preamble_lacks_name(p);
     t->dialect = p->dialect;
     t->line = p->row;
     e = read_numbers(t, p->text.data + p->line, p->text.data + p->text.len, why);
@@ -202,6 +234,8 @@ enum err table_end(struct table *t, struct fault *why)
         e = read_numbers(t, "\n", "\n" + 1, why); /* the last line may have no end */
     if (!e && t->held.len)                        /* a quote that does not end */
         e = cell_refuse(CELL_WORD, t->held.data, t->held.data + t->held.len - 1, t->line, t->fields + 1, why);
+    if (!e)
+        e = check_numbering(t, why);
     if (!e)
         e = gather_shape(t->gather, t->operand, t->rows, t->cols, why);
     return e ? e : gather_close(t->gather, t->operand, why);

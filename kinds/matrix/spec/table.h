@@ -7,7 +7,7 @@
  *
  * table_begin, then table_feed, any number of times, table_end, table_free, also after an error.
  *   ERR_BODY       a word or a gap among the numbers, rows of several lengths, no numbers; rows and columns are counted
- *                  from 1, as spreadsheets do
+ *                  from 1, as spreadsheets do; a first row or column that seems to number the others
  *   and what gather.h refuses
  */
 #ifndef MILLRACE_MATRIX_TABLE_H
@@ -33,6 +33,9 @@ struct table {
     uint64_t        fields, numbers;          /* of the line at hand */
     uint64_t        gap;                      /* field of the line at hand that is empty; 0: none */
     uint64_t        gap_line;                 /* an empty row that may be one within the table; 0: none */
+    bool            may_number_rows;          /* the first column has no name, and counts from 0 or 1 so far */
+    double          first_number;             /* of that column */
+    bool            may_number_columns;       /* the first row is 0,1,2.., and all below it has fractions so far */
 };
 
 /* g is borrowed. The operand is opened. */

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lookalike.c - see the header. */
+#include "kinds/matrix/spec/lookalike.h"
+
+#include <stdint.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/text.h"
+#include "kinds/matrix/spec/cell.h"
+#include "kinds/matrix/spec/notation.h"
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+
+enum character { SYMBOL, DIGIT, LETTER };
+
+/* Beyond ASCII, all else counts as a letter. The first range that holds a character decides. */
+static const struct {
+    uint32_t       from, to;
+    enum character is;
+} ranges[] = {
+    {0xb5, 0xb5, LETTER},     /* micro */
+    {0xbc, 0xbe, DIGIT},      /* fractions */
+    {0x80, 0xbf, SYMBOL},     /* currencies, plus or minus, blanks */
+    {0x660, 0x669, DIGIT},    /* Arabic */
+    {0x6f0, 0x6f9, DIGIT},    /* Persian */
+    {0x966, 0x96f, DIGIT},    /* Devanagari */
+    {0x221e, 0x221e, DIGIT},  /* infinity */
+    {0x2100, 0x214f, LETTER}, /* ohm, numero */
+    {0x2206, 0x2206, LETTER}, /* delta */
+    {0x2000, 0x2bff, SYMBOL}, /* dashes, invisible marks, currencies, mathematics */
+    {0x3000, 0x3000, SYMBOL}, /* a wide blank */
+    {0xff10, 0xff19, DIGIT},  /* wide digits */
+    {0xfeff, 0xff20, SYMBOL}, /* a second byte-order mark, wide signs */
+    {0xffe0, 0xffe6, SYMBOL}, /* wide currencies */
+};
+
+static bool is_letter(char c) { return (c | 0x20) >= 'a' && (c | 0x20) <= 'z'; }
+
+/* What the character at *p is; *p moves behind it. */
+static enum character take_character(const char **p, const char *end)
+{
+    const char *at = *p;
+    size_t      len = text_character(at, (size_t)(end - at));
+    uint32_t    code = (unsigned char)*at & (0xffU >> (len + 1));
+
+    *p += len ? len : 1;
+    if (len == 1)
+        return is_digit(*at) ? DIGIT : is_letter(*at) ? LETTER : SYMBOL;
+    if (!len) /* the currencies, dashes and signs of Windows-1252 */
+        return strchr("\x80\x96\x97\xa0\xa3\xa5\xb1", *at) ? SYMBOL : LETTER;
+    for (size_t i = 1; i < len; i++)
+        code = code << 6 | ((unsigned char)at[i] & 0x3f);
+    for (size_t i = 0; i < COUNT(ranges); i++)
+        if (code >= ranges[i].from && code <= ranges[i].to)
+            return ranges[i].is;
+    return LETTER;
+}
+
+/* Length of the first of these words that the text begins with, in letters of either case; 0: none. */
+static size_t find_start(const char *p, const char *end, const char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if ((size_t)(end - p) >= strlen(words[i]) && !strncasecmp(p, words[i], strlen(words[i])))
+            return strlen(words[i]);
+    return 0;
+}
+
+static bool is_value_word(const char *p, const char *end)
+{
+    static const char *const words[] = {"true", "false", "nan(ind)", "nan",     "infinity", "inf", "nat",
+                                        "<na>", "n.a.",  "#nv",      "missing", "nil",      "\\n", "undefined"};
+
+    p += *p == '-' || *p == '+';
+    return p < end && find_start(p, end, words, COUNT(words)) == (size_t)(end - p);
+}
+
+/* digits: the first ones of a field. */
+static bool is_numbered_name(const char *digits, const char *end)
+{
+    static const char *const ordinals[] = {"st", "nd", "rd", "th"};
+    static const char *const periods[] = {"q", "h", "w", "m", "-q", "-h", "-w", " q", " h", "_q"};
+    const char              *rest = skip_digits(digits, end);
+    size_t                   period = rest - digits == 4 ? find_start(rest, end, periods, COUNT(periods)) : 0;
+
+    if (end - rest > 1 && (*rest == '/' || *rest == '_') && is_letter(rest[1]))
+        return true;
+    return find_start(rest, end, ordinals, COUNT(ordinals)) ||
+           (period && rest + period < end && is_digit(rest[period]));
+}
+
+bool lookalike_is_number(const char *p, const char *end)
+{
+    static const char *const prefixes[] = {"usd", "eur", "gbp", "chf", "jpy", "us$", "r$", "np.float", "np.int"};
+
+    cell_trim(&p, &end);
+    if (p == end)
+        return false;
+    if (is_value_word(p, end))
+        return true;
+    if (*p == '#')
+        return false;
+    p += find_start(p, end, prefixes, COUNT(prefixes));
+    while (p < end) {
+        const char    *at = p;
+        enum character is = take_character(&p, end);
+
+        if (is != SYMBOL)
+            return is == DIGIT && !is_numbered_name(at, end);
+    }
+    return false;
+}
+
+bool lookalike_is_title(const char *p, const char *end)
+{
+    int letters = 0, marks = 0; /* in a row; between the digits of one word */
+
+    for (const char *start = p; p < end && letters < 3 && marks < 2;) {
+        const char    *at = p;
+        enum character is = take_character(&p, end);
+
+        letters = is == LETTER ? letters + (int)(p - at) : 0; /* a character of three bytes may be a word */
+        if (is != DIGIT && at > start && p < end && is_digit(at[-1]) && is_digit(*p) && *at && strchr("-/.:", *at))
+            marks += *at == ':' ? 2 : 1;
+        else if (is != DIGIT)
+            marks = 0;
+    }
+    return letters >= 3 || marks >= 2;
+}
