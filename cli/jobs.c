@@ -196,7 +196,8 @@ void print_json(const json_t *doc)
 {
     char *text = json_dumps(doc, JSON_COMPACT | JSON_PRESERVE_ORDER | JSON_ENCODE_ANY);
 
-    puts(text ? text : "{}");
+    text_write_json(stdout, text ? text : "{}", text ? strlen(text) : 2);
+    putchar('\n');
     fflush(stdout); /* whoever reads it may be waiting */
     free(text);
 }

@@ -17,6 +17,7 @@
 #include "cli/place/explain.h"
 #include "cli/place/kubectl.h"
 #include "cli/place/render.h"
+#include "common/text.h"
 #include "common/textfile.h"
 
 #define COMPLAINTS_MAX 20
@@ -158,8 +159,8 @@ static void print_explanation(const struct cli *cli, const struct batch *b, cons
         buf_printf(&text, "%s\n", line);
     else
         explain_print(doc, &text);
-    fwrite(text.data, 1, text.len, stdout);
-    fflush(stdout); /* before kubectl prints */
+    text_write_json(stdout, text.data, text.len); /* the text for people has nothing left to escape */
+    fflush(stdout);                               /* before kubectl prints */
     buf_free(&text);
     free(line);
     json_decref(doc);

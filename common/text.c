@@ -2,6 +2,8 @@
 /* text.c - see the header. */
 #include "common/text.h"
 
+#include <string.h>
+
 size_t text_character(const char *text, size_t len)
 {
     const unsigned char *s = (const unsigned char *)text;
@@ -41,14 +43,44 @@ size_t text_put_character(uint32_t c, char out[4])
 
 bool text_is_control(char c) { return (unsigned char)c < 0x20 || c == 0x7f; }
 
-/* U+0080 to U+009F; U+009B is as good as ESC [. */
-static bool is_high_control(const char *text) { return *text == '\xc2' && (unsigned char)text[1] - 0x80u < 0x20; }
+/* The code of a character of len bytes that steers a terminal, although JSON allows it as it is; 0 for any other.
+ * U+009B is as good as ESC [, U+2028 ends a line, and behind U+202E "gpj.exe" reads "exe.jpg". */
+static unsigned steering_code(const char *text, size_t len)
+{
+    const unsigned char *s = (const unsigned char *)text;
+    unsigned             code = len == 1                 ? *s
+                                : len == 2 && *s == 0xc2 ? s[1]
+                                : len == 3 && *s == 0xe2 ? 0x2000 | (s[1] & 0x3fU) << 6 | (s[2] & 0x3fU)
+                                                         : 0;
+    bool                 is_control = code >= 0x7f && code < 0xa0;
+
+    return is_control || (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) ? code : 0;
+}
 
 void text_tame(char *text, size_t len)
 {
-    for (size_t i = 0; i < len; i++)
-        if (text_is_control(text[i]))
-            text[i] = '?';
-        else if (i + 1 < len && is_high_control(text + i))
-            text[i] = text[i + 1] = '?';
+    for (size_t i = 0, count; i < len; i += count ? count : 1) {
+        count = text_character(text + i, len - i);
+        if (text_is_control(text[i]) || steering_code(text + i, count ? count : 1)) /* also as a byte of no UTF-8 */
+            memset(text + i, '?', count ? count : 1);
+    }
+}
+
+void text_write_json(FILE *to, const char *json, size_t len)
+{
+    size_t written = 0;
+
+    for (size_t i = 0, count; i < len; i += count ? count : 1) {
+        unsigned code;
+
+        count = text_character(json + i, len - i);
+        code = steering_code(json + i, count);
+        if (!code)
+            continue;
+        fwrite(json + written, 1, i - written, to);
+        fprintf(to, "\\u%04x", code);
+        written = i + count;
+    }
+    if (written < len)
+        fwrite(json + written, 1, len - written, to);
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 /* Bytes (1 to 4) of the UTF-8 character that text begins with, of len bytes, one at least; 0: it is malformed,
  * overlong, a surrogate, beyond U+10FFFF or cut short. A NUL ends a character, so TEXT_ENDED will do as len of what
@@ -22,7 +23,10 @@ size_t text_put_character(uint32_t c, char out[4]);
 bool text_is_control(char c);
 
 /* Makes what is to stay on one line, and is for a terminal too, fit for it: control characters become '?', also the two
- * bytes of one beyond ASCII, which some terminals obey. */
+ * bytes of those beyond ASCII, which some terminals obey, and of those that end a line or reverse its direction. */
 void text_tame(char *text, size_t len);
+
+/* Writes JSON for a terminal too: the same document, with escapes for the characters that text_tame replaces. */
+void text_write_json(FILE *to, const char *json, size_t len);
 
 #endif

@@ -4,7 +4,8 @@
  *   Seq Host Starttime JobRuntime Send Receive Exitval Signal Command
  *
  * Seq is the file's place in the plan, from 1; Host the worker; Send and Receive
- * are the bytes of input and output; Exitval is 0 or 1; Command is the file.
+ * are the bytes of input and output; Exitval is 0 or 1; Command is the file, as
+ * ./NAME if a spreadsheet would not take NAME for text.
  */
 #ifndef MILLRACE_CLI_MAP_JOBLOG_H
 #define MILLRACE_CLI_MAP_JOBLOG_H

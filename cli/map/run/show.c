@@ -40,13 +40,14 @@ void map_show_plan(const struct plan *p, const struct map_options *o, const stru
         name.len = line.len = 0;
         names_output(plan_name(p, i), plan_base(p, i), target_result_type(st->target), &name);
         (is_json ? put_json : put_text)(&line, plan_name(p, i), file->size, name.data);
-        fwrite(line.data, 1, line.len, stdout);
+        text_write_json(stdout, line.data, line.len); /* the text for people has nothing left to escape */
     }
     line.len = 0;
     target_put(st->target, &st->limits, &line);
+    buf_printf(&line, ", at most %u at a time, into %s", o->jobs, st->output);
+    text_tame(line.data, line.len);
     if (!is_json)
-        printf("%zu of %zu files to do, each as POST /jobs/%.*s, at most %u at a time, into %s\n", n.to_do, n.all,
-               (int)line.len, line.data, o->jobs, st->output);
+        printf("%zu of %zu files to do, each as POST /jobs/%.*s\n", n.to_do, n.all, (int)line.len, line.data);
     buf_free(&name);
     buf_free(&line);
 }

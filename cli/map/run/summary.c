@@ -3,6 +3,7 @@
 #include "cli/map/run/summary.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/map/core/html.h"
 #include "common/text.h"
@@ -38,7 +39,7 @@ static void each_failure(const struct state *st, const struct plan *p, struct bu
             continue;
         each(out, plan_name(p, i), &end, is_first);
         is_first = false;
-        fwrite(out->data, 1, out->len, stdout);
+        text_write_json(stdout, out->data, out->len); /* the text for people has nothing left to escape */
         out->len = 0;
     }
     buf_free(&memory);
@@ -78,7 +79,7 @@ static void print_json(const struct summary *s, const struct state *st, const st
     buf_text(&out, ",\"failures\":[");
     each_failure(st, p, &out, failure_as_json);
     buf_text(&out, "]}\n");
-    fwrite(out.data, 1, out.len, stdout);
+    text_write_json(stdout, out.data, out.len);
     buf_free(&out);
 }
 
@@ -99,8 +100,10 @@ static void print_text(const struct summary *s, const struct state *st, const st
     if (s->ended)
         buf_printf(&out, ", speed-up over serial %.2f", s->speed_up);
     buf_text(&out, "\n");
-    if (*report)
+    if (*report) {
         buf_printf(&out, "report: %s\n", report);
+        text_tame(out.data + out.len - 1 - strlen(report), strlen(report));
+    }
     fwrite(out.data, 1, out.len, stdout);
     buf_free(&out);
 }
