@@ -147,6 +147,7 @@ INPUTS = {
     "png rgba 16": (make_png(scaled(BROWN_GLASS, 65535), 16), BROWN_GLASS),
     "png rgba profile": (make_png((40, 120, 200, 153), 8, ICCP), BROWN_GLASS),
     "png rgba 16 profile": (make_png(scaled((40, 120, 200, 153), 65535), 16, ICCP), BROWN_GLASS),
+    "png gray with a profile for rgb": (make_png([90], 8, ICCP), GRAY),
     "png palette": (save(Image.new("RGB", (SIDE, SIDE), BROWN[:3]).quantize(2), "PNG"), BROWN),
     "gif": (save(Image.new("RGB", (SIDE, SIDE), BROWN[:3]).quantize(2), "GIF"), BROWN),
     "jpeg profile": (save(Image.new("RGB", (SIDE, SIDE), (40, 120, 200)), "JPEG", icc_profile=swapped()), BROWN),
@@ -288,7 +289,8 @@ def resolution(file):
     else:
         unit = tags.get(296, 2)
         factor = 2.54 if unit == 3 else 1
-        found = (*(float(tags.get(tag, 1)) * factor for tag in (282, 283)), 282 in tags and unit > 1)
+        has_unit = unit > 1 and (282 in tags or picture.format == "TIFF")  # Pillow reads a TIFF without as 1 dpi
+        found = (*(float(tags.get(tag, 1)) * factor for tag in (282, 283)), has_unit)
     return None if found == (1, 1, False) else found
 
 

@@ -249,6 +249,8 @@ static enum err read_png_profile(struct pipeline *p)
     }
     if (profile.len)
         vips_image_set_blob_copy(p->image, VIPS_META_ICC_NAME, profile.data, profile.len);
+    if (profile.len && !pipeline_has_profile(p)) /* of other colours: it means nothing */
+        vips_image_remove(p->image, VIPS_META_ICC_NAME);
     buf_free(&profile);
     return ERR_OK;
 }

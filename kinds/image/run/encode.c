@@ -91,8 +91,11 @@ static void collect(const struct pipeline *p, struct notes *notes, struct notes_
     notes_renew(notes, p->from, p->to, view);
     if (p->task->args->integer[ARG_STRIP])
         notes_strip(notes);
-    if (p->to == IMAGE_TIFF || (p->to == IMAGE_WEBP && !p->task->args->integer[ARG_STRIP])) /* no other place for it */
-        exif_add_resolution(&notes->exif, view);
+    if (p->to == IMAGE_TIFF && !view->x_dpi) /* its way to say nothing: without the tags, some readers take 1 dpi */
+        view->x_dpi = view->y_dpi = 1;
+    if (p->to == IMAGE_TIFF || (p->to == IMAGE_WEBP && !p->task->args->integer[ARG_STRIP] &&
+                                (!view->is_unitless || view->x_dpi != view->y_dpi)))
+        exif_add_resolution(&notes->exif, view); /* these have no other place for it */
     take_profile(p, &notes->profile);
 }
 

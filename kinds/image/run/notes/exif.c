@@ -326,7 +326,7 @@ void exif_add_resolution(struct buf *exif, const struct notes_view *view)
     uint64_t        first;
     unsigned char   count[2], next[4] = {0};
 
-    if (!view->x_dpi || (view->is_unitless && view->x_dpi == view->y_dpi) || exif_resolution(exif).x)
+    if (!view->x_dpi || exif_resolution(exif).x)
         return;
     if (!exif->len)
         buf_append(exif, "II*\0\0\0\0", HEAD);
