@@ -211,7 +211,8 @@ void print_json(const json_t *doc)
 {
     char *text = dump_briefly(doc);
 
-    puts(text ? text : "{}");
+    text_write_json(stdout, text ? text : "{}", text ? strlen(text) : 2);
+    putchar('\n');
     fflush(stdout); /* whoever reads it may be waiting */
     free(text);
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "common/err.h"
 
@@ -28,7 +29,10 @@ bool text_is_control(char c);
 enum err text_check(const char *name, const char *text, size_t most, const char *allowed, struct fault *why) MUST_CHECK;
 
 /* Makes what is to stay on one line, and is for a terminal too, fit for it: control characters become '?', also the two
- * bytes of one beyond ASCII, which some terminals obey. */
+ * bytes of those beyond ASCII, which some terminals obey, and of those that end a line or reverse its direction. */
 void text_tame(char *text, size_t len);
+
+/* Writes JSON for a terminal too: the same document, with escapes for the characters that text_tame replaces. */
+void text_write_json(FILE *to, const char *json, size_t len);
 
 #endif
