@@ -119,8 +119,8 @@ def test_what_commas_mean(probe, content, expected):
 
 @pytest.mark.parametrize("number", [
     "\u22121", "\u20131", "5%", "(1)", "1.0D+00", "$5", "5\u20ac", "\u00a35", "USD5", "1/2", "0x1F", "1_000",
-    "1+2j", "5kg", "<0.01", '="1"', "[1]", "\uff11", "\u0661", "\u00bd", "\u200e1", "1e", "TRUE", "-nan",
-    "-Infinity", "<NA>", "1.#INF", "np.float64(1.5)", "2020-01-01", "12:30",
+    "1+2j", "1.5kg", "<0.01", '="1"', "[1]", "\uff11", "\u0661", "\u00bd", "\u200e1", "1e", "TRUE", "-nan",
+    "-Infinity", "<NA>", "1.#INF", "np.float64(1.5)", "5k", "2j", "5EUR", "0xFF",
     pytest.param("9" * 5000, id="long")])
 def test_a_first_row_in_another_spelling_is_no_header(probe, number):
     for above in "", "x,y,z\n":
@@ -147,7 +147,8 @@ def test_a_doubtful_header_is_refused(probe, content, words):
 @pytest.mark.parametrize("above", [
     "x1,x2,x3", "1st,2nd,3rd", "2020Q1,2020Q2,2020Q3", "mean,25%,50%", "#1,#2,#3", "1/s,1/m,1/kg", "(m),(s),(%)",
     "\u03b11,\u03b12,\u03b13", "\u9ad81,\u9ad82,\u9ad83", "Europe,info,nano", "# 5%,7%,9%", "2020-01-01",
-    "1.2.2020 12:30", "2020 results", "-----", "Berlin, March"])
+    "1.2.2020 12:30", "2020 results", "-----", "Berlin, March", "450nm,500nm,550nm", "0h,24h,48h",
+    "2020-01-01,2020-02-01,2020-03-01", "1/2/20,1/3/20,1/4/20", "9:00,9:30,10:00"])
 def test_names_and_titles_may_have_digits(probe, above):
     array, detail = read(probe, above + "\n" + PLAIN)
     assert array is not None and array.tolist() == EXPECTED, detail

@@ -75,6 +75,30 @@ static bool is_value_word(const char *p, const char *end)
     return p < end && find_start(p, end, words, COUNT(words)) == (size_t)(end - p);
 }
 
+/* Whether [p, end) is a unit such as the nm of 450nm, and no suffix of a number such as 5k, 2j or 1f. */
+static bool is_unit(const char *p, const char *end)
+{
+    static const char *const of_numbers[] = {"usd", "eur", "gbp", "chf", "jpy", "bn", "mio", "im", "ll", "ul"};
+    const char              *at = p;
+
+    while (at < end && is_letter(*at))
+        at++;
+    if (at < end || p == end || (*p | 0x20) == 'x')
+        return false;
+    return end - p == 1 ? strchr("hsgy", *p) != NULL : !find_start(p, end, of_numbers, COUNT(of_numbers));
+}
+
+/* Whether the text is a time, or a date of three parts such as 2020-01-31 or 31.1.2020. */
+static bool is_date_or_time(const char *digits, const char *end)
+{
+    const char *first = skip_digits(digits, end), *second = first < end ? skip_digits(first + 1, end) : end;
+
+    if (second - first == 3 && *first == ':')
+        return true;
+    return second - first >= 2 && second - first <= 3 && end - second > 1 && *first && strchr("-/.", *first) &&
+           *second == *first && is_digit(second[1]);
+}
+
 /* digits: the first ones of a field. */
 static bool is_numbered_name(const char *digits, const char *end)
 {
@@ -85,7 +109,7 @@ static bool is_numbered_name(const char *digits, const char *end)
 
     if (end - rest > 1 && (*rest == '/' || *rest == '_') && is_letter(rest[1]))
         return true;
-    return find_start(rest, end, ordinals, COUNT(ordinals)) ||
+    return find_start(rest, end, ordinals, COUNT(ordinals)) || is_unit(rest, end) || is_date_or_time(digits, end) ||
            (period && rest + period < end && is_digit(rest[period]));
 }
 

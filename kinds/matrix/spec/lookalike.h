@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 /* Whether the field [p, end) has a digit before its first letter, or is a word that programs write for a value. Common
- * names of that form are not: 1st, 2020Q1, #1, 1/s. */
+ * names of that form are not: 1st, 2020Q1, #1, 1/s, 450nm, dates and times. */
 bool lookalike_is_number(const char *p, const char *end);
 
 /* Whether a line that begins like a number may be a title all the same: it has a word, a date or a time. */
