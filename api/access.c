@@ -9,7 +9,7 @@
 #include "api/auth.h"
 #include "api/caller.h"
 #include "api/gateway.h"
-#include "common/blobname.h"
+#include "common/blob/blob.h"
 
 enum part { NONE, OWN, ALL };
 enum thing { NOTHING, JOB, GROUP, ACT, SCHEDULE, BLOB }; /* that the path names */
@@ -85,6 +85,11 @@ bool access_has_id(const struct caller *c, const char *id)
     return !access_only(c) || owned_id_is_of(access_only(c), id);
 }
 
+bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name)
+{
+    return !access_only(c) || c->is_recalled || (gw->blobs && blob_has_sender(gw->blobs, name, c->name));
+}
+
 /* ---- jobs, which say it in their records ----------------------------------------------------- */
 
 /* Of several jobs, one after the other. */
@@ -155,7 +160,7 @@ void access_use_blobs(const struct gateway *gw, const struct caller *c, const ch
     bool             is_own = true;
 
     for (size_t i = 0; i < count && is_own && access_only(c); i++)
-        is_own = blob_name_is_program(names[i]) || is_own_blob(q, names[i]);
+        is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(q, names[i]);
     if (is_own)
         ask(q);
     else

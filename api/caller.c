@@ -39,7 +39,7 @@ bool caller_recall(const char *name, const struct auth *keys, struct caller *out
 
     if (keys && *name && !key)
         return false;
-    *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true};
+    *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true, .is_recalled = true};
     if (key) {
         out->role = key->role;
         out->is_plain = key->is_plain;

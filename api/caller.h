@@ -11,11 +11,12 @@ struct auth;
 struct request;
 
 struct caller {
-    char     *name;       /* of his key, owned; "": it has none. NULL: he shows no key that is valid */
-    enum role role;       /* of who needs no key: admin */
-    bool      is_plain;   /* his key's line has no role; also who shows none */
-    bool      by_session; /* a browser that has signed in */
-    bool      is_late;    /* his key has expired, so he has no name */
+    char     *name;        /* of his key, owned; "": it has none. NULL: he shows no key that is valid */
+    enum role role;        /* of who needs no key: admin */
+    bool      is_plain;    /* his key's line has no role; also who shows none */
+    bool      by_session;  /* a browser that has signed in */
+    bool      is_late;     /* his key has expired, so he has no name */
+    bool      is_recalled; /* of caller_recall: the programs that it names were checked when they were accepted */
 
     struct quota quota; /* of his key */
 };

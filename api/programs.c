@@ -162,26 +162,38 @@ static void answer(struct request *r, int status, const struct blob_info *info)
     request_answer(r, status, "application/json", &body);
 }
 
+/* *is_new: as far as the caller can know. That another key has sent the same bytes is not revealed. */
+static enum err note_sender(const struct request *r, const struct blob_info *info, bool *is_new, struct fault *why)
+{
+    const struct gateway *gw = request_gateway(r);
+    char                  name[BLOB_NAME_BYTES];
+
+    blob_name_digest(name, info->sha256);
+    *is_new = !info->was_there || !access_has_program(gw, request_caller(r), name);
+    return blob_add_sender(gw->blobs, name, request_caller(r)->name, why);
+}
+
 static void on_stored(void *ctx, enum err e, const struct fault *why)
 {
     struct upload          *u = ctx;
-    const struct blob_info *info;
     const char             *name;
+    const struct blob_info *info = e ? NULL : spill_info(u->spill, 0, &name);
+    struct fault            unnoted;
+    bool                    is_new = false;
     char                    path[SHA256_DIGITS + 16];
 
     request_gateway(u->request)->submits--;
-    if (e || spill_info(u->spill, 0, &name)->was_there)
+    if (e || info->was_there)
         quota_release(request_gateway(u->request), request_caller(u->request), u->id);
-    if (e) {
-        request_fail_why(u->request, why);
+    if (e || note_sender(u->request, info, &is_new, &unnoted)) {
+        request_fail_why(u->request, e ? why : &unnoted);
         return;
     }
-    info = spill_info(u->spill, 0, &name);
     store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
                 (int64_t)u->size);
     snprintf(path, sizeof path, "/programs/%s", info->sha256);
     request_add_header(u->request, "Location", path);
-    answer(u->request, info->was_there ? 200 : 201, info);
+    answer(u->request, is_new ? 201 : 200, info);
 }
 
 static void on_room(void *ctx, const struct denial *no)
@@ -225,17 +237,18 @@ const struct handler program_put_handler = {put_start, put_body, put_end, put_go
 
 /* ---- GET --------------------------------------------------------------------------- */
 
-/* Whether it is there; then it stays for a while: who asks is about to use it. */
-static bool find(struct gateway *gw, const char *id, struct blob_info *info)
+/* Whether it is there for the caller; then it stays for a while: who asks is about to use it. */
+static bool find(const struct request *r, const char *id, struct blob_info *info)
 {
-    char         name[BLOB_NAME_BYTES];
-    struct fault why;
-    int          fd;
+    const struct gateway *gw = request_gateway(r);
+    char                  name[BLOB_NAME_BYTES];
+    struct fault          why;
+    int                   fd;
 
     if (!gw->blobs || strlen(id) != SHA256_DIGITS || id[strspn(id, "0123456789abcdef")])
         return false;
     blob_name_digest(name, id);
-    if (blob_open(gw->blobs, name, &fd, info, &why))
+    if (!access_has_program(gw, request_caller(r), name) || blob_open(gw->blobs, name, &fd, info, &why))
         return false;
     (void)futimens(fd, NULL);
     close(fd);
@@ -251,7 +264,7 @@ static void get_end(struct request *r)
     snprintf(id, sizeof id, "%s", request_segment(r));
     for (char *c = id; *c; c++)
         *c = (char)tolower((unsigned char)*c);
-    if (find(request_gateway(r), id, &info)) {
+    if (find(r, id, &info)) {
         answer(r, 200, &info);
         return;
     }

@@ -25,16 +25,16 @@ struct spilled {
 };
 
 struct spill {
-    struct gateway *gw;
-    struct spill   *next, *before; /* of the gateway's */
-    const char     *only;          /* borrowed: whose uploads it may look into; NULL: all */
-    struct buf      unproven;
-    struct spilled *first, **end;
-    size_t          count, sealing;
-    enum err        err;
-    struct fault    why; /* of the first seal that failed */
-    spill_fn       *done;
-    void           *ctx;
+    struct gateway      *gw;
+    struct spill        *next, *before; /* of the gateway's */
+    const struct caller *caller;        /* borrowed: for whom it looks into blobs; NULL: it sees all */
+    struct buf           unproven;
+    struct spilled      *first, **end;
+    size_t               count, sealing;
+    enum err             err;
+    struct fault         why; /* of the first seal that failed */
+    spill_fn            *done;
+    void                *ctx;
 };
 
 struct spill *spill_new(struct gateway *gw)
@@ -117,7 +117,7 @@ const struct blob_info *spill_info(const struct spill *s, size_t i, const char *
 
 void spill_set_head(struct spilled *b, const void *head) { memcpy(b->head, head, b->head_len); }
 
-void spill_confine(struct spill *s, const char *owner) { s->only = owner; }
+void spill_confine(struct spill *s, const struct caller *caller) { s->caller = caller; }
 
 const char *spill_unproven(const struct spill *s) { return s->unproven.data; }
 
@@ -126,6 +126,7 @@ enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, 
                     struct fault *why)
 {
     struct gateway  *gw = s->gw;
+    const char      *only = s->caller ? access_only(s->caller) : NULL;
     struct blob_info info;
     ssize_t          part = 1;
     int              fd;
@@ -133,9 +134,10 @@ enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, 
 
     if (!gw->blobs)
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
-    if (s->only && job_id_is_valid(name) && !blob_name_is_program(name) && !owned_id_is_of(s->only, name))
+    if (only && job_id_is_valid(name) &&
+        !(blob_name_is_program(name) ? access_has_program(gw, s->caller, name) : owned_id_is_of(only, name)))
         return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
-    if (s->only && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
+    if (only && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
         buf_printf(&s->unproven, "%.*s,", JOB_ID_BYTES - 1, name);
     e = blob_open(gw->blobs, name, &fd, &info, why);
     if (e)

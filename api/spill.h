@@ -19,6 +19,7 @@
 
 #define SPILL_WRITERS_MAX 256 /* of all requests together: each holds a descriptor */
 
+struct caller;
 struct gateway;
 struct spill;
 struct spilled; /* one of its blobs */
@@ -36,9 +37,9 @@ const char *spilled_name(const struct spilled *b);
 /* The bytes for the place that spill_create left free in front; copied. */
 void spill_set_head(struct spilled *b, const void *head);
 
-/* From now on spill_peek finds only the uploads of this owner: an error about the shape of another one would tell what
- * is in it. owner: borrowed while s lives; NULL: of all. */
-void spill_confine(struct spill *s, const char *owner);
+/* From now on spill_peek finds only the uploads and programs that this caller may use: an error about the shape of
+ * another one would tell what is in it. caller: borrowed while s lives. */
+void spill_confine(struct spill *s, const struct caller *caller);
 
 /* The name of a result does not tell its owner. These are the jobs whose results a confined spill_peek was asked for,
  * each with a comma; borrowed, NULL: none. Nothing of what it found may be told before they are known to be his. */

@@ -142,7 +142,7 @@ static struct submit *submit_new(struct gateway *gw, struct request *r, const st
     s->gw = gw;
     s->spill = spill_new(gw);
     caller_copy(caller, &s->caller);
-    spill_confine(s->spill, access_only(&s->caller));
+    spill_confine(s->spill, &s->caller);
     s->sender = s->caller.name ? s->caller.name : "";
     s->told = told;
     s->ctx = ctx ? ctx : s;

@@ -25,7 +25,7 @@ bool blob_prefix_is_valid(const char *text);
 /* Writes the name of a result; member -1: of a job that is no group's member (id: the parent's otherwise). */
 void blob_name_result(char out[BLOB_NAME_BYTES], const char *id, int64_t member, int64_t fence);
 
-/* Whether a valid name is that of a program, or of other bytes that are called by themselves: who knows it has them. */
+/* Whether a valid name is that of a program, or of other bytes that are named by their checksum. */
 bool blob_name_is_program(const char *name);
 
 /* Writes the name of the bytes with this SHA-256, in lower-case hex: a UUID (RFC 9562, version 8) of its first digits.

@@ -106,6 +106,13 @@ void blob_seal(struct blob_writer *w, const void *head, const char *sum, const c
  * shared directory. */
 void blob_seal_by_digest(struct blob_writer *w, const void *head, blob_done_fn *done, void *ctx);
 
+/* Records that this sender has sent such a blob. The record lies beside the blob, so it does not depend on Redis.
+ * ERR_DISK_FULL, ERR_IO. */
+enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why) MUST_CHECK;
+
+/* Whether that was recorded. The blob may have gone since. */
+bool blob_has_sender(const struct blob_store *b, const char *name, const char *sender);
+
 /* Takes w; nothing is left behind once what was being written is. Accepts NULL. */
 void blob_abort(struct blob_writer *w);
 

@@ -6,11 +6,12 @@
  *   pool.c    work on the loop's thread pool that a closing store can wait for, and that can be repeated
  *   dir.c     sealed blobs of a directory        draft.c  files on their way there
  *   sum.c     what NAME.sum says                 sweep.c  walking through all of it
- *   space.c   how much room is left, and making more
+ *   space.c   how much room is left, and making more        senders.c  who has sent a program
  *   remote.c  a gateway's /blobs, by libcurl        curl.c   which it loads
  *
  *   DIR/ab/NAME      a sealed blob; ab: the last two characters of its first UUID.
  *   DIR/ab/NAME.sum  Modified at its seal (in a cache: when it was last lent out)
+ *   DIR/ab/NAME.by-HASH  a sender of it; a walk removes the file once the blob has gone
  *   DIR/tmp/NAME.R   being written; R: 64 random bits, for processes of several hosts share the directory
  *
  * A blob comes into being in this order: bytes, then NAME.sum, then NAME: whoever puts NAME.sum there owns the
@@ -32,6 +33,7 @@
 #define PATH_BYTES 160                  /* a path below DIR */
 #define STALE_MS (INT64_C(3600) * 1000) /* a temporary file untouched for so long has lost its writer */
 #define SHA256_BYTES 65                 /* hex and NUL */
+#define SENDER_SUFFIX ".by-"
 
 /* ---- any thread: the directory ---------------------------------------------- */
 

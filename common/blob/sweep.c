@@ -46,10 +46,10 @@ static bool visit_blob(const struct dir *d, struct walk *w, const char *name, co
     return !is_old || w->is_removing || has_place;
 }
 
-/* NAME.sum of a blob that is not there: it went, or never came, in a crash. */
-static void visit_sum(int folder, const char *file, const struct stat *st, int64_t now)
+/* Removes NAME.sum or NAME.by-HASH of a blob that is not there: it has gone, or a crash kept it from coming. */
+static void visit_beside(int folder, const char *file, const struct stat *st, int64_t now)
 {
-    size_t      len = strlen(file) - strlen(".sum");
+    size_t      len = (size_t)(strrchr(file, '.') - file);
     char        name[BLOB_NAME_BYTES];
     struct stat blob;
 
@@ -79,8 +79,8 @@ static enum err visit_folder(const struct dir *d, struct walk *w, const char *fo
             continue;
         if (blob_name_is_valid(entry->d_name))
             *is_done &= visit_blob(d, w, entry->d_name, &st);
-        else if (dot && !strcmp(dot, ".sum"))
-            visit_sum(dirfd(entries), entry->d_name, &st, now);
+        else if (dot && (!strcmp(dot, ".sum") || !strncmp(dot, SENDER_SUFFIX, strlen(SENDER_SUFFIX))))
+            visit_beside(dirfd(entries), entry->d_name, &st, now);
     }
     code = errno;
     closedir(entries);

@@ -24,8 +24,6 @@
 --                front and back: the tiles' packed message but for id, created and number
 --   sealed:PARENT  hash number -> fence of the result that counts
 --   open:PARENT  set of the numbers that were let go in this round and have no result yet
---   blob:NAME    zset of the jobs that need this input, by when they no longer do; +inf
---                while they have not ended. It lasts as long as its last entry
 --   job:ID       also blobs, the names of its inputs with blanks between; own: those that came with the job, for it alone
 --
 -- A tile's id is that of its parent's time, round and number: whoever makes it
@@ -56,21 +54,7 @@ ties = function()
 
     -- The job needs its blobs until then (ms); nil: no longer.
     function t.need_blobs(id, till)
-        for name in string.gmatch(call('HGET', 'job:' .. id, 'blobs') or '', '%S+') do
-            local key = 'blob:' .. name
-            if till then
-                call('ZREMRANGEBYSCORE', key, '-inf', (clock())) -- a blob in use may outlive many
-                call('ZADD', key, till, id)
-            else
-                call('ZREM', key, id)
-            end
-            local last = call('ZRANGE', key, -1, -1, 'WITHSCORES')[2]
-            if last == 'inf' then
-                call('PERSIST', key)
-            elseif last then
-                call('PEXPIREAT', key, last)
-            end
-        end
+        needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
     end
 
     -- Notes what the job's message says of blobs, beside those of another message of it. Returns its `ties`.
@@ -402,6 +386,40 @@ ties = function()
             end
         end
         return fences
+    end
+
+    return t
+end
+
+-- needs(): keeps whatever future work refers to. It is in this file because workers of others put the scripts together
+-- from a fixed list of files (docs/protocol.md).
+--
+-- Keys
+--   blob:NAME  zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts
+--              as long as its last entry. A holder is the id of a job, or schedule:ID. NAME is a blob or a program
+needs = function()
+    local t = {}
+    needs = function()
+        return t
+    end
+
+    -- The holder needs these names (blanks between) until then: ms or '+inf'. nil: no longer.
+    function t.set(holder, names, till)
+        for name in string.gmatch(names, '%S+') do
+            local key = 'blob:' .. name
+            if till then
+                call('ZREMRANGEBYSCORE', key, '-inf', (clock())) -- a blob in use may outlive many
+                call('ZADD', key, till, holder)
+            else
+                call('ZREM', key, holder)
+            end
+            local last = call('ZRANGE', key, -1, -1, 'WITHSCORES')[2]
+            if last == 'inf' then
+                call('PERSIST', key)
+            elseif last then
+                call('PEXPIREAT', key, last)
+            end
+        end
     end
 
     return t

@@ -106,7 +106,7 @@
 -- ARGV[1] is the caller's epoch. Answers: a word, or an array that starts with it.
 -- `born` arguments are JSON: what a lost record is made of again.
 local call = redis.call
-local rare, ties, groups, finder, fetched -- of those files; made when asked for, so that most calls do not pay for them
+local rare, ties, groups, needs, finder, fetched -- of those files; made when asked for, so that most calls do not pay for them
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- jobs that are pending and further ahead in ix: may not start yet
