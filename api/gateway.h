@@ -278,6 +278,8 @@ void schedule_copy_free(struct schedule_copy *c); /* after the store has closed;
 /* timetable.c */
 struct timetable *timetable_new(struct gateway *gw);
 void              timetable_stop(struct timetable *all); /* when the store calls nobody back any more; accepts NULL */
+/* Makes the job of this schedule now, and answers the request. item: from store_schedule, borrowed for the call. */
+void timetable_run(struct request *r, const struct store_item *item);
 
 /* callbacks.c. ERR_CONFIG: the setting, or libcurl is not there. */
 enum err callbacks_new(struct gateway *gw, struct callbacks **out, struct fault *why) MUST_CHECK;

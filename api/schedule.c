@@ -17,11 +17,12 @@ enum missed { MISSED_ONCE, MISSED_SKIP, MISSED_ALL };
 static const char *const missed_names[] = {[MISSED_ONCE] = "once", [MISSED_SKIP] = "skip", [MISSED_ALL] = "all"};
 
 struct schedule {
-    json_t      *document; /* owned */
-    struct cron  cron;
-    struct zone *zone; /* owned */
-    enum missed  missed;
-    bool         is_single;
+    json_t        *document; /* owned */
+    struct cron    cron;
+    struct zone   *zone; /* owned */
+    enum missed    missed;
+    bool           is_single;
+    struct orders *orders; /* owned: what the last schedule_order points into; NULL */
 };
 
 /* ---- the document ---------------------------------------------------------------------- */
@@ -114,7 +115,25 @@ void schedule_free(struct schedule *s)
         return;
     json_decref(s->document);
     zone_free(s->zone);
+    orders_free(s->orders);
     free(s);
+}
+
+/* What release 0.2.0 accepted, and ran at other times than its author meant. */
+static enum err check_spelling(const json_t *document, struct fault *why)
+{
+    enum err e = cron_check(text_of(document, "cron", ""), why);
+
+    return e ? e : zone_check(text_of(document, "zone", "UTC"), why);
+}
+
+enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why)
+{
+    enum err e = check_spelling(s->document, why);
+
+    if (!e && schedule_next(s, now_ms) < 0)
+        e = fault_set(why, ERR_PARAM, "there is no such day: the schedule would never be due");
+    return e;
 }
 
 static void put(const json_t *value, struct buf *out)
@@ -127,17 +146,20 @@ static void put(const json_t *value, struct buf *out)
 
 void schedule_put_text(const struct schedule *s, struct buf *out) { put(s->document, out); }
 
-struct orders *schedule_orders(const struct schedule *s)
+enum err schedule_order(struct schedule *s, struct order *out, struct fault *why)
 {
-    struct buf     text = {0};
-    struct orders *orders;
+    struct buf text = {0};
+    enum err   e;
 
     put(json_object_get(s->document, "job"), &text);
-    orders = orders_new(text.len);
-    orders_feed(orders, text.data, text.len);
-    orders_end(orders);
+    orders_free(s->orders);
+    s->orders = orders_new(text.len);
+    orders_feed(s->orders, text.data, text.len);
+    orders_end(s->orders);
     buf_free(&text);
-    return orders;
+    e = orders_next(s->orders, out, why);
+    out->key = out->group = "";
+    return e;
 }
 
 /* ---- when ------------------------------------------------------------------------------- */
@@ -158,6 +180,8 @@ bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, in
 }
 
 /* ---- for clients --------------------------------------------------------------------------- */
+
+const char *schedule_field(const json_t *fields, const char *name) { return text_of(fields, name, ""); }
 
 static int64_t number_of(const json_t *fields, const char *name)
 {
@@ -184,9 +208,10 @@ static void put_text(struct buf *out, const char *name, const char *text)
 
 void schedule_to_json(const char *id, const json_t *fields, struct buf *out)
 {
-    const char *text = text_of(fields, "text", "{}"), *name;
-    json_t     *document = json_loads(text, 0, NULL), *value;
-    bool        is_paused = json_object_get(fields, "paused");
+    const char  *text = text_of(fields, "text", "{}"), *name;
+    json_t      *document = json_loads(text, 0, NULL), *value;
+    bool         is_paused = json_object_get(fields, "paused");
+    struct fault why;
 
     buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
     json_object_foreach(document, name, value)
@@ -194,6 +219,8 @@ void schedule_to_json(const char *id, const json_t *fields, struct buf *out)
         buf_printf(out, ",\"%s\":", name);
         put(value, out);
     }
+    if (check_spelling(document, &why))
+        put_text(out, "warning", why.detail);
     json_decref(document);
     put_text(out, "sender", text_of(fields, "sender", ""));
     put_time(out, "created", number_of(fields, "created"));

@@ -9,7 +9,7 @@
 
 #include "common/buf.h"
 
-struct orders;
+struct order;
 struct schedule;
 
 /* {"cron":..,"job":{..}} with "zone", "name", "overlap" and "missed": docs/schedules.md. The job is not looked at.
@@ -17,11 +17,15 @@ struct schedule;
 enum err schedule_read(const char *text, size_t len, struct schedule **out, struct fault *why) MUST_CHECK;
 void     schedule_free(struct schedule *s); /* accepts NULL */
 
+/* What a new schedule must pass, and a stored one need not. ERR_PARAM: its cron or zone does not mean what it seems to,
+ * or it would never be due after now_ms. */
+enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why) MUST_CHECK;
+
 /* Appends the document in one line. */
 void schedule_put_text(const struct schedule *s, struct buf *out);
 
-/* Its job, to be had of orders_next; owned by the caller. */
-struct orders *schedule_orders(const struct schedule *s);
+/* Its job, without a key. out is valid until the next call or schedule_free. Errors: those of orders_next. */
+enum err schedule_order(struct schedule *s, struct order *out, struct fault *why) MUST_CHECK;
 
 /* When it is due next, behind this time (both ms since 1970); -1: never. */
 int64_t schedule_next(const struct schedule *s, int64_t after_ms);
@@ -32,6 +36,9 @@ bool schedule_is_single(const struct schedule *s);
 /* It was due at due_ms, and now it is now_ms. Returns whether a job is to be made of that, and in *next_ms when it is
  * due next. */
 bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, int64_t *next_ms);
+
+/* One of the fields that the store has of a schedule; "" if it is absent. Borrowed. */
+const char *schedule_field(const json_t *fields, const char *name);
 
 /* Appends what clients see of it. fields: as the store has them (common/store/lua/schedule.lua). */
 void schedule_to_json(const char *id, const json_t *fields, struct buf *out);

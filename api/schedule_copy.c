@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/schedule.h"
+#include "api/submit.h"
 #include "common/clock.h"
 
 #define DELETED_MS 86400000 /* for which a deletion is remembered, as in the store */
@@ -42,6 +44,44 @@ void schedule_copy_note(struct schedule_copy *c, const char *id, const char *fie
         json_object_set_new(c->all, id, *fields ? json_string_nocheck(fields) : json_integer(mono_ms()));
 }
 
+/* A stored schedule whose needs are being found out. */
+struct adoption {
+    struct store *store;
+    char          id[JOB_ID_BYTES];
+};
+
+static void on_checked(void *ctx, const struct outcome *outcome)
+{
+    struct adoption *a = ctx;
+
+    if (!outcome->err)
+        store_schedule(a->store, (const char *const[]){"adopt", a->id, outcome->needs, NULL}, NULL, NULL);
+    free(a);
+}
+
+/* Release 0.2.0 did not store what a schedule's job refers to. While the check fails it is repeated with each reading
+ * of all schedules, which also renews the age of the blobs that it opens. */
+static void adopt(struct gateway *gw, const struct store_item *item)
+{
+    json_t          *fields = json_loadb(item->data, item->len, 0, NULL);
+    const char      *text = schedule_field(fields, "text");
+    struct adoption  a = {.store = gw->store};
+    struct schedule *s = NULL;
+    struct order     order;
+    struct fault     why;
+
+    snprintf(a.id, sizeof a.id, "%s", item->id);
+    if (!schedule_read(text, strlen(text), &s, &why) && !schedule_order(s, &order, &why)) {
+        order.is_check = true;
+        submit_for(gw, NULL, schedule_field(fields, "sender"), &order, on_checked, xmemdup(&a, sizeof a));
+    }
+    schedule_free(s);
+    json_decref(fields);
+}
+
+/* fields: JSON, in whose values every quote is escaped. */
+static bool lacks_needs(const char *fields) { return *fields && !strstr(fields, "\"needs\":"); }
+
 static void on_changes(void *ctx, const struct store_reply *reply)
 {
     struct schedule_copy *c = ctx;
@@ -50,8 +90,11 @@ static void on_changes(void *ctx, const struct store_reply *reply)
     if (reply->answer != STORE_OK || reply->epoch != c->epoch || reply->item_count < 2)
         return;
     snprintf(c->since, sizeof c->since, "%s", reply->items->id);
-    for (size_t i = 1; i < reply->item_count; i++)
+    for (size_t i = 1; i < reply->item_count; i++) {
         schedule_copy_note(c, reply->items[i].id, reply->items[i].data);
+        if (lacks_needs(reply->items[i].data) && !c->gw->is_stopping)
+            adopt(c->gw, &reply->items[i]);
+    }
     forget_old_deletions(c);
 }
 

@@ -6,12 +6,12 @@
 
 #include "api/caller.h"
 #include "api/gateway.h"
-#include "api/orders.h"
 #include "api/query.h"
 #include "api/schedule.h"
 #include "api/submit.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/textfile.h"
 
 #define BODY_MAX_BYTES (1 << 20)
 #define MS_BYTES 24
@@ -40,10 +40,9 @@ static bool check_reply(struct request *r, const struct store_reply *reply)
     else if (reply->answer == STORE_MISMATCH)
         request_fail(r, ERR_KEY_REUSED, "the first request with this key had another schedule");
     else if (reply->answer == STORE_FULL)
-        request_fail(
-            r, ERR_STORE_FULL,
-            "there is no room for another schedule: they are 1,000 or have 8 MiB together. Upload large inputs with "
-            "PUT /blobs");
+        request_fail(r, ERR_SCHEDULE_LIMIT,
+                     "the fleet has 1,000 schedules or 8 MiB of them, and no reserve beyond that is left for this "
+                     "key. Delete a schedule, or upload large inputs with PUT /blobs");
     else if (reply->answer != STORE_OK)
         answer_store_trouble(r, reply->answer);
     return reply->answer == STORE_OK;
@@ -97,94 +96,158 @@ static void on_changed(void *ctx, const struct store_reply *reply)
 static void on_deleted(void *ctx, const struct store_reply *reply)
 {
     note_change(ctx, reply, true);
+    if (reply->answer == STORE_OK)
+        quota_release_blob(request_gateway(ctx), reply->items->id);
     on_schedule(ctx, reply);
 }
 
 /* ---- POST /schedules ---------------------------------------------------------------------- */
 
-static void post_start(struct request *r) { request_set_state(r, xcalloc(1, sizeof(struct buf))); }
+/* read -> find a repeated request -> check its job -> count its bytes for the key -> make */
+struct post {
+    struct buf       body;
+    struct schedule *schedule; /* owned */
+    struct buf       text;     /* of the schedule, as it is stored */
+    char            *needs;    /* owned: what its job refers to */
+    char             id[JOB_ID_BYTES], key[IDEMPOTENCY_BYTES];
+};
+
+static const char *sender_of(const struct request *r) { return request_caller(r)->name ? request_caller(r)->name : ""; }
+
+static void post_start(struct request *r) { request_set_state(r, xcalloc(1, sizeof(struct post))); }
+
+static enum err check_size(size_t bytes, struct fault *why)
+{
+    if (bytes <= BODY_MAX_BYTES)
+        return ERR_OK;
+    return fault_set(why, ERR_TOO_LARGE,
+                     "a schedule has at most 1 MiB; upload a large input with PUT /blobs, and name it as blob");
+}
 
 static void post_body(struct request *r, const char *bytes, size_t len)
 {
-    struct buf *body = request_state(r);
+    struct post *p = request_state(r);
+    struct fault why;
 
-    if (body->len + len > BODY_MAX_BYTES)
-        request_fail(r, ERR_TOO_LARGE,
-                     "a schedule has at most 1 MiB; upload a large input with PUT /blobs, and name it as blob");
+    if (check_size(p->body.len + len, &why))
+        request_fail_why(r, &why);
     else
-        buf_append(body, bytes, len);
+        buf_append(&p->body, bytes, len);
 }
 
-/* Whether its job could be submitted now. */
-static enum err check_job(struct request *r, const struct schedule *s, struct fault *why)
+static void answer_made(struct request *r, const struct store_reply *reply)
 {
-    struct orders *orders = schedule_orders(s);
-    struct order   order;
-    enum err       e = orders_next(orders, &order, why);
+    char path[64];
 
-    order.key = order.group = "";
-    if (!e)
-        e = submit_check(r, &order, why);
-    orders_free(orders);
-    return e;
+    if (!check_reply(r, reply))
+        return;
+    note_change(r, reply, false);
+    snprintf(path, sizeof path, "/schedules/%s", reply->items->id);
+    request_add_header(r, "Location", path);
+    answer_schedule(r, 201, reply);
 }
 
 static void on_made(void *ctx, const struct store_reply *reply)
 {
-    char path[64];
+    struct request    *r = ctx;
+    const struct post *p = request_state(r);
 
-    if (!check_reply(ctx, reply))
-        return;
-    note_change(ctx, reply, false);
-    snprintf(path, sizeof path, "/schedules/%s", reply->items->id);
-    request_add_header(ctx, "Location", path);
-    answer_schedule(ctx, 201, reply);
+    if (reply->answer == STORE_OK ? strcmp(reply->items->id, p->id) != 0 : reply->answer != STORE_DOWN)
+        quota_release(request_gateway(r), request_caller(r), p->id);
+    answer_made(r, reply);
 }
 
-static void make(struct request *r, const struct schedule *s, int64_t due_ms, const char *key)
+static void on_room(void *ctx, const struct denial *no)
 {
-    char        id[JOB_ID_BYTES], due[MS_BYTES];
-    const char *sender = request_caller(r)->name;
-    struct buf  text = {0};
+    struct request    *r = ctx;
+    const struct post *p = request_state(r);
+    char               due[MS_BYTES];
 
-    access_new_id(r, id);
-    snprintf(due, sizeof due, "%lld", (long long)due_ms);
-    schedule_put_text(s, &text);
+    if (no) {
+        quota_refuse(r, no);
+        return;
+    }
+    snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, wall_ms()));
     store_schedule(request_gateway(r)->store,
-                   (const char *const[]){"make", id, text.data, sender ? sender : "", due, key, NULL}, on_made, r);
-    buf_free(&text);
+                   (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
+                   on_made, r);
+}
+
+static void on_checked(void *ctx, const struct outcome *outcome)
+{
+    struct request *r = ctx;
+    struct post    *p = request_state(r);
+
+    if (outcome->err) {
+        submit_tell(r, outcome);
+        return;
+    }
+    p->needs = xstrdup(outcome->needs);
+    access_new_id(r, p->id);
+    quota_admit_upload(r, p->id, (int64_t)p->text.len, on_room, r);
+}
+
+static void check_new(struct request *r)
+{
+    const struct post *p = request_state(r);
+    struct order       order;
+    struct fault       why;
+
+    if (schedule_check(p->schedule, wall_ms(), &why) || schedule_order(p->schedule, &order, &why)) {
+        request_fail_why(r, &why);
+    } else {
+        order.is_check = true;
+        submit_order(r, &order, on_checked, r);
+    }
+}
+
+/* A repeated request gets its schedule even if the checks would refuse a new one by now. */
+static void on_found(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_GONE)
+        check_new(ctx);
+    else
+        answer_made(ctx, reply);
+}
+
+static enum err read_post(struct request *r, struct post *p, struct fault *why)
+{
+    enum err e = query_only(r, why);
+
+    textfile_plain(&p->body);
+    if (!e)
+        e = submit_copy_header(r, "Idempotency-Key", p->key, sizeof p->key, why);
+    if (!e)
+        e = schedule_read(p->body.data, p->body.len, &p->schedule, why);
+    if (e)
+        return e;
+    schedule_put_text(p->schedule, &p->text);
+    return check_size(p->text.len, why); /* UTF-16 may have grown */
 }
 
 static void post_end(struct request *r)
 {
-    const struct buf *body = request_state(r);
-    struct schedule  *s = NULL;
-    int64_t           due_ms = 0;
-    char              key[IDEMPOTENCY_BYTES] = "";
-    struct fault      why;
-    enum err          e = query_only(r, &why);
+    struct post *p = request_state(r);
+    struct fault why;
 
-    if (!e)
-        e = submit_copy_header(r, "Idempotency-Key", key, sizeof key, &why);
-    if (!e)
-        e = schedule_read(body->len ? body->data : "", body->len, &s, &why);
-    if (!e)
-        e = check_job(r, s, &why);
-    if (!e)
-        due_ms = schedule_next(s, wall_ms());
-    if (due_ms < 0)
-        e = fault_set(&why, ERR_PARAM, "there is no such day: the schedule would never be due");
-    if (e)
+    if (read_post(r, p, &why))
         request_fail_why(r, &why);
+    else if (*p->key)
+        store_schedule(request_gateway(r)->store,
+                       (const char *const[]){"find", p->key, p->text.data, sender_of(r), NULL}, on_found, r);
     else
-        make(r, s, due_ms, key);
-    schedule_free(s);
+        check_new(r);
 }
 
 static void post_gone(struct request *r)
 {
-    buf_free(request_state(r));
-    free(request_state(r));
+    struct post *p = request_state(r);
+
+    buf_free(&p->body);
+    buf_free(&p->text);
+    schedule_free(p->schedule);
+    free(p->needs);
+    free(p);
 }
 
 /* ---- the others ------------------------------------------------------------------------------ */
@@ -246,8 +309,8 @@ static struct schedule *read_reply(struct request *r, const struct store_reply *
     if (!check_reply(r, reply))
         return NULL;
     *fields = json_loadb(reply->items->data, reply->items->len, 0, NULL);
-    text = json_string_value(json_object_get(*fields, "text"));
-    if (schedule_read(text ? text : "", text ? strlen(text) : 0, &s, &why)) {
+    text = schedule_field(*fields, "text");
+    if (schedule_read(text, strlen(text), &s, &why)) {
         request_fail_why(r, &why);
         json_decref(*fields);
     }
@@ -272,40 +335,10 @@ static void on_paused(void *ctx, const struct store_reply *reply)
 
 static void resume_end(struct request *r) { ask(r, "get", on_paused); }
 
-/* Its job is made now, whenever the next one is due. */
-static void on_run(void *ctx, const struct outcome *outcome)
-{
-    struct request *r = ctx;
-
-    if (!outcome->err)
-        store_schedule(request_gateway(r)->store,
-                       (const char *const[]){"done", request_segment(r), "", "", outcome->id, "", NULL}, NULL, NULL);
-    submit_tell(r, outcome);
-}
-
 static void on_wanted(void *ctx, const struct store_reply *reply)
 {
-    struct request  *r = ctx;
-    json_t          *fields;
-    struct schedule *s = read_reply(r, reply, &fields);
-    struct orders   *orders;
-    struct order     order;
-    struct fault     why;
-    char             key[IDEMPOTENCY_BYTES] = "";
-
-    if (!s)
-        return;
-    orders = schedule_orders(s);
-    if (orders_next(orders, &order, &why) || submit_copy_header(r, "Idempotency-Key", key, sizeof key, &why)) {
-        request_fail_why(r, &why);
-    } else {
-        order.key = key;
-        order.group = "";
-        submit_order(r, &order, on_run, r);
-    }
-    orders_free(orders);
-    schedule_free(s);
-    json_decref(fields);
+    if (check_reply(ctx, reply))
+        timetable_run(ctx, reply->items);
 }
 
 static void run_end(struct request *r) { ask(r, "get", on_wanted); }

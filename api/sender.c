@@ -32,11 +32,3 @@ enum err sender_choose(const struct gateway *gw, struct args *args, const char *
     e = environment_choose(gw->limits.environments, name, key, &environment, why);
     return e || name ? e : args_set(&run_spec, args, "env", environment->name, why);
 }
-
-enum err sender_admit(const struct request *r, struct args *args, struct fault *why)
-{
-    const char *key = "";
-    enum err    e = sender_check(r, &key, why);
-
-    return e ? e : sender_choose(request_gateway(r), args, key, why);
-}

@@ -10,10 +10,8 @@
 /* *name: of the key that the request shows, "" for one without a name; borrowed. ERR_NO_PROGRAMS, ERR_KEY. */
 enum err sender_check(const struct request *r, const char **name, struct fault *why) MUST_CHECK;
 
-/* For a job of the kind run: the same; args name the environment that it gets. Also ERR_NOT_ALLOWED and ERR_PARAM. */
-enum err sender_admit(const struct request *r, struct args *args, struct fault *why) MUST_CHECK;
-
-/* The same for a job that is made in the name of an earlier sender. */
+/* For a job of the kind run, sent by the key of this name: puts the environment that it gets into args.
+ * ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_PARAM. */
 enum err sender_choose(const struct gateway *gw, struct args *args, const char *key, struct fault *why) MUST_CHECK;
 
 #endif

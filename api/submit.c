@@ -61,6 +61,7 @@ struct submit {
     enum job_state          state;               /* of the job that an earlier request with this key has made */
     const struct order     *order;               /* of one of many, borrowed while it is read; NULL: the call has one */
     bool                    is_order;            /* it is one of many, and freed when it has been told */
+    bool                    is_check;            /* of its order */
     struct denial          *first_denial;        /* of its order */
     struct fault           *withheld;            /* owned: told only if the results that it names are his */
     bool                    is_admitted;         /* it has room within the limits of its key, under the id of msg */
@@ -107,10 +108,12 @@ static enum err set_kind(struct submit *s, const char *name, struct fault *why)
 static enum err settle_head(struct submit *s, const struct body_head *body, struct fault *why)
 {
     enum err    e = ERR_OK;
-    const char *callback;
+    const char *callback, *shown;
 
-    if (s->kind_id == KIND_ID_run)
-        e = s->request ? sender_admit(s->request, s->args, why) : sender_choose(s->gw, s->args, s->sender, why);
+    if (s->kind_id == KIND_ID_run && s->request)
+        e = sender_check(s->request, &shown, why);
+    if (s->kind_id == KIND_ID_run && !e)
+        e = sender_choose(s->gw, s->args, s->sender, why);
     if (!e)
         e = wishes_settle(&s->options, s->kind, &s->gw->limits, s->args, why);
     callback = wishes_value(&s->options, JOB_OPTION_callback);
@@ -457,21 +460,25 @@ static void on_reusable(void *ctx, const struct store_reply *reply)
     find_room(s);
 }
 
+static void end_check(struct submit *s);
+
 static void create_or_reuse(struct submit *s)
 {
     char key[80];
 
-    if (!may_reuse(s)) {
+    if (may_reuse(s) && *s->msg->group) {
+        submit_fail(s, ERR_PARAM, "reuse and group do not go together: an earlier job cannot join a group");
+    } else if (may_reuse(s) && s->msg->options[JOB_OPTION_callback]) {
+        submit_fail(s, ERR_PARAM, "reuse and callback do not go together: an earlier job does not end again");
+    } else if (s->is_check) {
+        end_check(s);
+    } else if (!may_reuse(s)) {
         s->is_named = *s->msg->idempotency && s->is_order;
         if (*s->msg->idempotency)
             fill_digest(s);
         if (s->is_named)
             name_by_key(s);
         find_room(s);
-    } else if (*s->msg->group) {
-        submit_fail(s, ERR_PARAM, "reuse and group do not go together: an earlier job cannot join a group");
-    } else if (s->msg->options[JOB_OPTION_callback]) {
-        submit_fail(s, ERR_PARAM, "reuse and callback do not go together: an earlier job does not end again");
     } else {
         fill_digest(s);
         snprintf(key, sizeof key, "reuse:%s", s->msg->digest);
@@ -556,7 +563,7 @@ static void on_spilled(void *ctx, enum err e, const struct fault *why)
 /* The input is complete, and the job one that a worker can run. */
 static void take_in(struct submit *s)
 {
-    if (spill_count(s->spill))
+    if (spill_count(s->spill) && !s->is_check)
         spill_seal(s->spill, NULL, on_spilled, s);
     else
         admit(s);
@@ -908,20 +915,47 @@ static enum err read_order(struct submit *s, struct fault *why)
     return e || !o->len ? e : body_feed(s->body, o->input, o->len, why);
 }
 
-enum err submit_check(struct request *r, const struct order *order, struct fault *why)
+/* ids: with commas between, or NULL. */
+static void put_needs(struct buf *out, const char *prefix, const char *ids)
 {
-    struct submit *s = submit_new(request_gateway(r), r, request_caller(r), NULL, NULL);
-    enum err       e;
+    for (size_t at = 0; ids && at < strlen(ids); at += JOB_ID_BYTES)
+        buf_printf(out, " %s%.*s", prefix, JOB_ID_BYTES - 1, ids + at);
+}
 
-    s->order = order;
-    e = read_order(s, why);
-    if (!e)
-        e = finish_input(s, why);
-    if (spill_unproven(s->spill)) /* whether it is his, and what is wrong with it, is told when the job is made */
-        e = ERR_OK;
-    spill_drop(s->spill);
-    submit_free(s);
-    return e;
+static void pass_check(struct submit *s)
+{
+    char      *names[INPUT_BLOBS_MAX];
+    int        count = *s->msg->refs ? input_blobs(s->msg->refs, names) : 0;
+    struct buf needs = {0};
+
+    for (int i = 0; i < count; i++) {
+        if (!is_spilled(s, names[i]))
+            buf_printf(&needs, " %s", names[i]);
+        if (strlen(names[i]) >= JOB_ID_BYTES) /* a result: only the record of its job shows whose it is */
+            buf_printf(&needs, " end-%.*s", JOB_ID_BYTES - 1, names[i]);
+        free(names[i]);
+    }
+    put_needs(&needs, "result-", s->msg->options[JOB_OPTION_result_of]);
+    put_needs(&needs, "end-", s->msg->options[JOB_OPTION_after]);
+    tell(s, &(struct outcome){.needs = needs.len ? needs.data + 1 : ""});
+    buf_free(&needs);
+}
+
+static void on_checked(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_OK)
+        pass_check(ctx);
+    else
+        on_created(ctx, reply);
+}
+
+/* What remains are the refusals of create.lua. */
+static void end_check(struct submit *s)
+{
+    const char *after = s->msg->options[JOB_OPTION_after];
+
+    store_schedule(s->gw->store, (const char *const[]){"check", s->msg->group, after ? after : "", NULL}, on_checked,
+                   s);
 }
 
 static void submit_read(struct submit *s, const struct order *order)
@@ -929,6 +963,7 @@ static void submit_read(struct submit *s, const struct order *order)
     struct fault why;
 
     s->is_order = true;
+    s->is_check = order->is_check;
     s->first_denial = order->first_denial;
     s->order = order;
     s->gw->submits++;
@@ -946,15 +981,18 @@ void submit_order(struct request *r, const struct order *order, submit_fn *fn, v
         submit_read(submit_new(request_gateway(r), r, request_caller(r), fn, ctx), order);
 }
 
-void submit_for(struct gateway *gw, const char *sender, const struct order *order, submit_fn *fn, void *ctx)
+void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct order *order, submit_fn *fn,
+                void *ctx)
 {
     struct caller caller;
 
     if (!caller_recall(sender, gw->auth, &caller)) {
-        fn(ctx, &(struct outcome){.err = ERR_KEY, .detail = "its owner has no key any more that may send jobs"});
+        fn(ctx, &(struct outcome){.err = ERR_WRONG_STATE,
+                                  .detail = "its owner has no key any more that may send jobs; give that name a key "
+                                            "with the role submit, or make the schedule again with another key"});
         return;
     }
-    submit_read(submit_new(gw, NULL, &caller, fn, ctx), order);
+    submit_read(submit_new(gw, r, &caller, fn, ctx), order);
     caller_free(&caller);
 }
 

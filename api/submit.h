@@ -28,6 +28,8 @@ struct order {
     enum err (*each)(const struct order *order, set_param_fn *set, void *job, struct fault *why);
     void *ctx; /* for each */
 
+    bool is_check; /* stop before the job is made: the outcome has no id, and limits that pass in time do not apply */
+
     struct denial *first_denial; /* of its call, as quota_admit_job has it: borrowed until the outcome; NULL */
 };
 
@@ -40,6 +42,7 @@ struct outcome {
     bool        is_reused; /* it is an earlier job, as reuse=1 allows */
 
     const struct denial *denial; /* of ERR_LIMIT */
+    const char          *needs;  /* of a check: what must be kept for such a job, as needs() of group.lua takes it */
 };
 typedef void submit_fn(void *ctx, const struct outcome *outcome);
 
@@ -49,12 +52,10 @@ void submit_order(struct request *r, const struct order *order, submit_fn *fn, v
 /* Answers a call for one job. */
 void submit_tell(struct request *r, const struct outcome *outcome);
 
-/* The same in the name of who sent something earlier; sender: the name of his key, or "", borrowed until fn is called.
- */
-void submit_for(struct gateway *gw, const char *sender, const struct order *order, submit_fn *fn, void *ctx);
-
-/* Whether it would be submitted, as far as parameters and input tell. */
-enum err submit_check(struct request *r, const struct order *order, struct fault *why) MUST_CHECK;
+/* Like submit_order, but in the name of an earlier sender: the name of a key, or "". r: the request that asks for the
+ * job, borrowed for the call; NULL without one. ERR_WRONG_STATE: that sender may no longer send jobs. */
+void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct order *order, submit_fn *fn,
+                void *ctx);
 
 /* Copies a header that jobs keep, which is absent or has less than room bytes of printable ASCII: ERR_REQUEST. out is
  * left as it is where there is none. */

@@ -3,7 +3,7 @@
 import { once } from "./acts.js";
 import { get } from "./api.js";
 import { live } from "./live.js";
-import { empty, h, kind, renew, table } from "./parts.js";
+import { empty, h, kind, notice, renew, table } from "./parts.js";
 import { mayChange } from "./rights.js";
 import { ago, clock, many, number, seconds, short, span } from "./words.js";
 
@@ -59,6 +59,9 @@ const last = ({ last_job: job, last_at: at, note }) =>
             ? ago(at)
             : h("span", { class: "soft" }, "not yet");
 
+const warning = (schedule) =>
+    notice("warn", "warn", `${nameOf(schedule)} may not run when you expect.`, schedule.warning);
+
 function row(schedule, again) {
     const button = (verb) => {
         const { path, ...question } = ACTS[verb];
@@ -107,12 +110,14 @@ const COLUMNS = [
 export function schedules(main) {
     const title = h("h1", null, "Schedules"),
         rows = h("tbody"),
+        warnings = h("div"),
         box = h("div");
     const listing = h("section", { class: "panel list still" }, table(COLUMNS, rows));
-    main.append(h("div", { class: "head" }, h("div", null, title)), box);
+    main.append(h("div", { class: "head" }, h("div", null, title)), warnings, box);
     const again = live(async () => {
         const { schedules: all } = await get("/schedules");
         title.textContent = all.length ? many(all.length, "schedule") : "Schedules";
+        renew(warnings, all.filter((schedule) => schedule.warning).map(warning));
         renew(
             rows,
             all.map((schedule) => row(schedule, again)),

@@ -313,10 +313,17 @@ def schedules(client):
     client("POST", "/schedules", 422, json={**SCHEDULE, "name": "another"}, headers=keyed)
     client("POST", "/schedules", 400, data=b"{")
     client("POST", "/schedules", 413, data=bytes(2 << 20))
+    group = client("POST", "/groups", 201).json()["id"]
+    for status, after in (404, NOBODY), (409, group):
+        job = {"kind": "spin", "params": {"seconds": 0, "after": after}}
+        client("POST", "/schedules", status, json={**SCHEDULE, "job": job})
+    client("DELETE", "/groups/{id}", 202, group)
     client("POST", "/schedules/{id}/run", 202, schedule)
     eventually(lambda: client("GET", "/schedules/{id}", 200, schedule).json().get("last_job"))
     store = client.fleet.servers.store()
-    store.hset(f"schedule:{schedule}", "note", "no gateway was there")
+    store.hset(f"schedule:{schedule}", mapping={"note": "no gateway was there", "turn-ends": 2 ** 50,
+                                                "text": json.dumps({**SCHEDULE, "zone": "UTC+2"})})
+    client("POST", "/schedules/{id}/run", 409, schedule)
     client("GET", "/schedules", 200)
     for method, path in (("POST", "/schedules/{id}/pause"), ("POST", "/schedules/{id}/resume"),
                          ("GET", "/schedules/{id}"), ("DELETE", "/schedules/{id}")):

@@ -520,6 +520,8 @@ def test_a_schedule_is_run_paused_and_deleted(fleet, browser, home):
     schedule = fleet.call("POST", "/schedules", json=document).json()["id"]
     browser.open(f"{home}/#/schedules")
     browser.sees("leap day")
+    fleet.servers.store().hset(f"schedule:{schedule}", "text", json.dumps({**document, "zone": "UTC+2"}))
+    browser.sees("leap day may not run when you expect")
     browser.resize(1024, 800)
     room = browser.run("document.querySelector('tbody td').clientWidth")
     browser.resize(1280, 800)

@@ -147,11 +147,28 @@ def test_all_schedules_together_have_a_size_that_one_answer_can_have(fleet: Any)
     ids = []
     while (answer := fleet.call("POST", "/schedules", json=document)).status_code == 201:
         ids.append(answer.json()["id"])
-    refused(answer, 503, "store-full", "8 MiB")
+    refused(answer, 409, "schedule-limit", "8 MiB")
     assert len(ids) == 33
     assert len(fleet.call("GET", "/schedules").content) < 9_000_000
     for each in ids:
         fleet.call("DELETE", f"/schedules/{each}")
+
+
+def test_beyond_the_pool_each_sender_has_a_reserve_up_to_a_ceiling(store: Any) -> None:  # noqa: F811
+    def fill(sender: str, count: int) -> None:
+        change = store.r.pipeline()
+        for number in range(count):
+            name = f"{sender}-{number}"
+            change.hset(f"schedule:{name}", mapping={"text": "{}", "sender": sender}).zadd("schedules", {name: 1})
+        change.execute()
+
+    def has_room(sender: str) -> bool:
+        return store.call("schedule", "make", str(uuid.uuid4()), "{}", sender, 1) != "full"
+    for sender, count in ("ann", 999), ("bob", 99):
+        fill(sender, count)
+        assert [has_room(sender), has_room(sender)] == [True, False]
+    fill("others", 2899)
+    assert [has_room("carl"), has_room("dora")] == [True, False]
 
 
 def test_it_can_be_run_now(fleet: Any) -> None:

@@ -115,7 +115,8 @@ local function look_at_oldest()
     end
     for _, id in ipairs(call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, 2 * MANY)) do
         local state = call('HGET', 'job:' .. id, 'state')
-        if call('EXISTS', 'blob:' .. id) == 1 or state and not is_end(state) then -- needed, or retried by a person
+        local is_needed = call('EXISTS', 'blob:' .. id, 'schedule:' .. id) > 0 -- a schedule is admitted as an upload
+        if is_needed or state and not is_end(state) then -- or retried by a person
             call('ZADD', kept, now + NEEDED_MS, id)
         else
             call('ZREM', kept, id)

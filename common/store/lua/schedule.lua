@@ -3,13 +3,20 @@
 -- schedule(epoch, verb, id, ..): what the gateways make jobs of again and again (api/schedules.c). Answers ok, then of each
 -- schedule that the verb concerns its id and a JSON object of its fields, all of them text; gone where there is none.
 --
--- make, id, text, sender, due, idem   text: what its client has sent, as JSON; due: when a job is to be made of it next (ms).
---                               If one of this sender has the Idempotency-Key idem: that one, or mismatch
+-- check, group, after           whether create.lua would take a job with these, each '' if absent: ok alone, or its refusal
+-- find, idem, text, sender      the schedule that this sender made with this Idempotency-Key, or mismatch if its text differs
+-- make, id, text, sender, due, idem, needs   text: what its client has sent, as JSON; due: when a job is to be made of it
+--                               next (ms); needs: what its job refers to, as needs() takes it. A repeated request is
+--                               answered as by `find`; full: a limit is reached
+-- adopt, id, needs              adds them to a schedule that release 0.2.0 has made
 -- get, id
 -- list                          all, those that are due next first
 -- take, count                   up to so many that are due, for this gateway alone for HELD_MS
--- done, id, was, due, job, note   it was due at `was`, and is at `due` next; job: the one that was made, or ''; note: why
---                               there is none, or ''. If it has changed meanwhile, only the job is noted
+-- begin, id, turn               for overlap=skip, before a submit with the Idempotency-Key `turn`: ok alone; exists, with id,
+--                               kind and state of a job that has not ended; held, with ms: another turn is not done
+-- done, id, was, due, job, note, turn   it was due at `was`, and is at `due` next; job: the one that was made, or ''; note:
+--                               why there is none, or ''. If it has changed meanwhile, only the job is noted. `was` is ''
+--                               for "run now"
 -- pause, id
 -- resume, id, due
 -- forget, id
@@ -20,12 +27,21 @@
 -- Keys
 --   schedules     zset of ids by when they are due; those that are paused: inf
 --   schedule:ID   hash: text, sender, created, due; paused, since when; runs, and of the last one: ran (ms), job, note;
---                 idem; changed (microseconds)
+--                 idem; changed (microseconds); turn: the last that began, and until it is done turn-ends (ms);
+--                 failed: earlier jobs that a person may still retry, with blanks between; needs
+--   schedule:needs     hash id -> the needs that are registered for it. A 0.2.0 gateway deletes and restores schedules
+--                      without regard to them, so `changes` compares the two
 --   schedule:changes   zset of ids by the place of their last change; those without a hash were deleted, a day ago at most
 local HELD_MS = 20000 -- well below the minute behind which a time counts as missed (api/schedule.c)
 local RESTORED_MS = 7000 -- for every gateway to come back, as in boot.lua
-local COUNT_MAX, BYTES_MAX = 1000, 8388608 -- of all: `list` gives them in one answer
-local CHANGES, DELETED_US = 'schedule:changes', 86400e6
+local TURN_MS = 2 * HELD_MS -- so a time whose gateway has died is taken again before another turn may begin
+local FAILED_MAX = 100
+-- Any sender may fill the pool. When it is full, each may still have its reserve, up to the ceiling: `list` gives all
+-- schedules in one answer, and each gateway has a copy.
+local POOL = {count = 1000, bytes = 8 * 2 ^ 20}
+local RESERVE = {count = 100, bytes = 2 ^ 20}
+local CEILING = {count = 4000, bytes = 32 * 2 ^ 20}
+local CHANGES, NEEDS, DELETED_US = 'schedule:changes', 'schedule:needs', 86400e6
 local verb, id = ARGV[2], ARGV[3]
 local now, us = clock()
 local answer = {'ok'}
@@ -55,6 +71,19 @@ local function note_change(each)
     return place_us
 end
 
+-- Registers what the schedule needs, or releases it if the schedule is gone.
+local function update_needs(each)
+    local holder = 'schedule:' .. each
+    local wanted, registered = call('HGET', holder, 'needs'), call('HGET', NEEDS, each)
+    if wanted and not registered then
+        needs().set(holder, wanted, '+inf')
+        call('HSET', NEEDS, each, wanted)
+    elseif registered and call('EXISTS', holder) == 0 then
+        needs().set(holder, registered, nil)
+        call('HDEL', NEEDS, each)
+    end
+end
+
 local function delete()
     for _, each in ipairs(call('ZRANGEBYSCORE', CHANGES, '-inf', us - DELETED_US)) do
         if call('EXISTS', 'schedule:' .. each) == 0 then
@@ -63,6 +92,7 @@ local function delete()
     end
     call('DEL', 'schedule:' .. id)
     call('ZREM', 'schedules', id)
+    update_needs(id)
     note_change(id)
 end
 
@@ -72,8 +102,12 @@ local function add_changes(since)
             note_change(each)
         end
     end
+    for _, each in ipairs(since == '0' and call('HKEYS', NEEDS) or {}) do
+        update_needs(each)
+    end
     answer[2], answer[3] = last_change(), ''
     for _, each in ipairs(call('ZRANGEBYSCORE', CHANGES, '(' .. since, '+inf')) do
+        update_needs(each)
         add(each)
     end
 end
@@ -96,10 +130,79 @@ local function restore(text)
     end
     -- Not due at once: another gateway may know that it was paused or deleted.
     call('ZADD', 'schedules', fields.paused and 'inf' or math.max(tonumber(fields.due), now + RESTORED_MS), id)
+    update_needs(id)
     note_change(id)
 end
 
-if verb == 'changes' then
+local function find(idem, text, sender)
+    for _, each in ipairs(idem ~= '' and call('ZRANGE', 'schedules', 0, -1) or {}) do
+        local other = call('HMGET', 'schedule:' .. each, 'idem', 'sender')
+        if other[1] == idem and other[2] == sender then
+            add(each)
+            return call('HGET', 'schedule:' .. each, 'text') == text and answer or 'mismatch'
+        end
+    end
+end
+
+local function has_room(text, sender)
+    local all, own = {count = 1, bytes = #text}, {count = 1, bytes = #text}
+    for _, each in ipairs(call('ZRANGE', 'schedules', 0, -1)) do
+        local bytes = call('HSTRLEN', 'schedule:' .. each, 'text')
+        all.count, all.bytes = all.count + 1, all.bytes + bytes
+        if call('HGET', 'schedule:' .. each, 'sender') == sender then
+            own.count, own.bytes = own.count + 1, own.bytes + bytes
+        end
+    end
+    local function fits(use, limit)
+        return use.count <= limit.count and use.bytes <= limit.bytes
+    end
+    return fits(all, POOL) or fits(own, RESERVE) and fits(all, CEILING)
+end
+
+-- A repeated turn always passes: its submit finds the job that it has made.
+local function begin(key, turn)
+    local s = call('HMGET', key, 'turn', 'turn-ends', 'job', 'failed')
+    if s[1] == turn then
+        call('HSET', key, 'turn-ends', now + TURN_MS)
+        return 'ok'
+    elseif tonumber(s[2] or 0) > now then
+        return {'held', s[2] - now}
+    end
+    local failed = {}
+    for job in string.gmatch((s[3] or '') .. ' ' .. (s[4] or ''), '%S+') do
+        local r = call('HMGET', 'job:' .. job, 'state', 'kind')
+        if r[1] and r[1] ~= 'unconfirmed' and not is_end(r[1]) then
+            return {'exists', job, r[2], r[1]}
+        elseif r[1] == 'failed' and #failed < FAILED_MAX and job ~= failed[1] then
+            failed[#failed + 1] = job
+        end
+    end
+    call('HSET', key, 'turn', turn, 'turn-ends', now + TURN_MS, 'failed', table.concat(failed, ' '))
+    return 'ok'
+end
+
+local function done(key, was, due, job, note, turn)
+    local s = call('HMGET', key, 'turn', 'job', 'due', 'paused')
+    if s[1] == turn then
+        call('HDEL', key, 'turn-ends')
+    end
+    if was == '' and (job == '' or job == s[2]) then -- "run now" was refused, or is repeated
+        return
+    elseif job ~= '' then
+        call('HINCRBY', key, 'runs', 1)
+        call('HSET', key, 'job', job)
+    end
+    call('HSET', key, 'ran', now, 'note', note)
+    if s[3] == was and due ~= was and not s[4] then
+        set_due(due)
+    end
+end
+
+if verb == 'check' then
+    return ARGV[3] ~= '' and groups().refuses(ARGV[3]) or rare().refuses_after(ARGV[4]) or 'ok'
+elseif verb == 'find' then
+    return find(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
+elseif verb == 'changes' then
     add_changes(id)
     return answer
 elseif verb == 'restore' then
@@ -120,31 +223,27 @@ end
 
 local key = 'schedule:' .. id
 if verb == 'make' then
-    local ids, bytes = call('ZRANGE', 'schedules', 0, -1), #ARGV[4]
-    for _, each in ipairs(ids) do
-        local other = call('HMGET', 'schedule:' .. each, 'idem', 'sender')
-        if ARGV[7] ~= '' and other[1] == ARGV[7] and other[2] == ARGV[5] then
-            add(each)
-            return call('HGET', 'schedule:' .. each, 'text') == ARGV[4] and answer or 'mismatch'
-        end
-        bytes = bytes + call('HSTRLEN', 'schedule:' .. each, 'text')
-    end
-    if #ids >= COUNT_MAX or bytes > BYTES_MAX then
-        return 'full'
+    local repeated = find(ARGV[7] or '', ARGV[4], ARGV[5])
+    if repeated or not has_room(ARGV[4], ARGV[5]) then
+        return repeated or 'full'
     end
     call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')
     set_due(ARGV[6])
+    if ARGV[8] then
+        call('HSET', key, 'needs', ARGV[8])
+        update_needs(id)
+    end
 elseif call('EXISTS', key) == 0 then
     return 'gone'
+elseif verb == 'adopt' then -- `changed` stays: this must not make a stale copy the latest
+    call('HSETNX', key, 'needs', ARGV[4])
+    update_needs(id)
+    note_change(id)
+    return 'ok'
+elseif verb == 'begin' then
+    return begin(key, ARGV[4])
 elseif verb == 'done' then
-    if ARGV[6] ~= '' then
-        call('HINCRBY', key, 'runs', 1)
-        call('HSET', key, 'job', ARGV[6])
-    end
-    call('HSET', key, 'ran', now, 'note', ARGV[7])
-    if call('HGET', key, 'due') == ARGV[4] and ARGV[5] ~= ARGV[4] and call('HEXISTS', key, 'paused') == 0 then
-        set_due(ARGV[5])
-    end
+    done(key, unpack(ARGV, 4))
 elseif verb == 'pause' then
     call('HSETNX', key, 'paused', now)
     call('ZADD', 'schedules', 'inf', id)
