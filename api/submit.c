@@ -937,6 +937,7 @@ static void pass_check(struct submit *s)
     }
     put_needs(&needs, "result-", s->msg->options[JOB_OPTION_result_of]);
     put_needs(&needs, "end-", s->msg->options[JOB_OPTION_after]);
+    put_needs(&needs, "end-", s->msg->group);
     tell(s, &(struct outcome){.needs = needs.len ? needs.data + 1 : ""});
     buf_free(&needs);
 }

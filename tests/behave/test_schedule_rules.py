@@ -14,6 +14,7 @@ from harness import eventually, refused
 from people import Caller, KeyFile
 
 NEVER_SOON = "0 0 29 2 *"
+DAY = 86400
 NOBODY = str(uuid.uuid4())
 HASH = {"kind": "hash", "params": {"iterations": 1}, "input": "x"}
 WAITING = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
@@ -68,7 +69,7 @@ def store_as_0_2_0(fleet: Any, sender: str, job: dict[str, Any], **more: Any) ->
     """Returns its path. Only an admin can see it, because its id is not one of the sender's."""
     schedule, store = str(uuid.uuid4()), fleet.servers.store()
     seconds, micros = store.time()
-    changed, due = seconds * 10**6 + micros, (seconds + 86400) * 1000
+    changed, due = seconds * 10**6 + micros, (seconds + DAY) * 1000
     fields = {"text": json.dumps({"cron": NEVER_SOON, "job": job, **more}), "sender": sender, "idem": "", "runs": 0,
               "created": seconds * 1000, "due": due, "changed": changed}
     change = store.pipeline().hset(f"schedule:{schedule}", mapping=fields).zadd("schedules", {schedule: due})
@@ -238,13 +239,16 @@ def test_a_blob_is_kept_until_its_last_schedule_is_deleted(ann: Caller) -> None:
     assert ann("DELETE", f"/blobs/{blob}").ok
 
 
-def test_a_result_is_kept_for_a_schedule_that_takes_it(fleet: Any, ann: Caller) -> None:
-    source, store = ann.job(), fleet.servers.store()
-    path = make(ann, {"kind": "hash", "params": {"iterations": 1, "result_of": source}})
-    assert store.ttl(f"job:{source}") == -1
-    refused(ann("DELETE", f"/jobs/{source}/result"), 409, "wrong-state")
+def test_a_result_and_a_group_are_kept_for_a_schedule_that_names_them(fleet: Any, ann: Caller) -> None:
+    source, group, store = ann.job(), ann.made("POST", "/groups"), fleet.servers.store()
+    expected = ann("GET", f"/jobs/{ann.job(ann('GET', f'/jobs/{source}/result').content)}/result").content
+    path = make(ann, {"kind": "hash", "params": {"iterations": 1, "result_of": source, "group": group}})
+    ann("DELETE", f"/jobs/{source}/result")
+    assert ann("GET", f"/jobs/{ann.made('POST', path + '/run')}/result?wait=30").content == expected
+    keys = f"job:{source}", f"set:{group}"
+    assert all(store.ttl(key) > 7 * DAY for key in keys)
     ann("DELETE", path)
-    assert store.ttl(f"job:{source}") > 0
+    eventually(lambda: all(store.ttl(key) <= DAY for key in keys), deadline=30)
 
 
 def needed_for(fleet: Any, path: str) -> list[str]:
