@@ -408,7 +408,7 @@ static void on_needed(void *ctx, const struct store_reply *reply)
         return;
     }
     if (reply->item_count) {
-        request_fail(r, ERR_WRONG_STATE, "a job still needs this blob");
+        request_fail(r, ERR_WRONG_STATE, "a job still needs this blob, or a schedule does");
         return;
     }
     e = blob_delete(gw->blobs, request_segment(r), &why);

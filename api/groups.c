@@ -39,6 +39,7 @@ static void put_summary(const struct store_group *group, struct buf *out)
     else
         buf_printf(out, ",\"on_fail\":\"%s\"", group->on_fail ? "stop" : "continue");
     buf_text(out, group->is_stopped ? ",\"stopped\":true" : "");
+    buf_text(out, group->is_incomplete ? ",\"incomplete\":true" : "");
     put_time(out, "started", group->began_ms);
     put_time(out, "finished", group->state == GROUP_ENDED ? group->finished_ms : 0);
     buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);

@@ -6,6 +6,9 @@
  *
  * Held are the entries of a page: their small results, and of large ones the way to their blobs. The next page is asked
  * for when these were sent.
+ *
+ * What is missing is named: a job whose record has expired has a line, and so has a group that has lost jobs. In a tar
+ * such a line is a file ID.missing.
  */
 #include <search.h>
 #include <stdlib.h>
@@ -24,6 +27,15 @@
 #define BASE64_BYTES (48 << 10) /* read for a piece of text; a multiple of 3 */
 #define TAR_BYTES 512           /* of a block */
 
+#define EXPIRED                                                                                                        \
+    "the record and the result of this job are no longer kept: they were deleted, or are older than "                  \
+    "MILLRACE_RETENTION_SECONDS. Submit it again; follow=1 gives each result as soon as it is there"
+#define INCOMPLETE                                                                                                     \
+    "this group may have had more jobs, of which nothing is known any more: Redis lost its data, or they expired "     \
+    "long ago. Compare the ids with those that you submitted, and submit the others again"
+#define UNREADABLE                                                                                                     \
+    "the job has completed, but its result is lost or this gateway cannot read it. Try again, or submit it again"
+
 /* What comes of one end. */
 struct part {
     struct results         *results;
@@ -33,6 +45,7 @@ struct part {
     const struct rendering *form;
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
+    const char             *detail; /* why it has no result, if it turns out so; NULL: the client knows why */
 };
 
 struct results {
@@ -47,7 +60,11 @@ struct results {
     int64_t         after; /* the end up to which all was asked for */
     struct part     page[PAGE];
     int             count, asked, at; /* of the page: entries, those without an answer, the one that is sent */
+    bool            has_repeats;      /* some job has more than one end */
+    bool            is_continued;     /* it began after a job */
+    int64_t         ended, lines;     /* jobs that had ended when it began; results that were asked for */
     bool            is_last;          /* there are no more ends */
+    bool            is_checked;       /* and the store was asked whether that is all */
     bool            is_over;          /* and all was made */
     bool            is_broken;
     void           *told;   /* id and last end of jobs that may have several ends: a tree of search.h */
@@ -121,41 +138,66 @@ static void put_head(struct part *e, const struct record *record)
 
 static int compare(const void *a, const void *b) { return strcmp(a, b); }
 
+/* Remembers this end of a job. Returns whether it was known. */
+static bool is_repeat(struct results *s, const char *id, int64_t finished_ms)
+{
+    struct buf end = {0};
+    char      *text;
+    void     **found;
+
+    buf_printf(&end, "%s %lld", id, (long long)finished_ms);
+    text = buf_detach(&end);
+    found = tsearch(text, &s->told, compare);
+    if (*found == text)
+        return false;
+    free(text);
+    return true;
+}
+
 /* A job that ran again has more than one end, and each gives what is there now: that is told once. */
 static bool was_told(struct results *s, const struct record *record)
 {
-    struct buf end = {0};
-    char      *id;
-    void     **found;
-
     if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))
         return false;
-    buf_printf(&end, "%s %lld", record->id, (long long)record->finished_ms);
-    id = buf_detach(&end);
-    found = tsearch(id, &s->told, compare);
-    if (*found == id)
-        return false;
-    free(id);
-    return true;
+    return is_repeat(s, record->id, record->finished_ms);
+}
+
+static void put_missing(struct part *e, const char *state, const char *detail)
+{
+    buf_printf(&e->head, "{\"id\":\"%s\",\"state\":\"%s\"", e->id, state);
+    e->detail = detail;
+    e->finished_ms = wall_ms();
+}
+
+static void put_ended(struct part *e, const struct store_reply *reply)
+{
+    const struct record *record = reply->record;
+    int                  kind = kind_find(record->kind);
+
+    put_head(e, record);
+    e->finished_ms = record->finished_ms;
+    if (record->state != JOB_COMPLETED)
+        return;
+    e->detail = record->removed_ms ? NULL : UNREADABLE;
+    if (kind < 0) /* of a newer version */
+        return;
+    e->pieces = result_pieces(e->results->gw, reply);
+    e->form = choose_form(kinds[kind], e->results->is_tar);
+    snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
 }
 
 static void on_result(void *ctx, const struct store_reply *reply)
 {
-    struct part         *e = ctx;
-    struct results      *s = e->results;
-    const struct record *record = reply->record;
-    int                  kind = reply->answer == STORE_OK ? kind_find(record->kind) : -1;
+    struct part    *e = ctx;
+    struct results *s = e->results;
 
-    s->is_broken |= reply->answer == STORE_DOWN;
-    if (kind >= 0 && job_state_is_terminal(record->state) && !was_told(s, record)) { /* else it will end again */
-        put_head(e, record);
-        e->finished_ms = record->finished_ms;
-        if (record->state == JOB_COMPLETED) {
-            e->pieces = result_pieces(s->gw, reply);
-            e->form = choose_form(kinds[kind], s->is_tar);
-            snprintf(e->type, sizeof e->type, "%s",
-                     *e->form->content_type ? e->form->content_type : record->content_type);
-        }
+    if (reply->answer == STORE_GONE) {
+        if (s->is_ordered || !s->has_repeats || !is_repeat(s, e->id, 0))
+            put_missing(e, "expired", EXPIRED);
+    } else if (reply->answer != STORE_OK) {
+        s->is_broken = true;
+    } else if (job_state_is_terminal(reply->record->state) && !was_told(s, reply->record)) { /* else it ends again */
+        put_ended(e, reply);
     }
     if (!--s->asked)
         wake(s);
@@ -178,6 +220,7 @@ static void ask_result(struct results *s, const char *id)
 
     *e = (struct part){.results = s};
     snprintf(e->id, sizeof e->id, "%s", id);
+    s->lines++;
     s->asked++;
     s->holders++;
     store_result(s->gw->store, e->id, false, on_result, e);
@@ -209,8 +252,7 @@ static void on_ends(void *ctx, const struct store_reply *reply)
     if (reply->record_count)
         s->after = reply->position;
     for (size_t i = 0; i < reply->record_count; i++)
-        if (reply->records[i].state != JOB_STATE_COUNT)
-            ask_result(s, reply->records[i].id);
+        ask_result(s, reply->records[i].id);
     end_page(s, reply, !reply->record_count && !s->is_last);
 }
 
@@ -235,6 +277,43 @@ static void ask_page(struct results *s)
         store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
     else
         store_group_ends(s->gw->store, s->id, s->after, PAGE, false, on_ends, s);
+}
+
+static int64_t count_ended(const struct store_group *group)
+{
+    return group->jobs[JOB_COMPLETED] + group->jobs[JOB_FAILED] + group->jobs[JOB_CANCELLED];
+}
+
+/* A group remembers only so many ends (set.lua); the order of the submits has all jobs that have an end or a record. */
+static bool has_lost_ends(const struct store_group *group)
+{
+    return group->ends >= ENDS_MAX || group->ends < count_ended(group);
+}
+
+static bool has_left_out(const struct results *s, const struct store_group *group)
+{
+    return group->is_incomplete ||
+           (has_lost_ends(group) && !s->is_continued && s->lines < (s->is_following ? count_ended(group) : s->ended));
+}
+
+static void on_checked(void *ctx, const struct store_reply *reply)
+{
+    struct results *s = ctx;
+
+    if (reply->answer == STORE_OK && has_left_out(s, reply->group)) {
+        memcpy(s->page->id, s->id, JOB_ID_BYTES);
+        put_missing(&s->page[s->count++], "incomplete", INCOMPLETE);
+    }
+    end_page(s, reply, false);
+}
+
+/* After the last job: the group may have been lost while the answer was sent. */
+static void ask_whether_whole(struct results *s)
+{
+    s->is_checked = true;
+    s->asked = 1;
+    s->holders++;
+    store_group_get(s->gw->store, s->id, false, on_checked, s);
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
@@ -282,7 +361,28 @@ static void put_zeros(struct buf *out, size_t len)
 
 static bool is_json(const struct part *e) { return !strcmp(e->type, "application/json"); }
 
-/* A result whose blob is gone leaves its line, and no file. */
+/* The line of an entry without a result. */
+static void put_bare_line(struct buf *out, const struct part *e)
+{
+    buf_append(out, e->head.data, e->head.len);
+    if (e->detail)
+        buf_printf(out, ",\"detail\":\"%s\"", e->detail);
+    buf_text(out, "}\n");
+}
+
+static void put_missing_file(struct buf *out, const struct part *e)
+{
+    struct buf line = {0};
+    char       name[JOB_ID_BYTES + sizeof ".missing"];
+
+    snprintf(name, sizeof name, "%s.missing", e->id);
+    put_bare_line(&line, e);
+    put_tar_head(out, name, line.len, e->finished_ms / 1000);
+    buf_append(out, line.data, line.len);
+    put_zeros(out, -line.len % TAR_BYTES);
+    buf_free(&line);
+}
+
 static void begin_entry(struct results *s, struct part *e)
 {
     struct fault why;
@@ -290,15 +390,16 @@ static void begin_entry(struct results *s, struct part *e)
     s->read = 0;
     if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
         s->stream = NULL;
-    if (s->stream && s->is_tar)
+    if (s->stream && s->is_tar) {
         put_tar_head(&s->out, e->id, s->size, e->finished_ms / 1000);
-    if (s->is_tar)
-        return;
-    buf_append(&s->out, e->head.data, e->head.len);
-    if (s->stream)
+    } else if (s->stream) {
+        buf_append(&s->out, e->head.data, e->head.len);
         buf_text(&s->out, is_json(e) ? ",\"result\":" : ",\"base64\":\"");
-    else if (e->head.len)
-        buf_text(&s->out, "}\n");
+    } else if (s->is_tar && e->detail) {
+        put_missing_file(&s->out, e);
+    } else if (!s->is_tar && e->head.len) {
+        put_bare_line(&s->out, e);
+    }
 }
 
 static void end_entry(struct results *s, struct part *e)
@@ -341,6 +442,13 @@ static int64_t read_on(struct results *s, const struct part *e)
 
 /* ---- the answer ------------------------------------------------------------------------------- */
 
+static void end_answer(struct results *s)
+{
+    if (s->is_tar && !s->is_over)
+        put_zeros(&s->out, (size_t)2 * TAR_BYTES);
+    s->is_over = true;
+}
+
 /* Fills out; false: there is nothing for now, or no more. */
 static bool go_on(struct results *s)
 {
@@ -353,9 +461,10 @@ static bool go_on(struct results *s)
         free_page(s);
         if (!s->is_last)
             ask_page(s);
-        else if (s->is_tar && !s->is_over)
-            put_zeros(&s->out, (size_t)2 * TAR_BYTES); /* its end */
-        s->is_over = s->is_last;
+        else if (!s->is_checked)
+            ask_whether_whole(s);
+        else
+            end_answer(s);
         return false;
     }
     if (!s->stream) {
@@ -393,13 +502,6 @@ static void close_out(void *ctx) { let_go(ctx); }
 
 /* ---- the call ------------------------------------------------------------------------------------ */
 
-/* A group remembers only so many ends (set.lua); the order of the submits has all jobs. */
-static bool has_lost_ends(const struct store_group *group)
-{
-    return group->ends >= ENDS_MAX ||
-           group->ends < group->jobs[JOB_COMPLETED] + group->jobs[JOB_FAILED] + group->jobs[JOB_CANCELLED];
-}
-
 static void on_group(void *ctx, const struct store_reply *reply)
 {
     struct request    *r = ctx;
@@ -409,11 +511,17 @@ static void on_group(void *ctx, const struct store_reply *reply)
     if (reply->answer == STORE_GONE) {
         answer_no_group(r, s->id);
     } else if (reply->answer == STORE_REFUSED) {
-        request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired");
+        request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired long ago");
     } else if (reply->answer != STORE_OK) {
         answer_store_trouble(r, reply->answer);
+    } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* it has not found that job yet */
+        store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
     } else {
-        s->is_ordered = s->is_ordered || has_lost_ends(reply->group);
+        if (!s->is_continued) {
+            s->ended = count_ended(reply->group);
+            s->has_repeats = reply->group->ends > s->ended;
+            s->is_ordered = s->is_ordered || has_lost_ends(reply->group);
+        }
         s->holders++;
         request_answer_stream(r, 200, s->is_tar ? "application/x-tar" : "application/x-ndjson", -1, &source);
     }
@@ -463,7 +571,8 @@ static void results_end(struct request *r)
     }
     s->is_following = follow;
     s->is_tar = accept && strstr(accept, "application/x-tar");
-    if (*s->cursor)
+    s->is_continued = *s->cursor;
+    if (s->is_continued)
         store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
     else
         store_group_get(s->gw->store, s->id, false, on_group, r);

@@ -54,8 +54,10 @@ static int64_t wait_of(const struct msg *m)
 
 void room_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
 {
-    int64_t wait_ms = wait_of(m);
+    int64_t wait_ms = wait_of(m), grace_ms = gw->settings.retention_s * 1000;
 
+    if (*m->refs && wait_ms > grace_ms / 2) /* after a loss of data it must be back before sweeps remove blobs again */
+        wait_ms = grace_ms / 2;
     if (wait_ms > 0)
         broker_publish(gw->broker, m, BROKER_TO_ROOM, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
     else

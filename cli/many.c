@@ -16,7 +16,9 @@ static void print_act(const json_t *act, const char *done)
 
     printf("%lld job%s%s %s\n", jobs, jobs == 1 ? "" : "s", is_dry ? " would be" : "", done);
     if (refused)
-        printf("%lld could not be: their input is no longer kept\n", refused);
+        printf("%lld could not be: %s\n", refused,
+               strcmp(text_of(act, "act"), "forget") ? "their input is no longer kept"
+                                                     : "other jobs or schedules still need them");
 }
 
 /* What takes long the gateways go on with: waits for its end. *act: replaced by what it is then. */

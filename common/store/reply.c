@@ -261,7 +261,7 @@ static bool read_view(const redisReply *r, struct store_group *group)
                                             JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
     const size_t                count = sizeof states / sizeof *states;
 
-    if (r->elements != 14 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
+    if (r->elements != 15 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
         return false;
     group->created_ms = count_at(r, 3);
     group->accepted = count_at(r, 4);
@@ -276,6 +276,7 @@ static bool read_view(const redisReply *r, struct store_group *group)
     group->finished_ms = count_at(r, 11 + count);
     group->cpu_ms = count_at(r, 12 + count);
     group->errors = text_at(r, 13 + count);
+    group->is_incomplete = count_at(r, 14 + count);
     return group->ends >= 0 && group->errors && group->callback && group->called;
 }
 

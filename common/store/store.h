@@ -99,6 +99,7 @@ struct store_group {
     int64_t     ends;                  /* how often a member ended */
     int64_t     on_fail;               /* after so many failed members the others are cancelled; 0: they go on */
     bool        is_stopped;            /* they were, for that */
+    bool        is_incomplete;         /* it was lost: members that had ended by then are not known */
     int64_t     began_ms, finished_ms; /* the first member began to run, the last one so far ended; 0: none */
     int64_t     cpu_ms;                /* of runs of a second and more */
     const char *errors;                /* JSON: [{"code","count","example"}, ..] */
@@ -245,7 +246,8 @@ void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, 
 #define STORE_CURSOR_BYTES 96 /* with the NUL, of the next two calls */
 
 /* Up to count ended members in the order of their submits; lua/group_order.lua explains cursor and follow. OK with
- * items: how it goes on and the next cursor, then the members; GONE, REFUSED (the cursor is no member), DOWN. */
+ * items: how it goes on and the next cursor, then the members; GONE, REFUSED (the cursor is no member), DOWN.
+ * Members whose records have expired are among them. */
 void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
                        void *ctx);
 

@@ -2,6 +2,7 @@
 """A group: many jobs, followed and cancelled together (docs/groups.md)."""
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -62,13 +63,20 @@ class Group:
         raise TimeoutError(f"group {self.id} is {self.record['state']}: {self.record['jobs']}")
 
     def as_completed(self, timeout: float | None = None) -> Iterator[Job]:
-        """Each job when it has ended, however it ended, up to the last one of a closed group."""
-        after = 0
+        """Each job when it has ended, however it ended, up to the last one of a closed group.
+
+        One whose record is gone has the state "expired". Warns at the end if jobs may have been left out.
+        """
+        after = count = 0
         for seconds in polls(timeout):
             page = self.ends(after, seconds)
             yield from (Job(self._client, record) for record in page["ends"])
-            after = page["next"]
+            after, count = page["next"], count + len(page["ends"])
             if page["state"] == "ended" and not page["ends"]:
+                if self.refresh().record.get("incomplete") or count < self.record["jobs"]["accepted"]:
+                    warnings.warn(f"group {self.id} may have had more than these {count} jobs: Redis lost its data, or "
+                                  "the group has forgotten its first ends. Ask for the other jobs by their ids",
+                                  RuntimeWarning, stacklevel=2)
                 return
         raise TimeoutError(f"group {self.id} has jobs that go on, or is not closed")
 

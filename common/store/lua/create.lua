@@ -73,6 +73,9 @@ end
 if options then
     rare().keep_options(key, options)
 end
+if others then
+    ties().tie_others(id, clock() + 60000)
+end
 if group then
     call('HSET', key, 'group', group)
     call('HSETNX', key, 'ties', GROUP_ONLY)

@@ -81,13 +81,18 @@ fetched = function()
     end
 
     -- Removes the result of a completed job; its blobs may be deleted from `at` on. What `pull` is still to hand out stays
-    -- for that alone.
+    -- for that alone. If a job or schedule needs the result, only clients lose it: t.release removes its bytes later.
     function t.discard(id, at)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'kind', 'finished', 'sender')
+        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total')
         t.unmark(id)
+        call('HSETNX', key, 'fetched', now)
+        if not r[5] and needs().result_till(id) > 0 then -- a result in tiles is nobody's input
+            call('HSET', key, 'withheld', r[4] or '')
+            call('HDEL', key, 'blob')
+            return needs().keep_job(id)
+        end
         spend(blobs_of(id), at or now + SUBMIT_MS)
-        call('HSET', key, 'fetched', now)
         call('HDEL', key, 'blob', 'layout')
         if not call('ZSCORE', 'done:' .. r[1], id) then
             call('HDEL', key, 'out')
@@ -99,7 +104,18 @@ fetched = function()
         end
     end
 
-    -- The same for a listed result, whose record may have expired or have been changed by version 2. Returns its bytes.
+    -- Removes the bytes of a withheld result, unless they are still needed.
+    function t.release(id)
+        local blob = call('HGET', 'job:' .. id, 'withheld')
+        if blob and needs().result_till(id) == 0 then
+            call('HDEL', 'job:' .. id, 'withheld')
+            needs().set(id, blob, nil)
+            spend({blob ~= '' and blob or nil}, now + SUBMIT_MS)
+            t.discard(id)
+        end
+    end
+
+    -- Discards a listed result, whose record may have expired or have been changed by version 2. Returns its bytes.
     local function drop(id, at)
         local bytes, names = entry_of(id)
         local r = call('HMGET', 'job:' .. id, 'spare', 'fetched')
@@ -143,7 +159,7 @@ fetched = function()
     -- Marks the result of a completed job. One that could never be kept goes at once, and displaces no other.
     function t.mark(id, max)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'bytes', 'sender')
+        local r = call('HMGET', key, 'bytes', 'sender', 'expires')
         call('HSET', key, 'spare', now)
         if max == 0 or tonumber(r[1]) > max then
             return t.discard(id)
@@ -151,7 +167,7 @@ fetched = function()
         local names = blobs_of(id)
         local place = names[1] and 'disk' or 'redis'
         t.unmark(id) -- of an earlier record with this id
-        call('ZADD', INDEX[place], now + call('PTTL', key), id)
+        call('ZADD', INDEX[place], r[3] or now + call('PTTL', key), id)
         call('HSET', ENTRIES, id, r[1] .. ' ' .. table.concat(names, ' '))
         call('HINCRBY', SUMS, place, r[1])
         if r[2] then
@@ -168,7 +184,7 @@ fetched = function()
         local gone = {}
         for _, id in ipairs(ids) do
             local r = call('HMGET', 'job:' .. id, 'fetched', 'idem')
-            if r[1] then
+            if r[1] and needs().record_till(id) == 0 then
                 if r[2] and call('GET', 'idem:' .. r[2]) == id then
                     call('DEL', 'idem:' .. r[2])
                 end
@@ -226,7 +242,7 @@ fetched = function()
                 break
             end
             local _, names = entry_of(id)
-            if is_input(names) then
+            if is_input(names) or needs().result_till(id) > 0 then
                 rank = rank + 1
             else
                 wanted, count = wanted - drop(id, now), count + 1

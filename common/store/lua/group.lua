@@ -24,7 +24,8 @@
 --                front and back: the tiles' packed message but for id, created and number
 --   sealed:PARENT  hash number -> fence of the result that counts
 --   open:PARENT  set of the numbers that were let go in this round and have no result yet
---   job:ID       also blobs, the names of its inputs with blanks between; own: those that came with the job, for it alone
+--   job:ID       also blobs, the names of what it needs (needs(), below) with blanks between; own: the blobs that came
+--                with the job, for it alone
 --
 -- A tile's id is that of its parent's time, round and number: whoever makes it
 -- again makes the same. sealed: and group: have a TTL while there is no live
@@ -57,20 +58,35 @@ ties = function()
         needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
     end
 
+    -- Adds these names to what the job needs. Returns its `ties`.
+    local function tie(id, names, till)
+        local all = call('HGET', 'job:' .. id, 'blobs') or ''
+        for name in string.gmatch(names, '%S+') do
+            if not string.find(' ' .. all .. ' ', ' ' .. name .. ' ', 1, true) then
+                all = all == '' and name or all .. ' ' .. name
+            end
+        end
+        call('HSET', 'job:' .. id, 'ties', 1, 'blobs', all)
+        t.need_blobs(id, till)
+        return '1'
+    end
+
+    -- The job needs the ends of those that it comes after, and the results that are its input. Again does nothing.
+    function t.tie_others(id, till)
+        local r = call('HMGET', 'job:' .. id, 'after', 'result_of', 'blobs')
+        local names = {}
+        for other in string.gmatch(r[1] or '', '[%x-]+') do
+            names[#names + 1] = (string.find(r[2] or '', other, 1, true) and 'result-' or 'end-') .. other
+        end
+        if names[1] and not string.find(r[3] or '', names[1], 1, true) then
+            tie(id, table.concat(names, ' '), till)
+        end
+    end
+
     -- Notes what the job's message says of blobs, beside those of another message of it. Returns its `ties`.
     function t.tie_blobs(id, refs, till)
         local names = blob_names(refs)
-        if names then
-            local all = call('HGET', 'job:' .. id, 'blobs') or ''
-            for name in string.gmatch(names, '%S+') do
-                if not string.find(' ' .. all .. ' ', ' ' .. name .. ' ', 1, true) then
-                    all = all == '' and name or all .. ' ' .. name
-                end
-            end
-            call('HSET', 'job:' .. id, 'ties', 1, 'blobs', all)
-            t.need_blobs(id, till)
-            return '1'
-        end
+        return names and tie(id, names, till)
     end
 
     -- The same for a record made again from what its message says. born.is_replay: by a replayed finish.
@@ -113,6 +129,7 @@ ties = function()
             rare().call_back('job:' .. id)
         end
         if r[6] then
+            needs().keep_job(id)
             rare().want_look('after:' .. id)
         end
     end
@@ -395,29 +412,114 @@ end
 -- from a fixed list of files (docs/protocol.md).
 --
 -- Keys
---   blob:NAME  zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts
---              as long as its last entry. A holder is the id of a job, or schedule:ID. NAME is a blob or a program
+--   blob:NAME     zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts
+--                 as long as its last entry. A holder is the id of a job, or schedule:ID. NAME is one of:
+--                   the name of a blob or a program
+--                   end-ID      the record of a completed job, or a group: others come after it
+--                   result-ID   the same with the job's result, or with those of the group's members
+--   work:needed   zset of the IDs in such names, by when work.lua is to renew or end their keeping;
+--                 work:needed:ID, a hash: how far it has come with the members of a group
+--   job:ID, set:ID   also expires: when the record would expire, while it is kept for longer
+--   set:ID        also members-kept: 1: some members may be kept for longer
+--   job:ID        also withheld: the result was removed for clients, but its bytes are needed. The name of its blob, or ''
+--
+-- Records are not made persistent but get a long TTL, which is renewed: no key stays for ever if the fleet goes back to a
+-- version that does not know these names.
 needs = function()
+    local LEASE_MS = 30 * 86400000
+    local now = clock()
     local t = {}
     needs = function()
         return t
+    end
+
+    -- Until when this name is needed: ms or math.huge; 0: it is not.
+    function t.till(name)
+        local last = call('ZRANGE', 'blob:' .. name, -1, -1, 'WITHSCORES')[2]
+        return last == 'inf' and math.huge or tonumber(last) or 0
+    end
+
+    -- The same of a job's result.
+    function t.result_till(id)
+        local group = call('HGET', 'job:' .. id, 'group')
+        return math.max(t.till('result-' .. id), group and t.till('result-' .. group) or 0)
+    end
+
+    -- The same of the record of a job or group.
+    function t.record_till(id)
+        return math.max(t.result_till(id), t.till('end-' .. id))
+    end
+
+    local function leased(till)
+        return math.min(till, now + LEASE_MS)
+    end
+
+    -- Lets the record `key` and these other keys expire at `till`, or at their own time if that is later.
+    local function expire_at(till, key, ...)
+        local ttl, noted = call('PTTL', key), call('HGET', key, 'expires')
+        local own = tonumber(noted) or now + ttl
+        local at = math.max(own, leased(till))
+        if ttl < 0 or at == own and not noted then
+            return
+        elseif at == own then
+            call('HDEL', key, 'expires')
+        else
+            call('HSET', key, 'expires', own)
+        end
+        for _, each in ipairs({key, ...}) do
+            call('PEXPIREAT', each, at)
+        end
+    end
+
+    -- Keeps a completed job for as long as it is needed now, and no longer.
+    function t.keep_job(id)
+        local r = call('HMGET', 'job:' .. id, 'state', 'withheld')
+        if r[1] ~= 'completed' then
+            return
+        elseif r[2] then
+            t.set(id, r[2], math.max(now + 1, leased(t.result_till(id))))
+        end
+        expire_at(t.record_till(id), 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
+    end
+
+    -- The same of a group, without its members: work.lua goes through those in steps.
+    function t.keep_group(id)
+        expire_at(t.record_till(id), 'set:' .. id, 'set-ends:' .. id)
+    end
+
+    local function review(id, is_needed)
+        if is_needed then
+            t.keep_job(id)
+            t.keep_group(id)
+            if call('EXISTS', 'set:' .. id, 'blob:result-' .. id) == 2 then
+                call('HSET', 'set:' .. id, 'members-kept', 1)
+            end
+        end
+        if call('ZADD', 'work:needed', 'LT', 'CH', now, id) == 1 then
+            publish('millrace:outbox', '')
+        end
     end
 
     -- The holder needs these names (blanks between) until then: ms or '+inf'. nil: no longer.
     function t.set(holder, names, till)
         for name in string.gmatch(names, '%S+') do
             local key = 'blob:' .. name
+            local other = string.match(name, '^result%-(.+)') or string.match(name, '^end%-(.+)')
+            local before = other and t.till(name)
             if till then
-                call('ZREMRANGEBYSCORE', key, '-inf', (clock())) -- a blob in use may outlive many
+                call('ZREMRANGEBYSCORE', key, '-inf', now) -- a blob in use may outlive many
                 call('ZADD', key, till, holder)
             else
                 call('ZREM', key, holder)
             end
-            local last = call('ZRANGE', key, -1, -1, 'WITHSCORES')[2]
-            if last == 'inf' then
+            local last = t.till(name)
+            if last == math.huge then
                 call('PERSIST', key)
-            elseif last then
+            elseif last > 0 then
                 call('PEXPIREAT', key, last)
+            end
+            if other and last ~= before then
+                review(other, last > before)
             end
         end
     end

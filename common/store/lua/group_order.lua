@@ -1,19 +1,45 @@
-#!lua flags=no-writes
+#!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- group_order(epoch, group, cursor, limit, follow): up to so many ended members, in the order in which they were submitted.
+-- group_order(epoch, group, cursor, limit, follow): up to so many ended members, in the order in which they were submitted;
+-- also those whose records have expired.
 -- cursor: '' at first, the id of a member to begin after, or that of the last answer. follow 1: no member is left out;
 -- so nothing is given while the group can get more, and nothing after one that is live.
 -- Answers ok; `more`, `wait` (ask again later) or `over`; the next cursor; then of each member its id and ''.
--- gone: there is no such group. refused: there is no such member.
+-- gone: there is no such group. refused: there is no such member. A cursor that is still an id was not found yet.
+--
+-- Only the group's ends know an expired member, so they are sorted first, a step in each call. In the sorted set the
+-- entry `position` has the last end that was added, negated so that it stands before all members.
+local SORT_STEP, ORDER_MS = 1000, 600000
 local group, cursor, limit, is_following = ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
+local order = 'set-ends:' .. group .. ':order'
 if not groups().state(group) then
     return 'gone'
 end
+
+-- Returns whether all ends are sorted.
+local function sort_ends()
+    local position = string.format('%.0f', math.abs(call('ZSCORE', order, 'position') or 0))
+    local ends, entries = call('XRANGE', 'set-ends:' .. group, '(' .. position .. '-0', '+', 'COUNT', SORT_STEP), {}
+    for i, entry in ipairs(ends) do
+        entries[2 * i - 1], entries[2 * i] = groups().score_of(entry[2][2], entry[2][4]), entry[2][2]
+    end
+    if #ends > 0 then
+        call('ZADD', order, '-' .. string.match(ends[#ends][1], '^%d+'), 'position', unpack(entries))
+    end
+    call('PEXPIRE', order, ORDER_MS)
+    return #ends < SORT_STEP
+end
+
+if not sort_ends() then
+    return {'ok', 'more', cursor}
+end
 if #cursor == 36 then
-    cursor = groups().cursor_after(group, cursor)
-    if not cursor then
+    local score = call('HGET', 'job:' .. cursor, 'group') == group and call('ZSCORE', 'jobs', cursor) or
+        call('ZSCORE', order, cursor)
+    if not score then
         return 'refused'
     end
+    cursor = score .. ' ' .. cursor .. ' 0'
 end
 if is_following and groups().can_grow(group) then
     return {'ok', 'wait', cursor}
@@ -22,13 +48,16 @@ local answer, is_over = {'ok', 'more', ''}, nil
 answer[3], is_over = groups().walk(group, cursor, function(id, state)
     if #answer >= 3 + 2 * limit then
         return false
-    elseif is_end(state) then
+    elseif is_end(state) or state == 'expired' then
         answer[#answer + 1], answer[#answer + 2] = id, ''
     elseif is_following then
         answer[2] = 'wait'
         return false
     end
     return true
-end)
-answer[2] = is_over and 'over' or answer[2]
+end, order)
+if is_over then
+    answer[2] = 'over'
+    call('DEL', order) -- another reader makes it again
+end
 return answer

@@ -240,15 +240,20 @@ rare = function()
 
     -- The result of a job as the input of another: bytes, and blob or text. nil and why: there is none.
     function t.result_of(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out')
+        local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out', 'withheld')
         if r[3] then
             return nil, 'has its result in tiles'
-        elseif r[2] then
+        elseif r[2] and not r[7] then
             return nil, 'has no result any more: it was deleted, or marked as fetched and then dropped'
         elseif r[1] ~= 'completed' then
             return nil, 'has no result'
         end
-        return {bytes = r[5], blob = r[4], text = not r[4] and (r[6] or call('GET', 'out:' .. id) or '')}
+        local blob = r[4] or r[7] ~= '' and r[7]
+        local text = not blob and (r[6] or call('GET', 'out:' .. id) or '')
+        if text and #text ~= tonumber(r[5]) then
+            return nil, 'has no result any more: Redis has lost or evicted it'
+        end
+        return {bytes = r[5], blob = blob, text = text}
     end
 
     -- A gateway shall look at this at once.
@@ -343,6 +348,9 @@ rare = function()
         call('HINCRBY', 'count', 'accepted:' .. b.kind, 1)
         call('ZADD', 'jobs', math.min(b.created, (clock())), id) -- anybody may have written it
         local is_tied = (b.parent or b.refs or b.group) and ties().tie_again(id, b) or has_ties
+        if has_ties then
+            ties().tie_others(id, '+inf')
+        end
         place(id, b.kind, score, is_tied)
         return is_tied
     end

@@ -14,6 +14,7 @@
 --                  cancelled-jobs, what is counted; last, the position of the last end;
 --                  remade: lost once and made again by a member, so that nobody knows whether it
 --                  was closed: it takes members, and has ended whenever none is live;
+--                  incomplete: 1: it was lost, and closed since; members that had ended by then are not known;
 --                  watch, await: 1: publish the next end, or that it has ended;
 --                  callback and its fields, as a job has them;
 --                  deleted: 1: a person has cancelled it;
@@ -24,8 +25,9 @@
 --   set-live:ID    zset of the members that have not ended, with the scores of ix:KIND
 --   set-coming:ID  zset of those whose submit is under way, by when it must be over
 --   groups         zset of all groups by created; some that have expired are among them
---   set-ends:ID    stream of the members in the order in which they ended, POSITION-0 id ID;
---                  of more than a million the first are forgotten
+--   set-ends:ID    stream of the members in the order in which they ended, POSITION-0 id ID at SCORE;
+--                  of more than a million the first are forgotten. SCORE: in `jobs`; version 2 does not write it
+--   set-ends:ID:order   zset of the same members by SCORE, while a client reads them in that order (group_order.lua)
 --
 -- Positions ascend, also over a loss of data: in each epoch they begin beyond any that was
 -- given before, as there are fewer ends than microseconds since the group was made.
@@ -83,6 +85,10 @@ groups = function()
     local function keep(group, ms)
         call('PEXPIRE', 'set:' .. group, ms, 'GT')
         call('PEXPIRE', 'set-ends:' .. group, ms, 'GT')
+        local expires = call('HGET', 'set:' .. group, 'expires') -- counts again when nobody needs the group
+        if expires then
+            call('HSET', 'set:' .. group, 'expires', math.max(expires, clock() + ms))
+        end
     end
 
     -- It has no live members: keeps it for a while yet.
@@ -91,6 +97,8 @@ groups = function()
         enlist(group)
         call('PEXPIRE', 'set:' .. group, ms)
         call('PEXPIRE', 'set-ends:' .. group, ms)
+        call('HDEL', 'set:' .. group, 'expires')
+        needs().keep_group(group)
     end
 
     -- Somebody came for it: while it is open it is kept for him.
@@ -117,6 +125,12 @@ groups = function()
         return s[1] and (s[2] and 'closed' or 'open')
     end
 
+    -- Whether it may have had members of which nothing is known any more.
+    function t.is_incomplete(group)
+        local s = call('HMGET', 'set:' .. group, 'remade', 'incomplete')
+        return s[1] or s[2]
+    end
+
     -- Makes it, open, under this name; again is the same. callback: the URL that is told when it has ended, or ''.
     -- on_fail: after so many failed members it is cancelled; nil or '0': it goes on.
     function t.make(group, name, retention, callback, on_fail)
@@ -129,7 +143,7 @@ groups = function()
         if callback ~= '' then
             call('HSET', 'set:' .. group, 'callback', callback)
         end
-        call('HDEL', 'set:' .. group, 'remade')
+        call('HDEL', 'set:' .. group, 'remade', 'incomplete')
         if is_empty(group) then
             let_go(group, false, retention)
         end
@@ -213,30 +227,54 @@ groups = function()
         return t.state(group) == 'open' or has_submits(group)
     end
 
-    -- nil: the job is not a member.
-    function t.cursor_after(group, id)
-        local score = call('HGET', 'job:' .. id, 'group') == group and call('ZSCORE', 'jobs', id)
-        return score and score .. ' ' .. id .. ' 0' or nil
+    -- The score in `jobs` of a member, also when it has left that list. noted: the score in its entry of set-ends:.
+    -- Without either, the time in an id of version 7 is as good; other ids have none.
+    function t.score_of(id, noted)
+        return noted or call('ZSCORE', 'jobs', id) or is_id(id) and string.sub(id, 15, 15) == '7' and time_of(id) or 0
+    end
+
+    -- Up to WALK_STEP entries {score, id} of a sorted set behind this one, and whether it has no more.
+    local function entries_after(set, score, id)
+        local rank, entries = rare().rank_after(set, score, id), {}
+        local range = call('ZRANGE', set, rank, rank + WALK_STEP - 1, 'WITHSCORES')
+        for i = 1, #range, 2 do
+            entries[#entries + 1] = {tonumber(range[i + 1]), range[i]}
+        end
+        return entries, #entries < WALK_STEP
+    end
+
+    local function is_before(a, b)
+        return a and (not b or a[1] < b[1] or a[1] == b[1] and a[2] < b[2])
     end
 
     -- One step from the cursor on ('' at first). Calls take(id, state) for each member, and stops before one for which
     -- that returns false. Returns the next cursor, whether that was all, and how many members were seen so far.
-    function t.walk(group, cursor, take)
+    -- order: a sorted set with the ended members, or nil. Those without a record are then taken, too, as `expired`.
+    function t.walk(group, cursor, take, order)
         local s = call('HMGET', 'set:' .. group, 'accepted', 'oldest')
         local score, last, seen = string.match(cursor, '^(%S+) (%S+) (%d+)$')
-        local rank = rare().rank_after('jobs', score or s[2] or time_of(group), last or '')
-        local ids = call('ZRANGE', 'jobs', rank, rank + WALK_STEP - 1)
-        local is_over, passed = #ids < WALK_STEP, nil
+        local first = tonumber(s[2]) or time_of(group)
+        local is_early = not score or tonumber(score) < first
+        local jobs, are_all_jobs = entries_after('jobs', is_early and first or score, is_early and '' or last)
+        local ended, are_all_ended = {}, true
+        if order then
+            ended, are_all_ended = entries_after(order, score or 0, last or '')
+        end
+        local j, e, passed = 1, 1, nil
         seen = tonumber(seen or 0)
-        for _, id in ipairs(ids) do
-            local r = call('HMGET', 'job:' .. id, 'group', 'state')
-            if r[1] == group and not take(id, r[2]) then
-                is_over = false
+        while (jobs[j] or ended[e]) and (jobs[j] or are_all_jobs) and (ended[e] or are_all_ended) do
+            local is_listed, has_ended = not is_before(ended[e], jobs[j]), not is_before(jobs[j], ended[e])
+            local entry = is_listed and jobs[j] or ended[e]
+            local r = call('HMGET', 'job:' .. entry[2], 'group', 'state')
+            local state = r[1] == group and r[2] or has_ended and 'expired'
+            if state and not take(entry[2], state) then
                 break
             end
-            seen, passed = seen + (r[1] == group and 1 or 0), id
+            j, e = j + (is_listed and 1 or 0), e + (has_ended and 1 or 0)
+            seen, passed = seen + (state and 1 or 0), entry
         end
-        cursor = passed and string.format('%s %s %d', call('ZSCORE', 'jobs', passed), passed, seen) or cursor
+        cursor = passed and string.format('%.0f %s %d', passed[1], passed[2], seen) or cursor
+        local is_over = are_all_jobs and are_all_ended and not jobs[j] and not ended[e]
         return cursor, is_over or seen >= tonumber(s[1] or 0), seen
     end
 
@@ -331,10 +369,11 @@ groups = function()
     local function append_ends(group, ids, last)
         local born_us = (time_of(group) + 1) * 1000
         local key, before, format = 'set-ends:' .. group, math.max(tonumber(last) or 0, ARGV[1] - born_us), string.format
+        local scores = call('ZMSCORE', 'jobs', unpack(ids))
         for i = 1, #ids - 1 do
-            call('XADD', key, format('%d-0', before + i), 'id', ids[i])
+            call('XADD', key, format('%d-0', before + i), 'id', ids[i], 'at', scores[i] or 0)
         end
-        call('XADD', key, 'MAXLEN', '~', ENDS_MAX, format('%d-0', before + #ids), 'id', ids[#ids])
+        call('XADD', key, 'MAXLEN', '~', ENDS_MAX, format('%d-0', before + #ids), 'id', ids[#ids], 'at', scores[#ids] or 0)
         return format('%d', before + #ids)
     end
 
@@ -349,6 +388,9 @@ groups = function()
         end
         local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
         call('HSET', key, 'last', append_ends(group, ids, s[1]), 'finished', finished)
+        for _, id in ipairs(call('EXISTS', 'blob:result-' .. group) == 1 and ids or {}) do
+            needs().keep_job(id)
+        end
         if started and (not s[8] or tonumber(started) < tonumber(s[8])) then
             call('HSET', key, 'began', started)
         end
@@ -385,9 +427,12 @@ groups = function()
                 return false
             end
             t.make(group, '', retention, '')
+            call('HSET', key, 'incomplete', 1)
         end
         local is_first = call('HSETNX', key, 'closed', now) == 1
-        call('HDEL', key, 'remade')
+        if call('HDEL', key, 'remade') == 1 then
+            call('HSET', key, 'incomplete', 1)
+        end
         if is_cancelled then
             call('HSETNX', key, 'cancelled', now)
             call('HSET', key, 'deleted', 1)
@@ -429,7 +474,7 @@ groups = function()
     end
 
     -- What clients see of it: state, name, created, accepted, pending, in-progress, retrying, completed, failed,
-    -- cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON); behind `answer`.
+    -- cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete; behind `answer`.
     -- retention: somebody came for it; nil: for the list alone.
     function t.view(group, answer, retention)
         local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
@@ -445,6 +490,7 @@ groups = function()
             call('ZCOUNT', live, RUNNING, '(' .. WAITING), call('ZCOUNT', live, WAITING, '+inf'), s.completed or '0',
             s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. group), s.callback or '',
             s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0', errors_of(s),
+            t.is_incomplete(group) or '0',
         }) do
             answer[#answer + 1] = value
         end

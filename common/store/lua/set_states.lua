@@ -9,7 +9,7 @@ local LETTERS = {
     pending = 'p', ['in-progress'] = 'i', retrying = 'r', completed = 'c', failed = 'f', cancelled = 'x',
 }
 local group, cursor, count = ARGV[2], ARGV[4], tonumber(ARGV[5])
-local found, following = {}, ''
+local found, scores, following = {}, {}, ''
 if call('HEXISTS', 'set:' .. group, 'created') == 0 then
     return 'gone'
 end
@@ -25,6 +25,7 @@ else
     local ends = call('XRANGE', 'set-ends:' .. group, '(' .. cursor .. '-0', '+', 'COUNT', count)
     for _, entry in ipairs(ends) do
         local id = entry[2][2]
+        scores[id] = entry[2][4]
         found[#found + 1] = id
         found[#found + 1] = LETTERS[call('HGET', 'job:' .. id, 'state') or ''] or '-'
     end
@@ -32,6 +33,7 @@ else
 end
 local cells = {}
 for i = 1, #found, 2 do
-    cells[#cells + 1] = string.format('%013.0f', call('ZSCORE', 'jobs', found[i]) or 0) .. found[i] .. found[i + 1]
+    local score = groups().score_of(found[i], scores[found[i]])
+    cells[#cells + 1] = string.format('%013.0f', score) .. found[i] .. found[i + 1]
 end
 return {'ok', groups().state(group), call('HGET', 'set:' .. group, 'accepted') or '0', following, table.concat(cells)}

@@ -14,10 +14,13 @@
 --   look          looks at jobs that come after others, and publishes those that may start
 --   expire        fails jobs whose deadline has passed, as claim.lua does when a worker meets one before that
 --
+-- Each call also renews or ends the keeping of some records that others need (needs() in group.lua). While more of those
+-- are due and there is no other work, the id in the answer is `needed`.
+--
 -- GET /audit is such a work, too. As its callers wait for it, they make its steps: audit.lua.
 local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, ACT_STEP, ACT_LOOK = 500, 100, 100, 100, 1000
-local LOOK_STEP = 50
+local LOOK_STEP, NEEDED_STEP = 50, 100
 local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- that are joined here; more are left to join.lua
 local JOINED_FOR_LOOK, BYTES_FOR_LOOK = 20, 262144 -- so many results, or bytes of them, take as long as a look
 local KNOWN_US = 3600000000 -- after a loss of data, jobs are known again by then, or not at all
@@ -121,14 +124,17 @@ local function spend_blobs(id, r)
     end
 end
 
--- An ended job, with its result. A tile goes when its product can need it no more.
+-- An ended job, with its result, unless others need it. A tile goes when its product can need it no more.
 function verbs.forget(id, r, is_dry)
     local parent = r[6] and call('HGET', 'job:' .. r[6], 'state')
     if not is_end(r[1]) or parent and parent ~= 'completed' and parent ~= 'cancelled' then
         return nil
+    elseif r[1] == 'completed' and needs().record_till(id) > 0 then
+        return false
     elseif is_dry then
         return true
     end
+    fetched().release(id)
     if not r[6] then
         spend_blobs(id, r)
     end
@@ -194,6 +200,67 @@ function steps.expire()
         call('ZREM', 'deadlines', id)
     end
     return #ids == EXPIRE_STEP
+end
+
+-- ---- needed --------------------------------------------------------------------------------------
+
+local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- programs of version 2 end jobs and holders without a word
+local RENEW_MS = 86400000
+local reviewed = 0 -- jobs in this step
+
+local function review_job(id)
+    local key = 'job:' .. id
+    local r = call('HMGET', key, 'expires', 'sender')
+    reviewed = reviewed + 1
+    fetched().release(id)
+    needs().keep_job(id)
+    if r[1] and r[2] then -- quota.lua goes by the TTL, and is to read it again
+        call('ZADD', 'quota:kept:' .. r[2], 'XX', 0, id)
+    end
+end
+
+-- Goes on through the ended members. It begins anew when their results are needed for another time than before, and
+-- after RENEW_MS. Returns whether it has come to the last one.
+local function review_members(group)
+    local key, till = 'work:needed:' .. group, tostring(needs().till('result-' .. group))
+    if call('HEXISTS', 'set:' .. group, 'members-kept') == 0 then
+        return true
+    elseif call('HGET', key, 'till') ~= till then
+        call('HSET', key, 'till', till, 'at', '0')
+        call('PEXPIRE', key, RENEW_MS)
+    end
+    local ends = call('XRANGE', 'set-ends:' .. group, '(' .. call('HGET', key, 'at'), '+', 'COUNT', NEEDED_STEP)
+    for _, entry in ipairs(ends) do
+        review_job(entry[2][2])
+    end
+    if #ends > 0 then
+        call('HSET', key, 'at', ends[#ends][1])
+    end
+    return #ends < NEEDED_STEP
+end
+
+local function review(id)
+    review_job(id)
+    if not review_members(id) then
+        return call('ZADD', 'work:needed', now, id) -- behind the others that are due
+    end
+    needs().keep_group(id)
+    if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 then
+        call('ZREM', 'work:needed', id)
+        call('DEL', 'work:needed:' .. id)
+        call('HDEL', 'set:' .. id, 'members-kept')
+    else
+        local till = needs().till('result-' .. id)
+        call('ZADD', 'work:needed', math.min(now + REVIEW_MS, till > 0 and till + 1 or math.huge), id)
+    end
+end
+
+local function review_due()
+    for _, id in ipairs(call('ZRANGEBYSCORE', 'work:needed', '-inf', now, 'LIMIT', 0, NEEDED_STEP)) do
+        if reviewed < NEEDED_STEP then
+            review(id)
+        end
+    end
 end
 
 -- ---- look ----------------------------------------------------------------------------------------
@@ -291,6 +358,11 @@ local function with_results(id, packed, ids)
     if wrong then
         return nil, string.match(wrong, '^(%S+) (.*)$')
     end
+    for other in string.gmatch(ids, '[^,]+') do
+        if groups().is_incomplete(other) then
+            return nil, other, 'may lack jobs: Redis lost the group, or it expired. Submit them again in a new group'
+        end
+    end
     joined = joined and cjson.decode(joined)
     local jobs, texts = joined and {} or jobs_of(ids), {}
     local blob, bytes = joined and joined.blobs[1], joined and joined.size or 0
@@ -355,6 +427,7 @@ local function look_at(id)
     if r[1] ~= 'pending' or not r[2] then
         return
     end
+    ties().tie_others(id, '+inf') -- a program of version 2 may have made the record
     for other in string.gmatch(r[2], '[^,]+') do
         local how, key = state_of(other)
         if how == 'live' then
@@ -405,6 +478,7 @@ end
 
 -- ---- which ---------------------------------------------------------------------------------------
 
+review_due()
 local named = ARGV[4] ~= '' and ARGV[4]
 if named and not call('ZSCORE', 'works', named) then
     return {'ok', 0, named} -- another gateway has ended it
@@ -417,8 +491,8 @@ end
 if not id and not call('ZSCORE', 'works', 'list') and is_incomplete() then
     id = 'list'
 end
-if not id then
-    return {'ok', 0, ''}
+if not id then -- `needed` is not in `works`, where a gateway of version 2 would find it
+    return {'ok', 0, call('ZCOUNT', 'work:needed', '-inf', now) > 0 and 'needed' or ''}
 end
 local key, what, whose = 'work:' .. id, string.match(id, '^([^:]*):?(.*)$')
 call('ZADD', 'works', now + HELD_MS, id)

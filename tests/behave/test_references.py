@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Over HTTP: results that others need stay, answers name what they lack, and programs belong to their senders."""
+
+import hashlib
+import io
+import json
+import os
+import pathlib
+import subprocess
+import time
+
+import pytest
+from PIL import Image
+
+from harness import eventually, refused
+from people import Caller, KeyFile
+from python_client import millrace
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("references")
+    keys, environments = KeyFile(folder / "keys"), folder / "environments.json"
+    keys.write(*(keys.line(*each) for each in (("ann", "submit"), ("bob", "submit"), ("rita", "read"), ("adam", "admin"))))
+    environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
+    fleet = make_standing_fleet(
+        standing_servers,
+        MILLRACE_API_KEY_FILE=keys.path,
+        MILLRACE_ENVIRONMENTS_FILE=environments,
+        MILLRACE_RETENTION_SECONDS=900,
+    )
+    fleet.start_gateway()
+    fleet.start_worker()
+    return fleet
+
+
+@pytest.fixture
+def ann(fleet):
+    return Caller(fleet, "ann")
+
+
+def result(caller, job):
+    answer = caller("GET", f"/jobs/{job}/result?wait=50", {"Accept": "application/octet-stream, image/png, text/plain"})
+    assert answer.status_code == 200, answer.text
+    return answer.content
+
+
+def test_deleted_results_are_joined_for_a_job_that_waited_for_them(fleet, ann):
+    picture = io.BytesIO()
+    Image.effect_noise((200, 200), 90).save(picture, "PNG")
+    parts = [ann.job(), ann.made("POST", "/jobs/image?ops=rotate:90", data=picture.getvalue())]
+    joined = b"".join(result(ann, job) for job in parts)
+    gate = ann.made("POST", "/jobs/spin?seconds=0&delay=3000")
+    total = ann.made("POST", f"/jobs/hash?iterations=1&result_of={','.join(parts)}&after={gate}&after_any=1")
+    for job in parts:
+        assert ann("DELETE", f"/jobs/{job}/result").status_code == 204
+        refused(ann("GET", f"/jobs/{job}/result"), 410, "result-gone")
+    assert ann("POST", "/jobs/forget?state=completed").json()["refused"] == 2
+    ann("DELETE", f"/jobs/{gate}")
+    assert result(ann, total) == hashlib.sha512(joined).digest()
+    eventually(lambda: not list(pathlib.Path(fleet.blob_dir).rglob(f"{parts[1]}*")), 60, what="the blob is removed")
+
+
+# ---- incomplete answers ---------------------------------------------------------------------------------------------
+
+
+def ended_group(caller):
+    group = caller.made("POST", "/groups")
+    jobs = [caller.job(b"%d" % number, f"group={group}&label=part{number}") for number in range(3)]
+    caller("POST", f"/groups/{group}/close")
+    return group, jobs
+
+
+def lines(caller, group, query=""):
+    return [json.loads(line) for line in caller("GET", f"/groups/{group}/results?{query}").text.splitlines()]
+
+
+def states(caller, group, query=""):
+    return [(line["id"], line["state"]) for line in lines(caller, group, query)]
+
+
+def unpacked(caller, group, folder):
+    archive = caller("GET", f"/groups/{group}/results", {"Accept": "application/x-tar"}).content
+    subprocess.run(["tar", "-xC", folder], input=archive, check=True)
+    return {path.name: path.read_bytes() for path in folder.iterdir()}
+
+
+@pytest.mark.parametrize("gone", range(3))
+def test_an_expired_job_has_a_line_in_its_place(ann, gone, tmp_path):
+    group, jobs = ended_group(ann)
+    assert ann("POST", f"/jobs/forget?group={group}&label=part{gone}").json()["jobs"] == 1
+    wanted = [(job, "expired" if job == jobs[gone] else "completed") for job in jobs]
+    for query in "", "follow=1", "order=submitted", "order=submitted&follow=1":
+        assert states(ann, group, query) == wanted
+    assert states(ann, group, f"order=submitted&after={jobs[0]}") == wanted[1:]
+    assert ann("GET", f"/groups/{group}/states").json()["states"] == "c" * gone + "-" + "c" * (2 - gone)
+    files = unpacked(ann, group, tmp_path)
+    assert set(files) == {job + ".missing" * (job == jobs[gone]) for job in jobs}
+    assert "MILLRACE_RETENTION_SECONDS" in json.loads(files[f"{jobs[gone]}.missing"])["detail"]
+
+
+def test_an_expired_job_that_had_ended_twice_has_one_line(ann):
+    group = ann.made("POST", "/groups")
+    job = ann.made("POST", f"/jobs/image?group={group}", data=b"no image")
+    ann("GET", f"/jobs/{job}?wait=50")
+    assert ann("POST", f"/jobs/{job}/retry").status_code == 202
+    ann("GET", f"/jobs/{job}?wait=50")
+    ann("POST", f"/jobs/forget?group={group}")
+    assert states(ann, group) == [(job, "expired")]
+
+
+def test_a_result_that_was_lost_is_named_in_a_tar(fleet, ann, tmp_path):
+    group = ann.made("POST", "/groups")
+    operands = {name: {"random": {"rows": 100, "cols": 100, "seed": 1}} for name in "AB"}
+    job = ann.made("POST", f"/jobs/matrix?group={group}", json=operands)
+    result(ann, job)
+    for path in pathlib.Path(fleet.blob_dir).rglob(f"{job}*"):
+        path.unlink()
+    assert list(unpacked(ann, group, tmp_path)) == [f"{job}.missing"]
+
+
+def test_a_group_that_has_forgotten_an_end_and_its_record_says_so(fleet, ann):
+    group, jobs = ended_group(ann)
+    ann("POST", f"/jobs/forget?group={group}&label=part0")
+    fleet.servers.store().xtrim(f"set-ends:{group}", 2, approximate=False)  # as beyond a million
+    assert states(ann, group) == [(jobs[1], "completed"), (jobs[2], "completed"), (group, "incomplete")]
+
+
+def test_so_does_one_that_was_lost(fleet, ann, tmp_path):
+    group = ann.made("POST", "/groups")
+    ann.job(query=f"group={group}")
+    last = ann.made("POST", f"/jobs/spin?seconds=0&delay=3000&group={group}")
+    fleet.servers.store().delete(f"set:{group}", f"set-ends:{group}")
+    ann("DELETE", f"/jobs/{last}")
+    assert ann("POST", f"/groups/{group}/close").json()["incomplete"]
+    assert states(ann, group) == [(last, "cancelled"), (group, "incomplete")]
+    assert list(unpacked(ann, group, tmp_path)) == [f"{group}.missing"]
+    with millrace.Client(fleet.gateways[0].url, "key-of-ann") as client, pytest.warns(RuntimeWarning, match="more than"):
+        assert [job.id for job in millrace.Group(client, {"id": group}).as_completed()] == [last]
+
+
+# ---- programs -------------------------------------------------------------------------------------------------------
+
+
+def run(caller, program, more=""):
+    return caller("POST", f"/jobs/run?program={program}&arg=sh&arg=a.sh{more}")
+
+
+def test_a_key_uses_only_the_programs_that_it_has_sent(fleet, ann):
+    bob = Caller(fleet, "bob")
+    program = ann.made("PUT", "/programs?name=a.sh", data=b"echo secret")
+    (stored,) = pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*{program[18:30]}")
+    refused(bob("GET", f"/programs/{program}"), 404, "not-found")
+    refused(run(bob, program), 422, "no-blob", "PUT /programs")
+    refused(bob("POST", f"/jobs/run?blob={stored.name}/a.tar&arg=cat&arg=a.tar"), 422, "no-blob")
+    refused(bob("POST", "/jobs/matrix", json={name: {"blob": stored.name} for name in "AB"}), 422, "no-blob")
+    for line in (
+        {"kind": "run", "params": {"program": program, "arg": ["sh", "a.sh"]}},
+        {"kind": "hash", "params": {"iterations": 1}, "blob": stored.name},
+    ):
+        assert json.loads(bob("POST", "/jobs", json=line).text.splitlines()[0])["error"]["code"] == "no-blob"
+        refused(bob("POST", "/schedules", json={"cron": "0 0 1 1 *", "job": line}), 422, "no-blob")
+    assert Caller(fleet, "rita")("GET", f"/programs/{program}").status_code == 200
+    assert run(Caller(fleet, "adam"), program).status_code == 202
+
+    assert [bob("PUT", "/programs?name=a.sh", data=b"echo secret").status_code for _ in range(2)] == [201, 200]
+    for caller in ann, bob:
+        assert result(caller, run(caller, program).json()["id"]) == b"secret\n"
+
+
+def test_the_note_of_a_sender_goes_after_its_program(fleet, ann):
+    kept, gone = (ann.made("PUT", "/programs?name=a.sh", data=text) for text in (b"kept", b"gone"))
+    notes = [next(pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*")) for program in (kept, gone)]
+    for note in notes:
+        os.utime(note, (time.time() - 7200,) * 2)
+    assert Caller(fleet, "adam")("DELETE", f"/blobs/{notes[1].stem}").status_code == 204
+    fleet.start_gateway().stop()  # it walks through the directory at its start
+    assert [note.exists() for note in notes] == [True, False]
+
+
+def test_a_delayed_job_with_a_program_comes_back_before_a_sweep_could_take_that(fleet, ann):
+    """After a loss of data nothing is swept for the retention, 900 s here. Other jobs wait 512 s at a time."""
+    program = ann.made("PUT", "/programs?name=a.sh", data=b"echo later")
+    assert run(ann, program, "&delay=3000").status_code == 202
+    with fleet.servers.amqp() as connection:
+        _, properties, _ = connection.channel().basic_get("millrace.due.256")
+    assert program[:8] in properties.headers["input"]
+
+
+def test_senders_and_accepted_jobs_keep_their_programs_when_redis_loses_all(fleet, ann):
+    program = ann.made("PUT", "/programs?name=a.sh", data=b"echo still")
+    adam = Caller(fleet, "adam")
+    adam("POST", "/kinds/run/pause")
+    job = run(ann, program).json()["id"]
+    fleet.servers.store().flushall()
+    eventually(lambda: adam("POST", "/kinds/run/resume").ok and ann("GET", f"/jobs/{job}/result").text == "still\n")
+    assert result(ann, run(ann, program).json()["id"]) == b"still\n"
+    refused(run(Caller(fleet, "bob"), program), 422, "no-blob")

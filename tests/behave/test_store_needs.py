@@ -1,0 +1,248 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The store keeps what waiting and failed jobs need, and knows the members of a group after their records have gone."""
+
+import json
+import uuid
+
+import pytest
+
+from store_scripts import DAY, KEPT_MAX, KIND, Job, make_pending, server, store  # noqa: F401  (fixtures)
+
+# ruff: noqa: F811  (the fixtures are imported)
+
+LONG = b"long" * 100
+
+
+def complete(store, job, result=LONG, is_blob=False):
+    lease = store.leased(job, copy=uuid.uuid4().hex)
+    job.blob = f"{job.id}-{lease.fence}"
+    assert store.finish(lease, b"" if is_blob else result, 0, "", job.blob if is_blob else "", len(result)) == "ok"
+    return job
+
+
+def completed(store, result=LONG, is_blob=False, **more):
+    return complete(store, make_pending(store, **more), result, is_blob)
+
+
+def waiting(store, after, result_of=None):
+    job = Job(store)
+    job.options = {"after": ",".join(after)} | ({"result_of": ",".join(result_of)} if result_of else {})
+    job.packed = json.dumps({"id": job.id, "after": ",".join(after), "body": 0}, separators=(",", ":")) + "\n"
+    assert store.call("create", job.id, KIND, job.created, 0, 3, "", "", "", "", "", job.packed, "",
+                      json.dumps(job.options)) == "ok"
+    assert store.accept(job) == "ok"
+    return job
+
+
+def reducing(store, *sources):
+    return waiting(store, sources, sources)
+
+
+def work(store):
+    while store.call("work", DAY, KEPT_MAX)[2]:
+        pass
+
+
+def input_of(store, job):
+    work(store)
+    assert store.state(job) == "pending", store.record(job)
+    return store.r.get(f"ob:{job.id}").split(b"\n", 1)[1]
+
+
+def forget_completed(store):
+    act = str(uuid.uuid4())
+    store.call("act", act, DAY, "forget", '{"state":"completed"}', 0)
+    while store.call("work", DAY, KEPT_MAX, f"act:{act}")[1]:
+        pass
+    return store.call("act", act, DAY)[2:4]
+
+
+def outlive_retention(store, *keys):
+    return all(store.ttl(key) > 2 * DAY for key in keys)
+
+
+def expire_in_time(store, *keys):
+    return all(0 < store.ttl(key) <= DAY for key in keys)
+
+
+def drop_for_memory(store, job):
+    store.call("discard", job.id, 1 << 20)
+    store.call("reclaim", "redis")
+
+
+REMOVALS = {
+    "delete": lambda store, job: store.call("discard", job.id),
+    "fetched, too large to keep": lambda store, job: store.call("discard", job.id, 1),
+    "fetched, memory is short": drop_for_memory,
+    "forget": lambda store, _: forget_completed(store),
+}
+
+
+@pytest.mark.parametrize("removal", REMOVALS)
+@pytest.mark.parametrize("in_group", [False, True], ids=["job", "group"])
+@pytest.mark.parametrize("result", [b"short", LONG], ids=["short", "long"])
+def test_a_result_stays_for_the_job_that_waits_for_it(store, removal, in_group, result):
+    group = store.make_set() if in_group else None
+    first, last = completed(store, result, group=group), make_pending(store)
+    if group:
+        store.close_set(group)
+    total = reducing(store, group or first.id, last.id)
+    REMOVALS[removal](store, first)
+    work(store)
+    assert (store.call("get", first.id, 0, 1)[2:] == []) == (removal != "forget")  # clients no longer get it
+    complete(store, last, b"!")
+    assert input_of(store, total) == result + b"!"
+
+    complete(store, total)
+    work(store)
+    if removal != "forget":
+        assert not store.r.exists(f"out:{first.id}") and "out" not in store.record(first)
+    assert forget_completed(store) == [3, 0]
+    assert not store.r.keys("work:needed*") + store.r.keys("blob:*")
+
+
+def test_the_blob_of_a_deleted_result_goes_after_the_last_job_that_needs_it(store):
+    first = completed(store, is_blob=True)
+    one, other = reducing(store, first.id), waiting(store, [first.id, make_pending(store).id], [first.id])
+    store.call("discard", first.id)
+    work(store)
+    assert first.blob.encode() in store.r.get(f"ob:{one.id}")
+    for job in one, other:
+        assert store.call("blobs_needed", 0, first.blob) == ["ok", first.blob]
+        store.cancel(job)
+        work(store)
+    assert store.call("blobs_needed", 0, first.blob) == ["ok"] and store.r.zscore("spent", first.blob)
+
+
+def test_a_full_disk_takes_only_fetched_results_that_nobody_needs(store):
+    needed, spare = (completed(store, is_blob=True) for _ in range(2))
+    reducing(store, needed.id, make_pending(store).id)
+    for job in needed, spare:
+        store.call("discard", job.id, 1 << 20)
+    assert store.call("reclaim", "disk", 1, 1 << 20) == ["ok", 1, spare.blob]
+
+
+def test_results_do_not_expire_while_they_are_needed(store):
+    early, late = completed(store), make_pending(store)
+    total = reducing(store, early.id, late.id, make_pending(store).id)
+    assert outlive_retention(store, f"job:{early.id}", f"out:{early.id}")
+    work(store)
+    complete(store, late)
+    assert outlive_retention(store, f"job:{late.id}", f"out:{late.id}")
+    store.r.hset(f"job:{early.id}", "expires", store.now() - 1)  # its own time is over
+    store.cancel(total)
+    work(store)
+    assert not store.r.exists(f"job:{early.id}", f"out:{early.id}")
+    assert expire_in_time(store, f"job:{late.id}", f"out:{late.id}")
+
+
+def test_neither_do_those_of_a_group(store):
+    group = store.make_set()
+    early, late = [completed(store, group=group) for _ in range(230)], make_pending(store, group=group)
+    store.close_set(group)
+    total = reducing(store, group, make_pending(store).id)
+    work(store)
+    complete(store, late)
+    keys = [f"set:{group}", f"set-ends:{group}", *(f"{key}:{job.id}" for job in [*early, late] for key in ("job", "out"))]
+    assert outlive_retention(store, *keys)
+    store.cancel(total)
+    work(store)
+    assert expire_in_time(store, *keys)
+
+
+def test_a_failed_job_keeps_what_its_retry_needs(store):
+    source, before, breaks = completed(store), completed(store), make_pending(store)
+    for job in source, before:
+        store.r.pexpire(f"job:{job.id}", 600_000)
+    total = waiting(store, [source.id, before.id, breaks.id], [source.id])
+    store.fail(store.leased(breaks), "permanent")
+    work(store)
+    assert store.record(total)["code"] == "after-failed"
+    store.call("discard", source.id)
+    for job in source, before:
+        assert store.ttl(f"job:{job.id}") > DAY / 2 and expire_in_time(store, f"job:{job.id}")
+    for job in breaks, total:
+        assert store.call("retry", job.id)[0] == "ok"
+    complete(store, breaks)
+    assert input_of(store, total) == LONG
+
+
+def test_after_alone_keeps_no_result_that_was_deleted(store):
+    first = completed(store)
+    waiting(store, [first.id, make_pending(store).id])
+    store.call("discard", first.id)
+    assert not store.r.exists(f"out:{first.id}")
+
+
+def test_a_waiting_job_that_redis_had_lost_needs_its_inputs_again(store):
+    first = completed(store)
+    before = store.snapshot()
+    total = reducing(store, first.id)
+    store.roll_back(before)
+    store.new_epoch()
+    assert store.call("due", total.id, total.epoch, total.born(options=total.options), total.packed) == "ok"
+    store.call("discard", first.id)
+    assert input_of(store, total) == LONG
+
+
+def test_a_result_that_redis_has_evicted_is_not_joined_as_an_empty_one(store):
+    first = completed(store)
+    store.r.delete(f"out:{first.id}")
+    total = reducing(store, first.id)
+    work(store)
+    assert "evicted" in store.record(total)["detail"]
+
+
+def test_a_group_that_has_lost_jobs_is_not_joined(store):
+    group = store.make_set()
+    completed(store, group=group)
+    late = make_pending(store, group=group)
+    store.lose_all()
+    complete(store, late)
+    store.close_set(group)
+    total = reducing(store, group)
+    work(store)
+    assert store.record(total)["code"] == "after-failed" and "may lack jobs" in store.record(total)["detail"]
+
+
+def test_expired_members_keep_their_places_among_many(store):
+    """More than a step of each list, with ids that tell no time, and ends in another order than the submits."""
+    group, start, members = store.make_set(), store.now(), []
+    for number in range(1700):
+        job = Job(store, group=group if number % 3 else None)
+        job.created = start + number // 4
+        store.create(job)
+        store.accept(job)
+        members += [job] if job.group else []
+    for job in reversed(members):
+        store.cancel(job)
+    members.sort(key=lambda job: (job.created, job.id))
+    for job in members[:600] + members[700::5]:
+        store.r.delete(f"job:{job.id}")
+    store.r.zrem("jobs", *(job.id for job in members[:590]))
+
+    def read(cursor):
+        found, how = [], "more"
+        while how == "more":
+            _, how, cursor, *rest = store.call("group_order", group, cursor, 32, 0)
+            found += rest[::2]
+        return found
+
+    ids = [job.id for job in members]
+    assert read("") == ids and read(ids[5]) == ids[6:]
+    cells = store.call("set_states", group, "ends", 0, 2000)[4]
+    assert [cell[13:49] for cell in sorted(cells[at : at + 50] for at in range(0, len(cells), 50))] == ids
+
+
+def test_an_open_group_that_was_needed_is_kept_for_a_day_after_the_last_call(store):
+    group = store.make_set()
+    store.r.zadd(f"blob:end-{group}", {"schedule:one": "inf"})
+    store.r.zadd("work:needed", {group: 0})
+    work(store)
+    assert outlive_retention(store, f"set:{group}")
+    store.r.hset(f"set:{group}", "expires", store.now() - 1)
+    store.view(group)
+    store.r.delete(f"blob:end-{group}")
+    store.r.zadd("work:needed", {group: 0})
+    work(store)
+    assert expire_in_time(store, f"set:{group}")
