@@ -320,7 +320,7 @@ def schedules(client):
     eventually(lambda: client("GET", "/schedules/{id}", 200, schedule).json().get("last_job"))
     store = client.fleet.servers.store()
     store.hset(f"schedule:{schedule}", mapping={"note": "no gateway was there", "turn-ends": 2 ** 50,
-                                                "text": json.dumps({**SCHEDULE, "zone": "UTC+2"})})
+                                                "text": json.dumps({**SCHEDULE, "zone": "UTC+2", "overlap": "skip"})})
     client("POST", "/schedules/{id}/run", 409, schedule)
     client("GET", "/schedules", 200)
     for method, path in (("POST", "/schedules/{id}/pause"), ("POST", "/schedules/{id}/resume"),

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -241,10 +242,10 @@ def test_a_blob_is_kept_until_its_last_schedule_is_deleted(ann: Caller) -> None:
 
 def test_a_result_and_a_group_are_kept_for_a_schedule_that_names_them(fleet: Any, ann: Caller) -> None:
     source, group, store = ann.job(), ann.made("POST", "/groups"), fleet.servers.store()
-    expected = ann("GET", f"/jobs/{ann.job(ann('GET', f'/jobs/{source}/result').content)}/result").content
     path = make(ann, {"kind": "hash", "params": {"iterations": 1, "result_of": source, "group": group}})
     ann("DELETE", f"/jobs/{source}/result")
-    assert ann("GET", f"/jobs/{ann.made('POST', path + '/run')}/result?wait=30").content == expected
+    result = ann("GET", f"/jobs/{ann.made('POST', path + '/run')}/result?wait=30").json()
+    assert result["value"] == hashlib.sha512(hashlib.sha512(b"x").digest()).hexdigest()
     keys = f"job:{source}", f"set:{group}"
     assert all(store.ttl(key) > 7 * DAY for key in keys)
     ann("DELETE", path)
