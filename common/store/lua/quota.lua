@@ -67,8 +67,8 @@ end
 
 -- A completed job keeps its result, a failed one may keep its input.
 local function count_end(id, state)
-    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input')
-    local has_result = state == 'completed' and not r[1]
+    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'spare')
+    local has_result = state == 'completed' and (not r[1] or r[4] and not r[5])
     if has_result or state == 'failed' and r[3] == '1' then
         resize(id, has_result and r[2] or call('HGET', sizes, id))
         call('ZADD', kept, now + call('PTTL', 'job:' .. id), id)
@@ -115,7 +115,8 @@ local function look_at_oldest()
     end
     for _, id in ipairs(call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, 2 * MANY)) do
         local state = call('HGET', 'job:' .. id, 'state')
-        if call('EXISTS', 'blob:' .. id) == 1 or state and not is_end(state) then -- needed, or retried by a person
+        local is_needed = call('EXISTS', 'blob:' .. id, 'schedule:' .. id) > 0 -- a schedule is admitted as an upload
+        if is_needed or state and not is_end(state) then -- or retried by a person
             call('ZADD', kept, now + NEEDED_MS, id)
         else
             call('ZREM', kept, id)
