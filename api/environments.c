@@ -3,6 +3,7 @@
  * workers have found. */
 #include <string.h>
 
+#include "api/caller.h"
 #include "api/gateway.h"
 #include "api/query.h"
 #include "kinds/command/spec/list.h"
@@ -19,7 +20,17 @@ static const char *versions_of(const struct store_reply *reply, const char *name
     return "{}";
 }
 
-static void put_environment(const struct command *c, const struct store_reply *reply, struct buf *out)
+static bool is_allowed(const struct request *r, const struct command *c)
+{
+    const char           *key = request_caller(r)->name;
+    const struct command *chosen;
+    struct fault          why;
+
+    return key && !environment_choose(request_gateway(r)->limits.environments, c->name, key, &chosen, &why);
+}
+
+static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
+                            struct buf *out)
 {
     size_t      len;
     const char *versions = versions_of(reply, c->name, &len);
@@ -30,6 +41,7 @@ static void put_environment(const struct command *c, const struct store_reply *r
     buf_json(out, c->argv[0]);
     buf_text(out, ",\"versions\":");
     buf_append(out, versions, len);
+    buf_printf(out, ",\"allowed\":%s", is_allowed(r, c) ? "true" : "false");
     buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
 }
 
@@ -48,7 +60,7 @@ static void on_versions(void *ctx, const struct store_reply *reply)
     buf_text(&body, "{\"environments\":[");
     for (size_t at = 0; list && (c = commands_next(list, &at));) {
         buf_text(&body, at > 1 ? ",\n" : "");
-        put_environment(c, reply, &body);
+        put_environment(r, c, reply, &body);
     }
     buf_text(&body, "]}\n");
     request_answer(r, 200, "application/json", &body);

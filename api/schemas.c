@@ -210,6 +210,7 @@ const struct schema gateway_schemas[] = {
     {"Environment", "An interpreter, and what it has.",
      FIELDS({"name", "text", ""}, {"interpreter", "text", "Its path on the workers."},
             {"versions", "text{}", "Of the language and of the modules that are loaded beforehand."},
+            {"allowed", "flag", "Whether its list of keys admits the key of this request."},
             {"network", "flag", "Whether programs may open connections."})},
 
     /* dead messages, the audit */
