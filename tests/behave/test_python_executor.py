@@ -13,6 +13,7 @@ import pytest
 from cli import environment
 from harness import eventually
 from python_client import PACKAGE, millrace
+from millrace.environment import Environment
 from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 
 PYTHON = "/usr/bin/python3"
@@ -333,6 +334,20 @@ def test_without_a_fitting_environment_nothing_is_sent(gateway, rows, env, error
     with pytest.raises(error, match=words):
         millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", env=env)
     assert [call.command for call in gateway.calls] == ["GET"]
+
+
+def test_the_choice_waits_until_workers_have_reported_on_this_interpreter(gateway):  # noqa: F811
+    other = "bare", "/opt/venv/bin/python3", {"python": HERE}
+    gateway.answers = [environments(other, ("own", sys.executable, versions)) for versions in ({}, {"python": HERE})]
+    with millrace.Client(f"http://127.0.0.1:{gateway.server_address[1]}") as client:
+        assert Environment(client, None).name == "own"
+
+
+def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
+    monkeypatch.setattr("numpy.__version__", "99.0.0")
+    with millrace.Executor(fleet.gateways[0].url, KEY) as executor:
+        with pytest.warns(RuntimeWarning, match="NumPy 99.0.0 and the environment 'python3' has .* same major version"):
+            assert executor.submit(sum, [1, 2]).result() == 3
 
 
 def test_a_fleet_that_goes_away_ends_all_calls_and_one_without_workers_is_told(gateway):  # noqa: F811

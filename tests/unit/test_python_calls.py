@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""clients/python: how calls are packed, run by call.py in a process of its own, as on a worker, and unpacked; and how
-many travel together."""
+"""clients/python: how calls are packed, run by calling.py in a process of its own, as on a worker, and unpacked; and
+how many travel together."""
+import base64
 import io
+import platform
 import subprocess
 import sys
 import tarfile
@@ -11,9 +13,10 @@ import numpy
 import pytest
 
 from python_client import PACKAGE
-from millrace import program
+from millrace import environment, program, rebuild
 from millrace.pace import CALLS_MAX, WAY_SECONDS, Cost, Pace
-from millrace.packing import Call, RemoteTraceback, pack, unpack
+from millrace.packing import Call, RemoteTraceback, Series, pack, unpack
+from millrace.snapshots import Snapshots
 
 PYTHON = sys.executable
 
@@ -32,11 +35,12 @@ def call(folder, tmp_path):
     def run(*calls):
         arrays = {}
 
-        def blob_of(buffer):
+        def blob_of(array):
             name = f"blob-{len(arrays)}"
-            arrays[name] = bytes(buffer)
+            arrays[name] = array.data
             return name
-        body, files = pack([Call(function, arguments, {}) for function, *arguments in calls], blob_of)
+        snapshots = [Snapshots().take(Call(function, arguments, {}), ()) for function, *arguments in calls]
+        body, files = pack(snapshots, blob_of)
         (tmp_path / "in").mkdir()
         packed = b"".join(map(bytes, body.blocks()))
         if files:  # a form of one file
@@ -46,9 +50,9 @@ def call(folder, tmp_path):
             (tmp_path / "in" / name).write_bytes(arrays[blob])
         source = tmp_path / "in" if files else tmp_path / "in" / "input"
         subprocess.run([PYTHON, program.RUNNER, source, tmp_path / "out"], cwd=folder, check=True, env={})
-        outcomes, cost = unpack((tmp_path / "out").read_bytes())
-        assert cost > 0
-        return outcomes
+        report = unpack((tmp_path / "out").read_bytes(), snapshots)
+        assert report.cost > 0
+        return report.outcomes
     return run
 
 
@@ -78,7 +82,7 @@ def test_an_exception_is_that_of_the_call_with_its_traceback_and_ends_no_other(c
     assert type(failed.error) is KeyError and failed.error.args == ("no",) and fine.value == 3
     assert isinstance(failed.error.__cause__, RemoteTraceback)
     assert "in fail" in str(failed.error.__cause__) and "in inner" in str(failed.error.__cause__)
-    assert "call.py" not in str(failed.error.__cause__)
+    assert "calling.py" not in str(failed.error.__cause__)
     assert isinstance(left.error, SystemExit)
 
 
@@ -86,10 +90,13 @@ def test_an_exception_that_cannot_travel_keeps_its_words(call):
     fail = by_value("""
         class Two(Exception):
             def __init__(self, a, b): super().__init__(f"{a} and {b}")
-        def fail(): raise Two(1, 2)
+        def fail():
+            class Locked(Two):
+                lock = __import__("threading").Lock()
+            raise Locked(1, 2)
         """, "fail")
     error = call((fail,))[0].error
-    assert type(error) is RuntimeError and str(error) == "Two: 1 and 2"
+    assert type(error) is RuntimeError and str(error).endswith("Locked: 1 and 2")
 
 
 def test_a_traceback_has_the_lines_of_files_that_only_this_machine_has(call, tmp_path):
@@ -122,16 +129,92 @@ def test_a_missing_module_is_told_without_a_call(call, monkeypatch):
         def __reduce__(self):
             return by_value("def load(): import not_there", "load"), ()
     one, two = call((len, Odd()), (len, "a"))
-    assert isinstance(one.error, ModuleNotFoundError) and one.seconds is None is two.seconds
+    assert isinstance(one.error, ModuleNotFoundError) and one.seconds is None and two.value == 1
 
 
 def test_another_version_of_python_is_refused_by_the_worker(folder, tmp_path, monkeypatch):
     monkeypatch.setattr("sys.version_info", (3, 99, 0))
-    body, _ = pack([Call(len, ("a",), {})], None)
+    body, _ = pack([Snapshots().take(Call(len, ("a",), {}), ())], None)
     (tmp_path / "in").write_bytes(b"".join(map(bytes, body.blocks())))
     ended = subprocess.run([PYTHON, program.RUNNER, tmp_path / "in", tmp_path / "out"], cwd=folder, capture_output=True,
                            text=True)
     assert ended.returncode == 1 and "the calls come from 3.99" in ended.stderr
+
+
+# ---- snapshots --------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("large", [numpy.ones(200_000), list(range(400_000)), bytes(2_000_000)], ids=type)
+@pytest.mark.parametrize("series", [None, True, False])
+def test_calls_that_wait_share_the_memory_of_a_large_argument(large, series):
+    snapshots, series = Snapshots(), None if series is None else Series(series)
+    first, *others = [snapshots.take(Call(max, (large, number), {}), (), series) for number in range(5)]
+    assert first.new_bytes > 1_000_000 and all(one.new_bytes < 70_000 for one in others)
+
+
+def test_a_large_global_variable_is_pickled_again_only_after_a_call_has_ended():
+    read = by_value("TABLE = list(range(200_000))\ndef read(): return TABLE", "read")
+    snapshots = Snapshots()
+    first, second = [snapshots.take(Call(read, (), {}), ()).definitions for _ in range(2)]
+    snapshots.forget_variables()
+    assert first is second is not snapshots.take(Call(read, (), {}), ()).definitions
+
+
+@pytest.mark.parametrize("table", ["list(range(200_000))", "__import__('numpy').zeros(200_000)"])
+def test_a_large_global_variable_that_is_refilled_is_pickled_again(table):
+    read = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read")
+    snapshots = Snapshots()
+    first = snapshots.take(Call(read, (), {}), ()).definitions
+    read()[:] = [7] * 200_000
+    assert snapshots.take(Call(read, (), {}), ()).definitions.pickled != first.pickled
+
+
+# ---- another NumPy ----------------------------------------------------------------------------
+
+# Written by NumPy 2.4: a float64, an array, and an array with exchanged axes.
+NUMPY_2 = (
+    "gAWVBQEAAAAAAACMFm51bXB5Ll9jb3JlLm11bHRpYXJyYXmUjAZzY2FsYXKUk5SMBW51bXB5lIwFZHR5cGWUk5SMAmY4lImIh5RSlChLA4wBPJRO"
+    "Tk5K/////0r/////SwB0lGJDCAAAAAAAAPg/lIaUUpSME251bXB5Ll9jb3JlLm51bWVyaWOUjAtfZnJvbWJ1ZmZlcpSTlCiWAwAAAAAAAAAAAQKU"
+    "aAWMAnUxlImIh5RSlChLA4wBfJROTk5K/////0r/////SwB0lGJLA4WUjAFDlHSUUpRoECiWDAAAAAAAAAAAAQIDBAUGBwgJCguUaBRLAksDSwKH"
+    "lIwBS5RLAUsASwKHlHSUUpSHlC4=")
+
+
+def test_pickles_of_numpy_2_are_read():
+    number, row, cube = rebuild.Unpickler(io.BytesIO(base64.b64decode(NUMPY_2)), []).load()
+    assert type(number) is numpy.float64 and number == 1.5 and row.tolist() == [0, 1, 2]
+    assert numpy.array_equal(cube, numpy.arange(12).reshape(2, 3, 2).transpose(1, 0, 2))
+
+
+# ---- the choice of an environment -------------------------------------------------------------
+
+HERE, NUMPY = platform.python_version(), numpy.__version__
+OTHER_PATCH, SAME_MAJOR = HERE.rpartition(".")[0] + ".99", NUMPY.partition(".")[0] + ".99.0"
+
+
+def listed(interpreter="/opt/python3", allowed=True, **versions):
+    return {"interpreter": interpreter, "allowed": allowed, "versions": versions}
+
+
+@pytest.mark.parametrize("worse, better", [
+    (listed(python=HERE, numpy=NUMPY), listed(PYTHON, python=HERE)),
+    (listed(python=HERE, numpy=SAME_MAJOR), listed(python=OTHER_PATCH, numpy=NUMPY)),
+    (listed(python=HERE, numpy="99.0.0"), listed(python=HERE, numpy=SAME_MAJOR)),
+    (listed(python=HERE), listed(python=HERE, numpy="99.0.0")),
+    (listed(python=OTHER_PATCH), listed(python=HERE)),
+    (listed(PYTHON, python="3.99.0"), listed(python=HERE)),
+    (listed(PYTHON, allowed=False, python=HERE), listed(python=HERE)),
+    (listed(), listed(PYTHON)),  # no worker has reported yet
+])
+def test_the_environment_that_fits_best_is_chosen(worse, better):
+    both = [{"name": "worse", **worse}, {"name": "better", **better}]
+    assert environment.choose(both, None) == environment.choose(both[::-1], None) == "better"
+
+
+def test_a_virtual_environment_is_not_the_interpreter_that_it_links_to(tmp_path):
+    (tmp_path / "python3").symlink_to(PYTHON)
+    both = [{"name": "venv", **listed(str(tmp_path / "python3"), python=HERE)},
+            {"name": "base", **listed(PYTHON, python=HERE)}]
+    assert environment.choose(both, None) == "base"
 
 
 # ---- the program ------------------------------------------------------------------------------
@@ -168,7 +251,7 @@ def test_the_same_files_make_the_same_program(tmp_path):
     packed = f"""if True:
         import sys, hashlib, pathlib
         sys.path.insert(0, {PACKAGE!r})
-        from millrace import program
+        from millrace import environment, program, rebuild
         print(hashlib.sha256(program.archive([pathlib.Path({str(tmp_path / 'data')!r})])).hexdigest())"""
     digests = {subprocess.check_output([PYTHON, *imports, "-c", packed]) for imports in ([], ["-X", "importtime"])}
     assert len(digests) == 1

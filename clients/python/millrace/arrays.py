@@ -2,23 +2,19 @@
 """Large arrays among the arguments of calls: each is uploaded once, however many calls use it."""
 from __future__ import annotations
 
-import hashlib
-import pickle
-import weakref
 from collections import OrderedDict
 from contextlib import suppress
 from threading import RLock, get_ident
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from .errors import MillraceError
 
 if TYPE_CHECKING:
     from .client import Client
+    from .packing import Piece
 
 LARGE_BYTES = 256 * 1024  # what does not fit into the message of a job becomes a file anyway
 KEPT_BYTES = 4 * 1024 ** 3  # uploaded and perhaps used again
-
-Seen = dict[tuple[int, int], tuple["weakref.ref[Any]", str]]
 
 
 class Arrays:
@@ -30,20 +26,9 @@ class Arrays:
         self._used: dict[int, set[str]] = {}  # by thread: checksums of those in its present job
         self._lock = RLock()
 
-    def blob_of(self, buffer: pickle.PickleBuffer, seen: Seen | None) -> str:
-        """The blob with these bytes.
-
-        seen: remembers arrays by their addresses, which saves the checksum of one that is in many calls. Only for
-        calls between which nobody changes them.
-        """
-        data = buffer.raw()
-        owner, place = _owner_and_place(data)
-        if seen is not None and place in seen and seen[place][0]() is owner:
-            digest = seen[place][1]
-        else:
-            digest = hashlib.sha256(data).hexdigest()
-            if seen is not None and owner is not None:
-                seen[place] = weakref.ref(owner), digest
+    def blob_of(self, array: Piece) -> str:
+        """The blob with these bytes."""
+        data, digest = array.data, array.digest()
         with self._lock:  # also while it is uploaded: another thread may want the same one
             self._used.setdefault(get_ident(), set()).add(digest)
             if digest not in self._blobs:
@@ -74,14 +59,3 @@ class Arrays:
         """The fleet has lost some: all are uploaded again."""
         with self._lock:
             self._blobs.clear()
-
-
-def _owner_and_place(data: memoryview) -> tuple[Any, tuple[int, int]]:
-    """The NumPy array whose memory this is, with address and length; None if another object has it."""
-    array: Any = data.obj
-    if not hasattr(array, "__array_interface__"):
-        return None, (0, 0)
-    place = array.__array_interface__["data"][0], len(data)
-    while type(array.base) is type(array):  # a view, such as the transposed form in which some arrays travel
-        array = array.base
-    return array, place

@@ -4,58 +4,69 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
-from .arrays import Arrays, Seen
+from .arrays import Arrays
 from .client import Client
 from .environment import Environment
 from .errors import MillraceError, Refused
 from .job import Job
 from .pace import Cost
-from .packing import FILES_MAX, Call, Outcome, pack, unpack
+from .packing import FILES_MAX, Call, Outcome, Series, Snapshot, pack, unpack
+from .sources import Sources, Version
 
 JOB_BYTES = 32 * 1024 ** 2  # of calls in a job, unless a single one has more
 
 
 class Delivery:
     def __init__(self, client: Client, env: str | None, files: Iterable[str | os.PathLike[str]],
-                 parameters: dict[str, Any]) -> None:
-        """env, files, parameters: as of Executor."""
+                 initializer: Callable[[], Any] | None, parameters: dict[str, Any]) -> None:
+        """env, files, parameters: as of Executor. initializer: with its arguments."""
         self._client = client
-        self._environment = Environment(client, env, files)
+        self._environment = Environment(client, env)
+        self._sources = Sources(files)
+        from .snapshots import Snapshots  # needs cloudpickle; Sources has said how to get it if it is missing
+        self._snapshots = Snapshots(initializer)
         self._arrays = Arrays(client)
         client.when_full(self._arrays.make_room)
         self._group = client.group(os.path.basename(sys.argv[0]) or "python")  # people see this name, and can cancel it
         self._parameters = parameters
 
-    def run(self, calls: Sequence[Call], seen: Seen | None) -> tuple[list[Outcome], Cost]:
-        """What became of each call, and what that has cost.
+    def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
+        """The call and the program's files as they are now. Raises whatever pickling the call raises."""
+        snapshot = self._snapshots.take(call, self._sources.current().modules, series)
+        return snapshot, self._sources.current(snapshot.definitions.imports)
 
-        seen: as of Arrays.blob_of. Where it raises, a single one of the calls may be at fault.
-        """
+    def forget_variables(self) -> None:
+        """Before the user learns that a call has ended: large global variables may change after that."""
+        self._snapshots.forget_variables()
+
+    def run(self, calls: Sequence[Snapshot], version: Version) -> tuple[list[Outcome], Cost]:
+        """What became of each call, and what that has cost. Where it raises, a single one may be at fault."""
         try:
-            job, load = self._send(calls, seen)
+            job, load = self._send(calls, version)
         except Refused as refused:
             if refused.code != "no-blob":
                 raise
             self._arrays.forget()  # the fleet keeps for a day what nobody uses
             self._environment.forget()
-            job, load = self._send(calls, seen)
+            job, load = self._send(calls, version)
         try:
-            outcomes, way = unpack(job.result())
+            report = unpack(job.result(), calls)
         finally:
             self._arrays.release()
         with suppress(MillraceError):
             job.delete_result()
         self._arrays.trim()
-        seconds = sum(one.seconds or 0 for one in outcomes) / len(calls)
-        return outcomes, Cost(seconds, load, way)
+        self._environment.explain(report)
+        seconds = sum(one.seconds or 0 for one in report.outcomes) / len(calls)
+        return report.outcomes, Cost(seconds, load, report.cost)
 
-    def _send(self, calls: Sequence[Call], seen: Seen | None) -> tuple[Job, float]:
-        body, blobs = pack(calls, lambda buffer: self._arrays.blob_of(buffer, seen))
-        job = self._environment.run(body, blobs, group=self._group, **self._parameters)
+    def _send(self, calls: Sequence[Snapshot], version: Version) -> tuple[Job, float]:
+        body, blobs = pack(calls, self._arrays.blob_of)
+        job = self._environment.run(body, blobs, version, group=self._group, **self._parameters)
         return job, max(body.length / JOB_BYTES, len(blobs) / FILES_MAX) / len(calls)
 
     def forget_arrays(self) -> None:

@@ -2,67 +2,99 @@
 """An environment of the fleet in which functions of this program run (docs/programs.md)."""
 from __future__ import annotations
 
-import hashlib
 import os
+import re
 import sys
 import threading
-from collections.abc import Iterable
-from pathlib import Path
+import time
 from typing import TYPE_CHECKING, Any
 
-from . import program
+from . import hazards, program, rebuild
 from .body import Body
 from .errors import MillraceError, Refused, WrongPython
 from .job import Job
+from .packing import RemoteTraceback, Report, add_note
+from .sources import Archive, Version
 
 if TYPE_CHECKING:
     from .client import Client
 
 HERE = "{}.{}".format(*sys.version_info[:2])
+REPORT_SECONDS = 10  # for which workers that have just started may still be asking an interpreter for its versions
+MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
+
+Listed = dict[str, Any]  # an entry of GET /environments
 
 
 class Environment:
-    def __init__(self, client: Client, name: str | None, files: Iterable[str | os.PathLike[str]]) -> None:
-        """name: None chooses the first one with this version of Python. WrongPython: there is none."""
+    def __init__(self, client: Client, name: str | None) -> None:
+        """name: None chooses the one that fits this process best. WrongPython: none has this version of Python."""
         self._client = client
-        self.name = choose(client.call("GET", "/environments").json()["environments"], name)
-        self._files = {Path(file) for file in files}
-        program.check(self._files)
-        self._sent: set[Path] = set()
-        self._modules = 0  # how many this process had imported when it was looked for new files
-        self._program = ""
+        end = time.monotonic() + REPORT_SECONDS
+        while _is_best_pending(listed := client.call("GET", "/environments").json()["environments"]):
+            if name is not None or time.monotonic() > end:
+                break
+            time.sleep(0.2)
+        self.name = choose(listed, name)
+        self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
+        self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
 
-    def run(self, calls: Body, blobs: dict[str, str], **parameters: Any) -> Job:
+    def run(self, calls: Body, blobs: dict[str, str], version: Version, **parameters: Any) -> Job:
         """A job with these calls. blobs: the names of more input files, by the ids of their blobs."""
         return self._client.submit(
-            "run", calls, program=self._send_program(), env=self.name, arg=["python3", program.RUNNER, "{in}", "{out}"],
+            "run", calls, program=self._send_program(version), env=self.name,
+            arg=["python3", program.RUNNER, "{in}", "{out}"],
             blob=[f"{blob}/{name}" for blob, name in blobs.items()], **parameters)
 
-    def _send_program(self) -> str:
-        """Its id. It is sent if the fleet lacks it; anew if own modules were imported since then."""
+    def explain(self, report: Report) -> None:
+        """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
+        here, there = rebuild.numpy_version(), report.numpy
+        if here and there and _major(here) != _major(there):
+            hazards.warn(f"this process has NumPy {here} and the environment {self.name!r} has {there}. They compute "
+                         "with other types in places, and cannot read all of each other's objects: install the same "
+                         "major version on both sides, or choose another environment with env=.")
+        if report.left:
+            hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
+                         "the job. Return their content instead, or use the module tempfile for scratch files.")
+        for error in (one.error for one in report.outcomes if one.error is not None):
+            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error)):
+                add_note(error, note)
+
+    def _advice(self, error: BaseException) -> str | None:
+        if isinstance(error, ModuleNotFoundError):
+            others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
+            return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. Send a "
+                    "module of your own with Executor(files=[PATH]). Have a package installed for that environment's "
+                    f"interpreter on the workers, or choose another environment with env={others}.")
+        if isinstance(error, FileNotFoundError) and isinstance(error.filename, str) and os.path.exists(error.filename):
+            return (f"{error.filename} exists here, but not on the worker. Send it with Executor(files=[PATH]), and "
+                    "open it by the last part of that path.")
+        missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
+        if missing and missing[1] in vars(sys.modules["__main__"]):
+            return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "
+                    "function's code, or pass it as an argument.")
+        return None
+
+    def _send_program(self, version: Version) -> str:
+        """Its id. It is sent if the fleet lacks it."""
+        archive = version.archive()
         with self._lock:
-            if self._modules != len(sys.modules):
-                self._modules = len(sys.modules)
-                files = self._files | program.own_modules()
-                if files != self._sent or not self._program:
-                    packed = program.archive(files)
-                    self._program = hashlib.sha256(packed).hexdigest()
-                    if not self._is_known(self._program):
-                        self._put(packed, files)
-                    self._sent = files
-            return self._program
+            if archive.digest not in self._sent and not self._is_known(archive.digest):
+                self._put(archive, version)
+            self._sent.add(archive.digest)
+        return archive.digest
 
     def forget(self) -> None:
         """The fleet may have lost the program: it is sent again."""
         with self._lock:
-            self._modules, self._program = 0, ""
+            self._sent.clear()
 
-    def _put(self, packed: bytes, files: set[Path]) -> None:
+    def _put(self, archive: Archive, version: Version) -> None:
         try:
-            self._client.call("PUT", "/programs", packed)
+            self._client.call("PUT", "/programs", archive.data)
         except Refused as refused:
-            refused.add_note("These files were sent: " + ", ".join(sorted(map(str, files))))
+            refused.add_note("These files were sent: " + ", ".join(sorted(map(str, version.paths))))
             raise
 
     def _is_known(self, digest: str) -> bool:
@@ -75,22 +107,66 @@ class Environment:
         return True
 
 
-def choose(environments: list[dict[str, Any]], name: str | None) -> str:
-    """The versions of an environment are not known until a worker has started; call.py checks them, too."""
-    known: dict[str, str | None] = {one["name"]: one["versions"].get("python") for one in environments}
-    if name is not None and name not in known:
-        raise MillraceError(f"the fleet has no environment {name!r}, only {', '.join(known) or 'none'}")
-    pythons = {one: version for one, version in known.items() if name in (None, one) and version}
-    for one, version in pythons.items():
-        if version.split(".")[:2] == HERE.split("."):
-            return one
-    if pythons:
-        versions = ", ".join(f"{version} ({one})" for one, version in pythons.items())
+def choose(environments: list[Listed], name: str | None) -> str:
+    """The versions of an environment are not known until a worker has started; calling.py checks them, too."""
+    names = [one["name"] for one in environments]
+    if name is not None and name not in names:
+        raise MillraceError(f"the fleet has no environment {name!r}, only {', '.join(names) or 'none'}")
+    candidates = _usable(environments) if name is None else [environments[names.index(name)]]
+    fitting = [one for one in candidates if _python(one) == HERE]
+    if not fitting and (known := [one for one in candidates if _python(one)]):
+        versions = ", ".join(f"{one['versions']['python']} ({one['name']})" for one in known)
         raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions travel only between equal "
                           "versions. Start this program with that Python, or list one of this version in "
                           "MILLRACE_ENVIRONMENTS_FILE")
-    if name is None:
-        name = next((one["name"] for one in environments if "python" in one["interpreter"]), None)
-    if name is None:
-        raise MillraceError("the fleet has no environment with Python: docs/programs.md tells how to list one")
-    return name
+    fitting = fitting or [one for one in candidates if name is not None or "python" in one["interpreter"]]
+    if not fitting:
+        raise MillraceError("the fleet has no environment with Python that this key may use: docs/programs.md tells "
+                            "how to list one")
+    best: str = (max(fitting, key=_fit) if len(fitting) > 1 else fitting[0])["name"]  # the first of equal ones
+    return best
+
+
+def _usable(environments: list[Listed]) -> list[Listed]:
+    """Gateways before 0.3.0 do not tell. If the key may use none, the gateway's refusal of the job says why."""
+    return [one for one in environments if one.get("allowed", True)] or environments
+
+
+def _is_best_pending(environments: list[Listed]) -> bool:
+    """Whether workers have reported on other Pythons, but not yet on this very interpreter."""
+    own = [one for one in _usable(environments) if _is_this_interpreter(one["interpreter"])]
+    return bool(own) and not any(map(_python, own)) and any(map(_python, environments))
+
+
+def _fit(environment: Listed) -> tuple[bool, ...]:
+    versions, interpreter = environment["versions"], environment["interpreter"]
+    here, there = _own_numpy(), versions.get("numpy")
+    return (_is_this_interpreter(interpreter),
+            bool(here) and here == there,
+            bool(here and there and _major(here) == _major(there)),
+            bool(here and there),
+            versions.get("python") == "{}.{}.{}".format(*sys.version_info),
+            os.path.realpath(interpreter) == os.path.realpath(sys.executable))  # the base of a virtual environment
+
+
+def _is_this_interpreter(path: str) -> bool:
+    """A virtual environment links to the same file as its base but has other packages, so the folder counts too."""
+    pairs = (path, sys.executable), (os.path.dirname(path), os.path.dirname(sys.executable))
+    return all(os.path.realpath(there) == os.path.realpath(here) for there, here in pairs)
+
+
+def _own_numpy() -> str | None:
+    import importlib.metadata  # slow to import, and only needed where there is a choice
+    try:
+        return rebuild.numpy_version() or importlib.metadata.version("numpy")
+    except importlib.metadata.PackageNotFoundError:
+        return None
+
+
+def _python(environment: Listed) -> str:
+    """Such as 3.11; empty if it is unknown, or no Python."""
+    return ".".join(environment["versions"].get("python", "").split(".")[:2])
+
+
+def _major(version: str) -> str:
+    return version.partition(".")[0]

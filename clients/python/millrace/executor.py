@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A concurrent.futures.Executor whose calls run on a fleet.
 
-Calls wait here until a thread, a *carrier*, takes some of them, sends them as one job, waits for its result and hands
-that out. There are somewhat more carriers than the fleet has slots, so that a slot always finds the next job.
+A call is pickled when it is submitted. It waits here until a thread, a *carrier*, takes some calls, sends them as one
+job, waits for its result and hands that out. There are somewhat more carriers than the fleet has slots, so that a slot
+always finds the next job.
 """
 from __future__ import annotations
 
@@ -14,40 +15,54 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from itertools import islice
-from typing import Any, NamedTuple, Optional, TypeVar
+from contextlib import suppress
+from itertools import islice, repeat
+from typing import Any, NamedTuple, TypeVar
 
-from .arrays import Seen
 from .client import Client
 from .delivery import Delivery
 from .errors import GatewayAway, JobCancelled, Refused
 from .pace import Cost, Pace
-from .packing import Call, Outcome
+from .packing import Call, Outcome, Series, Snapshot
 from .progress import Progress
 from .slots import Slots
+from .sources import Version
 
 T = TypeVar("T")
 AHEAD = 2  # jobs for each slot: one that runs, and the next
 CARRIERS_MIN, CARRIERS_MAX = 4, 500  # the first so that a fleet that grows with its backlog has some
 IDLE_SECONDS = 2  # then a carrier ends: joblib never says that it has done with an executor
+WAITING_BYTES = 512 * 1024 ** 2  # of pickled calls that were not sent yet; above it, submit() waits
+WAITING_SECONDS = 60  # but no longer: the carriers may be in callbacks that need a lock of the submitting thread
 
 
 class Future(concurrent.futures.Future[T]):
     seconds: float | None = None  # that the call itself took
 
+    def result(self, timeout: float | None = None) -> T:
+        """The base class returns None in place of an exception that counts as false, such as one with a length of 0."""
+        if (error := self.exception(timeout)) is not None:
+            try:
+                raise error
+            finally:
+                del error, self  # the traceback would hold them in a cycle
+        return super().result()
+
 
 class Waiting(NamedTuple):
     future: Future[Any]
-    call: Call
-    seen: Optional[Seen]  # shared by calls between which no array changes (arrays.py)
+    kind: Hashable
+    prepared: tuple[Snapshot, Version] | BaseException  # or why the call cannot be sent
+    new_bytes: int = 0
     is_alone: bool = False  # the job that it was in has failed: this tells whose fault it was
 
 
 class Executor(concurrent.futures.Executor):
     """
     url, key     of the fleet, as for Client
-    env          the environment on the workers (docs/programs.md); else the first with this version of Python
+    env          the environment on the workers (docs/programs.md); else the one that fits this Python best
     files        files and folders that the functions read or import; what this program has imported is sent anyway
+    initializer  is called with initargs on the worker, before the calls of each job
     progress     shows a progress bar, with tqdm
     patience     seconds for which a request is repeated while no gateway can take it
     parameters   of each job, such as timeout=60
@@ -55,23 +70,29 @@ class Executor(concurrent.futures.Executor):
 
     def __init__(self, url: str | None = None, key: str | None = None, *, env: str | None = None,
                  files: Iterable[str | os.PathLike[str]] = (), progress: bool = False, patience: float = 300,
+                 initializer: Callable[..., Any] | None = None, initargs: Iterable[Any] = (),
                  **parameters: Any) -> None:
         self._progress = Progress(progress)
         client = Client(url, key, patience=patience)
-        self._delivery = Delivery(client, env, files, parameters)
+        setup = None if initializer is None else functools.partial(initializer, *initargs)
+        self._delivery = Delivery(client, env, files, setup, parameters)
         self._slots = Slots(client)
         self._pace = Pace()
         self._calls: deque[Waiting] = deque()
-        self._changed = threading.Condition()  # for all below, and for the two above
+        lock = threading.RLock()  # for all below, and for the two above
+        self._changed, self._taken = threading.Condition(lock), threading.Condition(lock)
+        self._waiting_bytes = 0
         self._carriers: list[threading.Thread] = []
         self._idle = 0
         self._is_closed = False
+        self._process = os.getpid()
         atexit.register(self.shutdown)
 
     # -- calls
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
-        return self.add(Call(fn, args, kwargs), None)
+        self._wait_for_memory()
+        return self.add(Call(fn, args, kwargs))
 
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None,
             chunksize: int = 1, buffersize: int | None = None) -> Iterator[T]:
@@ -80,21 +101,47 @@ class Executor(concurrent.futures.Executor):
         chunksize    means nothing: how many calls make a job is measured
         buffersize   how many arguments are read ahead; None: all of them, at once
         """
-        seen: Seen = {}
-        futures = (self.add(Call(fn, args, {}), seen) for args in zip(*iterables))
+        is_steady = buffersize is None and all(type(one) in (list, tuple, range, repeat) for one in iterables)
+        futures = self._add_each(fn, zip(*iterables), Series(is_steady))
         return _results(deque(islice(futures, buffersize)), futures,
                         None if timeout is None else time.monotonic() + timeout)
 
-    def add(self, call: Call, seen: Seen | None) -> Future[Any]:
-        """seen: shared by calls between which no array changes (arrays.py)."""
+    def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
+                  series: Series) -> Iterator[Future[T]]:
+        for args in arguments:
+            self._wait_for_memory()
+            yield self.add(Call(fn, args, {}), series)
+
+    def add(self, call: Call, series: Series | None = None) -> Future[Any]:
+        """Never waits. If the call cannot be pickled, its future gets the exception, as in a process pool."""
+        self._check_process()
         future: Future[Any] = Future()
+        try:
+            prepared = self._delivery.prepare(call, series)
+            waiting = Waiting(future, _kind(call), prepared, prepared[0].new_bytes)
+        except KeyboardInterrupt:
+            raise
+        except BaseException as error:
+            waiting = Waiting(future, None, error)
         with self._changed:
             if self._is_closed:
                 raise RuntimeError("this executor was shut down: make a new one")
-            self._calls.append(Waiting(future, call, seen))
+            self._calls.append(waiting)
+            self._waiting_bytes += waiting.new_bytes
             self._progress.add()
             self._wake_carrier()
         return future
+
+    def _check_process(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError("this executor was made before a fork, and its threads and connections belong to the "
+                               "parent: make a new one in the child")
+
+    def _wait_for_memory(self) -> None:
+        if self._waiting_bytes > WAITING_BYTES and threading.current_thread() not in self._carriers:
+            self._check_process()
+            with self._taken:
+                self._taken.wait_for(lambda: self._waiting_bytes <= WAITING_BYTES, WAITING_SECONDS)
 
     def slots(self) -> int:
         """How many calls the fleet can run now at the same time."""
@@ -119,7 +166,7 @@ class Executor(concurrent.futures.Executor):
         while calls := self._next_calls():
             try:
                 self._run(calls)
-            except Exception as error:
+            except BaseException as error:  # of any kind: a future that is not finished is waited for for ever
                 if isinstance(error, GatewayAway):  # the others would wait as long, one after the other
                     calls += self._take_all_calls()
                 self._finish(calls, [Outcome(None, error, None)] * len(calls))
@@ -153,14 +200,16 @@ class Executor(concurrent.futures.Executor):
     def _take_calls(self) -> list[Waiting]:
         """Some of one function, without those that were cancelled."""
         first = self._calls[0]
-        count = 1 if first.is_alone else self._pace.calls(_kind(first.call), len(self._calls), self._slots.count)
+        count = 1 if first.is_alone else self._pace.calls(first.kind, len(self._calls), self._slots.count)
         taken: list[Waiting] = []
         while self._calls and len(taken) < count and _fit_together(first, self._calls[0]):
             one = self._calls.popleft()
+            self._waiting_bytes -= one.new_bytes
             if one.is_alone or one.future.set_running_or_notify_cancel():
                 taken.append(one)
             else:
                 self._progress.done(1)
+        self._taken.notify_all()
         return taken
 
     def _take_all_calls(self) -> list[Waiting]:
@@ -173,8 +222,12 @@ class Executor(concurrent.futures.Executor):
     # -- a job
 
     def _run(self, calls: list[Waiting]) -> None:
+        if isinstance(calls[0].prepared, BaseException):
+            self._finish(calls, [Outcome(None, calls[0].prepared, None)])
+            return
+        snapshots = [one.prepared[0] for one in calls if isinstance(one.prepared, tuple)]
         try:
-            outcomes, cost = self._delivery.run([one.call for one in calls], calls[0].seen)
+            outcomes, cost = self._delivery.run(snapshots, calls[0].prepared[1])
         except (GatewayAway, Refused, JobCancelled):
             raise  # it would be the same for each of them
         except Exception:
@@ -182,28 +235,27 @@ class Executor(concurrent.futures.Executor):
                 raise
             self._run_alone(calls)
             return
-        if len(calls) > 1 and any(one.seconds is None for one in outcomes):
-            self._run_alone(calls)
-        else:
-            self._finish(calls, outcomes, cost)
+        self._finish(calls, outcomes, cost)
 
     def _run_alone(self, calls: list[Waiting]) -> None:
-        """One of them cannot be sent or read, or has ended the process: the others must not suffer."""
+        """One of them is too large, or has ended the process: the others must not suffer."""
         with self._changed:
-            self._calls.extendleft(one._replace(is_alone=True) for one in reversed(calls))
+            self._calls.extendleft(one._replace(is_alone=True, new_bytes=0) for one in reversed(calls))
             self._wake_carrier()
 
     def _finish(self, calls: list[Waiting], outcomes: list[Outcome], cost: Cost | None = None) -> None:
         with self._changed:
             if cost:
-                self._pace.learn(_kind(calls[0].call), cost)
+                self._pace.learn(calls[0].kind, cost)
             self._progress.done(len(calls))
+        self._delivery.forget_variables()
         for waiting, outcome in zip(calls, outcomes):
             waiting.future.seconds = outcome.seconds
-            if outcome.error:
-                waiting.future.set_exception(outcome.error)
-            else:
-                waiting.future.set_result(outcome.value)
+            with suppress(SystemExit):  # from a callback; it ends only a thread anyway
+                if outcome.error is not None:
+                    waiting.future.set_exception(outcome.error)
+                else:
+                    waiting.future.set_result(outcome.value)
 
     # -- the end
 
@@ -211,6 +263,8 @@ class Executor(concurrent.futures.Executor):
         """No more calls are taken. wait: returns when all have ended. cancel_futures: those that were not sent are
         cancelled."""
         atexit.unregister(self.shutdown)
+        if os.getpid() != self._process:  # after a fork, the calls and the group are the parent's
+            return
         with self._changed:
             self._is_closed = True
             if cancel_futures:
@@ -227,16 +281,18 @@ class Executor(concurrent.futures.Executor):
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """After Ctrl-C nobody waits for the results: what runs is cancelled, too."""
         if kind is KeyboardInterrupt:
-            self._abort()
+            self.abort()
         try:
             self.shutdown(wait=True)
         except KeyboardInterrupt:
-            self._abort()
+            self.abort()
             raise
 
-    def _abort(self) -> None:
+    def abort(self) -> None:
+        """Shuts down, and cancels also the calls that run."""
         self.shutdown(wait=False, cancel_futures=True)
-        self._delivery.cancel()
+        if os.getpid() == self._process:
+            self._delivery.cancel()
 
 
 def _kind(call: Call) -> Hashable:
@@ -248,8 +304,10 @@ def _kind(call: Call) -> Hashable:
 
 
 def _fit_together(first: Waiting, other: Waiting) -> bool:
-    return other is first or (other.seen is first.seen and other.is_alone is first.is_alone is False
-                              and _kind(other.call) == _kind(first.call))
+    if isinstance(first.prepared, BaseException) or isinstance(other.prepared, BaseException):
+        return other is first
+    return other is first or (other.prepared[1] is first.prepared[1] and other.is_alone is first.is_alone is False
+                              and other.kind == first.kind)
 
 
 def _results(futures: deque[Future[T]], more: Iterator[Future[T]], end: float | None) -> Iterator[T]:

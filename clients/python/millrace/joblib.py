@@ -10,6 +10,7 @@
 from __future__ import annotations
 
 import functools
+import sys
 from collections.abc import Callable
 from typing import Any
 from weakref import WeakSet
@@ -17,9 +18,8 @@ from weakref import WeakSet
 import joblib
 from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
-from .arrays import Seen
 from .executor import Executor, Future
-from .packing import Call
+from .packing import Call, Series
 
 AHEAD = 20  # calls for each slot that joblib hands over before the first has ended
 
@@ -27,6 +27,8 @@ AHEAD = 20  # calls for each slot that joblib hands over before the first has en
 class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]  # joblib has no types
     """options: as for Executor."""
 
+    default_n_jobs = -1  # with joblib's 1, parallel_config("millrace") would compute in this process
+    supports_retrieve_callback = True  # for Parallel(return_as="generator")
     supports_timeout = True
     MIN_IDEAL_BATCH_DURATION = 0.5  # seconds; its way costs some hundredths
 
@@ -34,7 +36,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
                  **options: Any) -> None:
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
         self._options = options
-        self._seen: Seen = {}
+        self._series = Series(is_steady=False)
         self._futures: WeakSet[Future[Any]] = WeakSet()
 
     @functools.cached_property
@@ -59,15 +61,17 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         return max(2, n_jobs if n_jobs > 0 else self._executor.slots() + 1 + n_jobs)
 
     def start_call(self) -> None:
-        self._seen = {}  # what does not change during a call of Parallel
+        self._series = Series(is_steady=False)
 
     def stop_call(self) -> None:
-        self._executor.forget_arrays()
+        self._series = Series(is_steady=False)  # frees the snapshots
+        if "_executor" in vars(self):
+            self._executor.forget_arrays()
 
     def submit(self, func: Any, callback: Callable[[Any], Any] | None = None) -> Any:
         """func: a batch of calls."""
-        future: Any = self._executor.add(Call(func, (), {}), self._seen)
-        future.get = future.result  # how joblib asks
+        future: Any = self._executor.add(Call(func, (), {}), self._series)
+        future.get = future.result  # how joblib asks before 1.3
         future.add_done_callback(functools.partial(self._measure, len(func)))
         self._futures.add(future)
         if callback:
@@ -75,6 +79,9 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         return future
 
     apply_async = submit  # its name before joblib 1.5
+
+    def retrieve_result_callback(self, future: Future[Any]) -> Any:
+        return future.result()
 
     def _measure(self, batch_size: int, future: Future[Any]) -> None:
         """How long a batch took on its worker. joblib would add the way there, and make batches that are too small."""
@@ -85,9 +92,12 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         """See _measure."""
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
-        """One call has failed, and nobody wants the others."""
-        for future in self._futures:
+        """One call has failed or the user has pressed Ctrl-C, and nobody wants the others."""
+        for future in list(self._futures):
             future.cancel()
+        if isinstance(sys.exception(), KeyboardInterrupt) and "_executor" in vars(self):
+            self._executor.abort()  # else the program waits at its exit for the jobs that run
+            del self._executor
 
     def get_nested_backend(self) -> tuple[Any, int | None]:
         """On a worker: it has one slot for a call."""

@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls on their way to a worker, and what comes back: the client's side of call.py."""
+"""Calls on their way to a worker, and what comes back: the client's side of calling.py."""
 from __future__ import annotations
 
+import hashlib
+import io
 import json
 import linecache
 import pickle
 import re
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import weakref
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .arrays import LARGE_BYTES
+from . import rebuild
 from .body import Body, body_of
 
 FILES_MAX = 12  # input files of a job beside its body
@@ -21,6 +24,53 @@ class Call(NamedTuple):
     function: Callable[..., Any]
     arguments: Sequence[Any]
     named: Mapping[str, Any]
+
+
+class Piece:
+    """Bytes of a pickle or of a large array, which the snapshots of many calls may share."""
+
+    __slots__ = "data", "_digest", "__weakref__"
+
+    def __init__(self, data: bytes) -> None:
+        self.data, self._digest = data, ""
+
+    def digest(self) -> str:
+        self._digest = self._digest or hashlib.sha256(self.data).hexdigest()
+        return self._digest
+
+
+class Pickled(NamedTuple):
+    parts: list[Piece]
+    buffers: list[Piece]  # its large arrays
+
+
+class Definitions(NamedTuple):
+    """The functions and classes of a call that a worker cannot import, with their global variables."""
+
+    pickled: Pickled
+    objects: list[Any]  # all of them; the pickles of the call and of its result name them by their places
+    imports: frozenset[str]  # modules that they import when they run
+    roots: Sequence[Any]  # those that the call itself names
+
+
+class Snapshot(NamedTuple):
+    """A call as it was when it was submitted (snapshots.py)."""
+
+    definitions: Definitions
+    call: Pickled
+    new_bytes: int  # of its pieces that no other snapshot had
+
+
+class Series:
+    """What the calls of one map() have in common, and need not pickle again.
+
+    is_steady: no code of the user runs between the calls, so no array changes.
+    """
+
+    def __init__(self, is_steady: bool) -> None:
+        self.is_steady = is_steady
+        self.definitions: dict[tuple[int, ...], Definitions] = {}  # by the id() of their roots
+        self.arrays: dict[tuple[int, int], tuple[weakref.ref[Any], Piece]] = {}  # by address and length, with the owner
 
 
 class Outcome(NamedTuple):
@@ -42,55 +92,75 @@ class RemoteTraceback(Exception):
         return f'\n"""\n{self.text}"""'
 
 
-def pack(calls: Sequence[Call], blob_of: Callable[[pickle.PickleBuffer], str]) -> tuple[Body, dict[str, str]]:
+class Report(NamedTuple):
+    """The result of a job."""
+
+    outcomes: list[Outcome]
+    cost: float  # seconds that its worker has spent on anything but the calls
+    numpy: str | None  # the version that was loaded there
+    left: list[str]  # some of the files that the calls have made in their working directory
+
+
+def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Body, dict[str, str]]:
     """The input of a job, and its further files: their names by the ids of their blobs."""
     import cloudpickle
     files: dict[str, str] = {}
-    names: list[str] = []
 
-    def stays_inside(buffer: pickle.PickleBuffer) -> bool:
-        if buffer.raw().nbytes < LARGE_BYTES:
-            return True
-        blob = blob_of(buffer)
+    def name_or_bytes(array: Piece) -> str | bytes:
+        blob = blob_of(array)
         if blob not in files and len(files) == FILES_MAX:
-            return True
-        names.append(files.setdefault(blob, f"array-{len(files)}"))
-        return False
-    data = cloudpickle.dumps([tuple(call) for call in calls], protocol=5, buffer_callback=stays_inside)
-    head = {"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "calls": len(calls),
-            "buffers": names}
+            return array.data
+        return files.setdefault(blob, f"array-{len(files)}")
+
+    def plain(pickled: Pickled) -> tuple[list[bytes], list[str | bytes]]:
+        return [part.data for part in pickled.parts], [name_or_bytes(array) for array in pickled.buffers]
+    distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
+    shared = {key: plain(pickled) for key, pickled in distinct.items()}
+    head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__})
+    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call)) for one in calls], protocol=5)
     if files:  # then each file needs a name
-        return body_of({"input": pickle.dumps(head) + data}), files
-    return Body("application/octet-stream", pickle.dumps(head), data), files
+        return body_of({"input": head + data}), files
+    return Body("application/octet-stream", head, data), files
 
 
-def unpack(result: bytes) -> tuple[list[Outcome], float]:
-    """The outcome of each call, and the seconds that its worker has spent on anything else."""
+def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
     end = result.index(b"\n") + 1
-    head = json.loads(result[:end])
-    return list(_outcomes(head["calls"], memoryview(result)[end:])), head["cost"]
-
-
-def _outcomes(calls: list[tuple[bool, float | None, int]], view: memoryview) -> Iterator[Outcome]:
-    end = 0
-    for has_returned, seconds, length in calls:
-        data, end = view[end:end + length], end + length
-        try:
-            value = pickle.loads(data)
-        except Exception as error:
-            error.add_note("What the call returned cannot be read here: its module may exist only on the workers.")
-            yield Outcome(None, error, seconds)
+    head, outcomes = json.loads(result[:end]), []
+    for call, (has_returned, seconds, length) in zip(calls, head["calls"]):
+        data, end = result[end:end + length], end + length
+        if has_returned:
+            outcomes.append(Outcome(*_value(data, call), seconds))
         else:
-            yield Outcome(value, None, seconds) if has_returned else Outcome(None, _exception(*value), seconds)
+            error, text = pickle.loads(data)
+            outcomes.append(Outcome(None, _exception(error, text, call), seconds))
+    return Report(outcomes, head["cost"], head["numpy"], head["left"])
 
 
-def _exception(data: bytes, text: str) -> BaseException:
+def add_note(error: BaseException, note: str) -> None:
+    """As error.add_note(), also if its class is frozen."""
+    vars(error).setdefault("__notes__", []).append(note)
+
+
+def _load(data: bytes, call: Snapshot) -> Any:
+    return rebuild.Unpickler(io.BytesIO(data), call.definitions.objects).load()
+
+
+def _value(data: bytes, call: Snapshot) -> tuple[Any, BaseException | None]:
+    try:
+        return _load(data, call), None
+    except BaseException as error:  # also SystemExit, from a module that is imported for it
+        add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "
+                        "another version.")
+        return None, error
+
+
+def _exception(data: bytes, text: str, call: Snapshot) -> BaseException:
     error: BaseException
     try:
-        error = pickle.loads(data)
-    except Exception:  # its class may exist only on the workers
+        error = _load(data, call)
+    except BaseException:  # its class may exist only on the workers
         error = RuntimeError(text.rstrip().rpartition("\n")[2])
-    error.__cause__ = RemoteTraceback(FRAME_WITHOUT_SOURCE.sub(_with_source, text))
+    rebuild.set_attributes(error, {"__cause__": RemoteTraceback(FRAME_WITHOUT_SOURCE.sub(_with_source, text))})
     return error
 
 

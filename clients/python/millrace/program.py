@@ -29,10 +29,10 @@ def check(paths: Iterable[Path]) -> None:
         path.stat()
 
 
-def archive(paths: Iterable[Path]) -> bytes:
+def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
     """A tar with these files and folders, and what their functions need. It is the same for the same files."""
     files = {RUNNER: Path(__file__).with_name("call.py")}
-    for path in [_package("cloudpickle"), Path(__file__).parent, *paths]:
+    for path in [_package("cloudpickle"), Path(__file__).parent, *modules, *paths]:
         files.update(_below(path))
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:

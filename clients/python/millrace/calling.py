@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the calls of a job on a worker. packing.py is the client's side.
+
+IN    a file, or a folder with this file as `input` and large arrays beside it. It has two pickles:
+        {"python": [3, 11], "cloudpickle": "2.2.0"}
+        [(definitions, call), ..]
+      Each of the two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
+      describes what the pickles hold. Equal parts are stored once.
+OUT   a line of JSON, then for each call so many bytes of pickle: what it returned, or (its exception as a pickle, the
+      traceback as text). The JSON has
+        calls   [[whether it returned, seconds or null, bytes], ..]
+        cost    seconds for all but the functions
+        numpy   its version, if it is loaded
+        left    names of files that the calls have made in the working directory
+"""
+from __future__ import annotations
+
+import importlib.machinery
+import io
+import json
+import mmap
+import os
+import pickle
+import sys
+import threading
+import time
+import traceback
+import types
+from typing import Any, NamedTuple
+
+from . import rebuild
+
+Packed = tuple[list[bytes], list[bytes | str]]
+
+
+class Outcome(NamedTuple):
+    has_returned: bool
+    seconds: float | None  # None: the function was not called
+    data: bytes
+    cpu: float = 0
+
+
+def main(source: str, target: str, start: float) -> None:
+    """start: of this job, by time.perf_counter()."""
+    source, target, folder = os.path.abspath(source), os.path.abspath(target), os.getcwd()
+    with open(os.path.join(source, "input") if os.path.isdir(source) else source, "rb") as file:
+        head = pickle.load(file)
+        check_version(head["python"])
+        take_own_cloudpickle(head["cloudpickle"])
+        calls = pickle.load(file)
+    runner, before = Runner(source), set(os.listdir(folder))
+    outcomes = [runner.run(*call) for call in calls]
+    head = {"calls": [[one.has_returned, one.seconds, len(one.data)] for one in outcomes],
+            "cost": cost(outcomes, start), "numpy": rebuild.numpy_version(),
+            "left": sorted(set(os.listdir(folder)) - before - {"__pycache__"})[:5]}
+    with open(target, "wb") as file:
+        file.write(json.dumps(head).encode() + b"\n")
+        for one in outcomes:
+            file.write(one.data)
+    leave_threads()
+
+
+def cost(outcomes: list[Outcome], start: float) -> float:
+    """By the clock, as the calls are measured, or by the CPU: only that knows what the start of Python took."""
+    clock = time.perf_counter() - start - sum(one.seconds or 0 for one in outcomes)
+    return max(clock, time.process_time() - sum(one.cpu for one in outcomes))
+
+
+def check_version(version: list[int]) -> None:
+    """Functions travel as bytecode, which another version does not understand."""
+    if version != [*sys.version_info[:2]]:
+        sys.exit("this worker has Python {}.{}, the calls come from {}.{}".format(*sys.version_info[:2], *version))
+
+
+def take_own_cloudpickle(version: str) -> None:
+    """The one that was sent with the calls, if the environment has loaded another version before."""
+    if getattr(sys.modules.get("cloudpickle"), "__version__", version) != version:
+        for name in [name for name in sys.modules if name.partition(".")[0] == "cloudpickle"]:
+            del sys.modules[name]
+
+
+def leave_threads() -> None:
+    """Python would wait for threads that a call has left running, and with it the results."""
+    if any(not thread.daemon for thread in threading.enumerate() if thread is not threading.current_thread()):
+        try:
+            sys.stdout.flush()
+            sys.stderr.flush()
+        finally:
+            os._exit(0)
+
+
+class Runner:
+    """Runs calls one after the other. Each is unpickled by itself, so it has its own copy of its arguments."""
+
+    def __init__(self, folder: str) -> None:
+        from . import pickling  # imports cloudpickle, so after take_own_cloudpickle()
+        self._pickling = pickling
+        self._folder = folder
+        self._loaded: Packed | None = None
+        self._definitions: list[Any] = []
+        self._places: dict[int, int] = {}  # in self._definitions, by id()
+
+    def run(self, definitions: Packed, call: Packed) -> Outcome:
+        try:
+            is_first = definitions != self._loaded
+            if is_first:
+                self._define(definitions)
+            start, start_cpu = time.perf_counter(), time.process_time()
+            function, args, kwargs = self._load(call)
+        except BaseException as error:  # such as a module that is missing here, or exits when it is imported
+            return self._failure(error, None)
+        if is_first:  # its imports are a cost of the job
+            start, start_cpu = time.perf_counter(), time.process_time()
+        try:
+            data = self._pickling.dumps(function(*args, **kwargs), self._places)
+        except BaseException as error:  # of any kind: one call does not end the others
+            return self._failure(error, time.perf_counter() - start)
+        return Outcome(True, time.perf_counter() - start, data, time.process_time() - start_cpu)
+
+    def _define(self, definitions: Packed) -> None:
+        """Makes __main__ a copy of the client's, as far as the call needs it."""
+        self._loaded, self._definitions, self._places = None, [], {}
+        main = sys.modules["__main__"] = types.ModuleType("__main__")
+        main.__spec__ = importlib.machinery.ModuleSpec("__main__", None)  # multiprocessing must not run its file
+        file = self._open(definitions)
+        file.load()
+        self._definitions, names, aliases = file.load()
+        self._places = {id(thing): place for place, thing in enumerate(self._definitions)}
+        vars(main).update(names)
+        for module, name in aliases:
+            setattr(importlib.import_module(module), name, getattr(main, name))
+        if initializer := file.load():
+            initializer()
+        self._loaded = definitions
+
+    def _load(self, packed: Packed) -> Any:
+        return self._open(packed).load()
+
+    def _open(self, packed: Packed) -> rebuild.Unpickler:
+        parts, buffers = packed
+        copies = [self._mapped(one) if isinstance(one, str) else bytearray(one) for one in buffers]
+        return rebuild.Unpickler(io.BytesIO(b"".join(parts)), self._definitions, copies)
+
+    def _mapped(self, name: str) -> mmap.mmap:
+        """The bytes of a large array: shared until the function changes them, and then its own."""
+        with open(os.path.join(self._folder, name), "rb") as file:
+            return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
+
+    def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
+        frames = error.__traceback__
+        while frames and frames.tb_frame.f_globals is globals():
+            frames = frames.tb_next
+        text = "".join(traceback.format_exception(type(error), error, frames))
+        data = self._pickling.dump_exception(error, self._places, self._definitions)
+        return Outcome(False, seconds, pickle.dumps((data, text)))

@@ -1,0 +1,222 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pickles the functions and classes that workers cannot import, with the global variables that they use.
+
+The model is the fork of a process pool: a worker gets a __main__ that behaves as the client's. cloudpickle does most of
+it. This file adds what cloudpickle refuses (caches, locks), loses (attributes of enumerations) or copies although its
+identity matters (markers, the random generators of libraries).
+"""
+from __future__ import annotations
+
+import copyreg
+import dis
+import enum
+import functools
+import inspect
+import pickle
+import random
+import struct
+import sys
+import threading
+import types
+import weakref
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from . import hazards, rebuild
+from .pickling import CACHE, Pickler, is_definition
+from .sources import imports_of
+
+LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # whether it is reentrant
+DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
+HEAP_TYPE = 1 << 9  # of type.__flags__; the instances of other classes have state that pickle cannot see
+NEEDED_TO_LOAD = "__hash__", "__eq__", "__new__", "__setstate__"  # an instance, or a set of instances
+
+
+class Uses(NamedTuple):
+    """Of a function, with the functions inside it."""
+
+    variables: frozenset[str]  # global ones
+    attributes: frozenset[str]
+    imports: frozenset[str]
+
+
+class MainVariables:
+    """Stands for the globals of __main__, so that the functions of the main file share them on the worker."""
+
+
+class EarlyAttribute(NamedTuple):
+    """Is set on its class as soon as it is read. cloudpickle sets all attributes after the last one was read, so a
+    table that a method uses would be filled with instances that have no __hash__ yet, and then not find them."""
+
+    kind: type
+    name: str
+    value: Any
+
+
+class DefinitionPickler(Pickler):
+    """own_modules: the names of the modules that are sent as files.
+
+    found     the definitions that were written, the roots first
+    imports   the modules that they import when they run
+    """
+
+    def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None,
+                 own_modules: Collection[str]) -> None:
+        super().__init__(file, buffer_callback)
+        self._main = vars(sys.modules["__main__"])
+        self.globals_ref[id(self._main)] = MainVariables()
+        self._own_modules = own_modules
+        self._variables: set[str] = set()  # of __main__, which were written
+        self._named: dict[type, dict[int, tuple[str, str]]] = {}
+        self.found: dict[int, Any] = {}  # by id()
+        self.imports: set[str] = set()
+
+    def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None) -> None:
+        """Three pickles that share their objects, in the order in which calling.py reads them."""
+        self.found.update((id(root), root) for root in roots)
+        try:
+            self.dump((roots, initializer))
+        except (TypeError, pickle.PicklingError) as error:
+            error.add_note("The variables that a function of the main file uses are sent with it. Make this object "
+                           "inside the function, in Executor(initializer=), or in a module of its own.")
+            raise
+        names = {name: thing for name, thing in list(self._main.items()) if id(thing) in self.found}
+        self.dump((list(self.found.values()), names, list(self._aliases())))
+        self.dump(initializer)
+
+    def _aliases(self) -> Iterator[tuple[str, str]]:
+        """After `from module import TABLE`, the module's functions and those of __main__ must see one object."""
+        for name in sorted(self._variables):
+            value = self._main.get(name)
+            if isinstance(value, Collection) and not isinstance(value, (str, bytes, tuple, frozenset, type)):
+                yield from ((module, name) for module in self._own_modules if _variables_of(module).get(name) is value)
+
+    def reducer_override(self, thing: Any) -> Any:
+        kind = type(thing)
+        if is_definition(thing):
+            self.found.setdefault(id(thing), thing)
+            return self._reduce_definition(thing)
+        if kind is MainVariables:
+            return rebuild.main_variables, (self._main.get("__file__"),)
+        if kind is EarlyAttribute:
+            return setattr, tuple(thing)
+        if kind is functools.partialmethod:  # from Python 3.14 on, its __new__ wants arguments
+            return rebuild.instance, (kind,), vars(thing)
+        if kind is struct.Struct:
+            return kind, (thing.format,)
+        if kind in LOCKS:
+            return rebuild.lock, (LOCKS[kind],)
+        if kind is threading.local:
+            return kind, (), dict(vars(thing))
+        if kind is random.SystemRandom:
+            return kind, ()
+        if place := hazards.hidden_generator(thing):  # each process seeds its own
+            return rebuild.variable, (*place, kind)
+        hazards.check_variable(thing)
+        return self._reduce_named(thing) or super().reducer_override(thing)
+
+    def _reduce_definition(self, thing: Any) -> Any:
+        if isinstance(thing, type):
+            return _complete_class(thing, super().reducer_override(thing))
+        if type(thing) is CACHE:
+            state = {name: value for name, value in vars(thing).items() if name != "cache_parameters"}
+            return rebuild.cached, (thing.__wrapped__, vars(thing)["cache_parameters"]()), state
+        if not isinstance(thing, types.FunctionType):
+            return rebuild.instance, (type(thing),), vars(thing) if hasattr(thing, "__dict__") else None
+        if thing.__code__ is DISPATCHER:
+            registry = dict(getattr(thing, "registry"))
+            return functools.singledispatch, (registry[object],), registry, None, None, rebuild.register_all
+        uses = _uses(thing.__code__)
+        self.imports |= uses.imports
+        if thing.__globals__ is self._main:
+            self._variables |= uses.variables
+            hazards.check_function(thing, uses.variables, uses.attributes)
+        return super().reducer_override(thing)
+
+    def _reduce_named(self, thing: Any) -> tuple[Any, ...] | None:
+        """A plain object that a module holds, such as dataclasses.MISSING, becomes that module's object on the worker,
+        with the attributes that it has here. Code compares such markers with `is`."""
+        kind = type(thing)
+        if kind not in self._named:
+            own = _instances(kind, [kind.__module__, *self._own_modules])
+            self._named[kind] = {**_markers(len(sys.modules)), **own} if kind is object else own
+        place = self._named[kind].get(id(thing))
+        if not place or _variables_of(place[0]).get(place[1]) is not thing:
+            return None
+        make, arguments, state, *items = thing.__reduce_ex__(5)
+        if make is not getattr(copyreg, "__newobj__") or arguments != (kind,) or any(items):
+            return None
+        return rebuild.variable, (*place, kind), state
+
+
+def _variables_of(module: str) -> dict[str, Any]:
+    found = sys.modules.get(module)
+    # Not by vars(): that would make a lazy module load itself.
+    return object.__getattribute__(found, "__dict__") if issubclass(type(found), types.ModuleType) else {}
+
+
+def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
+    """Module and name of the plain objects of this class that these modules hold, by their id()."""
+    if (kind.__reduce_ex__ is not object.__reduce_ex__ or kind.__reduce__ is not object.__reduce__
+            or not (kind.__flags__ & HEAP_TYPE or kind is object)
+            or issubclass(kind, type) or kind in Pickler.dispatch_table or is_definition(kind)):
+        return {}
+    return {id(value): (module, name) for module in reversed(modules) if module not in ("__main__", "__mp_main__")
+            for name, value in list(_variables_of(module).items()) if type(value) is kind}
+
+
+@functools.lru_cache(maxsize=1)
+def _markers(module_count: int) -> dict[int, tuple[str, str]]:
+    """An object() does not tell where it was made, so all modules are searched, again when there are more of them."""
+    return _instances(object, list(sys.modules))
+
+
+def _complete_class(kind: type, reduced: Any) -> Any:
+    """reduced: by cloudpickle."""
+    if reduced is NotImplemented or len(reduced) < 6:  # a built-in class without a name to import, such as NoneType
+        return reduced
+    make, arguments, state, _, _, fill = reduced
+    with suppress(NameError):  # from Python 3.14 on they are computed on demand, and cloudpickle drops them
+        if hints := inspect.get_annotations(kind):
+            state[0]["__annotations__"] = hints
+    members = {}
+    if issubclass(kind, enum.Enum):
+        # cloudpickle makes the members from their values alone, and skips aliases.
+        arguments[3].update((name, member.value) for name, member in kind.__members__.items())
+        for name, member in kind.__members__.items():
+            state[0].pop(name, None)
+            members[name] = {key: value for key, value in vars(member).items() if not key.endswith("_")}
+    elif "__slots__" in vars(kind):  # cloudpickle 3 adds a __dict__, which the original cannot take back
+        arguments[3]["__slots__"] = vars(kind)["__slots__"]
+    if NamedTuple in vars(kind).get("__orig_bases__", ()):  # it would build a named tuple without fields
+        bases = tuple(tuple if base is NamedTuple else base for base in arguments[2])
+        arguments = (*arguments[:2], bases, *arguments[3:])
+    hooks = [(base, "__init_subclass__") for base in kind.__mro__[1:] if is_definition(base)]
+    hooks += [(meta, name) for meta in type.mro(type(kind)) if is_definition(meta) for name in ("__new__", "__init__")]
+    state = _early_attributes(kind, state[0]), fill, state, kind.__qualname__, members
+    return rebuild.empty_class, (make, arguments, hooks), state, None, None, rebuild.fill_class
+
+
+def _early_attributes(kind: type, attributes: dict[str, Any]) -> list[EarlyAttribute]:
+    """Those that unpickling calls, and those that they use."""
+    names = [name for name in NEEDED_TO_LOAD if name in attributes]
+    for name in names:  # grows
+        value = attributes[name]
+        function = value.fget if isinstance(value, property) else getattr(value, "__func__", value)
+        if isinstance(function, types.FunctionType):
+            names += sorted(_uses(function.__code__).attributes.intersection(attributes).difference(names))
+    return [EarlyAttribute(kind, name, attributes[name]) for name in names]
+
+
+_known_uses: weakref.WeakKeyDictionary[types.CodeType, Uses] = weakref.WeakKeyDictionary()
+
+
+def _uses(code: types.CodeType) -> Uses:
+    if code not in _known_uses:
+        inner = [_uses(constant) for constant in code.co_consts if isinstance(constant, types.CodeType)]
+        variables = frozenset(step.argval for step in dis.get_instructions(code) if step.opname == "LOAD_GLOBAL")
+        _known_uses[code] = Uses(variables.union(*(one.variables for one in inner)),
+                                 frozenset(code.co_names).union(*(one.attributes for one in inner)),
+                                 frozenset(imports_of(code)))
+    return _known_uses[code]

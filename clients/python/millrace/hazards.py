@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Warnings about calls that would end well on a fleet, but with another result than their author expects."""
+from __future__ import annotations
+
+import io
+import mmap
+import os
+import random
+import sys
+import types
+import warnings
+from collections.abc import Collection
+from typing import Any
+
+PACKAGE = os.path.dirname(__file__)
+HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # behind random() and numpy.random.rand()
+SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
+OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
+                 "numpy.random.random() there.")
+RETURN_INSTEAD = "Return the values instead."
+
+
+def warn(text: str) -> None:
+    """Attributed to the caller of this package, so that Python shows it once for each such line."""
+    level, frame = 1, sys._getframe()
+    while frame.f_back and (os.path.dirname(frame.f_code.co_filename) == PACKAGE
+                            or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
+        level, frame = level + 1, frame.f_back
+    warnings.warn(text, RuntimeWarning, stacklevel=level)
+
+
+def hidden_generator(thing: Any) -> tuple[str, str] | None:
+    """Module and name, if this is the generator behind the functions of a library."""
+    if type(thing).__name__ in ("Random", "RandomState"):
+        for module, name in HIDDEN_GENERATORS:
+            if getattr(sys.modules.get(module), name, None) is thing:
+                return module, name
+    return None
+
+
+def check_argument(thing: Any) -> None:
+    """An object in the arguments of a call."""
+    if hidden_generator(thing):
+        warn("a call has a copy of this process's global random generator in its function or arguments, so all calls "
+             f"that draw from it get the same numbers. {OWN_GENERATOR}")
+    _check_shared(thing)
+
+
+def check_variable(thing: Any) -> None:
+    """An object in the global variables or the closure of a function."""
+    if _is_generator(thing):
+        warn("a function uses a random generator in a global or enclosing variable. Each job starts with a copy of it, "
+             f"so calls repeat the same numbers. {OWN_GENERATOR}")
+    _check_shared(thing)
+
+
+def check_module(module: types.ModuleType) -> None:
+    """One of the program's own, which each job imports anew."""
+    for name, value in list(vars(module).items()):
+        if _is_generator(value) and not hidden_generator(value):
+            warn(f"each job makes the random generator {module.__name__}.{name} anew. If it has a fixed seed, calls "
+                 f"that draw from it repeat the same numbers. {OWN_GENERATOR}")
+
+
+def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:
+    """One of the main file. variables, attributes: the names that it uses."""
+    for call, is_used in ("globals()", "globals" in variables), ("__subclasses__()", "__subclasses__" in attributes):
+        if is_used:
+            warn(f"{function.__qualname__} uses {call}, which on a worker has only what the sent functions mention by "
+                 "name. Move the code into a module of its own, which is sent whole.")
+
+
+def _is_generator(thing: Any) -> bool:
+    kind = type(thing)
+    return (issubclass(kind, random.Random) and not issubclass(kind, random.SystemRandom)
+            or kind.__name__ in ("Generator", "RandomState") and kind.__module__.startswith("numpy.random"))
+
+
+def _check_shared(thing: Any) -> None:
+    kind = type(thing)
+    if hasattr(kind, "__array_interface__") and _is_shared_array(thing):
+        warn("a writable memmap or an array in shared memory reaches the fleet as a copy: what calls write to it is "
+             f"lost. {RETURN_INSTEAD} If they only read it, open it with mode='r' or pass a copy.")
+    elif kind is io.TextIOWrapper and "+" in getattr(thing, "mode", ""):
+        warn(f"the open file {thing.name} reaches the fleet as a copy: what calls write to it is lost. "
+             f"{RETURN_INSTEAD}")
+    elif kind.__module__ in SHARED:
+        warn(f"a {kind.__name__} of multiprocessing is not shared with the fleet, and calls that use it fail. "
+             f"{RETURN_INSTEAD}")
+
+
+def _is_shared_array(array: Any) -> bool:
+    if not getattr(getattr(array, "flags", None), "writeable", False):
+        return False
+    owner = array
+    while hasattr(owner, "__array_interface__") or isinstance(owner, memoryview):
+        if getattr(owner, "mode", None) == "c":  # a memmap that copies on write
+            return False
+        owner = owner.obj if isinstance(owner, memoryview) else getattr(owner, "base", None)
+    return isinstance(owner, mmap.mmap) or hasattr(owner, "_wrapper")  # the second: a multiprocessing.RawArray

@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the pickles of calls and results, on workers and in the client.
+
+The functions are named in those pickles: they rebuild what pickling.py and definitions.py have taken apart.
+"""
+from __future__ import annotations
+
+import functools
+import importlib
+import pickle
+import sys
+import threading
+import types
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from typing import Any, BinaryIO
+
+OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # of this module in the client and on a worker (call.py)
+
+
+class Unpickler(pickle.Unpickler):
+    """definitions: the functions and classes that the pickle names by their places in this list."""
+
+    def __init__(self, file: BinaryIO, definitions: Sequence[Any], buffers: Iterable[Any] = ()) -> None:
+        super().__init__(file, buffers=buffers)
+        self._definitions = definitions
+
+    def find_class(self, module: str, name: str) -> Any:
+        if module in OWN_NAMES:
+            return self._definitions.__getitem__ if name == "definition" else globals()[name]
+        if module.startswith(("numpy.core", "numpy._core")):  # NumPy 2 has renamed it
+            is_old = importlib.import_module("numpy").__version__.startswith("1.")
+            module = ("numpy.core" if is_old else "numpy._core") + module.partition("core")[2]
+            if name == "_frombuffer":
+                return functools.partial(array, super().find_class(module, name))
+        return super().find_class(module, name)
+
+
+def numpy_version() -> str | None:
+    """None: this process has not imported NumPy."""
+    return getattr(sys.modules.get("numpy"), "__version__", None)
+
+
+def definition(place: int) -> Any:
+    """Unpickler replaces this function by a look-up in its list."""
+    raise pickle.UnpicklingError(f"definition {place} can only be read by millrace's own Unpickler")
+
+
+def array(from_buffer: Callable[..., Any], buffer: Any, dtype: Any, shape: Any, order: str, axes: Any = None) -> Any:
+    """Newer versions of NumPy write `axes` for a transposed array, which older ones do not take."""
+    if order == "K" and axes is not None:
+        return from_buffer(buffer, dtype, shape, "C").transpose(axes)
+    return from_buffer(buffer, dtype, shape, order)
+
+
+# -- exceptions
+
+def exception(kind: type[BaseException], arguments: tuple[Any, ...]) -> BaseException:
+    """Without the constructor of its class, which may take other arguments than it has passed on to its base."""
+    base: Any = kind
+    while base.__module__ != "builtins":
+        base = base.__base__
+    try:
+        error: BaseException = base.__new__(kind, *arguments)
+    except TypeError:  # a class of an extension module, with a layout of its own
+        return kind(*arguments)
+    with suppress(TypeError):  # its class did not call this constructor either
+        base.__init__(error, *arguments)
+    return error
+
+
+def set_attributes(thing: object, attributes: dict[str, Any]) -> None:
+    """Without __setattr__ and properties: the class may be frozen."""
+    for name, value in attributes.items():
+        if isinstance(getattr(type(thing), name, None), (types.MemberDescriptorType, types.GetSetDescriptorType)):
+            object.__setattr__(thing, name, value)
+        else:
+            vars(thing)[name] = value
+
+
+# -- definitions
+
+def main_variables(file: str | None) -> dict[str, Any]:
+    variables = vars(sys.modules["__main__"])
+    if file:
+        variables["__file__"] = file
+    return variables
+
+
+def empty_class(make: Callable[..., type], arguments: tuple[Any, ...], hooks: list[tuple[type, str]]) -> type:
+    """hooks: methods that Python calls for a new class, such as __init_subclass__. They have run in the client, and
+    their effects are copied. Here they would see a class without attributes, so they are taken away meanwhile."""
+    hidden = [(owner, name, vars(owner)[name]) for owner, name in hooks if name in vars(owner)]
+    for owner, name, _ in hidden:
+        delattr(owner, name)
+    try:
+        return make(*arguments)
+    finally:
+        for owner, name, method in hidden:
+            setattr(owner, name, method)
+
+
+def fill_class(kind: Any, state: tuple[Any, Callable[[type, Any], Any], Any, str, dict[str, dict[str, Any]]]) -> None:
+    _, fill, attributes, kind.__qualname__, members = state
+    fill(kind, attributes)
+    for name, variables in members.items():  # of an enumeration
+        vars(kind[name]).update(variables)
+
+
+def variable(module: str, name: str, kind: Any) -> Any:
+    """The object that a module has under this name; a new one if it has none here."""
+    with suppress(ImportError, AttributeError):
+        if type(found := getattr(importlib.import_module(module), name)) is kind:
+            return found
+    return kind.__new__(kind)
+
+
+def instance(kind: type) -> Any:
+    return object.__new__(kind)
+
+
+def cached(function: Callable[..., Any], parameters: dict[str, Any]) -> Any:
+    return functools.lru_cache(**parameters)(function)
+
+
+def register_all(dispatcher: Any, registry: dict[type, Callable[..., Any]]) -> None:
+    for kind, function in registry.items():
+        dispatcher.register(kind, function)
+    functools.update_wrapper(dispatcher, registry[object])
+
+
+def lock(is_reentrant: bool) -> Any:
+    return threading.RLock() if is_reentrant else threading.Lock()

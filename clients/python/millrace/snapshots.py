@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pickles a call when it is submitted, so that later changes of its arguments do not reach it.
+
+A snapshot has two pickles. One is (function, args, kwargs), as a process pool would write it. The other has the
+functions and classes that the first can only refer to (definitions.py); a worker reads it once for all calls of a job.
+
+Many calls have the same large argument. So a pickle is kept in pieces, and snapshots share the pieces that are equal.
+"""
+from __future__ import annotations
+
+import functools
+import hashlib
+import io
+import pickle
+import sys
+import threading
+import weakref
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
+from typing import Any, NamedTuple
+
+from . import hazards, rebuild
+from .arrays import LARGE_BYTES
+from .definitions import DefinitionPickler
+from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot
+from .pickling import Pickler, is_definition
+
+BULKY_ITEMS = 1000  # containers and arrays from this size on are recognised by identity while their snapshot is reused
+SAMPLE_ITEMS = 100
+SERIES_MAX = 100  # entries that a Series keeps of each sort
+
+
+class CallPickler(Pickler):
+    """roots: the definitions that the pickle refers to, by their places."""
+
+    def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool]) -> None:
+        super().__init__(file, buffer_callback)
+        self.roots: list[Any] = []
+
+    def reducer_override(self, thing: Any) -> Any:
+        if is_definition(thing):
+            self.roots.append(thing)
+            return rebuild.definition, (len(self.roots) - 1,)
+        hazards.check_argument(thing)
+        return super().reducer_override(thing)
+
+
+class OutlinePickler(DefinitionPickler):
+    """Of a bulky object it writes only identity and length, which is fast, and of a list or an array a sample, which
+    shows that it was refilled. bulky: keeps these objects, and so their id()."""
+
+    def __init__(self, file: Any, own_modules: Collection[str]) -> None:
+        super().__init__(file, None, own_modules)
+        self.bulky: list[Any] = []
+
+    def persistent_id(self, thing: Any) -> tuple[int, int, int] | None:
+        is_array = isinstance(thing, getattr(sys.modules.get("numpy"), "ndarray", ()))
+        if not is_array and type(thing) not in (list, tuple, dict, set, frozenset, str, bytes, defaultdict, Counter):
+            return None
+        size = thing.size if is_array else len(thing)
+        if size < BULKY_ITEMS:
+            return None
+        self.bulky.append(thing)
+        step = size // SAMPLE_ITEMS
+        if is_array:
+            return id(thing), size, hash(thing.flat[::step].tobytes())
+        sample = thing[::step] if isinstance(thing, list) else []
+        self.bulky.append(sample)
+        return id(thing), size, hash(tuple(map(id, sample)))
+
+
+class Large(NamedTuple):
+    definitions: Definitions
+    bulky: list[Any]
+
+
+class Snapshots:
+    """Of one executor; its threads share them. initializer: runs on a worker before the calls of a job."""
+
+    def __init__(self, initializer: Callable[[], Any] | None = None) -> None:
+        self._initializer = initializer
+        self._pieces = Pieces()
+        self._large: dict[bytes, Large] = {}  # by the checksum of their outline
+
+    def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
+        """own_modules: the names of those that are sent as files. Raises whatever pickling the call raises."""
+        file = Writer(self._pieces, series)
+        pickler = CallPickler(file, file.keep_inside)
+        pickler.dump(tuple(call))
+        key = tuple(map(id, pickler.roots))
+        definitions = series.definitions.get(key) if series else None
+        new_bytes = file.new_bytes
+        if not definitions:
+            definitions, more = self._define(pickler.roots, own_modules, series)
+            new_bytes += more
+            if series:
+                _remember(series.definitions, key, definitions._replace(roots=pickler.roots))
+        return Snapshot(definitions, file.pickled(), new_bytes)
+
+    def forget_variables(self) -> None:
+        """The next call pickles all its global variables again."""
+        self._large = {}
+
+    def _define(self, roots: Sequence[Any], own_modules: Collection[str],
+                series: Series | None) -> tuple[Definitions, int]:
+        """With the bytes of memory that they add. A loop of submit() must not pickle a large global table each time, so
+        large definitions are reused until forget_variables() if nothing but the inside of bulky objects can differ."""
+        outline = functools.cache(lambda: self._outline(roots, own_modules))
+        if (large := self._large) and (known := large.get(outline()[0])):
+            return known.definitions, 0
+        file = Writer(self._pieces, series)
+        pickler = DefinitionPickler(file, file.keep_inside, own_modules)
+        pickler.write(roots, self._initializer)
+        definitions = Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots)
+        if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) >= LARGE_BYTES:
+            digest, bulky = outline()
+            _remember(self._large, digest, Large(definitions, bulky))
+        return definitions, file.new_bytes
+
+    def _outline(self, roots: Sequence[Any], own_modules: Collection[str]) -> tuple[bytes, list[Any]]:
+        file = io.BytesIO()
+        pickler = OutlinePickler(file, own_modules)
+        pickler.write(roots, self._initializer)
+        return hashlib.sha256(file.getbuffer()).digest(), pickler.bulky
+
+
+def _remember(known: dict[Any, Any], key: Any, value: Any) -> None:
+    if len(known) >= SERIES_MAX:
+        known.clear()
+    known[key] = value
+
+
+class Pieces:
+    """The pieces that some snapshot still holds."""
+
+    def __init__(self) -> None:
+        self._by_content: weakref.WeakValueDictionary[bytes, Piece] = weakref.WeakValueDictionary()
+        self._by_place: weakref.WeakValueDictionary[tuple[int, int], Piece] = weakref.WeakValueDictionary()
+        self._lock = threading.Lock()
+
+    def of(self, data: bytes) -> tuple[Piece, bool]:
+        """And whether it is new."""
+        new = Piece(data)
+        with self._lock:
+            piece = self._by_content.setdefault(data, new)
+        return piece, piece is new
+
+    def of_array(self, data: memoryview, place: tuple[int, int]) -> tuple[Piece, bool]:
+        """Comparing with the last copy of the same memory is much faster than copying and hashing."""
+        piece, is_new = self._by_place.get(place), False
+        if not piece or not piece.data.startswith(data):
+            piece, is_new = self.of(bytes(data))
+            self._by_place[place] = piece
+        return piece, is_new
+
+
+class Writer:
+    """The file of a pickler, which writes frames of about 64 KiB."""
+
+    def __init__(self, pieces: Pieces, series: Series | None) -> None:
+        self._pieces, self._series = pieces, series
+        self._parts: list[Piece] = []
+        self._buffers: list[Piece] = []
+        self.new_bytes = 0
+
+    def write(self, data: Any) -> None:
+        self._parts.append(self._count(*self._pieces.of(bytes(data.raw() if hasattr(data, "raw") else data))))
+
+    def keep_inside(self, buffer: pickle.PickleBuffer) -> bool:
+        data = buffer.raw()
+        if len(data) < LARGE_BYTES:
+            return True
+        owner, place = _owner_and_place(data)
+        seen = self._series.arrays if self._series and self._series.is_steady and owner is not None else {}
+        if place not in seen or seen[place][0]() is not owner:
+            piece = self._count(*self._pieces.of_array(data, place))
+            _remember(seen, place, (weakref.ref(self if owner is None else owner), piece))
+        self._buffers.append(seen[place][1])
+        return False
+
+    def pickled(self) -> Pickled:
+        return Pickled(self._parts, self._buffers)
+
+    def _count(self, piece: Piece, is_new: bool) -> Piece:
+        self.new_bytes += len(piece.data) if is_new else 0
+        return piece
+
+
+def _owner_and_place(data: memoryview) -> tuple[Any, tuple[int, int]]:
+    """The NumPy array whose memory this is, or None if another object has it; and address and length."""
+    array: Any = data.obj
+    if not hasattr(array, "__array_interface__"):
+        return None, (id(array), len(data))
+    place = array.__array_interface__["data"][0], len(data)
+    while type(array.base) is type(array):  # a view, such as the transposed form in which some arrays travel
+        array = array.base
+    return array, place

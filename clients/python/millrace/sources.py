@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides which of the program's own files the calls need, and when they must be sent again. program.py packs them.
+
+Workers should run the code that this process runs. So a module is sent again when it was reloaded, not when its file
+was saved. Any other file is sent again when it has changed.
+"""
+from __future__ import annotations
+
+import dis
+import hashlib
+import importlib.machinery
+import importlib.util
+import os
+import sys
+import threading
+import types
+import weakref
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from . import hazards, program
+
+# For each module its __spec__, which a reload replaces, and the source that it had when it was first sent.
+_first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
+
+
+class Archive:
+    def __init__(self, files: set[Path], imported: set[Path]) -> None:
+        self.data = program.archive(files, imported)
+        self.digest = hashlib.sha256(self.data).hexdigest()
+
+
+class Version:
+    """The files for the calls that are submitted between two imports or reloads of own modules.
+
+    files      those that the user has named
+    imported   the files and folders of own modules
+    modules    those of them that are loaded, by name
+    """
+
+    def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType]) -> None:
+        self.imported, self.modules, self._files = imported, modules, files
+        self.paths = files | imported
+        self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
+        self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
+        self._lock = threading.Lock()
+        self.may_be_stale = False  # a call was submitted since the files were looked at
+        self._pack(self._stamps())
+
+    def is_reloaded(self) -> bool:
+        return any(sys.modules.get(name) is not module or getattr(module, "__spec__", None) is not spec
+                   for (name, module), spec in zip(self.modules.items(), self._specs))
+
+    def archive(self) -> Archive:
+        with self._lock:
+            if self.may_be_stale:
+                self.may_be_stale = False
+                if (stamps := self._stamps()) != self._packed_stamps:
+                    self._pack(stamps)
+            return self._archive
+
+    def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
+        for module in self.modules.values():
+            hazards.check_module(module)
+            if _is_edited(module):
+                hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
+                             f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
+        self._archive, self._packed_stamps = Archive(self._files, self.imported), stamps
+
+    def _stamps(self) -> dict[str, tuple[int, ...]]:
+        """What changes when a file is written, for all files but the loaded modules."""
+        stamps: dict[str, tuple[int, ...]] = {}
+        files = (file for path in self.paths for file in _files_below(path))
+        for file in (file for file in files if os.path.abspath(file) not in self._loaded):
+            with suppress(OSError):  # removed meanwhile, or a link to nowhere
+                status = os.stat(file)
+                stamps[file] = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+        return stamps
+
+
+class Sources:
+    """Of one executor; its threads share them. files: those that the user has named."""
+
+    def __init__(self, files: Iterable[str | os.PathLike[str]]) -> None:
+        self._files = {Path(file) for file in files}
+        program.check(self._files)
+        self._imports: frozenset[str] = frozenset()
+        self._module_count = 0  # in sys.modules, when the version was checked
+        self._version: Version | None = None
+        self._lock = threading.Lock()
+
+    def current(self, imports: frozenset[str] = frozenset()) -> Version:
+        """For a call that is submitted now. imports: the modules that its functions import when they run."""
+        with self._lock:
+            version = self._version
+            is_reloaded = version is not None and version.is_reloaded()
+            if not version or is_reloaded or self._module_count != len(sys.modules) or not imports <= self._imports:
+                count, imports = len(sys.modules), imports | self._imports
+                loaded = program.own_modules()
+                modules = _modules_in(loaded)
+                if not version or is_reloaded or modules != version.modules or imports != self._imports:
+                    paths = loaded | _imported_later(imports, modules)
+                    if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
+                        version = self._version = Version(self._files, paths, modules)
+                self._module_count, self._imports = count, imports
+            version.may_be_stale = True
+            return version
+
+
+def imports_of(code: types.CodeType) -> Iterator[str]:
+    """The top-level modules in the absolute import statements of this code and of the functions in it."""
+    for one in _all_code(code):
+        steps = [step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG"]
+        for level, step in zip(steps, steps[2:]):  # the operands of an import are its level and its names
+            if step.opname == "IMPORT_NAME" and not level.argval:
+                yield step.argval.partition(".")[0]
+
+
+def _all_code(code: types.CodeType) -> Iterator[types.CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from _all_code(constant)
+
+
+def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
+    """The loaded modules in these files and folders, without this package, which is own if it runs from a checkout."""
+    names = {path.name.partition(".")[0] for path in paths} - {__package__}
+    return {name: module for name, module in list(sys.modules.items())
+            if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
+
+
+def _imported_later(imports: Iterable[str], modules: dict[str, types.ModuleType]) -> set[Path]:
+    """Own modules that are not loaded yet, but named in imports or by an import statement of another own module."""
+    found: set[Path] = set()
+    names, seen = set(imports), set(sys.modules) | set(sys.stdlib_module_names)
+    files = [file for module in modules.values() if (file := getattr(module, "__file__", None))]
+    while True:
+        names.update(name for file in files if (code := _compiled(file)) for name in imports_of(code))
+        paths = {path for name in names - seen for path in _own_places(name)}
+        if not paths:
+            return found
+        found, seen = found | paths, seen | names
+        files = [file for path in paths for file in _files_below(path)]
+
+
+def _own_places(name: str) -> list[Path]:
+    try:
+        spec = importlib.util.find_spec(name)
+    except (ImportError, ValueError):
+        return []
+    places = (spec.submodule_search_locations or [spec.origin or ""]) if spec else []
+    return [Path(place) for place in places if os.path.exists(place) and not program._is_installed(place)]
+
+
+def _files_below(path: Path) -> Iterator[str]:
+    if not path.is_dir():
+        yield str(path)
+    for folder, inner, names in os.walk(path):
+        inner[:] = [name for name in inner if name not in (".git", "__pycache__")]
+        yield from (os.path.join(folder, name) for name in names)
+
+
+def _compiled(file: str) -> types.CodeType | None:
+    with suppress(OSError, SyntaxError, ValueError):
+        if file.endswith(".py"):
+            return compile(Path(file).read_bytes(), file, "exec", dont_inherit=True)
+    return None
+
+
+def _is_edited(module: types.ModuleType) -> bool:
+    """Whether its file differs from what was sent before, or has another version of a function than the module."""
+    spec, file = getattr(module, "__spec__", None), getattr(module, "__file__", "")
+    if not spec or type(spec.loader) is not importlib.machinery.SourceFileLoader or not os.path.isfile(file):
+        return False
+    digest = hashlib.sha256(Path(file).read_bytes()).digest()
+    if module in _first_sent and _first_sent[module][0] is spec:
+        return _first_sent[module][1] != digest
+    values = list(vars(module).values())
+    values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
+    functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
+    code = _compiled(file)
+    written = set(_all_code(code)) if code else set()
+    names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
+    if any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions):
+        return True
+    _first_sent[module] = spec, digest
+    return False

@@ -1,0 +1,1019 @@
+# SPDX-License-Identifier: Apache-2.0
+"""script.py pool|fleet [CASE..]: a user's main file with ordinary functions, for test_python_as_a_pool.py.
+
+Runs each case with a local ProcessPoolExecutor or on the fleet of MILLRACE_URL, and prints as JSON what it gave and
+which warnings it caused. It writes into its folder, so it runs in a copy.
+"""
+import abc
+import argparse
+import asyncio
+import collections
+import concurrent.futures
+import contextlib
+import copy
+import dataclasses
+import datetime
+import decimal
+import enum
+import fractions
+import functools
+import importlib
+import itertools
+import json
+import logging
+import multiprocessing
+import operator
+import os
+import pathlib
+import pickle
+import random
+import re
+import sqlite3
+import string
+import struct
+import subprocess
+import sys
+import tempfile
+import threading
+import typing
+import urllib.error
+import warnings
+import zlib
+from dataclasses import MISSING
+from random import gauss, seed
+
+import numpy
+from numpy.random import rand
+
+import helpers
+from helpers import NOTHING, REGISTRY, UNSET
+
+SAME = {}  # cases that give the same on both sides, without a warning
+TOLD = {}  # cases that cannot, and a pattern for what the user of a fleet reads
+
+
+def same(case):
+    SAME[case.__name__] = case
+    return case
+
+
+def told(pattern):
+    def register(case):
+        TOLD[case.__name__] = case, pattern
+        return case
+    return register
+
+
+def call(function, *args, **kwargs):
+    """A case of one call. It has the name of the function."""
+    assert function.__name__ not in SAME
+    SAME[function.__name__] = lambda pool: pool.submit(function, *args, **kwargs).result()
+    return function
+
+
+def each(pool, function, count):
+    """One after the other, so each call has a job of its own."""
+    return [pool.submit(function).result() for _ in range(count)]
+
+
+def identity(thing):
+    return thing
+
+
+# ---- classes of the main file ---------------------------------------------------------------
+
+@dataclasses.dataclass(order=True)
+class Settings:
+    rate: float = 0.1
+    tags: list = dataclasses.field(default_factory=list, metadata={"unit": "none"})
+    scale: dataclasses.InitVar[int] = 1
+    version: typing.ClassVar[int] = 2
+    _: dataclasses.KW_ONLY
+    steps: int = 10
+
+    def __post_init__(self, scale):
+        self.rate *= scale
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Point:
+    x: int
+    y: int = 0
+
+
+def dataclass_fields(settings):
+    fields = [(one.name, one.default is MISSING, dict(one.metadata)) for one in dataclasses.fields(settings)]
+    return dataclasses.asdict(settings), dataclasses.replace(settings, steps=1), Settings(scale=3), fields
+
+
+call(dataclass_fields, Settings(0.5, ["a"]))
+
+
+@call
+def dataclass_derived_on_the_worker():
+    @dataclasses.dataclass
+    class Longer(Settings):
+        name: str = "x"
+    return dataclasses.astuple(Longer()), dataclasses.astuple(Point(1)), {Point(1): 2}[Point(1)], Point(3, 4)
+
+
+class Planet(enum.Enum):
+    EARTH = 5.97e24, 6.37e6
+    MARS = 6.42e23, 3.39e6
+    HOME = 5.97e24, 6.37e6
+
+    def __init__(self, mass, radius):
+        self.mass, self.radius = mass, radius
+
+    @property
+    def gravity(self):
+        return 6.67e-11 * self.mass / self.radius ** 2
+
+
+class Right(enum.IntFlag):
+    NONE = 0
+    READ = 1
+    WRITE = 2
+    BOTH = 3
+
+
+class Colour(str, enum.Enum):
+    RED = "red", "warm"
+
+    def __new__(cls, value, feel):
+        member = str.__new__(cls, value)
+        member._value_, member.feel = value, feel
+        return member
+
+    @classmethod
+    def _missing_(cls, value):
+        return cls.RED
+
+
+def enumerations(planet, right):
+    return (planet is Planet.MARS, planet.gravity, Planet.HOME, [*Planet.__members__], right | Right.READ, Right.NONE,
+            Right.BOTH, ~right, Colour("blue"), Colour.RED.feel, json.dumps(Colour.RED), f"{right} {Colour.RED}")
+
+
+call(enumerations, Planet.MARS, Right.WRITE)
+Pair = collections.namedtuple("Pair", "left right", defaults=[0])
+T = typing.TypeVar("T")
+UserId = typing.NewType("UserId", int)
+
+
+class Row(typing.NamedTuple):
+    name: str
+    count: int = 1
+
+
+class Options(typing.TypedDict, total=False):
+    depth: int
+
+
+class Box(typing.Generic[T]):
+    def __init__(self, content: T):
+        self.content = content
+
+
+@typing.runtime_checkable
+class Sized(typing.Protocol):
+    def __len__(self): ...
+
+
+@call
+def named_tuples_and_typing():
+    return (Pair(1)._replace(right=2), Row("a")._asdict(), Row("b"), Options(depth=1), Options.__optional_keys__,
+            Box[int](UserId(3)).content, isinstance([], Sized), typing.get_type_hints(Row))
+
+
+class Shape(abc.ABC):
+    kinds = {}
+
+    def __init_subclass__(cls, *, key):
+        cls.kinds[key] = cls
+
+    @abc.abstractmethod
+    def area(self): ...
+
+    class Style:
+        pass
+
+
+class Square(Shape, key="square"):
+    def __init__(self, side=2):
+        super().__init__()
+        self.side = side
+
+    @functools.cached_property
+    def diagonal(self):
+        return self.side * 2 ** 0.5
+
+    @functools.lru_cache(maxsize=8)
+    def area(self):
+        return self.side ** 2
+
+    @functools.singledispatchmethod
+    def grow(self, by):
+        return "unknown"
+
+    @grow.register
+    def _(self, by: int):
+        return self.side + by
+
+    @staticmethod
+    def corners():
+        return 4
+
+    @classmethod
+    def unit(cls):
+        return cls(1)
+
+
+def class_hierarchy(square):
+    with contextlib.suppress(TypeError):
+        return Shape()
+    return (square.area(), square.diagonal, square.grow(1), square.grow(""), Shape.kinds["square"] is Square,
+            Shape.kinds["square"].unit().corners(), Shape.Style.__qualname__, Square)
+
+
+call(class_hierarchy, Square(3))
+
+
+class Counted(type):
+    names = []
+
+    def __init__(cls, name, bases, variables):
+        Counted.names.append(variables["label"])
+
+
+class Plugin(metaclass=Counted):
+    label = "plugin"
+
+
+class Slotted:
+    __slots__ = "value", "__hidden"
+
+    def __init__(self, value):
+        self.value = self.__hidden = value
+
+    def __repr__(self):
+        return f"Slotted({self.value}, {self.__hidden})"
+
+
+@call
+def metaclass():
+    return Plugin.label, Counted.names
+
+
+@call
+def slots():
+    return Slotted(1), hasattr(Slotted(1), "__dict__")
+
+
+RATE = 1
+
+
+class Loan:
+    def interest(self):
+        return 100 * RATE
+
+
+def refuse_loan():
+    raise ValueError(Loan())
+
+
+def make_loan_method():
+    return Loan().interest
+
+
+@same
+def results_leave_the_classes_of_the_client_alone(pool):
+    global RATE
+    method = Loan.interest
+    loan, kind = pool.submit(Loan).result(), pool.submit(identity, Loan).result()
+    bound, error = pool.submit(make_loan_method).result(), pool.submit(refuse_loan).exception()
+    RATE = 3
+    return (Loan.interest is method, loan.interest(), kind is Loan, bound(), error.args[0].interest(),
+            pool.submit(identity, identity).result() is identity, pool.submit(Planet, Planet.MARS.value).result().name)
+
+
+# ---- functions and variables of the main file -----------------------------------------------
+
+@functools.lru_cache(maxsize=None)
+def ways(steps):
+    return 1 if steps < 2 else ways(steps - 1) + ways(steps - 2)
+
+
+@functools.cache
+def main(route):
+    """Has the name of a function of the worker's runner."""
+    return 100 + len(route)
+
+
+call(ways, 60)
+call(main, ())
+
+
+@functools.singledispatch
+def describe(thing):
+    return "something"
+
+
+@describe.register
+def _(thing: list):
+    return [describe(one) for one in thing]
+
+
+call(describe, [1, [2]])
+
+
+def logged(function):
+    @functools.wraps(function)
+    def wrapper(*args):
+        LOG.warning("calling %s", function.__name__)
+        with LOCK:
+            return function(*args), wrapper.__name__
+    return wrapper
+
+
+LOG, LOCK, LOCAL = logging.getLogger("script"), threading.RLock(), threading.local()
+LOG.addHandler(logging.NullHandler())
+WORDS = re.compile(r"\w+")
+
+
+@call
+@logged
+def decorator_with_logger_and_lock():
+    LOCAL.words = WORDS.findall("a b")
+    return LOCAL.words, helpers.double(2)
+
+
+class Default:
+    def __reduce__(self):
+        return "DEFAULT"
+
+
+DEFAULT, OWN_MARKER = Default(), object()
+
+
+def markers(given, own=OWN_MARKER):
+    return (given is DEFAULT, own is OWN_MARKER, helpers.look_up("no") is NOTHING, helpers.unset() is UNSET, UNSET.name)
+
+
+call(markers, DEFAULT)
+REGISTRY["early"] = 1
+UNSET.name = "renamed"
+
+
+@call
+def a_table_imported_from_a_module_is_that_of_the_module():
+    helpers.register("late")
+    return REGISTRY, helpers.look_up("early")
+
+
+TOTAL = 0
+
+
+def add_to_total(number):
+    global TOTAL
+    TOTAL += number
+
+
+class Reader:
+    def total(self):
+        return TOTAL
+
+
+def functions_share_their_globals(reader):
+    add_to_total(5)
+    return reader.total(), TOTAL, __name__, sys.modules[__name__].TOTAL
+
+
+call(functions_share_their_globals, Reader())
+
+
+@call
+def pickle_and_copy_on_the_worker():
+    return pickle.loads(pickle.dumps([Row("a"), Planet.MARS, identity])) == [Row("a"), Planet.MARS, identity], \
+        copy.deepcopy(Settings())
+
+
+def square(number):
+    return number * number
+
+
+@call
+def threads_coroutines_and_processes():
+    async def twice():
+        return await asyncio.gather(asyncio.sleep(0, 1), asyncio.to_thread(square, 2))
+    child = multiprocessing.get_context("fork").Process(target=square, args=(2,))
+    child.start()
+    child.join()
+    with concurrent.futures.ThreadPoolExecutor(2) as threads:
+        return [*threads.map(square, range(3))], child.exitcode, asyncio.run(twice())
+
+
+@call
+def scratch_files_and_another_folder():
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        pathlib.Path("a").write_text("é")
+        return subprocess.check_output(["cat", "a"])
+
+
+def values_of_the_standard_library(*values):
+    print("printing disturbs nothing", file=sys.stderr)
+    return values
+
+
+call(values_of_the_standard_library, decimal.Decimal("1.10"), fractions.Fraction(1, 3), float("nan"), -0.0, 2 ** 200,
+     datetime.datetime(2024, 2, 29, tzinfo=datetime.timezone.utc), collections.Counter("aab"), range(3), "\udcff", ...,
+     collections.defaultdict(list), collections.deque([1], 2), pathlib.PurePosixPath("a"), bytearray(b"a"), type(None),
+     operator.itemgetter(1), KeyError("a"), str.upper)
+
+
+@same
+def large_values(pool):
+    values = [bytes(300_000), bytearray(300_000), "é" * 300_000, list(range(100_000))]
+    return pool.submit(identity, values).result() == values
+
+
+class Record:
+    """Answers for any attribute, as the settings of many programs do."""
+
+    def __init__(self, **values):
+        self.__dict__["values"] = values
+
+    def __getattr__(self, name):
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return self.__dict__["values"].get(name)
+
+
+class Positive:
+    def __set_name__(self, owner, name):
+        self.name = "_" + name
+
+    def __get__(self, thing, owner):
+        return self if thing is None else getattr(thing, self.name)
+
+    def __set__(self, thing, value):
+        setattr(thing, self.name, abs(value))
+
+
+@functools.total_ordering
+class Account(dict):
+    balance = Positive()
+    double = functools.partialmethod(dict.get, "double")
+    __match_args__ = "balance",
+
+    def __lt__(self, other):
+        return self.balance < other.balance
+
+
+class Key:
+    def __init__(self, name):
+        self.name = name
+
+    def rank(self):
+        return RANKS.get(self)
+
+    @property
+    def folded(self):
+        return self.name.lower()
+
+    def __eq__(self, other):
+        return self.folded == other.folded
+
+    def __hash__(self):
+        return hash(self.folded)
+
+
+RANKS = {Key("a"): 1, Key("b"): 2}
+RECORD, ARGUMENTS = Record(depth=3), argparse.Namespace(depth=2)
+DISTANCES = {Planet.MARS: 1.5, Point(1, 2): 0}
+
+
+@call
+def descriptors_and_patterns():
+    account = Account(double=2)
+    account.balance = -5
+    match account:
+        case Account(balance):
+            return balance, account.double(), account, RECORD.depth, RECORD.other, ARGUMENTS, DISTANCES
+
+
+def global_table_with_keys_of_the_class_that_reads_it(key):
+    return key.rank()
+
+
+call(global_table_with_keys_of_the_class_that_reads_it, Key("b"))
+
+
+class Level(enum.Enum):
+    LOW = enum.auto()
+    HIGH = enum.auto()
+
+    def cost(self):
+        return COSTS[self]
+
+
+COSTS = {Level.LOW: 1, Level.HIGH: 2}
+call(Level.cost, Level.HIGH)
+
+
+@dataclasses.dataclass(frozen=True)
+class Cell:
+    row: int
+
+    def neighbours(self):
+        return [cell for cell in GRID if abs(cell.row - self.row) == 1]
+
+
+GRID = frozenset([Cell(0), Cell(1)])
+call(Cell.neighbours, Cell(0))
+
+
+class Vector(typing.NamedTuple):
+    x: int
+    y: int
+
+    def is_step(self):
+        return self in STEPS
+
+
+STEPS = {Vector(0, 1), Vector(1, 0)}
+call(Vector.is_step, Vector(1, 0))
+
+
+@contextlib.contextmanager
+def precision(digits):
+    with decimal.localcontext(prec=digits):
+        yield
+
+
+HEADER, TEMPLATE = struct.Struct("<I"), string.Template("$a")
+DATABASE = sqlite3.connect(":memory:")
+
+
+@call
+def context_managers_and_variables():
+    with precision(3):
+        return decimal.Decimal(1) / 3, HEADER.pack(1), TEMPLATE.substitute(a=1)
+
+
+@told("cannot pickle 'sqlite3.Connection'.*initializer=")
+def a_global_connection(pool):
+    return pool.submit(lambda: DATABASE.total_changes).result()
+
+
+def make_counter():
+    count = 0
+
+    def step():
+        nonlocal count
+        count += 1
+        return count
+    return step
+
+
+def step_and_return(step):
+    step()
+    return step
+
+
+@same
+def closures(pool):
+    """A pool cannot pickle them, so they are compared with a plain call."""
+    step = make_counter()
+    if sys.argv[1] == "pool":
+        return step_and_return(step)(), make_counter()(), [1, 1, 1]
+    return (pool.submit(step_and_return, step).result()(), pool.submit(make_counter).result()(),
+            [*pool.map(operator.call, [step] * 3)])
+
+
+def fail_because():
+    try:
+        return 1 / 0
+    except ZeroDivisionError as error:
+        raise ValueError("a") from error
+
+
+@same
+def the_traceback_has_the_chain(pool):
+    text = str(pool.submit(fail_because).exception().__cause__)
+    return "ZeroDivisionError" in text, "raise ValueError(" in text, text.splitlines()[-2]
+
+
+@call
+def a_process_that_is_spawned():
+    child = multiprocessing.get_context("spawn").Process(target=abs, args=(1,))
+    child.start()
+    child.join()
+    return child.exitcode
+
+
+# ---- own modules ------------------------------------------------------------------------------
+
+@call
+def a_module_that_only_the_function_imports():
+    import late_direct
+    from late_package.part import NAME
+    return late_direct.change(1), helpers.import_late(1), NAME
+
+
+def write_late_modules():
+    for name in "late_direct", "late_indirect":
+        pathlib.Path(f"{name}.py").write_text(f"def change(number):\n    return number + {len(name)}\n")
+    pathlib.Path("late_package").mkdir(exist_ok=True)
+    pathlib.Path("late_package/part.py").write_text("NAME = 'part'\n")
+    pathlib.Path("late_by_name.py").write_text("")
+
+
+@same
+def a_module_that_is_saved_but_not_reloaded(pool):
+    pathlib.Path("saved.py").write_text("def price():\n    return 1\n")
+    saved = importlib.import_module("saved")
+    before = pool.submit(saved.price).result()
+    pathlib.Path("saved.py").write_text("def price():\n    return 22\n")
+    after = pool.submit(saved.price).result()
+    del sys.modules["saved"]
+    return before, after
+
+
+@told(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
+def a_module_that_is_edited_before_it_is_sent(pool):
+    pathlib.Path("edited.py").write_text("def price():\n    return 1\n")
+    edited = importlib.import_module("edited")
+    pathlib.Path("edited.py").write_text("def price():\n    return 22\n")
+    try:
+        return pool.submit(edited.price).result()
+    finally:
+        del sys.modules["edited"]
+
+
+@told(r"No module named 'late_by_name'.*environment 'python3'.*files=.*installed.*env=")
+def a_module_that_is_imported_by_a_computed_name(pool):
+    return pool.submit(importlib.import_module, "late_by_name").result()
+
+
+# ---- random numbers ---------------------------------------------------------------------------
+
+def draw():
+    return gauss(0, 1), rand(), random.random(), numpy.random.random(), SYSTEM.random()
+
+
+@same
+def the_generators_of_libraries_give_each_call_other_numbers(pool):
+    return [len(set(column)) for column in zip(*each(pool, draw, 3))]
+
+
+@call
+def a_seed_inside_the_function():
+    seed(1)
+    numpy.random.seed(1)
+    return gauss(0, 1), random.random(), rand(), numpy.random.default_rng(1).random()
+
+
+def draw_from(generator):
+    return generator.random()
+
+
+@same
+def generators_as_arguments(pool):
+    return [*pool.map(draw_from, [random.Random(1), numpy.random.default_rng(1), numpy.random.RandomState(1)])]
+
+
+SYSTEM, GENERATOR = random.SystemRandom(), numpy.random.default_rng()
+
+
+def draw_from_global():
+    return GENERATOR.random()
+
+
+@told("random generator in a global.*same numbers.*seed that is an argument")
+def a_global_generator(pool):
+    return each(pool, draw_from_global, 1)
+
+
+@told("global random generator.*same numbers")
+def a_method_of_the_hidden_generator(pool):
+    return each(pool, random.random, 1)
+
+
+@told("random generator seeded.GENERATOR anew")
+def a_generator_of_an_own_module(pool):
+    pathlib.Path("seeded.py").write_text("import random\nGENERATOR = random.Random(1)\n"
+                                         "def draw():\n    return GENERATOR.random()\n")
+    try:
+        return each(pool, importlib.import_module("seeded").draw, 1)
+    finally:
+        del sys.modules["seeded"]
+
+
+# ---- NumPy and pandas -------------------------------------------------------------------------
+
+def change_arrays(arrays):
+    for array in arrays:
+        array[0] = array[-1]
+    return arrays
+
+
+@same
+def arrays_of_all_layouts(pool):
+    cube = numpy.arange(60_000.).reshape(30, 40, 50)
+    arrays = [cube, cube.T, cube.transpose(1, 0, 2), cube[::2], cube.astype("i2"), numpy.zeros(2, "i4,U2"),
+              numpy.array([Row("a"), None], object), numpy.ma.masked_less([1, 2, 3], 2),
+              numpy.arange(50_000).astype("M8[s]")]
+    arrays = [array.copy("K") if array.base is cube and array.flags.forc else array for array in arrays]
+    return [(type(one), one.dtype, one.shape, zlib.crc32(one.tobytes()) if one.dtype != object else one.tolist())
+            for one in pool.submit(change_arrays, arrays).result()]
+
+
+@numpy.vectorize
+def clip(number):
+    return min(number, 1)
+
+
+TABLE = numpy.arange(100_000)
+
+
+@call
+def a_large_global_array():
+    return int(TABLE.sum()), clip([0, 5]).tolist()
+
+
+def summarise(frame):
+    frame.loc[0, "value"] = 7
+    sums = frame.groupby("key").value.agg(["sum", square_sum])
+    return sums.to_dict(), frame.dtypes.astype(str).tolist(), frame.tail(2)
+
+
+def square_sum(values):
+    return float((values ** 2).sum())
+
+
+@same
+def a_data_frame(pool):
+    import pandas
+    frame = pandas.DataFrame({"key": pandas.Categorical(["a", "b"] * 20_000), "value": numpy.arange(40_000.),
+                              "time": pandas.date_range("2024-01-01", periods=40_000, freq="s", tz="UTC")})
+    return pool.submit(summarise, frame).result(), frame.value[0]
+
+
+def fill(table):
+    table[0] = 1
+
+
+@told("memmap.*copy.*lost")
+def a_view_of_a_writable_memmap(pool):
+    return pool.submit(fill, numpy.asarray(numpy.memmap("table.bin", "f8", "w+", shape=4))[1:]).result()
+
+
+@told("shared memory.*copy.*lost")
+def an_array_in_shared_memory(pool):
+    table = numpy.frombuffer(multiprocessing.RawArray("d", 4))
+    return pool.submit(lambda: fill(table)).result()
+
+
+@same
+def memmaps_that_are_not_written(pool):
+    numpy.arange(4.).tofile("read.bin")
+    return [float(pool.submit(numpy.sum, numpy.memmap("read.bin", "f8", mode)).result()) for mode in "rc"]
+
+
+# ---- what stays on one side ---------------------------------------------------------------------
+
+@told("files that calls write.*deleted")
+def a_file_that_the_function_writes(pool):
+    return pool.submit(pathlib.Path("out.txt").write_text, "result").result()
+
+
+@told("open file log.txt.*lost")
+def an_open_file(pool):
+    with open("log.txt", "w+") as file:
+        return pool.submit(lambda: file.write("a")).result()
+
+
+@told(r"read.txt exists here.*files=")
+def a_file_that_was_not_sent(pool):
+    pathlib.Path("read.txt").write_text("a")
+    return pool.submit(pathlib.Path("read.txt").read_text).result()
+
+
+@told("RATE was not sent")
+def a_variable_in_a_string(pool):
+    return pool.submit(lambda: eval("RATE")).result()
+
+
+@told(r"uses globals\(\)")
+def a_variable_from_globals(pool):
+    return pool.submit(lambda: globals().get("RATE")).result()
+
+
+@told(r"uses __subclasses__\(\)")
+def subclasses_that_nothing_mentions(pool):
+    return pool.submit(lambda: Loan.__subclasses__()).result()
+
+
+class Node:
+    pass
+
+
+class Graph:
+    def __init__(self):
+        self.degrees = {Node(): 1, Node(): 2}
+
+    def degree(self, node):
+        return self.degrees[node]
+
+
+@same
+def an_argument_that_is_part_of_the_object_of_the_method(pool):
+    graph = Graph()
+    return [*pool.map(graph.degree, graph.degrees)]
+
+
+def append(items, item):
+    items.append(item)
+    return items
+
+
+@same
+def each_call_has_its_own_arguments(pool):
+    return [*pool.map(append, itertools.repeat([]), range(50))]
+
+
+def leave_a_thread():
+    threading.Thread(target=threading.Timer(1, int).run if multiprocessing.parent_process() else
+                     threading.Event().wait).start()  # a pool waits for it when it is shut down
+    return 42
+
+
+call(leave_a_thread)
+
+
+# ---- exceptions -------------------------------------------------------------------------------
+
+class BadRow(ValueError):
+    def __init__(self, line, reason):
+        super().__init__(f"line {line}: {reason}")
+        self.line = line
+
+
+class Prefixed(Exception):
+    def __init__(self, name):
+        super().__init__(f"no such user: {name}")
+
+
+class Keywords(Exception):
+    __slots__ = "status",
+
+    def __init__(self, *, status):
+        self.status = status
+
+    def __str__(self):
+        return f"status {self.status}"
+
+
+class NoFile(FileNotFoundError):
+    def __init__(self, name):
+        super().__init__(2, "not there", name)
+
+
+class BadJson(json.JSONDecodeError):
+    def __init__(self):
+        super().__init__("bad", "{", 1)
+
+
+@dataclasses.dataclass(frozen=True)
+class Frozen(Exception):
+    code: int
+
+
+class Problems(Exception):
+    def __len__(self):
+        return 0
+
+
+class Several(ExceptionGroup):  # noqa: F821 (built in since Python 3.11)
+    def __new__(cls, errors):
+        return super().__new__(cls, "several", errors)
+
+
+def with_note():
+    error = KeyError("a")
+    error.add_note("while reading")
+    return error
+
+
+def caught(function, *args):
+    try:
+        function(*args)
+    except BaseException as error:
+        return error
+
+
+# A pool breaks on most of these, so they are compared with the exception itself.
+EXCEPTIONS = {
+    "two_arguments": lambda: BadRow(7, "no date"),
+    "text_made_by_the_constructor": lambda: Prefixed("ann"),
+    "keywords_and_slots": lambda: Keywords(status=404),
+    "derived_from_oserror": lambda: NoFile("nowhere"),
+    "inherited_reduce": lambda: BadJson(),
+    "frozen": lambda: Frozen(3),
+    "false": lambda: Problems("none"),
+    "group": lambda: Several([BadRow(1, "a"), with_note()]),
+    "inside_another": lambda: RuntimeError(BadRow(1, "a")),
+    "note": with_note,
+    "http": lambda: urllib.error.HTTPError("http://example.invalid", 404, "gone", {}, None),
+    "process": lambda: subprocess.CalledProcessError(returncode=2, cmd="make", output=b"no"),
+    "json": lambda: caught(json.loads, "{"),
+    "unicode": lambda: caught(b"\xff".decode),
+    "syntax": lambda: caught(compile, "1 +", "text", "eval"),
+    "two_files": lambda: OSError(18, "other device", "a", None, "b"),
+    "attribute": lambda: caught(getattr, 1, "no"),
+    "exit": lambda: SystemExit(3),
+    "interrupt": lambda: KeyboardInterrupt(),
+    "stop": lambda: StopIteration(5),
+}
+
+
+def throw(make):
+    raise make()
+
+
+def exception_case(make, pool):
+    error = caught(throw, make) if sys.argv[1] == "pool" else caught(pool.submit(throw, make).result)
+    names = "line status code errno filename filename2 output pos lineno start name value exceptions __notes__".split()
+    return type(error), error.args, str(error), {name: getattr(error, name) for name in names if name in dir(error)}
+
+
+SAME.update({f"exception_{name}": functools.partial(exception_case, make) for name, make in EXCEPTIONS.items()})
+
+
+def throw_with_a_lock():
+    error = BadRow(7, "no date")
+    error.lock = threading.Lock()
+    raise error
+
+
+@told("^BadRow: line 7: no date")
+def an_exception_with_a_value_that_cannot_be_pickled(pool):
+    return pool.submit(throw_with_a_lock).result()
+
+
+class ExitsWhenPickled:
+    def __reduce__(self):
+        sys.exit(4)
+
+
+class ExitsWhenUnpickled:
+    def __reduce__(self):
+        return sys.exit, (5,)
+
+
+@told(r"^\[SystemExit\(4\), SystemExit\(5\), SystemExit\(4\), SystemExit\(5\)\]")
+def an_exit_during_pickling(pool):
+    futures = [pool.submit(identity, kind()) for kind in (ExitsWhenPickled, ExitsWhenUnpickled)]
+    return [future.exception() for future in futures + [pool.submit(ExitsWhenPickled), pool.submit(ExitsWhenUnpickled)]]
+
+
+@same
+def what_cannot_be_pickled_fails_its_own_call(pool):
+    futures = [pool.submit(identity, one) for one in (1, threading.Lock(), (x for x in ()), 2)]
+    return [future.exception() or future.result() for future in futures]
+
+
+# ---- the table ----------------------------------------------------------------------------------
+
+def outcome(case, pool):
+    with warnings.catch_warnings(record=True) as warned:
+        warnings.simplefilter("always", RuntimeWarning)
+        try:
+            value = repr(case(pool))
+        except Exception as error:
+            value = " ".join([f"{type(error).__name__}: {error}", *getattr(error, "__notes__", [])])
+            print(error.__cause__ or value, file=sys.stderr)
+            return {"error": value, "warnings": [str(one.message) for one in warned]}
+    return {"value": value, "warnings": [str(one.message) for one in warned]}
+
+
+def run(side, *names):
+    write_late_modules()
+    outcomes = {}
+    if side == "pool":
+        for name in names or SAME:
+            with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+                outcomes[name] = outcome(SAME[name], pool)
+        return outcomes
+    import millrace
+    with millrace.Executor(timeout=300, attempts=1) as fleet:
+        for name in names or [*SAME, *TOLD]:
+            case, pattern = TOLD.get(name) or (SAME[name], None)
+            outcomes[name] = {**outcome(case, fleet), "pattern": pattern}
+    return outcomes
+
+
+if __name__ == "__main__":
+    os.chdir(os.path.dirname(os.path.abspath(__file__)))
+    print(json.dumps(run(*sys.argv[1:])))

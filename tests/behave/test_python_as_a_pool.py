@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A function on the fleet gives the result of a local ProcessPoolExecutor, or its user is warned. The table of
+functions is functions/script.py; the tests below it cover what a pool leaves open."""
+import hashlib
+import json
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from cli import environment
+from harness import eventually
+from lacking import LANDLOCK, lacking
+from python_client import PACKAGE
+
+PYTHON = "/usr/bin/python3"
+FOLDER = pathlib.Path(__file__).with_name("functions")
+
+
+@pytest.fixture(scope="module")
+def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("settings")
+    (folder / "environments.json").write_text(json.dumps({
+        "of-bob": {"interpreter": PYTHON, "modules": ["numpy"], "keys": ["bob"]},
+        "python3": {"interpreter": PYTHON, "modules": ["numpy", "cloudpickle"]}}))
+    (folder / "keys").write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
+                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys")
+    fleet.start_gateway()
+    fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY="one", PYTHONPATH=PACKAGE,
+                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
+    return fleet
+
+
+def output_of(fleet, folder, *arguments):
+    ended = subprocess.run([PYTHON, *arguments], cwd=folder, env=fleet.client, capture_output=True, text=True,
+                           timeout=900, check=False)
+    assert ended.returncode == 0, ended.stderr
+    return ended.stdout
+
+
+def table(fleet, folder, side):
+    return json.loads(output_of(fleet, shutil.copytree(FOLDER, folder / side), "script.py", side))
+
+
+@pytest.fixture(scope="module")
+def in_a_pool(no_workers, tmp_path_factory):
+    outcomes = table(no_workers, tmp_path_factory.mktemp("table"), "pool")
+    assert {name: one for name, one in outcomes.items() if "error" in one} == {}
+    return outcomes
+
+
+@pytest.mark.parametrize("sandbox", [
+    "namespaces",
+    pytest.param("landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
+def test_functions_give_the_result_of_a_pool_or_the_user_is_told(no_workers, in_a_pool, sandbox, tmp_path):
+    within = {"within": lacking("namespaces")} if sandbox == "landlock" else {}
+    worker = no_workers.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1, **within)
+    try:
+        assert bool(worker.events("landlock")) == (sandbox == "landlock")
+        outcomes = table(no_workers, tmp_path, "fleet")
+    finally:
+        worker.stop()
+    patterns = {name: one.pop("pattern") for name, one in outcomes.items()}
+    assert {name: one for name, one in outcomes.items() if not patterns[name]} == in_a_pool
+    told = {name: " ".join([one.get("error") or one["value"], *one["warnings"]]) for name, one in outcomes.items()}
+    assert {name: text for name, text in told.items() if patterns[name] and not re.search(patterns[name], text)} == {}
+
+
+class TestScripts:
+    @pytest.fixture(scope="class")
+    def fleet(self, no_workers):
+        worker = no_workers.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+        yield no_workers
+        worker.stop()
+
+    @pytest.fixture
+    def run(self, fleet, tmp_path):
+        return lambda text: output_of(fleet, tmp_path, "-W", "error::RuntimeWarning", "-c", text)
+
+    def test_a_call_is_sent_as_it_was_when_it_was_submitted(self, run):
+        run("""
+import numpy, millrace
+TABLE = list(range(100_000))
+def read(settings, block):
+    return settings["depth"], int(block[-1]), LEVEL, OPTIONS["level"], TABLE[0]
+def blocks():
+    for block[:] in range(6):
+        yield block
+with millrace.Executor() as fleet:
+    settings, OPTIONS, block, futures = {}, {}, numpy.empty(100_000), []
+    for LEVEL in range(6):
+        settings["depth"] = OPTIONS["level"] = block[-1] = LEVEL
+        futures += [fleet.submit(read, settings, block), fleet.submit(lambda: LEVEL)]
+    assert [one.result() for one in futures] == [one for n in range(6) for one in [(n, n, n, n, 0), n]]
+    TABLE[0] = 9
+    assert fleet.submit(read, settings, block).result()[-1] == 9
+    for size in None, 1:
+        assert list(fleet.map(numpy.max, blocks(), buffersize=size)) == list(range(6))
+""")
+
+    def test_reloaded_modules_and_changed_files_are_sent_again(self, run):
+        run("""
+import importlib, pathlib, sys, millrace
+def write(name, text):
+    pathlib.Path(name).parent.mkdir(exist_ok=True)
+    pathlib.Path(name).write_text(text)
+write("shop/prices.py", "def gross(): return 1\\ndef removed_later(): pass")
+write("data/rate.txt", "1")
+import shop.prices
+with millrace.Executor(files=["data"]) as fleet:
+    futures = [fleet.submit(shop.prices.gross)]
+    write("shop/prices.py", "def gross(): return 2")
+    futures.append(fleet.submit(importlib.reload(shop.prices).gross))
+    write("shop/prices.py", "def gross(): return 3")
+    del sys.modules["shop.prices"]
+    futures.append(fleet.submit(importlib.import_module("shop.prices").gross))
+    assert [future.result() for future in futures] == [1, 2, 3]
+    for name, text in ("data/rate.txt", "2"), ("data/new.txt", "3"), ("shop/table.txt", "4"):
+        write(name, text)
+        assert fleet.submit(pathlib.Path(name).read_text).result() == text
+""")
+
+    def test_an_initializer_runs_before_the_calls_and_a_forked_child_is_refused(self, run, tmp_path):
+        shutil.copy(FOLDER / "helpers.py", tmp_path)
+        run("""
+import os, sys, helpers, millrace
+OFFSET = None
+def prepare(factor):
+    global OFFSET
+    helpers.FACTOR, OFFSET = factor, 1
+with millrace.Executor(initializer=prepare, initargs=[1000]) as fleet:
+    assert fleet.submit(helpers.scale, 2).result() == 2000
+    if not os.fork():
+        try:
+            fleet.submit(abs, 1)
+        except RuntimeError as error:
+            sys.exit("fork" not in str(error))  # through the end of the `with` block
+        sys.exit(1)
+    assert os.wait()[1] == 0
+    assert fleet.submit(lambda: helpers.scale(2) + OFFSET).result() == 2001
+""")
+
+    def test_submit_waits_while_the_calls_that_wait_hold_much_memory(self, run):
+        run("""
+import millrace.executor
+millrace.executor.WAITING_BYTES, millrace.executor.WAITING_SECONDS = 15_000, 900
+with millrace.Executor() as fleet:
+    futures = []
+    for number in range(20):
+        futures.append(fleet.submit(len, bytes([number]) * 10_000))
+        assert sum(not (future.running() or future.done()) for future in futures) <= 2
+    assert {future.result() for future in futures} == {10_000}
+""")
+
+    def test_joblib_finds_what_its_generators_and_parallel_config_need(self, run):
+        """They came with joblib 1.3, so the backend is called here as that calls it."""
+        run("""
+import queue, joblib.parallel, millrace.joblib
+backend, ended = millrace.joblib.FleetBackend(nesting_level=0), queue.Queue()
+assert backend.supports_retrieve_callback and backend.configure(backend.default_n_jobs) > 1
+batch = joblib.parallel.BatchedCalls([joblib.delayed(abs)(-1)], backend.get_nested_backend())
+backend.submit(batch, lambda future: ended.put(backend.retrieve_result_callback(future)))
+assert ended.get() == [1]
+""")
+
+    def test_ctrl_c_in_joblib_cancels_what_runs(self, fleet):
+        def jobs(state):
+            return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]
+        with subprocess.Popen([PYTHON, "-c", """
+import time, joblib, millrace.joblib
+with joblib.parallel_backend("millrace"):
+    joblib.Parallel(2)(joblib.delayed(time.sleep)(900) for _ in range(2))
+"""], env=fleet.client, stderr=subprocess.DEVNULL) as script:
+            try:
+                eventually(lambda: script.poll() or jobs("in-progress"), deadline=60, what="a call runs")
+                assert script.poll() is None
+                script.send_signal(signal.SIGINT)
+                script.wait(120)
+            finally:
+                script.kill()
+        eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="nothing is left")
+
+    def test_environments_tell_whether_the_key_may_use_them(self, fleet):
+        for headers, allowed in ({"Authorization": "Bearer one"}, [False, True]), ({}, [False, False]):
+            listed = fleet.call("GET", "/environments", headers=headers).json()["environments"]
+            assert [one["allowed"] for one in listed] == allowed
