@@ -73,8 +73,9 @@ def environments() -> dict[str, dict[str, str | list[str]]]:
     seen = set()
     for name, program in (("python3", shutil.which("python3")), ("system-python3", "/usr/bin/python3")):
         real, modules = probe(program) if program else (None, [])
-        if real and os.path.realpath(real) not in seen:
-            seen.add(os.path.realpath(real))
+        # With the folder: a virtual environment links to the file of its base, but has other packages.
+        if real and (place := (os.path.realpath(real), os.path.realpath(os.path.dirname(real)))) not in seen:
+            seen.add(place)
             found[name] = {"interpreter": real, "modules": modules, "keys": [OWNER]}
     return found
 
