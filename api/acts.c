@@ -35,7 +35,8 @@ static void answer_act(struct request *r, const char *id, const struct store_act
 
     buf_printf(&body, "{\"id\":\"%s\",\"act\":\"%s\",\"state\":\"%s\",\"jobs\":%lld,\"refused\":%lld", id, act->verb,
                act->has_ended ? "done" : "running", (long long)act->jobs, (long long)act->refused);
-    buf_printf(&body, ",\"dry_run\":%s,\"links\":{\"self\":\"/acts/%s\"}}\n", act->is_dry ? "true" : "false", id);
+    buf_printf(&body, ",\"dry_run\":%s,\"links\":{\"self\":\"%s/acts/%s\"}}\n", act->is_dry ? "true" : "false",
+               request_prefix(r), id);
     request_answer(r, status, "application/json", &body);
 }
 
@@ -122,7 +123,7 @@ static enum err read_call(struct request *r, const char *states, struct buf *fil
     if (!e)
         e = query_number(r, "dry_run", is_dry, why);
     if (!e)
-        e = query_number(r, "wait", wait_s, why);
+        e = query_duration(r, "wait", UNIT_SECONDS, wait_s, why);
     if (!e)
         e = filter_read(r, false, filter, &count, why);
     buf_append(filter, "", 1);

@@ -132,10 +132,10 @@ static void list__each_field_has_its_bounds(void **state)
         {"'input': 1", "input: it must be one of"},
         {"'input': 'file|directory'", "input: it must be one of"},
         {"'output': ''", "output: it must be one of stdout|file|directory"},
-        {"'timeout_s': 0", "timeout_s: it must be a whole number of seconds from 1"},
+        {"'timeout_s': 0", "timeout_s: it must be a duration in whole seconds from 1s"},
         {"'timeout_s': 1.5", "timeout_s"},
-        {"'memory_mib': 1", "memory_mib: it must be a whole number of MiB from 16"},
-        {"'memory_mib': '1G'", "memory_mib"},
+        {"'memory_mib': 1", "memory_mib: it must be a size from 16M"},
+        {"'memory_mib': '1X'", "memory_mib"},
         {"'retry': 75", "retry: it must be a list"},
         {"'retry': [0]", "retry: exit codes are whole numbers from 1 to 255"},
         {"'retry': [256]", "retry: exit codes"},
@@ -205,7 +205,7 @@ static void list__the_program_has_to_be_there_and_to_be_runnable(void **state)
 #define LIST                                                                                                           \
     "{'c': {'argv': ['/bin/x', '{in}', '-o{out}.png', '{{{size}}}', '{size}{mode}', '{mode}'],"                        \
     " 'input': 'file', 'output': 'file', 'parameters': {'size': {'pattern': '[0-9]{1,3}|auto'},"                       \
-    " 'mode': {'pattern': '(a|b)*', 'default': 'ab'}}, 'retry': [75, 137], 'timeout_s': 5, 'memory_mib': 20,"          \
+    " 'mode': {'pattern': '(a|b)*', 'default': 'ab'}}, 'retry': [75, 137], 'timeout_s': '5s', 'memory_mib': '20MB',"   \
     " 'environment': {'A': 'b=c'}, 'type': 'image/png', 'network': true}, 'd': {'argv': ['/bin/true']}}"
 
 static struct commands *list_of(const char *text)
@@ -270,6 +270,25 @@ static void fill__values_stand_for_their_placeholders_within_one_argument(void *
     for (size_t i = 0; expected[i] || argv[i]; i++)
         assert_string_equal(argv[i], expected[i]);
     assert_string_equal(command_input_name(&args), "input");
+    strings_free(argv);
+    commands_free(list);
+}
+
+static void fill__a_name_is_quoted_for_a_shell_or_refused(void **state)
+{
+    struct commands      *list = list_of("{'c': {'argv': ['/bin/sh', '-c', 'wc {in} # {in}'], 'input': 'file'},"
+                                         " 'd': {'argv': ['/bin/perl', '-e', 'q({in})'], 'input': 'file'}}");
+    struct args           args = args_of((const char *const[]){"command", "c", "name", "a;$b", NULL});
+    const struct command *c;
+    struct fault          why;
+    char                **argv;
+
+    (void)state;
+    assert_int_equal(command_choose(list, &args, &c, &why), ERR_OK);
+    argv = command_argv(c, &args, &(struct places){"/in/a;$b", "/out", "/state"});
+    assert_string_equal(argv[2], "wc /\"in/a;\\$b\" # /in/a;$b");
+    args = args_of((const char *const[]){"command", "d", "name", "a)b", NULL});
+    assert_int_equal(command_choose(list, &args, &c, &why), ERR_BODY);
     strings_free(argv);
     commands_free(list);
 }
@@ -627,6 +646,7 @@ int main(void)
         cmocka_unit_test(list__the_program_has_to_be_there_and_to_be_runnable),
         cmocka_unit_test(list__the_fields_are_what_they_say),
         cmocka_unit_test(fill__values_stand_for_their_placeholders_within_one_argument),
+        cmocka_unit_test(fill__a_name_is_quoted_for_a_shell_or_refused),
         cmocka_unit_test(fill__what_does_not_match_is_refused),
         cmocka_unit_test(fill__a_pattern_matches_all_of_a_value_however_it_is_written),
         cmocka_unit_test(spec__an_input_is_checked_by_what_the_command_takes),

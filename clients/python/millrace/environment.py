@@ -69,7 +69,7 @@ class Environment:
                     f"interpreter on the workers, or choose another environment with env={others}.")
         if isinstance(error, FileNotFoundError) and isinstance(error.filename, str) and os.path.exists(error.filename):
             return (f"{error.filename} exists here, but not on the worker. Send it with Executor(files=[PATH]), and "
-                    "open it by the last part of that path.")
+                    "open it by a relative path.")
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):
             return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "
