@@ -87,7 +87,7 @@ bool access_has_id(const struct caller *c, const char *id)
 
 bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name)
 {
-    return !access_only(c) || c->is_recalled || (gw->blobs && blob_has_sender(gw->blobs, name, c->name));
+    return !access_only(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
 }
 
 /* ---- jobs, which say it in their records ----------------------------------------------------- */

@@ -62,7 +62,8 @@ void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES]);
 /* Whether such an id is for the caller to use: his own, or he sees all. */
 bool access_has_id(const struct caller *c, const char *id);
 
-/* Whether the caller may see and use the program in this blob. A key with the role submit must have sent it. */
+/* Whether the caller may see and use the program in this blob. A key with the role submit must have sent it, unless
+ * nobody knows who has. */
 bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name);
 
 /* Finds out whether the caller may use these blobs, which his job names. fn hears of it, perhaps at once: OK, GONE

@@ -256,7 +256,7 @@ const struct route gateway_routes[] = {
      .answers = ANSWERS({200, "Ends"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"GET", "/groups/*/results", &group_results_handler, NULL, NULL, ACCESS_SEE_GROUP,
-     .help = "Gives the results of all jobs of a group that have ended: lines of `JobResult` or `MissingResult`, or a tar.",
+     .help = "Gives the results of a group's ended jobs: lines of `JobResult` or `MissingResult`, or a tar.",
      .segment = GROUP,
      .params = PARAMS({"follow", "integer", 0, 1, .help = "1: the answer goes on until the group has ended."},
                       {"order", "text", .help = "`ended`, the default, or `submitted`."},

@@ -110,8 +110,8 @@ void blob_seal_by_digest(struct blob_writer *w, const void *head, blob_done_fn *
  * ERR_DISK_FULL, ERR_IO. */
 enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why) MUST_CHECK;
 
-/* Whether that was recorded. The blob may have gone since. */
-bool blob_has_sender(const struct blob_store *b, const char *name, const char *sender);
+/* Whether this sender is recorded, or none is, as of a blob that release 0.2.0 stored. The blob need not exist. */
+bool blob_may_be_of(const struct blob_store *b, const char *name, const char *sender);
 
 /* Takes w; nothing is left behind once what was being written is. Accepts NULL. */
 void blob_abort(struct blob_writer *w);

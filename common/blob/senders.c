@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* senders.c - who has sent a blob that is stored once for all: an empty file NAME.by-HASH for each sender.
  *
- * The files are not synced: after a power failure a sender may have to send the blob again. */
+ * Another one, NAME.by-, says that senders are recorded at all: release 0.2.0 recorded none. The files are not
+ * synced, so a power failure may undo the last seconds. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -21,25 +22,32 @@ static void sender_path(char out[PATH_BYTES], const char *name, const char *send
     dir_path(out, name, suffix);
 }
 
-enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why)
+static bool create(const struct blob_store *b, const char *path)
 {
-    char path[PATH_BYTES];
-    int  fd;
+    int fd = openat(b->dir.fd, path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0660);
 
-    sender_path(path, name, sender);
-    fd = openat(b->dir.fd, path, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0660);
-    if (fd < 0)
-        return io_fault(why, errno, "noting the sender", name);
-    close(fd);
-    return ERR_OK;
+    if (fd >= 0)
+        close(fd);
+    return fd >= 0;
 }
 
-bool blob_has_sender(const struct blob_store *b, const char *name, const char *sender)
+enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why)
 {
-    char path[PATH_BYTES];
+    char one[PATH_BYTES], any[PATH_BYTES];
+
+    sender_path(one, name, sender);
+    dir_path(any, name, SENDER_SUFFIX);
+    return create(b, one) && create(b, any) ? ERR_OK : io_fault(why, errno, "noting the sender", name);
+}
+
+bool blob_may_be_of(const struct blob_store *b, const char *name, const char *sender)
+{
+    char one[PATH_BYTES], any[PATH_BYTES];
 
     if (!blob_name_is_valid(name))
         return false;
-    sender_path(path, name, sender);
-    return faccessat(b->dir.fd, path, F_OK, AT_EACCESS) == 0;
+    sender_path(one, name, sender);
+    dir_path(any, name, SENDER_SUFFIX);
+    return !faccessat(b->dir.fd, one, F_OK, AT_EACCESS) ||
+           (faccessat(b->dir.fd, any, F_OK, AT_EACCESS) && errno == ENOENT);
 }

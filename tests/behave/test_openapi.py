@@ -279,6 +279,16 @@ def groups(client):
     group_results(client)
 
 
+def missing_results(client, group):
+    store = client.fleet.servers.store()
+    store.delete("out:" + client("GET", "/groups/{id}/ends", 200, group).json()["ends"][1]["id"])
+    store.hset(f"set:{group}", "incomplete", 1)
+    client("GET", "/groups/{id}", 200, group)
+    *jobs, last = map(json.loads, client("GET", "/groups/{id}/results", 200, group).text.splitlines())
+    client.contract.validate({"$ref": "#/components/schemas/JobResult"}, jobs[1])
+    client.contract.validate({"$ref": "#/components/schemas/MissingResult"}, last)
+
+
 def group_results(client):
     group = client("POST", "/groups", 201, query="on_fail=3").json()["id"]
     for kind, body in ("hash?iterations=1&label=x", b"x"), ("image?", PNG.getvalue()), ("image?", b"no image"):
@@ -286,6 +296,7 @@ def group_results(client):
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     client("GET", "/groups/{id}/results", 200, group, headers={"Accept": "application/x-tar"})
+    missing_results(client, group)
     client("GET", "/groups/{id}/results", 400, group, "follow=2")
     client("GET", "/groups/{id}/results", 404, NOBODY)
     group = client("POST", "/groups", 201, query="on_fail=stop").json()["id"]

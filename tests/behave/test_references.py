@@ -21,7 +21,8 @@ from python_client import millrace
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("references")
     keys, environments = KeyFile(folder / "keys"), folder / "environments.json"
-    keys.write(*(keys.line(*each) for each in (("ann", "submit"), ("bob", "submit"), ("rita", "read"), ("adam", "admin"))))
+    roles = {"ann": "submit", "bob": "submit", "rita": "read", "adam": "admin"}
+    keys.write(*(keys.line(name, role) for name, role in roles.items()))
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
     fleet = make_standing_fleet(
         standing_servers,
@@ -135,7 +136,7 @@ def test_so_does_one_that_was_lost(fleet, ann, tmp_path):
     assert ann("POST", f"/groups/{group}/close").json()["incomplete"]
     assert states(ann, group) == [(last, "cancelled"), (group, "incomplete")]
     assert list(unpacked(ann, group, tmp_path)) == [f"{group}.missing"]
-    with millrace.Client(fleet.gateways[0].url, "key-of-ann") as client, pytest.warns(RuntimeWarning, match="more than"):
+    with millrace.Client(fleet.gateways[0].url, "key-of-ann") as client, pytest.warns(RuntimeWarning, match="more"):
         assert [job.id for job in millrace.Group(client, {"id": group}).as_completed()] == [last]
 
 
@@ -166,6 +167,15 @@ def test_a_key_uses_only_the_programs_that_it_has_sent(fleet, ann):
     assert [bob("PUT", "/programs?name=a.sh", data=b"echo secret").status_code for _ in range(2)] == [201, 200]
     for caller in ann, bob:
         assert result(caller, run(caller, program).json()["id"]) == b"secret\n"
+
+
+def test_a_program_of_release_0_2_is_open_until_it_is_sent_again(fleet, ann):
+    bob, program = Caller(fleet, "bob"), ann.made("PUT", "/programs?name=a.sh", data=b"echo old")
+    for note in pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*"):
+        note.unlink()
+    assert [caller("GET", f"/programs/{program}").status_code for caller in (ann, bob)] == [200, 200]
+    ann("PUT", "/programs?name=a.sh", data=b"echo old")
+    assert [caller("GET", f"/programs/{program}").status_code for caller in (ann, bob)] == [200, 404]
 
 
 def test_the_note_of_a_sender_goes_after_its_program(fleet, ann):

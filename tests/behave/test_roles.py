@@ -122,7 +122,7 @@ THINGS = {
     "schedule": lambda ann: ann.made("POST", "/schedules", data=json.dumps(SCHEDULE)),
     "act": lambda ann: ann.made("POST", "/jobs/forget?kind=image"),
     "blob": lambda ann: ann.made("PUT", "/blobs", data=b"x"),
-    "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),
+    "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),  # not the one that all send
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
     "dead": lambda _: str(uuid.uuid4()),

@@ -143,7 +143,8 @@ def test_neither_do_those_of_a_group(store):
     total = reducing(store, group, make_pending(store).id)
     work(store)
     complete(store, late)
-    keys = [f"set:{group}", f"set-ends:{group}", *(f"{key}:{job.id}" for job in [*early, late] for key in ("job", "out"))]
+    keys = [f"{key}:{job.id}" for job in [*early, late] for key in ("job", "out")]
+    keys += [f"set:{group}", f"set-ends:{group}"]
     assert outlive_retention(store, *keys)
     store.cancel(total)
     work(store)

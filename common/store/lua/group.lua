@@ -421,10 +421,10 @@ end
 --                 work:needed:ID, a hash: how far it has come with the members of a group
 --   job:ID, set:ID   also expires: when the record would expire, while it is kept for longer
 --   set:ID        also members-kept: 1: some members may be kept for longer
---   job:ID        also withheld: the result was removed for clients, but its bytes are needed. The name of its blob, or ''
+--   job:ID        also withheld: the result was removed for clients, but its bytes are needed. Its blob, or ''
 --
--- Records are not made persistent but get a long TTL, which is renewed: no key stays for ever if the fleet goes back to a
--- version that does not know these names.
+-- Records are not made persistent but get a long TTL, which is renewed: no key stays for ever if the fleet goes back
+-- to a version that does not know these names.
 needs = function()
     local LEASE_MS = 30 * 86400000
     local now = clock()

@@ -14,8 +14,8 @@
 --   look          looks at jobs that come after others, and publishes those that may start
 --   expire        fails jobs whose deadline has passed, as claim.lua does when a worker meets one before that
 --
--- Each call also renews or ends the keeping of some records that others need (needs() in group.lua). While more of those
--- are due and there is no other work, the id in the answer is `needed`.
+-- Each call also renews or ends the keeping of some records that others need (needs() in group.lua). While more of
+-- those are due and there is no other work, the id in the answer is `needed`.
 --
 -- GET /audit is such a work, too. As its callers wait for it, they make its steps: audit.lua.
 local HELD_MS, AGAIN_MS = 5000, 60000
