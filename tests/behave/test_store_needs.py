@@ -232,7 +232,7 @@ def test_expired_members_keep_their_places_among_many(store):
     ids = [job.id for job in members]
     assert read("") == ids and read(ids[5]) == ids[6:]
     cells = store.call("set_states", group, "ends", 0, 2000)[4]
-    assert [cell[13:49] for cell in sorted(cells[at : at + 50] for at in range(0, len(cells), 50))] == ids
+    assert [cell[13:49] for cell in sorted(cells[at:at + 50] for at in range(0, len(cells), 50))] == ids
 
 
 def test_an_open_group_that_was_needed_is_kept_for_a_day_after_the_last_call(store):
