@@ -122,6 +122,40 @@ def test_a_full_disk_takes_only_fetched_results_that_nobody_needs(store):
     assert store.call("reclaim", "disk", 1, 1 << 20) == ["ok", 1, spare.blob]
 
 
+def test_a_full_disk_gets_past_many_needed_results_in_steps(store):
+    group = store.make_set()
+    needed, spare = [completed(store, is_blob=True, group=group) for _ in range(230)], completed(store, is_blob=True)
+    store.close_set(group)
+    reducing(store, group, make_pending(store).id)
+    store.r.pexpire(f"job:{spare.id}", 2 * DAY)  # so it is the last to go
+    for job in *needed, spare:
+        store.call("discard", job.id, 1 << 20)
+    assert [store.call("reclaim", "disk", 1, 1 << 20) for _ in range(2)] == [["ok", 1], ["ok", 1, spare.blob]]
+    assert len(store.call("blobs_needed", 0, *(job.blob for job in needed))) == 1 + len(needed)
+
+
+def test_a_fetched_result_counts_for_its_key_again_while_only_a_need_keeps_it(store):
+    def admit(what, name, size):
+        """Returns the bytes that the key keeps."""
+        return int(store.call("quota", "admit", "ann", 0, 1000, DAY, what, name, "", size)[1].split()[1])
+
+    first = Job(store)
+    admit("job", first.id, 1)
+    store.create(first)
+    store.accept(first)
+    store.r.hset(f"job:{first.id}", "sender", "ann")
+    complete(store, first)
+    total = reducing(store, first.id, make_pending(store).id)
+    assert admit("upload", "empty", 0) == len(LONG)
+    store.call("discard", first.id, 1 << 20)
+    assert admit("upload", "empty", 0) == 0
+    store.call("reclaim", "redis")
+    assert admit("upload", "empty", 0) == len(LONG)
+    store.cancel(total)
+    work(store)
+    assert admit("upload", "empty", 0) == 0
+
+
 def test_results_do_not_expire_while_they_are_needed(store):
     early, late = completed(store), make_pending(store)
     total = reducing(store, early.id, late.id, make_pending(store).id)
@@ -184,6 +218,20 @@ def test_a_waiting_job_that_redis_had_lost_needs_its_inputs_again(store):
     assert store.call("due", total.id, total.epoch, total.born(options=total.options), total.packed) == "ok"
     store.call("discard", first.id)
     assert input_of(store, total) == LONG
+
+
+def test_members_are_released_also_if_their_group_came_back_after_the_job_that_needs_it(store):
+    group = store.make_set()
+    member = make_pending(store, group=group)
+    store.close_set(group)
+    total = reducing(store, group)
+    store.lose_all()
+    assert store.call("due", total.id, total.epoch, total.born(options=total.options), total.packed) == "ok"
+    complete(store, member)
+    assert outlive_retention(store, f"job:{member.id}", f"out:{member.id}")
+    store.cancel(total)
+    work(store)
+    assert expire_in_time(store, f"job:{member.id}", f"out:{member.id}")
 
 
 def test_a_result_that_redis_has_evicted_is_not_joined_as_an_empty_one(store):

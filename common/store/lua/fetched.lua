@@ -80,16 +80,30 @@ fetched = function()
         end
     end
 
+    -- Undoes leave_quota if the owner's use is counted: else a key could keep any amount by marking it and naming it in
+    -- a waiting job.
+    local function rejoin_quota(id, owner, bytes)
+        local sizes = 'quota:bytes:' .. owner
+        local kept = call('HGET', sizes, 'sum')
+        if kept and call('HSETNX', sizes, id, bytes) == 1 then
+            call('HSET', sizes, 'sum', string.format('%.0f', kept + bytes))
+            call('ZADD', 'quota:kept:' .. owner, 0, id)
+        end
+    end
+
     -- Removes the result of a completed job; its blobs may be deleted from `at` on. What `pull` is still to hand out stays
     -- for that alone. If a job or schedule needs the result, only clients lose it: t.release removes its bytes later.
     function t.discard(id, at)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total')
+        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes')
         t.unmark(id)
         call('HSETNX', key, 'fetched', now)
         if not r[5] and needs().result_till(id) > 0 then -- a result in tiles is nobody's input
             call('HSET', key, 'withheld', r[4] or '')
             call('HDEL', key, 'blob')
+            if r[3] and r[6] then
+                rejoin_quota(id, r[3], r[7])
+            end
             return needs().keep_job(id)
         end
         spend(blobs_of(id), at or now + SUBMIT_MS)
@@ -233,17 +247,21 @@ fetched = function()
     end
 
     -- Drops the oldest results on disk that are no job's input, until they make `wanted` bytes or a step is done; none if
-    -- all together have less than `needed`. Returns the names of their blobs, which can be deleted at once.
+    -- all together have less than `needed`. Returns the names of their blobs, which can be deleted at once, and whether
+    -- it has dropped any. Needed results free nothing, but leave the list: else each call would go through a whole group.
     function t.free_disk(needed, wanted)
         local all, rank, count = {}, 0, 0
-        while wanted > 0 and count < RESULTS_STEP and (count > 0 or sum('disk') >= needed) do
+        while wanted > 0 and count < RESULTS_STEP and (all[1] or sum('disk') >= needed) do
             local id = at_rank('disk', rank)
             if not id then
                 break
             end
             local _, names = entry_of(id)
-            if is_input(names) or needs().result_till(id) > 0 then
+            if is_input(names) then
                 rank = rank + 1
+            elseif needs().result_till(id) > 0 then
+                drop(id)
+                count = count + 1
             else
                 wanted, count = wanted - drop(id, now), count + 1
                 for _, name in ipairs(names) do
@@ -251,7 +269,7 @@ fetched = function()
                 end
             end
         end
-        return all
+        return all, count > 0
     end
 
     return t

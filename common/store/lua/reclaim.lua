@@ -12,10 +12,11 @@ if ARGV[2] == 'redis' then
     return {'ok', fetched().free_memory() and 1 or 0}
 end
 local answer, now = {'ok', 1}, (clock())
-for _, name in ipairs(fetched().free_disk(tonumber(ARGV[3]), tonumber(ARGV[4]))) do
+local names, has_dropped = fetched().free_disk(tonumber(ARGV[3]), tonumber(ARGV[4]))
+for _, name in ipairs(names) do
     answer[#answer + 1] = name
 end
-if #answer > 2 then
+if has_dropped then
     return answer
 end
 answer[2] = 0

@@ -388,8 +388,11 @@ groups = function()
         end
         local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
         call('HSET', key, 'last', append_ends(group, ids, s[1]), 'finished', finished)
-        for _, id in ipairs(call('EXISTS', 'blob:result-' .. group) == 1 and ids or {}) do
-            needs().keep_job(id)
+        if call('EXISTS', 'blob:result-' .. group) == 1 then
+            call('HSET', key, 'members-kept', 1) -- a group that was lost may come back after the job that needs it
+            for _, id in ipairs(ids) do
+                needs().keep_job(id)
+            end
         end
         if started and (not s[8] or tonumber(started) < tonumber(s[8])) then
             call('HSET', key, 'began', started)
