@@ -10,6 +10,7 @@
 #include "common/amount.h"
 #include "common/base64.h"
 #include "common/encoding.h"
+#include "common/textfile.h"
 #include "common/verbatim.h"
 
 #define INDEX "{index}" /* stands for the number in texts */
@@ -108,6 +109,9 @@ static enum err take_text(void *ctx, const char *bytes, size_t len, struct fault
     o->text.len -= o->at;
     o->at = 0;
     buf_append(&o->text, bytes, len);
+    textfile_split_objects(&o->text, o->text.len - len);
+    if (!o->is_whole && o->line_len)
+        o->line_len--; /* the last byte that was searched may be a line end now */
     find_line(o);
     return ERR_OK;
 }

@@ -227,7 +227,8 @@ static enum outcome submit_stream(int fd, const char *name, struct bulk *b)
                 : encoding_end(&encoding, encoding_append, &text, NULL))
             abort(); /* encoding_append does not fail */
         buf_text(&text, got ? "" : "\n");
-        o = submit_lines(b, &text, searched);
+        textfile_split_objects(&text, searched);
+        o = submit_lines(b, &text, searched ? searched - 1 : 0);
     }
     buf_free(&text);
     return o;

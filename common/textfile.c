@@ -45,6 +45,19 @@ void textfile_plain(struct buf *text)
     buf_reserve(text, 1)[0] = '\0';
 }
 
+void textfile_split_objects(struct buf *text, size_t from)
+{
+    for (char *brace; from < text->len && (brace = memchr(text->data + from, '{', text->len - from));) {
+        char *blanks = brace;
+
+        while (blanks > text->data && blanks[-1] && strchr(" \t\r", blanks[-1]))
+            blanks--;
+        if (blanks > text->data && blanks[-1] == '}' && memchr(blanks, '\r', (size_t)(brace - blanks)))
+            brace[-1] = '\n';
+        from = (size_t)(brace + 1 - text->data);
+    }
+}
+
 enum err textfile_check(const struct buf *text, const char *name, struct fault *why)
 {
     int line = 1;

@@ -34,6 +34,11 @@ enum err textfile_check(const struct buf *text, const char *name, struct fault *
 /* Makes UTF-8 without a mark of text, which has a NUL behind it then. */
 void textfile_plain(struct buf *text);
 
+/* For JSON lines that end with CR alone: makes a '\n' of the blank before each '{' that follows a '}' and a CR. Any
+ * other CR stays, because JSON allows it within a line. Only a '{' at `from` or behind it is looked at, so the byte
+ * before `from` may change. */
+void textfile_split_objects(struct buf *text, size_t from);
+
 /* The next line that is not empty, without blanks around it; NULL behind the last. Both are made of *rest, which is
  * changed. *number: 0 to begin with, then that of the line. */
 char *text_next_line(char **rest, int *number);

@@ -113,6 +113,12 @@ def test_a_file_of_jobs_is_read_however_it_was_saved(fleet, client, tmp_path, en
     assert digests(fleet, client.out("submit", "--jobs", tmp_path / "jobs").split()) == wanted
 
 
+def test_the_lines_of_a_file_of_jobs_may_end_with_cr_alone(fleet, client, tmp_path):
+    line = '{"kind":"hash","params":{"iterations":1},"input":"{index}","array":"%s"}\r'
+    (tmp_path / "jobs").write_bytes((line % "1-2" + line % "3-3").encode())
+    assert digests(fleet, client.out("submit", "--jobs", tmp_path / "jobs").split()) == sha512("1", "2", "3")
+
+
 def test_numbers_reach_a_job_as_they_were_written(fleet, client):
     line = '{"kind":"hash","params":{"iterations":1e0,"timeout":60.0,"label":1.10},"array":"7-7","input":%s}'
     line %= '{"x":0.1,"seed":18446744073709551616,"file":"part-{index}"}'

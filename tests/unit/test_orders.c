@@ -66,6 +66,14 @@ static void orders__lines_may_be_cut_anywhere(void **state)
     expect("\n", "");
 }
 
+static void orders__a_cr_ends_a_line_only_between_two_objects(void **state)
+{
+    (void)state;
+    expect("\r{\"kind\":\"a\"}\r{\"kind\":\"b\"} \r\r {\"kind\":\"c\"}\r", "a ;b ;c ;");
+    expect("{\"kind\":\"a\",\"params\":\r{\"n\":1\r}\r}\n", "a n=1 ;");
+    expect("{\"kind\":\"a\"} {\"kind\":\"b\"}\n", "!bad-json;");
+}
+
 static void orders__a_range_is_a_job_for_each_number(void **state)
 {
     (void)state;
@@ -120,6 +128,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(orders__lines_may_be_cut_anywhere),
+        cmocka_unit_test(orders__a_cr_ends_a_line_only_between_two_objects),
         cmocka_unit_test(orders__a_range_is_a_job_for_each_number),
         cmocka_unit_test(orders__a_line_that_is_too_long_ends_where_it_ends),
         cmocka_unit_test(orders__numbers_stay_as_they_were_written),
