@@ -3,6 +3,7 @@
 #include "common/apart.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/landlock.h>
 #include <sched.h>
 #include <signal.h>
@@ -24,13 +25,22 @@ pid_t apart_fork(void)
     return (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, NULL);
 }
 
+/* Each call that a job's mounts need: gVisor has mount, but no mount_setattr. */
+static bool can_mount(void)
+{
+    struct mount_attr change = {.attr_set = MOUNT_ATTR_NOSUID};
+
+    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 && mount("room", "/", "tmpfs", 0, NULL) == 0 &&
+           mount_setattr(AT_FDCWD, "/", 0, &change, sizeof change) == 0;
+}
+
 static bool has_namespaces(struct fault *why)
 {
     pid_t pid = apart_fork();
     int   status = 0;
 
     if (pid == 0)
-        _exit(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) || mount("room", "/", "tmpfs", 0, NULL) ? 1 : 0);
+        _exit(can_mount() ? EXIT_SUCCESS : EXIT_FAILURE);
     if (pid < 0) {
         fault_set(why, ERR_IO, "this host allows no namespaces: %s", strerror(errno));
         return false;
@@ -38,7 +48,7 @@ static bool has_namespaces(struct fault *why)
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         continue;
     if (status)
-        fault_set(why, ERR_IO, "this host allows no mounts in namespaces");
+        fault_set(why, ERR_IO, "this host allows no mounts in namespaces, or lacks mount_setattr (Linux 5.12)");
     return status == 0;
 }
 

@@ -27,7 +27,8 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run launch sent unpacked room landlock warm guard tree walls folder names collect state unpack media tail progress)
+files_of(command_run command/run run launch sent unpacked room landlock warm guard tree walls folder names collect state unpack media tail progress
+    advice assist copy descriptors exec leftovers process)
 add_library(kind_command STATIC ${command_run})
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 

@@ -15,6 +15,8 @@ NEW_USER = 0x10000000
 FEATURES = {
     "namespaces": (b"clone", errno.EPERM, (0, MASKED, NEW_USER, NEW_USER)),
     "scopes": (b"landlock_create_ruleset", errno.E2BIG, (1, GREATER, 8, 0)),  # Landlock of Linux 6.1
+    "listener": (b"seccomp", errno.EBUSY, (1, MASKED, 8, 8)),  # the runtime of the container has one already
+    "mount_setattr": (b"mount_setattr", errno.ENOSYS, (0, MASKED, 0, 0)),  # gVisor
     "landlock": (b"landlock_create_ruleset", errno.ENOSYS, (0, MASKED, 0, 0)),
 }
 

@@ -482,7 +482,8 @@ def test_its_environment_is_what_is_listed(fleet):
     # Python adds LC_CTYPE to its own environment where LANG is C
     assert {**got["env"], "LANG": "", "LC_CTYPE": ""} == {
         "PATH": os.environ["PATH"], "LANG": "", "LC_CTYPE": "", "HOME": home, "TMPDIR": home + "/tmp", "MODE": "a b=c",
-        "MILLRACE_STATE": home + "/.state"}
+        "MILLRACE_STATE": home + "/.state",
+        "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1"}
     assert got["cwd"] == home and home.startswith(str(fleet.scratch) + "/millrace-run-") and got["mode"] == "0o700"
     assert got["fds"] == [0, 1, 2, 3] and got["stdin"] == "/dev/null" and got["session"] and got["umask"] == "0o77"
     own = sum(1 << (number - 1) for number in (signal.SIGPIPE, signal.SIGXFSZ, 32, 33))  # of Python, and of the C library

@@ -58,7 +58,7 @@ def test_a_job_of_several_cores_takes_as_many_slots(fleet, gate):
     eventually(lambda: states(fleet, small) == ["in-progress", "pending", "pending"], what="one slot left")
     gate.touch()
     for job in small:
-        assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "\n"
+        assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "1\n"
     assert fleet.wait_end(large)["cores"] == 2 and fleet.result(large).text == "2\n"
     eventually(lambda: fleet.stats()["workers"][0]["busy"] == 0, what="all slots free")
     fleet.assert_adds_up()

@@ -167,6 +167,7 @@ def test_it_works_in_a_folder_of_its_own(fleet):
         assert output(fleet, "python3", "fit.py", program=program).text == "1 2\n"
     told = json.loads(python(fleet, "import json, os; print(json.dumps([dict(os.environ), os.getcwd()]))"))
     assert told == [{"HOME": "/job", "TMPDIR": "/job/tmp", "MILLRACE_STATE": "/job/.state", "COLOUR": "green",
+                     "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1",
                      "LANG": told[0]["LANG"], "PATH": "/usr/bin:/usr/local/bin:/usr/bin:/bin"}, "/job/work"]
 
 
@@ -369,9 +370,9 @@ def test_it_sees_no_file_of_its_user(fleet):
 
 def test_it_changes_nothing_but_its_own_folder(fleet):
     program = send(fleet, fit_py="x = 1")
-    for path in "/usr/x", "/etc/x", "/program/x", "/program/fit.py", "/x", "fit.py":
+    for path in "/usr/x", "/etc/x", "/x":
         failed(fleet, "command-failed", "ile system", arguments=["sh", "-c", f"echo x > {path}"], program=program)
-    failed(fleet, "command-failed", arguments=["chmod", "777", "/program/fit.py"], program=program)
+    output(fleet, "sh", "-ec", "echo x > fit.py; chmod 0 fit.py", program=program)  # its own copy
     assert output(fleet, "cat", "fit.py", program=program).text == "x = 1"
     assert python(fleet, "open('/tmp/x', 'w'); open('/dev/shm/y', 'w'); print(1)") == "1\n"
     assert python(fleet, "import os; print(os.listdir('/tmp'), os.listdir('/dev/shm'))") == "[] []\n"

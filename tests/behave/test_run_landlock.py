@@ -2,17 +2,19 @@
 """Sent programs on hosts that allow no namespaces: with Landlock, and without."""
 
 import json
+import os
 import socket
 
 import psutil
 import pytest
 import test_run
-from test_run import PYTHON, output, python, send, submit
+from test_run import PYTHON, failed, output, python, send, submit
 
 from harness import eventually
 from lacking import LANDLOCK, lacking
 
 warm_and_new = pytest.mark.parametrize("options", [[], ["-E"]], ids=["warm", "new"])
+REWRITE = os.O_RDWR | os.O_NOFOLLOW | os.O_TRUNC
 
 ALLOWED = """
 import ctypes, os, socket, sys
@@ -40,13 +42,13 @@ def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
 class TestLandlock:
-    @pytest.fixture(scope="class", params=["namespaces", "namespaces,scopes"])
+    @pytest.fixture(scope="class", params=["namespaces", "namespaces,scopes", "namespaces,scopes,listener"])
     def fleet(self, no_workers, request):
         worker = no_workers.start_worker(within=lacking(request.param), MILLRACE_KINDS="run", MILLRACE_SLOTS=2,
                                          MILLRACE_MEMORY_MAX="300M")
         assert "namespaces" in worker.events("landlock")[0]["reason"]
         no_workers.worker = psutil.Process(worker.pid)
-        no_workers.has_scopes = LANDLOCK >= 6 and "scopes" not in request.param
+        no_workers.is_assisted = "listener" not in request.param
         yield no_workers
         worker.stop()
 
@@ -70,15 +72,17 @@ class TestLandlock:
     @warm_and_new
     def test_files_of_its_user_are_closed(self, fleet, options):
         secret, model = fleet.folder / "keys", fleet.folder / "shown" / "model"
+        program = send(fleet, fit_py="x = 1")
+        shared = f"{fleet.scratch}/millrace-programs-{os.geteuid()}/{program}/files/fit.py"
         before = [path.stat().st_ctime_ns for path in (secret, model)]
         ignored = [f"os.chmod('{secret}', 0o777)", f"os.utime('{secret}', (1, 1))",
                    f"os.fchmod(os.open('{model}', 0), 0o777)", f"os.utime(os.open('{model}', 0))"]
         assert ignored == allowed(
             fleet, options, *ignored, f"open('{secret}')", f"os.remove('{secret}')", f"os.truncate('{secret}', 0)",
-            f"os.utime('{secret}')", f"os.open('{model}', os.O_TRUNC)", "open('fit.py', 'a')",
+            f"os.utime('{secret}')", f"os.open('{model}', os.O_TRUNC)", f"open({shared!r}, 'a')",
             f"os.listdir('{fleet.scratch}')", f"open('{fleet.scratch}/x', 'w')", "os.listdir('/dev/shm')",
             f"open('/proc/{fleet.worker.pid}/environ')", "libc('shmget', 0, 0, 0)",
-            program=send(fleet, fit_py="x = 1"), env="large")
+            program=program, env="large")
         assert before == [path.stat().st_ctime_ns for path in (secret, model)]
 
     @warm_and_new
@@ -93,8 +97,47 @@ class TestLandlock:
         fleet.call("DELETE", f"/jobs/{job}")
         eventually(lambda: not other.is_running())
 
-    def test_it_signals_its_children_where_the_kernel_can_tell_them_from_others(self, fleet):
-        assert bool(allowed(fleet, [], "__import__('subprocess').Popen(['sleep', '9']).kill()")) == fleet.has_scopes
+    def test_it_signals_its_children_where_they_can_be_told_from_others(self, fleet):
+        assert bool(allowed(fleet, [], "__import__('subprocess').Popen(['sleep', '9']).kill()")) == fleet.is_assisted
+
+    def test_links_do_not_lead_a_change_out_of_its_folder(self, fleet):
+        secret = fleet.folder / "keys"
+        before = secret.stat().st_ctime_ns
+        script = (f"ln -s {secret} link; chmod 777 link; touch -c -d 2001-01-01 link; chmod 777 ~ ~/..; "
+                  f"ln -s {secret} ~/.shm/link; "
+                  f"python3 -c \"import os; os.open('/dev/shm/link', {REWRITE})\"; stat -c %a ~")
+        assert output(fleet, "sh", "-c", script).text == "700\n"
+        assert secret.stat().st_ctime_ns == before
+
+    @warm_and_new
+    def test_shared_memory_is_that_of_the_job_or_the_error_says_what_works(self, fleet, options):
+        name = f"millrace-test-{fleet.worker.pid}"
+        code = (f"import _posixshmem, multiprocessing, os; multiprocessing.Lock(); "
+                f"_posixshmem.shm_open('/{name}', os.O_CREAT | os.O_EXCL | os.O_RDWR)")
+        if not fleet.is_assisted:
+            failed(fleet, "command-failed", "ThreadPoolExecutor", arguments=["python3", *options, "-c", code])
+            return
+        for _ in range(2):  # the second would find the name taken
+            output(fleet, "python3", *options, "-c", code)
+        assert not os.path.exists(f"/dev/shm/{name}")
+
+    def test_an_error_names_what_is_closed(self, fleet):
+        failed(fleet, "command-failed", "Use $TMPDIR", arguments=["sh", "-c", "echo > /tmp/millrace-test"])
+        failed(fleet, "command-failed", "/proc are closed", arguments=["cat", "/proc/self/status"])
+        if not fleet.is_assisted:
+            failed(fleet, "command-failed", "chmod has no effect", arguments=["sh", "-c", "echo > a; chmod +x a; ./a"])
+
+    def test_a_job_runs_again_if_its_interpreter_is_killed_while_a_leftover_writes(self, fleet):
+        code = "import subprocess, sys; subprocess.Popen(['tail', '-f', '/dev/null'], stdout=open(sys.argv[1], 'w'))"
+        job = submit(fleet, "python3", "-c", code, "{out}").json()["id"]
+        eventually(lambda: "still running" in fleet.call("GET", f"/jobs/{job}/output").text)
+        writer, = eventually(lambda: below(fleet, "tail"))
+        writer.parent().kill()
+        eventually(lambda: fleet.job(job)["attempt"] == 2)
+        assert not writer.is_running()
+        fleet.call("DELETE", f"/jobs/{job}")
+        assert fleet.wait_end(job)["state"] != "completed"
+        eventually(lambda: fleet.runs() == [])
 
     def test_a_network_does_not_open_sockets_in_the_file_system(self, fleet):
         path = str(fleet.folder / str(fleet.worker.pid))
@@ -122,6 +165,14 @@ def below(fleet, name):
         return [one for one in fleet.worker.children(recursive=True) if one.name() == name]
     except psutil.NoSuchProcess:
         return []
+
+
+@pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
+def test_namespaces_without_mount_setattr_are_not_chosen(no_workers):
+    worker = no_workers.start_worker(within=lacking("mount_setattr"), MILLRACE_KINDS="run")
+    assert "mount_setattr" in worker.events("landlock")[0]["reason"]
+    assert python(no_workers, "print(1)") == "1\n"
+    worker.stop()
 
 
 NEITHER = lacking("namespaces,landlock")

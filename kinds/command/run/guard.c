@@ -18,12 +18,15 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/copy.h"
+#include "kinds/command/run/exec.h"
 #include "kinds/command/run/landlock.h"
 #include "kinds/command/run/progress.h"
 #include "kinds/command/run/tree.h"
 
 #define CHUNK_BYTES (256 * 1024)
 #define KILL_AGAIN_MS 5
+#define ORDER_FDS 7 /* that every order to a warm interpreter has */
 
 /* Ends of pipes that the guard has. */
 struct ends {
@@ -36,6 +39,7 @@ struct program {
     pid_t           pid;   /* our child: the program, or the first process of its namespaces; 0: we have none */
     int             input; /* its standard input */
     int             ended; /* has its status, where it is not our child; else -1 */
+    int             alive; /* the namespaces of a fork end when it is closed; else -1 */
     struct landlock landlock;
 };
 
@@ -79,7 +83,7 @@ static enum err set_process(pid_t guard, const struct guard_order *o, struct fau
         signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    umask(S_IRWXG | S_IRWXO);
+    umask(o->room ? S_IWGRP | S_IWOTH : S_IRWXG | S_IRWXO); /* a sent one as in a shell: modes end up in archives */
     if (!room_has_namespaces(o->room) && (fchdir(o->folder->fd) || (o->room && chdir(ROOM_WORK))))
         return refuse(why, "its folder");
     return ERR_OK;
@@ -109,6 +113,8 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
     enum err     e = set_process(p->guard, o, &why);
 
     failed = fcntl(failed, F_DUPFD_CLOEXEC, PROGRESS_FD + 1); /* it may be where the program's own is to be */
+    if (walls.listener_flags)
+        walls.listener_socket = fcntl(walls.listener_socket, F_DUPFD_CLOEXEC, PROGRESS_FD + 1);
     if (!e && walls.has_landlock)
         e = landlock_enter(&p->landlock, &why);
     if (!e)
@@ -117,11 +123,11 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
         e = walls_enter(&walls, &why);
     if (!e && o->room)
         e = room_settle(o->room, &why);
-    if (!e) {
-        environ = (char **)o->envp; /* a name without a slash is looked for in the PATH that it gets */
-        (void)(o->room ? execvp(o->argv[0], o->argv) : execve(o->argv[0], o->argv, o->envp));
-        fault_set(&why, o->room ? ERR_COMMAND : ERR_IO, "the program %.200s cannot be started: %s", o->argv[0],
-                  strerror(errno));
+    if (!e && o->room) {
+        exec_program(o->argv, o->envp, &why);
+    } else if (!e) {
+        execve(o->argv[0], o->argv, o->envp);
+        fault_set(&why, ERR_IO, "the program %.200s cannot be started: %s", o->argv[0], strerror(errno));
     }
     (void)!write(failed, &why, sizeof why);
     _exit(EXIT_FAILURE);
@@ -132,7 +138,7 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
 /* Leaves nothing open but what is used here: the executor's socket and the result are not the guard's. */
 static void close_others(const struct guard_order *o, const struct ends *ends)
 {
-    int      kept[7 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
+    int      kept[8 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
     unsigned from = STDERR_FILENO + 1;
 
     kept[count++] = ends->lifeline;
@@ -143,6 +149,8 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
     kept[count++] = o->folder->fd;
     if (o->warm)
         kept[count++] = o->warm->orders;
+    if (o->walls.listener_flags)
+        kept[count++] = o->walls.listener_socket;
     for (size_t i = 0; i < o->file_count; i++)
         if (o->files[i].fd >= 0 && o->files[i].fd != kept[count - 1])
             kept[count++] = o->files[i].fd;
@@ -258,6 +266,15 @@ static enum err write_input(const struct guard_order *o, int lifeline, int *inpu
     return e;
 }
 
+static enum err copy_program(const struct guard_order *o, struct fault *why)
+{
+    int      work = openat(o->folder->fd, ROOM_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum err e = work < 0 ? refuse(why, "the private folder") : copy_folder(o->room->program, work, why);
+
+    close_end(&work);
+    return e;
+}
+
 /* What the fork of a warm interpreter is to know of the program, as a line of JSON. */
 static void write_job(const struct guard_order *o, struct buf *out)
 {
@@ -266,6 +283,7 @@ static void write_job(const struct guard_order *o, struct buf *out)
     walls_limits(&o->walls, limits);
     buf_text(out, "{\"work\":\"" ROOM_WORK "\",\"home\":");
     buf_json(out, room_has_namespaces(o->room) ? ROOM_HOME : o->folder->path);
+    buf_printf(out, ",\"seccomp\":[%d,%u]", SYS_seccomp, o->walls.listener_flags);
     buf_text(out, ",\"limits\":[");
     for (int i = 0; i < WALLS_LIMITS; i++)
         buf_printf(out, "%s[%d,%llu]", i ? "," : "", limits[i].resource, (unsigned long long)limits[i].value);
@@ -308,9 +326,9 @@ static enum err send_job(const struct guard_order *o, const struct program *p, i
     return is_sent ? walls_export(&walls, pair[0], why) : refuse(why, "a warm interpreter");
 }
 
-/* Sends the order to the interpreter. room: the descriptors that its fork enters the room with (warm.py); -1: none. */
-static enum err order_program(const struct guard_order *o, const struct ends *ends, struct program *p,
-                              const int room[2], struct fault *why)
+/* Sends the order to the interpreter. room: the descriptor that its fork enters the room with (warm.py); -1: none. */
+static enum err order_program(const struct guard_order *o, const struct ends *ends, struct program *p, int room,
+                              struct fault *why)
 {
     struct buf text = {0};
     int        failed[2] = {-1, -1}, told[2] = {-1, -1}, rules[2] = {-1, -1};
@@ -322,8 +340,8 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
     if (!e)
         e = warm_order(o->warm, text.data, text.len,
                        (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
-                               rules[1], failed[1], told[1], room[0], room[1]},
-                       WARM_FDS - (room[0] < 0) - (room[1] < 0), why);
+                               rules[1], failed[1], told[1], room, o->walls.listener_socket},
+                       ORDER_FDS + (room >= 0) + (o->walls.listener_flags != 0), why);
     if (!e)
         e = send_job(o, p, rules, why);
     close_end(&rules[0]);
@@ -345,7 +363,7 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
     enum err e = ERR_OK;
 
     if (!room_has_namespaces(o->room))
-        return order_program(o, ends, p, (int[]){p->landlock.ruleset, -1}, why);
+        return order_program(o, ends, p, p->landlock.ruleset, why);
     if (pipe2(alive, O_CLOEXEC) || pipe2(failed, O_CLOEXEC))
         e = refuse(why, "a pipe");
     if (!e) {
@@ -354,10 +372,10 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
         e = first < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
     }
     if (!e)
-        e = order_program(o, ends, p, (int[]){first, alive[1]}, why);
+        e = order_program(o, ends, p, first, why);
     close_end(&first);
     close_end(&alive[0]);
-    close_end(&alive[1]);
+    p->alive = alive[1];
     close_end(&failed[0]);
     close_end(&failed[1]);
     return e;
@@ -385,6 +403,8 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
 {
     enum err e = write_input(o, ends->lifeline, &p->input, why);
 
+    if (!e && o->room && o->room->program)
+        e = copy_program(o, why);
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
     if (!e && o->room && o->room->apart == APART_LANDLOCK)
@@ -396,14 +416,16 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
     return e;
 }
 
-/* Reaps all that have ended but the program; true: that one has, too. */
-static bool reap_until(pid_t program)
+/* Reaps all that have ended but the program; true: that one has, too, with this status. */
+static bool reap_until(pid_t program, int *status)
 {
     siginfo_t ended = {0};
 
     while (waitid(P_ALL, 0, &ended, WEXITED | WNOHANG | WNOWAIT) == 0 && ended.si_pid) {
-        if (ended.si_pid == program)
+        if (ended.si_pid == program) {
+            *status = ended.si_code == CLD_EXITED ? W_EXITCODE(ended.si_status, 0) : W_EXITCODE(0, ended.si_status);
             return true;
+        }
         waitpid(ended.si_pid, NULL, 0);
         ended.si_pid = 0;
     }
@@ -411,19 +433,16 @@ static bool reap_until(pid_t program)
 }
 
 /* Ends its process group, at one stroke: what forks faster than one can kill it one by one. The program is not reaped
- * before, or the number might be another's. Returns its status. */
-static int end_group(pid_t program, int ended)
+ * before, or the number might be another's. */
+static void end_group(pid_t program)
 {
-    int status = 0, told;
-
     kill(-program, SIGKILL);
-    while (waitpid(program, &status, 0) < 0 && errno == EINTR)
+    while (waitpid(program, NULL, 0) < 0 && errno == EINTR)
         continue;
-    return ended >= 0 && read(ended, &told, sizeof told) == (ssize_t)sizeof told ? told : status;
 }
 
-/* Waits for the end of the program: true, or of the lifeline. Reaps who else ends. */
-static bool await_program(pid_t program, int lifeline)
+/* Waits for the end of a program that is our child: true, or of the lifeline. Reaps who else ends. */
+static bool await_child(pid_t program, int lifeline, int *status)
 {
     sigset_t      child;
     struct pollfd fds[2] = {{.fd = lifeline}, {.events = POLLIN}}; /* of the lifeline its end, which needs no wish */
@@ -432,7 +451,7 @@ static bool await_program(pid_t program, int lifeline)
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     fds[1].fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
-    while (!(has_ended = reap_until(program))) {
+    while (!(has_ended = reap_until(program, status))) {
         struct signalfd_siginfo taken;
 
         if (poll(fds, 2, -1) > 0 && fds[0].revents)
@@ -444,29 +463,66 @@ static bool await_program(pid_t program, int lifeline)
     return has_ended;
 }
 
-/* The same for a fork of the interpreter, and then ends all that it has started: with the first process of its
- * namespaces, else one by one. The interpreter closes `ended` when it has reaped the last of its children.
- *
- * If it was killed they have fallen to the executor, which ends and reaps them when we fail. Namespaces cannot end
- * before that, so we wait for them only if the interpreter has told the status, or has died with the executor. */
-static bool await_fork(const struct guard_order *o, const struct program *p, int lifeline, int *status)
+static bool read_status(const struct program *p, int *status)
 {
-    struct pollfd fds[2] = {{.fd = lifeline}, {.fd = p->ended, .events = POLLIN}}, closed = {.fd = p->ended};
-    const pid_t   executor = o->walls.keepers[1];
-    bool          is_told;
+    return read(p->ended, status, sizeof *status) == (ssize_t)sizeof *status;
+}
+
+/* The same where its parent tells the status; false also if that one was killed. */
+static bool await_status(const struct program *p, int lifeline, int *status)
+{
+    struct pollfd fds[2] = {{.fd = lifeline}, {.fd = p->ended, .events = POLLIN}};
 
     while (poll(fds, 2, -1) < 1)
         continue;
+    return !fds[0].revents && read_status(p, status);
+}
+
+/* Sends the earlier report, and waits for guard_finish or the end of the lifeline. */
+static void await_finish(const struct ends *ends, pid_t top, int status)
+{
+    struct guard_report report = {.status = status, .top = top};
+    struct pollfd       answer = {.fd = ends->lifeline, .events = POLLIN};
+
+    if (write(ends->report, &report, sizeof report) != (ssize_t)sizeof report)
+        return;
+    while (poll(&answer, 1, -1) < 1)
+        continue;
+}
+
+/* Follows a program that was started anew, and ends its group or its namespaces. */
+static void follow_program(const struct program *p, const struct ends *ends, int *status)
+{
+    bool has_namespaces = p->ended >= 0;
+
+    *status = W_EXITCODE(0, SIGKILL); /* if it dies with the first process of its namespaces */
+    if (has_namespaces ? await_status(p, ends->lifeline, status) : await_child(p->pid, ends->lifeline, status))
+        await_finish(ends, has_namespaces ? p->pid : p->guard, *status);
+    end_group(p->pid);
+}
+
+/* The same for a fork of the interpreter. Ends all that it has started: with the first process of its namespaces, else
+ * one by one. The interpreter closes `ended` when it has reaped the last of its children.
+ *
+ * If it was killed they have fallen to the executor, which ends and reaps them when we fail. Namespaces cannot end
+ * before that, so we wait for them only if the interpreter has told the status, or has died with the executor. */
+static void follow_fork(const struct guard_order *o, const struct program *p, const struct ends *ends, int *status)
+{
+    struct pollfd closed = {.fd = p->ended}, killed = {.fd = o->warm->orders};
+    const pid_t   executor = o->walls.keepers[1];
+    bool          is_told = await_status(p, ends->lifeline, status);
+
+    if (is_told)
+        await_finish(ends, p->pid ? p->pid : o->warm->pid, *status);
     if (p->pid)
         kill(p->pid, SIGKILL);
     for (int wait_ms = 0; !p->pid && poll(&closed, 1, wait_ms) < 1; wait_ms = KILL_AGAIN_MS)
         tree_kill_below(o->warm->pid);
-    is_told = read(p->ended, status, sizeof *status) == (ssize_t)sizeof *status;
-    if (!is_told && (!p->pid || getppid() == executor))
+    is_told = is_told || read_status(p, status);
+    if (p->pid ? !is_told && getppid() == executor : !is_told || poll(&killed, 1, 0) > 0)
         _exit(EXIT_FAILURE);
     if (p->pid)
-        (void)end_group(p->pid, -1);
-    return is_told && !fds[0].revents;
+        end_group(p->pid);
 }
 
 static void await_end_of(int lifeline)
@@ -481,8 +537,7 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
 {
     struct guard_report report = {0};
     struct folder       folder = *o->folder;
-    struct program      program = {.guard = getpid(), .input = -1, .ended = -1, .landlock = {.ruleset = -1}};
-    bool                is_whole = true; /* the run, in one way or another */
+    struct program program = {.guard = getpid(), .input = -1, .ended = -1, .alive = -1, .landlock = {.ruleset = -1}};
 
     close_others(o, ends);
     set_guard();
@@ -491,14 +546,13 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
     close_end(&ends->out);
     close_end(&ends->errors);
     close_end(&ends->progress);
-    if (!report.fault.err && o->warm) {
-        is_whole = await_fork(o, &program, ends->lifeline, &report.status);
-    } else if (!report.fault.err) {
-        is_whole = await_program(program.pid, ends->lifeline);
-        report.status = end_group(program.pid, program.ended);
-    }
+    if (!report.fault.err && o->warm)
+        follow_fork(o, &program, ends, &report.status);
+    else if (!report.fault.err)
+        follow_program(&program, ends, &report.status);
+    close_end(&program.alive);
     tree_kill();
-    if (is_whole && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)
+    if (!is_cut(ends->lifeline) && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)
         await_end_of(ends->lifeline); /* the executor takes what lies in the folder */
     folder_remove(&folder);
     _exit(EXIT_SUCCESS);
@@ -560,6 +614,11 @@ bool guard_read_report(struct guard *g, struct guard_report *report)
         got = read(g->report, report, sizeof *report);
     while (got < 0 && errno == EINTR);
     return got == (ssize_t)sizeof *report;
+}
+
+void guard_finish(const struct guard *g)
+{
+    (void)!write(g->lifeline, "", 1); /* if the guard is dead, the missing report shows it */
 }
 
 void guard_end(struct guard *g, struct folder *folder)

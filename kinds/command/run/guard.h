@@ -49,10 +49,12 @@ struct guard {
     int   lifeline, report, out, errors, progress; /* owned; -1: closed, or out without is_stdout */
 };
 
-/* What the guard reports when the program and all it started have ended. */
+/* The guard reports when the program and all it started have ended. If the program did start, another report comes
+ * before that, when the program itself has ended; what it has left then runs on until guard_finish. */
 struct guard_report {
     struct fault fault;  /* it did not start; err ERR_OK: it did */
     int          status; /* of the program, as waitpid gives it */
+    pid_t        top;    /* in the earlier report: what is left descends from this process; 0 in the last */
 };
 
 /* Starts both. ERR_IO. */
@@ -60,6 +62,9 @@ enum err guard_start(struct guard *g, const struct guard_order *order, struct fa
 
 /* Reads the report once the descriptor is readable; false: the guard is dead. */
 bool guard_read_report(struct guard *g, struct guard_report *report);
+
+/* Answers the earlier report: has the guard kill what the program has left. */
+void guard_finish(const struct guard *g);
 
 /* Ends whatever still runs, and waits for it; the folder is gone then. */
 void guard_end(struct guard *g, struct folder *folder);

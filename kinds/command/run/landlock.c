@@ -29,7 +29,14 @@ static const struct version {
 };
 
 /* Where libraries look for the size of the machine. */
-static const char *const of_machine[] = {"/proc/cpuinfo", "/proc/loadavg", "/proc/meminfo", "/proc/stat", NULL};
+static const char *const of_machine[] = {"/proc/cpuinfo",
+                                         "/proc/loadavg",
+                                         "/proc/meminfo",
+                                         "/proc/stat",
+                                         "/sys/fs/cgroup/cpu.max",
+                                         "/sys/fs/cgroup/cpu/cpu.cfs_period_us",
+                                         "/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
+                                         NULL};
 
 /* A path that is not there, or that we cannot reach ourselves, is left out. */
 static enum err allow(int ruleset, const char *path, uint64_t rights, struct fault *why)
@@ -51,11 +58,12 @@ static enum err allow(int ruleset, const char *path, uint64_t rights, struct fau
 static enum err allow_all(int ruleset, const struct room *r, uint64_t everything, struct fault *why)
 {
     struct room_prefixes prefixes = room_prefixes(r);
-    const char *const    own[] = {prefixes.called, prefixes.real, r->program, NULL};
+    const char *const    own[] = {prefixes.called, prefixes.real, NULL};
+    glob_t               system = room_system();
     const struct {
         const char *const *paths;
         uint64_t           rights;
-    } lists[] = {{room_system, READ},
+    } lists[] = {{(const char *const *)system.gl_pathv, READ},
                  {of_machine, READ},
                  {own, READ},
                  {(const char *const *)r->folders, READ},
@@ -65,6 +73,7 @@ static enum err allow_all(int ruleset, const struct room *r, uint64_t everything
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         for (const char *const *path = lists[i].paths; path && *path && !e; path++)
             e = allow(ruleset, *path, lists[i].rights, why);
+    globfree(&system);
     return e;
 }
 

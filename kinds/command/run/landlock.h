@@ -2,7 +2,8 @@
 /* landlock.h - the room of a sent program on a host that allows no namespaces, as most containers.
  *
  * Paths stay as they are. The program may read what a room shows, and write in its private folder. /tmp, /dev/shm and
- * the processes in /proc are common to all jobs, so they are closed. walls.h closes what Landlock leaves open.
+ * the processes in /proc are common to all jobs, so they are closed. walls.h closes what Landlock leaves open,
+ * and assist.h gives the program back what it needs of that.
  */
 #ifndef MILLRACE_COMMAND_LANDLOCK_H
 #define MILLRACE_COMMAND_LANDLOCK_H

@@ -3,6 +3,7 @@
  *
  *   folder -> guard, program -> what it says is read until all have ended -> exit status -> what it made
  *
+ * Processes that outlive the program are waited for while they make its result (leftovers.h).
  * The guard sees to the end of it in every case (guard.h). What the program says to its standard error (and output,
  * where that is not the result) is read all the time and only the end of it kept: it cannot fill anything.
  */
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,9 +22,12 @@
 #include "common/clock.h"
 #include "common/family.h"
 #include "common/tape.h"
+#include "kinds/command/run/advice.h"
+#include "kinds/command/run/assist.h"
 #include "kinds/command/run/collect.h"
 #include "kinds/command/run/guard.h"
 #include "kinds/command/run/launch.h"
+#include "kinds/command/run/leftovers.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/run/progress.h"
 #include "kinds/command/run/state.h"
@@ -31,10 +36,13 @@
 #define READ_BYTES (64UL * 1024)
 #define MEMORY_MS 100   /* between two looks at the memory .. */
 #define MEMORY_SHARE 20 /* .. of many processes so many times as long as one takes */
+#define LEFTOVERS_MS 50 /* between two looks at them; the first ones follow faster */
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
+#define LANDLOCK_VARIABLES 4
 
-/* Where libraries look for the number of their threads: BLAS, OpenMP and what is made with it. */
+/* Where libraries look for the number of their threads: BLAS, OpenMP and what is made with it. Left alone they
+ * start one for each CPU of the host, whose buffers alone exceed the memory of a job on a large one. */
 #define THREAD_VARIABLES 3
 static const char *const thread_variables[THREAD_VARIABLES] = {"OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS",
                                                                "MKL_NUM_THREADS"};
@@ -54,6 +62,10 @@ struct run {
     int64_t               until_ms;   /* mono; INT64_MAX: the worker's limit alone */
     uint64_t              memory_max; /* bytes of all its processes together */
     int64_t               look_ms;    /* mono: at the memory again */
+    struct assist         assist;
+    struct leftovers      leftovers;    /* top 0: none are waited for */
+    int64_t               leftovers_ms; /* mono: when to look at them again */
+    bool                  is_wait_told;
 };
 
 /* ---- what the program is given ---------------------------------------------------- */
@@ -77,17 +89,36 @@ static bool is_listed(char *const *environment, const char *name)
     return false;
 }
 
+static bool has_landlock(const struct run *r) { return r->launch->room && r->launch->room->apart == APART_LANDLOCK; }
+
+/* For programs that would fail at what Landlock closes: git at an /etc/gitconfig that it may not read, Java and zsh at
+ * /tmp, since they ignore TMPDIR. Returns the place behind them. */
+static char **add_landlock_variables(char **at, char *const *listed, const char *home)
+{
+    char              java[FOLDER_PATH_BYTES + 32], zsh[FOLDER_PATH_BYTES + 32];
+    const char *const rows[LANDLOCK_VARIABLES][2] = {
+        {WARM_JOBLIB_PROCESSES, "0"}, {"GIT_CONFIG_NOSYSTEM", "1"}, {"JAVA_TOOL_OPTIONS", java}, {"TMPPREFIX", zsh}};
+
+    snprintf(java, sizeof java, "-Djava.io.tmpdir=\"%s/" FOLDER_TMP "\"", home);
+    snprintf(zsh, sizeof zsh, "%s/" FOLDER_TMP "/zsh", home);
+    for (int i = 0; i < LANDLOCK_VARIABLES; i++)
+        if (!is_listed(listed, rows[i][0]))
+            *at++ = join(rows[i][0], rows[i][1]);
+    return at;
+}
+
 /* Nothing of ours but a path and a language; owned. */
 static char **make_environment(const struct run *r, const char *home)
 {
     char *const *listed = r->command->environment;
     const char  *path = r->launch->path ? r->launch->path : getenv("PATH"), *lang = getenv("LANG");
     size_t       count = 0;
+    int          threads = r->task->cores ? r->task->cores : 1;
     char       **environment, **at;
 
     while (listed && listed[count])
         count++;
-    at = environment = xcalloc(count + 6 + THREAD_VARIABLES, sizeof *environment);
+    at = environment = xcalloc(count + 6 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = join("HOME", home);
     if (asprintf(at++, "TMPDIR=%s/" FOLDER_TMP, home) < 0 ||
         asprintf(at++, "MILLRACE_STATE=%s/" FOLDER_STATE, home) < 0)
@@ -96,9 +127,11 @@ static char **make_environment(const struct run *r, const char *home)
         *at++ = join("PATH", path && *path ? path : PATH_DEFAULT);
     if (!is_listed(listed, "LANG"))
         *at++ = join("LANG", lang && *lang ? lang : LANG_DEFAULT);
-    for (int i = 0; i < THREAD_VARIABLES && r->task->cores; i++)
-        if (!is_listed(listed, thread_variables[i]) && asprintf(at++, "%s=%d", thread_variables[i], r->task->cores) < 0)
+    for (int i = 0; i < THREAD_VARIABLES; i++)
+        if (!is_listed(listed, thread_variables[i]) && asprintf(at++, "%s=%d", thread_variables[i], threads) < 0)
             abort();
+    if (has_landlock(r))
+        at = add_landlock_variables(at, listed, home);
     for (size_t i = 0; i < count; i++)
         *at++ = xstrdup(listed[i]);
     return environment;
@@ -149,7 +182,8 @@ static enum err start(struct run *r)
                                    .walls = {.has_network = c->has_network,
                                              .memory_max = process_memory(r),
                                              .file_max = r->task->output_max,
-                                             .keepers = {getppid(), getpid()}}};
+                                             .keepers = {getppid(), getpid()},
+                                             .listener_flags = has_landlock(r) ? assist_flags() : 0}};
     enum err              e = ERR_OK;
 
     room.folder = &r->folder;
@@ -160,8 +194,13 @@ static enum err start(struct run *r)
         e = r->launch->prepare(r->launch, &r->folder, &r->task->why);
     if (!e)
         e = state_restore(&r->state, r->task->keeper, &r->folder, &r->task->why);
+    if (!e && order.walls.listener_flags)
+        e = assist_open(&r->assist, &r->folder, &r->task->why);
+    order.walls.listener_socket = r->assist.program_end;
     if (!e)
         e = guard_start(&r->guard, &order, &r->task->why);
+    r->assist.tops[0] = r->guard.pid;
+    r->assist.tops[1] = r->warm ? r->warm->pid : 0;
     strings_free(argv);
     strings_free(environment);
     return e;
@@ -246,30 +285,121 @@ static enum err look_at_memory(struct run *r)
                                      : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
 }
 
+/* A line of ours in what the program has said. */
+static void PRINTF_LIKE(2, 3) note(struct run *r, const char *format, ...)
+{
+    struct buf line = {0};
+    va_list    args;
+
+    va_start(args, format);
+    buf_vprintf(&line, format, args);
+    va_end(args);
+    show(r, line.data, line.len, false);
+    tail_add(&r->tail, line.data, line.len);
+    buf_free(&line);
+}
+
+/* The program itself has ended. What it has left matters only if a result or a state will be taken. */
+static void begin_leftovers(struct run *r, const struct guard_report *report)
+{
+    struct leftovers *l = &r->leftovers;
+    bool              has_paused = WIFEXITED(report->status) && WEXITSTATUS(report->status) == STATE_CONTINUED;
+    const char       *name = has_paused ? FOLDER_STATE : FOLDER_OUT;
+    char              home[PATH_MAX] = ROOM_HOME;
+    struct stat       pipe;
+
+    if (report->status && !has_paused)
+        return;
+    if (has_paused || r->command->output != OUTPUT_STDOUT) {
+        l->folder = openat(r->folder.fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (!room_has_namespaces(r->launch->room))
+            (void)!realpath(r->folder.path, home);
+        snprintf(l->path, sizeof l->path, "%.4000s/%s/", home, name);
+    } else if (fstat(r->guard.out, &pipe) == 0) { /* else it is closed, as all that could write to it have done */
+        l->pipe = pipe.st_ino;
+    }
+    l->top = l->pipe || l->folder >= 0 ? report->top : 0;
+}
+
+static void look_at_leftovers(struct run *r)
+{
+    struct leftovers      *l = &r->leftovers;
+    enum leftovers_verdict verdict = leftovers_look(l, r->collect.outlet.len);
+    int64_t                now_ms = mono_ms(), waited_ms = now_ms - l->start_ms;
+
+    if (verdict == LEFTOVERS_IDLE)
+        note(r,
+             "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
+             "script with `wait`\n",
+             l->name);
+    if (verdict == LEFTOVERS_TOO_MANY)
+        note(r, "millrace: killed more than %d processes that the program had left running\n", LEFTOVERS_MAX);
+    if (verdict != LEFTOVERS_WAIT) {
+        l->top = 0;
+        guard_finish(&r->guard);
+        return;
+    }
+    if (!r->is_wait_told && waited_ms >= 1000) {
+        note(r, "millrace: the program has ended, but '%s' is still running and may add to the result\n", l->name);
+        r->is_wait_told = true;
+    }
+    r->leftovers_ms = now_ms + (waited_ms < LEFTOVERS_MS ? waited_ms + 1 : LEFTOVERS_MS);
+}
+
+/* The limits, and what else is done from time to time. */
+static enum err supervise(struct run *r)
+{
+    if (mono_ms() >= r->until_ms)
+        return refuse_time(r);
+    if (r->leftovers.top && mono_ms() >= r->leftovers_ms)
+        look_at_leftovers(r);
+    return look_at_memory(r);
+}
+
+/* Until supervise is due again. */
+static int pause_ms(const struct run *r)
+{
+    int64_t due_ms = r->leftovers.top && r->leftovers_ms < r->until_ms ? r->leftovers_ms : r->until_ms;
+    int64_t left_ms = due_ms - mono_ms();
+
+    return left_ms > MEMORY_MS ? MEMORY_MS : left_ms > 0 ? (int)left_ms : 0;
+}
+
+static enum err take_report(struct run *r, struct guard_report *report, bool *is_last)
+{
+    if (!guard_read_report(&r->guard, report))
+        return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
+    *is_last = !report->top;
+    if (*is_last)
+        return ERR_OK;
+    begin_leftovers(r, report);
+    if (!r->leftovers.top)
+        guard_finish(&r->guard);
+    return ERR_OK;
+}
+
 /* Reads until all of the program's processes have ended, and then what they left in the pipes: who else may hold an end
  * of those, by way of a daemon, is not waited for. */
 static enum err follow(struct run *r, struct guard_report *report)
 {
     struct guard *g = &r->guard;
     bool          is_reported = false;
+    enum err      e = ERR_OK;
 
-    while (!is_reported || g->out >= 0 || g->errors >= 0) {
+    while (!e && (!is_reported || g->out >= 0 || g->errors >= 0)) {
         struct pollfd fds[] = {{.fd = g->out, .events = POLLIN},
                                {.fd = g->errors, .events = POLLIN},
                                {.fd = is_reported ? -1 : g->report, .events = POLLIN},
-                               {.fd = is_reported ? -1 : g->progress, .events = POLLIN}};
-        int64_t       left_ms = r->until_ms - mono_ms();
-        enum err      e = ERR_OK;
+                               {.fd = is_reported ? -1 : g->progress, .events = POLLIN},
+                               {.fd = is_reported ? -1 : r->assist.fd, .events = POLLIN}};
         int           ready;
 
-        if (left_ms <= 0 && !is_reported)
-            return refuse_time(r);
-        e = is_reported ? ERR_OK : look_at_memory(r);
+        e = is_reported ? ERR_OK : supervise(r);
         if (e)
             return e;
         if (state_is_due(&r->state))
             (void)state_keep(&r->state, &(struct fault){0}); /* what does not work out now may do so the next time */
-        ready = poll(fds, sizeof fds / sizeof *fds, is_reported ? 0 : left_ms > MEMORY_MS ? MEMORY_MS : (int)left_ms);
+        ready = poll(fds, sizeof fds / sizeof *fds, is_reported ? 0 : pause_ms(r));
         if (ready < 0)
             continue; /* interrupted */
         if (ready == 0 && is_reported)
@@ -278,15 +408,14 @@ static enum err follow(struct run *r, struct guard_report *report)
             e = take_output(r, &g->out, true);
         if (!e && fds[1].revents)
             e = take_output(r, &g->errors, false);
-        if (e)
-            return e;
         if (fds[3].revents)
             take_progress(r);
-        if (fds[2].revents && !guard_read_report(g, report))
-            return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
-        is_reported |= fds[2].revents != 0;
+        if (fds[4].revents)
+            assist_serve(&r->assist, fds[4].revents);
+        if (!e && fds[2].revents)
+            e = take_report(r, report, &is_reported);
     }
-    return ERR_OK;
+    return e;
 }
 
 /* ---- what came of it ------------------------------------------------------------------- */
@@ -308,6 +437,7 @@ static enum err judge(struct run *r, const struct guard_report *report)
     int           code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     enum err      e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
     char          said[TAIL_BYTES + 1];
+    const char   *advice;
 
     if (report->fault.err) {
         *why = report->fault;
@@ -317,6 +447,12 @@ static enum err judge(struct run *r, const struct guard_report *report)
         return ERR_OK;
     r->task->status = status;
     tail_print(&r->tail, said);
+    advice = advice_for(said, (struct advice_facts){.is_sent = r->launch->room && r->launch->room->apart != APART_NOT,
+                                                    .has_network = r->command->has_network,
+                                                    .has_landlock = has_landlock(r),
+                                                    .is_assisted = r->assist.home != NULL});
+    if (!WIFSIGNALED(status) && advice) /* before the output, whose end stays the end of the detail */
+        return fault_set(why, e, "%.40s exited with status %d (%s): %s", r->command->name, code, advice, said);
     if (!WIFSIGNALED(status))
         return fault_set(why, e, "%s exited with status %d%s%s", r->command->name, code, *said ? ": " : "", said);
     return fault_set(why, e, "%s was ended by signal %d (SIG%s)%s%s%s", r->command->name, WTERMSIG(status),
@@ -363,7 +499,12 @@ static enum err work(struct run *r)
 
 enum err launch_run(struct task *task, const struct launch *launch)
 {
-    struct run r = {.task = task, .launch = launch, .command = launch->command, .until_ms = INT64_MAX};
+    struct run r = {.task = task,
+                    .launch = launch,
+                    .command = launch->command,
+                    .until_ms = INT64_MAX,
+                    .assist = ASSIST_NONE,
+                    .leftovers = {.folder = -1}};
     enum err   e;
 
     r.memory_max = r.command->memory_max > task->memory_max ? r.command->memory_max : task->memory_max;
@@ -377,6 +518,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
         return e;
     e = start(&r);
     if (e) {
+        assist_close(&r.assist);
         folder_remove(&r.folder);
         return e;
     }
@@ -387,5 +529,8 @@ enum err launch_run(struct task *task, const struct launch *launch)
     else
         collect_close(&r.collect, r.command->type);
     guard_end(&r.guard, &r.folder);
+    assist_close(&r.assist);
+    if (r.leftovers.folder >= 0)
+        close(r.leftovers.folder);
     return e;
 }

@@ -23,8 +23,9 @@
 
 #define PATH_BYTES 4096
 
-/* Of /etc no more than libraries and interpreters look for: private keys lie beside the certificates. */
-const char *const room_system[] = {
+/* Of /etc and /var no more than libraries and interpreters look for, often by a link from /usr: private keys lie beside
+ * the certificates, and passwords in Java's "management" and Maven's settings.xml. */
+static const char *const system_patterns[] = {
     "/usr",
     "/bin",
     "/sbin",
@@ -34,9 +35,16 @@ const char *const room_system[] = {
     "/libx32",
     "/etc/alternatives",
     "/etc/ca-certificates",
+    "/etc/crypto-policies",
     "/etc/fonts",
+    "/etc/fpc*.cfg",
+    "/etc/ghostscript",
+    "/etc/gnucobol",
+    "/etc/groff",
     "/etc/group",
     "/etc/hosts",
+    "/etc/ImageMagick-*",
+    "/etc/java-*/[!m]*",
     "/etc/ld.so.cache",
     "/etc/ld.so.conf",
     "/etc/ld.so.conf.d",
@@ -44,16 +52,24 @@ const char *const room_system[] = {
     "/etc/localtime",
     "/etc/magic",
     "/etc/matplotlibrc",
+    "/etc/maven/logging",
+    "/etc/maven/m2.conf",
     "/etc/mime.types",
+    "/etc/mono/config",
     "/etc/nsswitch.conf",
+    "/etc/octave*",
+    "/etc/os-release",
+    "/etc/papersize",
     "/etc/passwd",
     "/etc/perl",
+    "/etc/php/*/cli",
+    "/etc/php/*/mods-available",
     "/etc/pki/ca-trust",
     "/etc/pki/tls/cert.pem",
     "/etc/pki/tls/certs",
     "/etc/pki/tls/openssl.cnf",
     "/etc/protocols",
-    "/etc/python3",
+    "/etc/python3*",
     "/etc/R",
     "/etc/resolv.conf",
     "/etc/services",
@@ -61,10 +77,25 @@ const char *const room_system[] = {
     "/etc/ssl/cert.pem",
     "/etc/ssl/certs",
     "/etc/ssl/openssl.cnf",
+    "/etc/texmf",
     "/etc/timezone",
+    "/etc/X11/rgb.txt",
+    "/etc/xml",
+    "/var/cache/fontconfig",
+    "/var/lib/ghostscript",
+    "/var/lib/texmf",
     "/sys/devices/system/cpu",
-    NULL,
 };
+
+glob_t room_system(void)
+{
+    glob_t found = {0};
+
+    for (size_t i = 0; i < sizeof system_patterns / sizeof *system_patterns; i++)
+        if (glob(system_patterns[i], GLOB_NOMAGIC | (i ? GLOB_APPEND : 0), NULL, &found) == GLOB_NOSPACE)
+            abort();
+    return found;
+}
 
 const char *const room_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
 
@@ -199,14 +230,14 @@ static enum err show_devices(const char *root, struct fault *why)
 
 static enum err show_all(const struct room *r, const char *root, struct fault *why)
 {
+    glob_t   system = room_system();
     enum err e = ERR_OK;
 
-    for (size_t i = 0; room_system[i] && !e; i++)
-        e = show(root, room_system[i], why);
+    for (size_t i = 0; i < system.gl_pathc && !e; i++)
+        e = show(root, system.gl_pathv[i], why);
+    globfree(&system);
     if (!e)
         e = show_more(r, root, false, why);
-    if (!e && r->program)
-        e = bind_at(root, r->program, ROOM_PROGRAM, why);
     return e ? e : show_devices(root, why);
 }
 
@@ -300,7 +331,7 @@ static enum err furnish(const struct room *r, struct fault *why)
     return e;
 }
 
-/* The first process of the room: it waits for the program, and reaps who has lost his parent. */
+/* The first process of the room: it reports the end of the program, and reaps until no process is left. */
 static _Noreturn void await_program(pid_t program, int told)
 {
     int   status = 0;
@@ -309,10 +340,12 @@ static _Noreturn void await_program(pid_t program, int told)
     close_range((unsigned)told + 1, ~0U, 0);
     if (told > 0)
         close_range(0, (unsigned)told - 1, 0);
-    while ((pid = waitpid(-1, &status, 0)) != program)
-        if (pid < 0 && errno != EINTR)
-            break;
-    (void)!write(told, &status, sizeof status);
+    while ((pid = waitpid(-1, &status, 0)) > 0 || errno == EINTR) {
+        if (pid != program)
+            continue;
+        (void)!write(told, &status, sizeof status);
+        program = 0; /* an orphan may get its number */
+    }
     _exit(EXIT_SUCCESS);
 }
 

@@ -8,13 +8,14 @@
  *
  *   guard --room_fork--> first process of the room --fork--> the program (room_fork returns 0 there)
  *
- * The first process ends with the program, and then the kernel ends all that is in the room.
+ * When the first process is killed, the kernel ends all that is in the room.
  *
  * Where the host allows no namespaces, landlock.h makes what it can of the same struct room.
  */
 #ifndef MILLRACE_COMMAND_ROOM_H
 #define MILLRACE_COMMAND_ROOM_H
 
+#include <glob.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,19 +27,21 @@
 
 #define ROOM_HOME "/job" /* the private folder */
 #define ROOM_WORK "work" /* in it: where the program starts */
-#define ROOM_PROGRAM "/program"
 
 struct room {
     enum apart           apart;
     const struct folder *folder;
-    const char          *program;     /* folder of its files, shown read-only as ROOM_PROGRAM; NULL: none */
+    const char          *program;     /* folder of its files, which are copied to ROOM_WORK; NULL: none */
     const char          *interpreter; /* absolute path; it is shown with what it was installed with */
     char *const         *folders;     /* absolute paths that are shown, too, read-only; NULL behind the last, or NULL */
     uint64_t             memory_max;  /* bytes of the files in /dev/shm, which count for no process; > 0 */
 };
 
-/* What every program may read, and the devices that it may write to as well; NULL after the last. */
-extern const char *const room_system[], *const room_devices[];
+/* The paths that every program may read, in gl_pathv; globfree is owed. Some of them may not exist. */
+glob_t room_system(void);
+
+/* The devices that it may write to as well; NULL after the last. */
+extern const char *const room_devices[];
 
 /* Where the interpreter is installed; "": nowhere. A virtual environment has a link to another installation. */
 struct room_prefixes {
@@ -59,9 +62,9 @@ pid_t room_fork_owner(void);
  * caller belongs to the owner's user namespace from then on. -1: errno. */
 pid_t room_open(const struct room *r, pid_t owner, int alive, int failed);
 
-/* Makes a process in a new room. Returns 0 in the program's process, else the first process of the room: who reads
- * *ended (owned) when that has ended gets the status of the program, as waitpid gives it. failed: a descriptor to which
- * a struct fault is written where the room cannot be made. -1: errno. */
+/* Makes a process in a new room. Returns 0 in the program's process, else the first process of the room: *ended
+ * (owned) gets the status of the program, as waitpid gives it, when that has ended. failed: a descriptor to which a
+ * struct fault is written where the room cannot be made. -1: errno. */
 pid_t room_fork(const struct room *r, int *ended, int failed);
 
 /* In the program's process, last: it gives up all capabilities. ERR_IO. */

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sent.c - a job of the kind run: a program that its client has sent.
  *
- * The program starts in a folder of its own, ROOM_WORK, where it finds its files by links: so it can write beside them,
- * and the files themselves are one unpacked copy for all jobs, which nobody can change. */
+ * The program starts in a folder of its own, ROOM_WORK, into which the guard copies its files. */
 #include "kinds/command/spec/sent.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,43 +36,14 @@ static enum err refuse(struct fault *why, const char *what)
     return fault_set(why, e, "the private folder: %s: %s", what, strerror(errno));
 }
 
-/* A link for each file and folder at the top of the program. */
-static enum err link_files(const struct room *room, int work, struct fault *why)
-{
-    DIR           *stream = opendir(room->program);
-    struct dirent *entry;
-    char           target[PATH_MAX];
-    int            rc = stream ? 0 : -1;
-
-    while (!rc && (entry = readdir(stream))) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        snprintf(target, sizeof target, "%s/%s", room_has_namespaces(room) ? ROOM_PROGRAM : room->program,
-                 entry->d_name);
-        rc = symlinkat(target, work, entry->d_name);
-    }
-    if (rc)
-        refuse(why, "linking the program");
-    if (stream)
-        closedir(stream);
-    return rc ? why->err : ERR_OK;
-}
-
 static enum err prepare(const struct launch *l, const struct folder *folder, struct fault *why)
 {
     const struct job *j = l->ctx;
-    int               work = -1;
-    enum err          e = ERR_OK;
 
     if (mkdirat(folder->fd, ROOM_WORK, S_IRWXU) ||
-        (work = openat(folder->fd, ROOM_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0 ||
         (j->makes_folder && mkdirat(folder->fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
-        e = refuse(why, "making a folder");
-    if (!e && j->program.lock >= 0)
-        e = link_files(l->room, work, why);
-    if (work >= 0)
-        close(work);
-    return e;
+        return refuse(why, "making a folder");
+    return ERR_OK;
 }
 
 /* Where each file of the input lies; owned. */

@@ -4,14 +4,20 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
 #include <linux/fs.h>
 #include <linux/sched.h>
 #include <linux/sockios.h>
 #include <seccomp.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "kinds/command/run/descriptors.h"
 
 #define PROCESSES_MAX 4096 /* of this user, threads too: ends a fork bomb before it ends the host */
 
@@ -95,21 +101,26 @@ static int deny_keeper(scmp_filter_ctx filter, pid_t pid)
     return rc;
 }
 
-static int deny_all_but(scmp_filter_ctx filter, pid_t pid)
+static int deny_all_but(scmp_filter_ctx filter, pid_t pid, bool is_assisted)
 {
     int rc = 0;
 
-    for (size_t i = 0; i < sizeof reaching / sizeof *reaching && !rc; i++)
+    for (size_t i = 0; i < sizeof reaching / sizeof *reaching && !rc; i++) {
+        int  call = reaching[i].call;
+        bool is_passed = is_assisted && (call == SCMP_SYS(kill) || call == SCMP_SYS(tgkill));
+
         if (reaching[i].argument == 0)
-            rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), reaching[i].call, 1,
+            rc = seccomp_rule_add(filter, is_passed ? SCMP_ACT_NOTIFY : SCMP_ACT_ERRNO(EPERM), call, 1,
                                   SCMP_A0(SCMP_CMP_NE, (scmp_datum_t)pid));
+    }
     return rc;
 }
 
 /* No signal to everybody, nor to those who end the run; no limits for others. */
 static int add_signal_rules(scmp_filter_ctx filter, const struct walls *w)
 {
-    int rc = w->only_target ? deny_all_but(filter, w->only_target) : deny_pid(filter, SCMP_SYS(kill), 0, -1);
+    int rc = w->only_target ? deny_all_but(filter, w->only_target, w->listener_flags != 0)
+                            : deny_pid(filter, SCMP_SYS(kill), 0, -1);
 
     for (size_t i = 0; i < WALLS_KEEPERS && !rc; i++)
         rc = deny_keeper(filter, w->keepers[i]);
@@ -144,8 +155,8 @@ enum { CALL_FCHMODAT2 = 452, CALL_SETXATTRAT = 463, CALL_REMOVEXATTRAT = 466, CA
 /* A filter cannot see whose file is meant, so these change none. They report success: copying a file or unpacking an
  * archive would fail otherwise. */
 static const int ignored[] = {
-    SCMP_SYS(chmod),  SCMP_SYS(fchmod),   SCMP_SYS(fchmodat), CALL_FCHMODAT2,   SCMP_SYS(chown),     SCMP_SYS(fchown),
-    SCMP_SYS(lchown), SCMP_SYS(fchownat), SCMP_SYS(utime),    SCMP_SYS(utimes), SCMP_SYS(futimesat),
+    SCMP_SYS(chown), SCMP_SYS(fchown), SCMP_SYS(lchown),    SCMP_SYS(fchownat),
+    SCMP_SYS(utime), SCMP_SYS(utimes), SCMP_SYS(futimesat),
 };
 
 #define IS(argument, value)                                                                                            \
@@ -167,7 +178,6 @@ static const struct refusal {
     struct scmp_arg_cmp when; /* {0}: always */
 } refusals[] = {
     /* files, without opening them for writing */
-    {SCMP_SYS(truncate), EPERM, {0}},
     {SCMP_SYS(open), EPERM, TRUNCATES(1, O_RDONLY)},
     {SCMP_SYS(open), EPERM, TRUNCATES(1, O_ACCMODE)},
     {SCMP_SYS(openat), EPERM, TRUNCATES(2, O_RDONLY)},
@@ -228,9 +238,48 @@ static int add_time_rules(scmp_filter_ctx filter)
                                  SCMP_A2(SCMP_CMP_EQ, 0));
 }
 
-static int add_landlock_rules(scmp_filter_ctx filter)
+/* What becomes of the calls of assist.h on a host where the executor cannot make them. */
+static int add_unassisted_rules(scmp_filter_ctx filter)
 {
-    int rc = add_time_rules(filter);
+    static const int of_modes[] = {SCMP_SYS(chmod), SCMP_SYS(fchmod), SCMP_SYS(fchmodat), CALL_FCHMODAT2};
+    int              rc = add_time_rules(filter);
+
+    for (size_t i = 0; i < sizeof of_modes / sizeof *of_modes && !rc; i++)
+        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), of_modes[i], 0);
+    return rc ? rc : seccomp_rule_add(filter, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(truncate), 0);
+}
+
+/* Each of these costs two switches between processes, so of the calls for /dev/shm only the forms are passed that
+ * sem_open and shm_open use. */
+static int add_assisted_rules(scmp_filter_ctx filter)
+{
+    static const struct {
+        int                 call;
+        struct scmp_arg_cmp when; /* {0}: always */
+    } passed[] = {
+        {SCMP_SYS(chmod), {0}},
+        {SCMP_SYS(fchmod), {0}},
+        {SCMP_SYS(fchmodat), {0}},
+        {SCMP_SYS(utimensat), {0}},
+        {SCMP_SYS(truncate), {0}},
+        {SCMP_SYS(openat), {2, SCMP_CMP_MASKED_EQ, O_ACCMODE | O_EXCL, O_RDWR | O_EXCL}},
+        {SCMP_SYS(openat), {2, SCMP_CMP_MASKED_EQ, O_ACCMODE | O_NOFOLLOW, O_RDWR | O_NOFOLLOW}},
+        {SCMP_SYS(link), {0}},
+        {SCMP_SYS(linkat), IS(0, (uint32_t)AT_FDCWD)},
+        {SCMP_SYS(unlink), {0}},
+        {SCMP_SYS(unlinkat), IS(0, (uint32_t)AT_FDCWD)},
+    };
+    int rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), CALL_FCHMODAT2, 0); /* the C library has another way */
+
+    for (size_t i = 0; i < sizeof passed / sizeof *passed && !rc; i++)
+        rc =
+            seccomp_rule_add_array(filter, SCMP_ACT_NOTIFY, passed[i].call, passed[i].when.op ? 1 : 0, &passed[i].when);
+    return rc;
+}
+
+static int add_landlock_rules(scmp_filter_ctx filter, bool is_assisted)
+{
+    int rc = is_assisted ? add_assisted_rules(filter) : add_unassisted_rules(filter);
 
     for (size_t i = 0; i < sizeof ignored / sizeof *ignored && !rc; i++)
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), ignored[i], 0);
@@ -256,7 +305,7 @@ static int add_rules(scmp_filter_ctx filter, const struct walls *w)
     if (!rc)
         rc = add_signal_rules(filter, w);
     if (!rc && w->has_landlock)
-        rc = add_landlock_rules(filter);
+        rc = add_landlock_rules(filter, w->listener_flags != 0);
     return rc || (w->has_network && !w->has_landlock) ? rc : add_network_rules(filter, w->has_network);
 }
 
@@ -277,6 +326,26 @@ static enum err filter(const struct walls *w, int fd, struct fault *why)
 }
 
 enum err walls_export(const struct walls *w, int fd, struct fault *why) { return filter(w, fd, why); }
+
+/* Loaded by hand: libseccomp 2.5 does not know all of the flags. */
+static enum err filter_with_listener(const struct walls *w, struct fault *why)
+{
+    struct sock_filter code[BPF_MAXINSNS];
+    int                file = memfd_create("filter", MFD_CLOEXEC), listener = -1;
+    enum err           e = file < 0 ? ERR_OK : filter(w, file, why);
+    ssize_t            len = file < 0 || e ? -1 : pread(file, code, sizeof code, 0);
+
+    if (len > 0)
+        listener = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, w->listener_flags,
+                                &(struct sock_fprog){(unsigned short)((size_t)len / sizeof *code), code});
+    if (!e && (listener < 0 || !descriptors_send(w->listener_socket, "", 1, &listener, 1)))
+        e = fault_set(why, ERR_IO, "seccomp with a listener: %s", strerror(errno));
+    if (listener >= 0)
+        close(listener);
+    if (file >= 0)
+        close(file);
+    return e;
+}
 
 /* Never above what is allowed to us. */
 static enum err limit(const struct walls_limit *l, struct fault *why)
@@ -307,7 +376,7 @@ enum err walls_enter(const struct walls *w, struct fault *why)
 
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
         return fault_set(why, ERR_IO, "PR_SET_NO_NEW_PRIVS: %s", strerror(errno));
-    e = filter(w, -1, why);
+    e = w->listener_flags ? filter_with_listener(w, why) : filter(w, -1, why);
     walls_limits(w, limits);
     for (int i = 0; i < WALLS_LIMITS && !e; i++)
         e = limit(&limits[i], why);

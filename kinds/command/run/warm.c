@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/descriptors.h"
 #include "kinds/command/run/room.h"
 #include "kinds/command/spec/language.h"
 
@@ -79,7 +80,7 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
                                          pid_t executor)
 {
     size_t   modules = count_of(e->modules), variables = count_of(e->environment);
-    char   **argv = xcalloc(modules + 4, sizeof *argv), **envp = xcalloc(variables + 6, sizeof *envp);
+    char   **argv = xcalloc(modules + 4, sizeof *argv), **envp = xcalloc(variables + 8, sizeof *envp);
     sigset_t none;
     int      null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
@@ -93,8 +94,11 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     envp[2] = "OPENBLAS_NUM_THREADS=1"; /* a fork has no other thread than its own */
     envp[3] = "OMP_NUM_THREADS=1";
     envp[4] = "HOME=/nonexistent"; /* nothing that the worker's user has installed for himself */
+    envp[5] = "MKL_NUM_THREADS=1";
     for (size_t i = 0; i < variables; i++)
-        envp[5 + i] = e->environment[i];
+        envp[6 + i] = e->environment[i];
+    if (apart_chosen() == APART_LANDLOCK)
+        envp[6 + variables] = WARM_JOBLIB_PROCESSES "=0";
     setsid();
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != executor || chdir("/"))
         _exit(EXIT_FAILURE);
@@ -167,20 +171,7 @@ const struct warm *warm_find(const struct command *environment, char *const *arg
 
 enum err warm_order(const struct warm *w, const char *text, size_t len, const int *fds, int count, struct fault *why)
 {
-    union {
-        struct cmsghdr header; /* for its alignment */
-        char           room[CMSG_SPACE(WARM_FDS * sizeof(int))];
-    } control = {0};
-    struct iovec  part = {(void *)text, len};
-    struct msghdr m = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = control.room};
-    size_t        bytes = (size_t)count * sizeof *fds;
-
-    m.msg_controllen = CMSG_SPACE(bytes);
-    control.header.cmsg_level = SOL_SOCKET;
-    control.header.cmsg_type = SCM_RIGHTS;
-    control.header.cmsg_len = CMSG_LEN(bytes);
-    memcpy(CMSG_DATA(&control.header), fds, bytes);
-    if (sendmsg(w->orders, &m, MSG_NOSIGNAL) == (ssize_t)len)
+    if (descriptors_send(w->orders, text, len, fds, count))
         return ERR_OK;
     return fault_set(why, ERR_EXECUTOR, "the warm interpreter is gone: %s", strerror(errno));
 }

@@ -15,6 +15,9 @@
 #include "common/err.h"
 #include "kinds/command/spec/list.h"
 
+/* Under Landlock the processes of joblib die when psutil looks for them in /proc. With 0 here it uses none. */
+#define WARM_JOBLIB_PROCESSES "JOBLIB_MULTIPROCESSING"
+
 struct warm {
     pid_t pid;
     int   orders; /* a socket for warm_order */
@@ -24,8 +27,7 @@ struct warm {
  * is none for this call, and it is to be started anew as any other program. */
 const struct warm *warm_find(const struct command *environment, char *const *argv);
 
-/* Sends an order with its descriptors, at most WARM_FDS. ERR_EXECUTOR: the interpreter is gone. */
-#define WARM_FDS 9
+/* Sends an order with its descriptors, at most DESCRIPTORS_MAX. ERR_EXECUTOR: the interpreter is gone. */
 enum err warm_order(const struct warm *w, const char *text, size_t len, const int *fds, int count,
                     struct fault *why) MUST_CHECK;
 

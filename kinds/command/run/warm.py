@@ -12,7 +12,7 @@ import atexit
 import contextlib
 import ctypes
 import gc
-import importlib
+import importlib.machinery
 import io
 import itertools
 import json
@@ -27,14 +27,16 @@ import threading
 import types
 import weakref
 import zipimport
+from collections.abc import Iterator
 from typing import Any, NamedTuple, NoReturn
 
 ORDERS = 3
 NAMESPACES, PROCESSES = 0x10000000 | 0x00020000 | 0x08000000, 0x20000000  # user, mount and ipc; pid
-PDEATHSIG, DUMPABLE, SECCOMP, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 22, 28, 36, 38  # of prctl
+PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # of prctl
 BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum apart
 LANDLOCK_RESTRICT_SELF = 446
-FILTER, NO_ROOT = 2, 3
+SET_FILTER, NO_ROOT = 1, 3
+RUNNER = "millrace_call.py"  # of the Python client; it decides itself between its cloudpickle and a loaded one
 LIBC = ctypes.CDLL(None, use_errno=True)
 # Libraries read their variable when they are loaded. A fork tells them by these functions.
 THREAD_SETTERS = {
@@ -44,6 +46,7 @@ THREAD_SETTERS = {
     "MKL_NUM_THREADS": ("MKL_Set_Num_Threads",),
 }
 loaded_setters: list[tuple[str, Any]] = []  # the variable, and the function
+preloaded: set[str] = set()  # the top-level modules that a new interpreter would have to look for
 
 
 class Descriptors(NamedTuple):
@@ -57,7 +60,7 @@ class Descriptors(NamedTuple):
     failed: int
     ended: int
     room: int = -1  # the first process of the namespaces, or the ruleset
-    alive: int = -1  # the namespaces end when it is closed
+    assist: int = -1  # a socket that takes the listener of the filter (assist.h)
 
 
 def serve() -> None:
@@ -66,6 +69,10 @@ def serve() -> None:
             importlib.import_module(name)
         except Exception:  # the program that needs it says so
             pass
+    if sys.version_info >= (3, 14):
+        importlib.import_module("multiprocessing")  # for prefer_fork
+    ours = itertools.dropwhile("atexit".__ne__, sys.modules)  # from our first import on; any interpreter has the others
+    preloaded.update({name.partition(".")[0] for name in ours} - set(sys.builtin_module_names))
     find_thread_setters()
     call("prctl", SUBREAPER, 1, 0, 0, 0)
     gc.collect()
@@ -112,7 +119,7 @@ def serve_one(order: dict[str, Any], orders: socket.socket, fds: Descriptors) ->
         sys.exit(1)  # another one starts with the next job
     # Without namespaces we outlive a killed executor until the guard has ended all that the program started.
     signal.signal(signal.SIGTERM, lambda *_: LIBC.kill(-program, signal.SIGKILL))
-    for fd in set(fds) - {fds.ended, fds.alive, -1}:
+    for fd in set(fds) - {fds.ended, -1}:
         os.close(fd)
     reap(program, fds)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
@@ -126,10 +133,8 @@ def reap(program: int, fds: Descriptors) -> None:
             if pid != program:
                 continue
             program = 0  # an orphan may get its number
+            signal.signal(signal.SIGTERM, lambda *_: None)  # so may another job, while the orphans are waited for
             os.write(fds.ended, struct.pack("i", status))
-            if fds.alive >= 0:
-                os.close(fds.alive)
-                break
     os.close(fds.ended)
 
 
@@ -138,10 +143,12 @@ def tell(order: dict[str, Any], failed: int, error: BaseException) -> None:
     os.write(failed, fault.ljust(order["fault"], b"\0"))
 
 
-def call(name: str, *arguments: Any) -> None:
-    if getattr(LIBC, name)(*arguments) < 0:
+def call(name: str, *arguments: Any) -> int:
+    result: int = getattr(LIBC, name)(*arguments)
+    if result < 0:
         code = ctypes.get_errno()
         raise OSError(code, f"{name}: {os.strerror(code)}")
+    return result
 
 
 def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
@@ -155,20 +162,24 @@ def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
             call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
         elif order["apart"] == BY_LANDLOCK:
             call("syscall", LANDLOCK_RESTRICT_SELF, fds.room, 0)
-        settle(order, fds[:4], rules)
+        settle(order, fds, rules)
     except BaseException as error:
         tell(order, fds.failed, error)
         os._exit(1)
+    if needs_new_interpreter(order["argv"]):
+        os.execv(sys.executable, [sys.executable, *order["argv"][1:]])
+    prefer_fork()
     set_threads()  # last: a thread that is older than the walls would be outside of them
     ctypes.pythonapi.exit(run(order["argv"]))  # that of C: libraries in C, C++ and Fortran finish their files in it
     raise AssertionError("exit has returned")
 
 
-def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: bytes) -> None:
+def settle(order: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     """What walls.h and room.h have for any program: limits, rules, no capabilities."""
     os.setsid()
-    os.umask(0o077)
-    for target, source in enumerate(descriptors):
+    os.umask(0o022)
+    streams = fds[:4]
+    for target, source in enumerate(streams):
         os.dup2(source, target)
     os.chdir(os.path.join(order["home"], order["work"]))
     for number, value in order["limits"]:
@@ -180,10 +191,14 @@ def settle(order: dict[str, Any], descriptors: tuple[int, ...], rules: bytes) ->
     renew()
     text = ctypes.create_string_buffer(rules, len(rules))
     rule = struct.pack("HxxxxxxP", len(rules) // 8, ctypes.addressof(text))
-    call("prctl", SECCOMP, FILTER, rule, 0, 0)
+    seccomp, flags = order["seccomp"]
+    listener = call("syscall", seccomp, SET_FILTER, flags, rule)
+    if flags:
+        with socket.socket(fileno=fds.assist) as executor:
+            socket.send_fds(executor, [b"\0"], [listener])
     call("capset", struct.pack("Ii", 0x20080522, 0), bytes(24))
     call("prctl", DUMPABLE, 1, 0, 0, 0)
-    os.closerange(len(descriptors), 1 << 16)
+    os.closerange(len(streams), 1 << 16)
 
 
 def renew() -> None:
@@ -199,6 +214,55 @@ def renew() -> None:
         setattr(sys.modules["tempfile"], "tempdir", None)
     if "numpy.random" in sys.modules:
         sys.modules["numpy.random"].seed()  # that of Python renews itself
+    if "multiprocessing.process" in sys.modules:
+        setattr(sys.modules["multiprocessing.process"], "ORIGINAL_DIR", os.getcwd())
+
+
+def prefer_fork() -> None:
+    """Since Python 3.14 multiprocessing starts a fork server by default, which needs a socket."""
+    if sys.version_info >= (3, 14):
+        try:
+            socket.socket(socket.AF_UNIX).close()
+        except PermissionError:  # unlike set_start_method, this leaves the choice to the program
+            context = sys.modules["multiprocessing.context"]
+            context._default_context._default_context = context.ForkContext()
+
+
+# ---- where a fork would import other modules than a new interpreter -----------------------
+
+
+def needs_new_interpreter(argv: list[str]) -> bool:
+    search = os.environ.get("PYTHONPATH")
+    if os.environ.get("PYTHONSAFEPATH") or search and not all(map(os.path.isabs, search.split(":"))):
+        return True
+    if argv[1] in ("-c", "-m"):
+        return not preloaded.isdisjoint(modules_below("."))
+    if argv[1].endswith(".pyc") or is_zip(argv[1]):
+        return True
+    own = argv[1] if os.path.isdir(argv[1]) else os.path.dirname(os.path.realpath(argv[1]))
+    names = {name for folder in {os.getcwd(), own} for name in modules_below(folder, is_deep=folder == os.getcwd())}
+    return bool(preloaded & names - ({"cloudpickle"} if argv[1] == RUNNER else set()))
+
+
+def modules_below(folder: str, is_deep: bool = True) -> Iterator[str]:
+    """The modules and packages in a folder; if deep, also in those below it, which a program may add to sys.path."""
+    with contextlib.suppress(OSError), os.scandir(folder) as entries:
+        for entry in entries:
+            if entry.name.endswith((".py", ".pyc", ".so")):
+                yield entry.name.partition(".")[0]
+            elif not entry.is_dir() or entry.name == "__pycache__":
+                continue
+            elif os.path.exists(os.path.join(entry.path, "__init__.py")):
+                yield entry.name
+            elif is_deep and not entry.is_symlink():
+                yield from modules_below(entry.path)
+
+
+def is_zip(path: str) -> bool:
+    try:
+        return bool(zipimport.zipimporter(path))
+    except ImportError:
+        return False
 
 
 # ---- the program ------------------------------------------------------------------------
@@ -239,6 +303,7 @@ def is_of_program(module: object) -> bool:
 
 def drop_modules() -> None:
     """Runs the finalizers of what the program's own modules hold; if possible while all variables are still there."""
+    sys.modules.pop("__mp_main__", None)  # it would keep __main__ alive
     later = list(itertools.takewhile("__main__".__ne__, reversed(sys.modules)))
     own = [let_go(name) for name in ["__main__", *later] if name == "__main__" or is_of_program(sys.modules[name])]
     gc.collect()
@@ -278,16 +343,10 @@ def status_of(code: object) -> int:
     return 1
 
 
-def is_folder_or_zip(path: str) -> bool:
-    try:
-        return os.path.isdir(path) or bool(zipimport.zipimporter(path))
-    except ImportError:
-        return False
-
-
 def execute(argv: list[str]) -> int:
     main = start_main()
     sys.argv = argv[1:]
+    setattr(sys, "orig_argv", argv)
     if argv[1] == "-m":
         sys.argv = argv[1:2] + argv[3:]
         sys.path[0] = os.getcwd()
@@ -297,7 +356,7 @@ def execute(argv: list[str]) -> int:
         sys.argv = argv[1:2] + argv[3:]
         sys.path[0] = ""
         code = compile(argv[2], "<string>", "exec", dont_inherit=True)
-    elif is_folder_or_zip(argv[1]):
+    elif os.path.isdir(argv[1]):
         sys.path[0] = os.path.abspath(argv[1])
         runpy._run_module_as_main("__main__", False)  # type: ignore[attr-defined]
         return 0
@@ -311,7 +370,7 @@ def execute(argv: list[str]) -> int:
                   file=sys.stderr)
             return 2
         path = os.path.abspath(argv[1])
-        main["__file__"] = path
+        main.update(__file__=path, __cached__=None, __loader__=importlib.machinery.SourceFileLoader("__main__", path))
         code = compile(text, path, "exec", dont_inherit=True)
     exec(code, main)
     return 0
@@ -319,9 +378,11 @@ def execute(argv: list[str]) -> int:
 
 def start_main() -> dict[str, Any]:
     main = types.ModuleType("__main__")
-    main.__dict__.update(__builtins__=__builtins__)
+    main.__dict__.update(__builtins__=__builtins__, __loader__=importlib.machinery.BuiltinImporter)
     del sys.modules["__main__"]
     sys.modules["__main__"] = main  # last: what follows it was imported by the program
+    if "__mp_main__" in sys.modules:  # the alias that multiprocessing has made when it was loaded
+        sys.modules["__mp_main__"] = main
     return main.__dict__
 
 

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* copy.c - see the header. */
+#include "kinds/command/run/copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* copy_file_range shares the blocks on XFS and Btrfs; some file systems and seccomp profiles refuse it. */
+static bool copy_bytes(int from, int to, off_t size)
+{
+    while (size > 0) {
+        ssize_t copied = copy_file_range(from, NULL, to, NULL, (size_t)size, 0);
+
+        if (copied <= 0)
+            copied = sendfile(to, from, NULL, (size_t)size);
+        if (copied == 0)
+            errno = EIO;
+        if (copied <= 0)
+            return false;
+        size -= copied;
+    }
+    return true;
+}
+
+static bool copy_file(const FTSENT *entry, int folder, const char *name, struct timespec time)
+{
+    mode_t mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
+    int    from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
+    int    to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    bool   is_copied =
+        to >= 0 && copy_bytes(from, to, entry->fts_statp->st_size) && !futimens(to, (struct timespec[]){time, time});
+
+    if (from >= 0)
+        close(from);
+    if (to >= 0)
+        close(to);
+    return is_copied;
+}
+
+static bool copy_link(const char *path, int folder, const char *name)
+{
+    char target[PATH_MAX] = "";
+
+    return readlink(path, target, sizeof target - 1) > 0 && symlinkat(target, folder, name) == 0;
+}
+
+/* False: errno. */
+static bool copy_entry(const FTSENT *entry, int folder, const char *name, struct timespec time)
+{
+    switch (entry->fts_info) {
+    case FTS_D:
+        return mkdirat(folder, name, ACCESSPERMS) == 0;
+    case FTS_DP:
+        return true;
+    case FTS_F:
+        return copy_file(entry, folder, name, time);
+    case FTS_SL:
+        return copy_link(entry->fts_path, folder, name);
+    default:
+        errno = entry->fts_errno;
+        return false;
+    }
+}
+
+static enum err refuse(struct fault *why, const char *name)
+{
+    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
+
+    return fault_set(why, e, "copying %.200s of the program to the private folder: %s", name, strerror(errno));
+}
+
+enum err copy_folder(const char *from, int to, struct fault *why)
+{
+    struct stat made; /* its time is that of all files: else the order of copying would decide what make rebuilds */
+    FTS *walk = fstat(to, &made) ? NULL : fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    const FTSENT *entry;
+    mode_t        mask;
+    enum err      e = ERR_OK;
+
+    if (!walk)
+        return refuse(why, "the files");
+    mask = umask(S_IWGRP | S_IWOTH);
+    while (!e && (entry = fts_read(walk))) {
+        const char *name = entry->fts_level ? entry->fts_path + strlen(from) + 1 : ".";
+        bool        is_top = !entry->fts_level && entry->fts_info == FTS_D;
+
+        if (!is_top && !copy_entry(entry, to, name, made.st_mtim))
+            e = refuse(why, name);
+    }
+    if (!e && errno) /* fts_read clears it at the regular end */
+        e = refuse(why, "the files");
+    umask(mask);
+    fts_close(walk);
+    return e;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* descriptors.h - passes open files to another process over a Unix socket. */
+#ifndef MILLRACE_COMMAND_DESCRIPTORS_H
+#define MILLRACE_COMMAND_DESCRIPTORS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#define DESCRIPTORS_MAX 9
+
+/* Sends one message of len > 0 bytes with 1 to DESCRIPTORS_MAX descriptors, which are borrowed. False: errno. */
+bool descriptors_send(int socket, const char *text, size_t len, const int *fds, int count);
+
+/* The descriptor of a message that has one; owned. -1: there is none. */
+int descriptors_receive(int socket);
+
+#endif

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* exec.h - starts a sent program as a shell would, and finds the cause when that fails: the kernel has one errno for a
+ * missing script, a missing interpreter and a missing loader. */
+#ifndef MILLRACE_COMMAND_EXEC_H
+#define MILLRACE_COMMAND_EXEC_H
+
+#include "common/err.h"
+
+/* Replaces this process. A name without a slash is looked for in the PATH of envp. Returns only on failure, with
+ * ERR_COMMAND in why. */
+void exec_program(char *const *argv, char *const *envp, struct fault *why);
+
+#endif

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A sent program gives the result of the same line in a local shell (shell_lines.py), in both sandboxes. Where it
+cannot, the error names the cause."""
+
+import hashlib
+import io
+import json
+import os
+import pathlib
+import subprocess
+import tarfile
+
+import pytest
+from test_run import KEY, PYTHON, failed, output, submit
+
+from harness import eventually, seconds_to_start
+from lacking import LANDLOCK, lacking
+from shell_lines import INPUT, LINES, POOLS, Link
+
+ENVIRONMENTS = {"plain": {"interpreter": PYTHON},
+                "lib": {"interpreter": PYTHON, "environment": {"PYTHONPATH": "lib"}},
+                "science": {"interpreter": PYTHON, "modules": ["pandas", "sklearn.cluster", "sklearn.ensemble"]}}
+# Landlock as in Linux 6.1, where the most is left to the executor.
+SANDBOXES = {"namespaces": [], "landlock": lacking("namespaces,scopes")}
+# A slot keeps one warm interpreter, so the lines of an environment run together.
+ROWS = [pytest.param(name, marks=[pytest.mark.part("long")] if LINES[name].is_long else [])
+        for name in sorted(LINES, key=lambda name: LINES[name].env)]
+
+
+@pytest.fixture(scope="module")
+def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("shell")
+    (folder / "environments.json").write_text(json.dumps(ENVIRONMENTS))
+    (folder / "keys").write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
+                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys", TMPDIR=folder, LANG="C.UTF-8")
+    fleet.listed = folder / "environments.json"
+    fleet.start_gateway()
+    return fleet
+
+
+@pytest.fixture(scope="module", params=SANDBOXES)
+def fleet(no_workers, request):
+    if request.param == "landlock" and LANDLOCK < 1:
+        pytest.skip("this kernel has no Landlock")
+    worker = no_workers.start_worker(within=SANDBOXES[request.param], MILLRACE_KINDS="run", MILLRACE_SLOTS=1,
+                                     MILLRACE_MEMORY_MAX="2G")
+    assert bool(worker.events("landlock")) == (request.param == "landlock")
+    yield no_workers
+    worker.stop()
+
+
+def pack(files):
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        for name, content in files.items():
+            member, data = tarfile.TarInfo(name), content if isinstance(content, bytes) else content.encode()
+            if isinstance(content, Link):
+                member.type, member.linkname = tarfile.SYMTYPE, content
+            else:
+                member.size, member.mode = len(data), 0o755 if data.startswith((b"#", b"\x7fELF")) else 0o644
+            tar.addfile(member, io.BytesIO(data))
+    return archive.getvalue()
+
+
+def send(fleet, files):
+    return {"program": fleet.call("PUT", "/programs", data=pack(files), headers=KEY).json()["id"]} if files else {}
+
+
+def run_locally(line, home):
+    """Its result once all of its processes have ended: they inherit a pipe, which cat reads to its end."""
+    work, source, target = home / "work", home / "input", home / "result"
+    for folder in work, home / "tmp":
+        folder.mkdir()
+    source.write_text(INPUT)
+    subprocess.run(["tar", "xpm"], input=pack(line.files), cwd=work, check=True, umask=0o022)
+    words = [word.replace("{in}", str(source)).replace("{out}", str(target)) for word in line.words]
+    variables = {"HOME": str(home), "TMPDIR": str(home / "tmp"), "PATH": "/usr/bin:/bin", "LANG": "C.UTF-8",
+                 "OMP_NUM_THREADS": "1", **ENVIRONMENTS[line.env].get("environment", {})}
+    with source.open() as stdin:
+        ended = subprocess.run(["bash", "-o", "pipefail", "-c", '{ "$@" 9>&1 >&8 | cat; } 8>&1', "bash", *words],
+                               stdin=stdin, cwd=work, env=variables, capture_output=True, check=False)
+    assert ended.returncode == 0, ended.stderr
+    return target.read_bytes() if "{out}" in "".join(line.words) else ended.stdout
+
+
+@pytest.fixture(scope="module")
+def local_results():
+    return {}
+
+
+@pytest.mark.parametrize("name", ROWS)
+def test_the_result_is_that_of_a_local_shell(fleet, local_results, tmp_path, name):
+    line = LINES[name]
+    job = submit(fleet, *line.words, data=INPUT, env=line.env, attempts=1, **send(fleet, line.files)).json()["id"]
+    if name not in local_results:
+        local_results[name] = run_locally(line, tmp_path)
+    record = fleet.wait_end(job, deadline=120)
+    assert record["state"] == "completed", record["error"]
+    assert fleet.result(job).content == local_results[name] != b""
+
+
+def test_a_job_does_not_see_what_an_earlier_one_did_to_its_files(fleet):
+    program = send(fleet, {"data/count": "1\n"})
+    for _ in range(2):
+        assert output(fleet, "sh", "-c", "echo 2 >> data/count; cat data/count", **program).text == "1\n2\n"
+
+
+def test_sent_files_have_one_time(fleet):
+    program = send(fleet, {f"{number}.c": "x" * 100_000 for number in range(100)})
+    assert output(fleet, "sh", "-c", r"find . -type f -printf '%T@\n' | sort -u | wc -l", **program).text == "1\n"
+
+
+def test_an_unrelated_name_leaves_the_interpreter_warm(fleet):
+    files = {"job.py": "import sys; print('ctypes' in sys.modules)", "own/__init__.py": "", "own/json.py": ""}
+    assert output(fleet, "python3", "job.py", **send(fleet, files)).text == "True\n"
+
+
+# ---- processes that outlive the program -------------------------------------------------------
+
+
+def said(fleet, job):
+    return fleet.call("GET", f"/jobs/{job}/output").text
+
+
+@pytest.mark.parametrize("line", ["sleep 600 &", "tail -f /dev/null > /dev/null &", "yes > /dev/null &"])
+def test_a_leftover_that_cannot_add_to_the_result_is_not_waited_for(fleet, line):
+    job = submit(fleet, "sh", "-c", f"{line} echo done").json()["id"]
+    assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
+    assert "idle" not in said(fleet, job)
+
+
+def test_an_idle_leftover_is_killed_and_named(fleet):
+    job = submit(fleet, "sh", "-c", "tail -f /dev/null & echo done > {out}").json()["id"]
+    assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
+    eventually(lambda: "killed 'tail', which was idle" in said(fleet, job))
+
+
+def test_a_program_that_fails_does_not_wait_for_its_writers(fleet):
+    failed(fleet, "command-failed", "status 3", arguments=["sh", "-c", "exec > {out}; tail -f /dev/null & exit 3"])
+
+
+@pytest.mark.part("long")
+def test_a_writer_that_never_ends_meets_the_time_limit(fleet):
+    record = failed(fleet, "timeout", arguments=["sh", "-c", "exec > {out}; tail -f /dev/null & echo part"], attempts=1,
+                    timeout=max(8, seconds_to_start()))
+    eventually(lambda: "'tail' is still running" in said(fleet, record["id"]))
+
+
+def test_a_state_is_whole_when_the_job_goes_on(fleet):
+    line = 'cd $MILLRACE_STATE; if [ -e a ]; then cat a; else : > a; echo whole > >(sleep 1; cat >> a); exit 85; fi'
+    assert output(fleet, "bash", "-c", line).text == "whole\n"
+
+
+# ---- what cannot run -----------------------------------------------------------------------------
+
+TRUE = pathlib.Path("/usr/bin/true").read_bytes()
+UNSTARTABLE = {
+    "./venv.py": ("#!/home/ann/venv/bin/python -u\n", "interpreter /home/ann/venv/bin/python, which"),
+    "./windows.sh": ("#!/bin/sh\r\necho\r\n", "carriage return"),
+    "./text.sh": ("echo\n", "chmod +x"),
+    "./alpine": (TRUE.replace(b"/ld-linux", b"/ld-other", 1), "/ld-other"),
+    "./vax": (TRUE[:18] + bytes([75, 0]) + TRUE[20:], f"no program for Linux on {os.uname().machine}"),
+    "sent.sh": ("#!/bin/sh\n", "Write ./sent.sh"),
+    "./unsent.sh": (None, "--with"),
+    "/home/ann/tool": (None, "does not see this path"),
+    "no-such-tool": (None, "PATH (/usr/bin:"),
+    "ls -l": (None, "sh -c"),
+    "/usr/bin": (None, "it is a folder"),
+}
+
+
+@pytest.mark.parametrize("name", UNSTARTABLE)
+def test_the_cause_is_named_when_a_program_cannot_start(fleet, name):
+    content, cause = UNSTARTABLE[name]
+    files = {name.removeprefix("./"): content} if content else {}
+    failed(fleet, "command-failed", "cannot be started", cause, arguments=[name], **send(fleet, files))
+
+
+@pytest.mark.parametrize("code, remedy", [
+    (POOLS.replace("'spawn'", "'forkserver'"), 'get_context("fork")'),
+    ("import multiprocessing; multiprocessing.Manager()", "Pool, Queue, Value and Array work"),
+    ("import socket; socket.socket()", '"network": true'),
+    ("import pty; pty.openpty()", "no terminal"),
+    ("open('/etc/fstab')", '"folders"')], ids=["forkserver", "manager", "socket", "terminal", "etc"])
+def test_the_remedy_is_named_when_a_program_meets_the_sandbox(fleet, code, remedy):
+    failed(fleet, "command-failed", remedy, arguments=["python3", "-c", code])
+
+
+def test_no_remedy_is_named_for_an_error_of_the_program_itself(fleet):
+    detail = failed(fleet, "command-failed", arguments=["cat", "data/etc/missing"])["error"]["detail"]
+    assert detail.startswith("cat exited with status 1: cat:")
