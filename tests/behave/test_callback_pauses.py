@@ -27,7 +27,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 def no_leftovers(fleet):
     """A receiver may get the port of an earlier one."""
     store = fleet.servers.store()
-    store.delete("callbacks", *store.keys("callback-pause:*"))
+    store.delete("callbacks", *store.keys("quota:callback-pause:*"))
 
 
 def call(fleet, method, path, key="ann", **more):

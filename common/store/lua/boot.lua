@@ -7,7 +7,7 @@
 --
 -- Redis undoes nothing of a script that a missing right ends half way. So who may not
 -- do all that the scripts do is refused here, with the rules that he lacks.
-local KEYS_USED = 'act: after: batch: begun: blob: callback-pause: callbacks count deadlines done: environments epoch events fetched group: groups hist history: idem: in: ix: job: ' ..
+local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events fetched group: groups hist history: idem: in: ix: job: ' ..
     'jobs jobs:round joins kept kept:bytes lane-readers: lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: said schedule: schedules ' ..
     'said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling slot-limits slots: spent unlisted work: ' ..
     'account: account:added: quota: quota:kept: quota:owners work:audit work:cancel: work:found work:list worker: workers works'

@@ -78,7 +78,7 @@
 --   fetched         zset of completed ids whose result was discarded, by finished: the first to go where memory is short
 --   spent           zset of names of blobs that nobody needs any more, by the time they may be removed
 --   callbacks       zset of records (job:ID, set:ID) whose end is to be told to their callback, by when
---   callback-pause:SENDER@HOST   exists while that host's Retry-After lasts
+--   quota:callback-pause:SENDER@HOST  exists while that host's Retry-After lasts
 --   workers         zset of names by last beat; worker:NAME JSON, 5 s; slots:NAME JSON, what its slots run, 5 s
 --   readers:KIND    a living worker takes the bundles of this kind, 5 s
 --   lane-readers:KIND   zset of the workers that serve lanes by last word, 5 s; lanes:KIND hash, both of lanes.lua
