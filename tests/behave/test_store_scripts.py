@@ -62,10 +62,10 @@ def test_boot_refuses_a_user_who_could_not_end_what_he_begins(store, rules, lack
 
 def test_a_user_with_only_the_keys_of_release_0_2_0_still_has_enough(store):
     keys = """act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events fetched group:
-        groups hist history: idem: in: ix: job: jobs jobs:round joins kept kept:bytes lane-readers: lanes: leader listed:
+        groups hist history: idem: in: ix: job: jobs jobs:round joins kept kept:bytes lane-readers: lanes: leader
         listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: said schedule: schedules
         said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling slot-limits slots: spent
-        unlisted work: account: quota: worker: workers works"""
+        listed: unlisted work: account: quota: worker: workers works"""
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in keys.split()]
     user = Store(user_of(store, "&*", "+@all", *patterns))
     assert user.call("callback_pause", "ann@example.com", 60_000) == ["later", 60_000]

@@ -248,7 +248,7 @@ fetched = function()
 
     -- Drops the oldest results on disk that are no job's input, until they make `wanted` bytes or a step is done; none if
     -- all together have less than `needed`. Returns the names of their blobs, which can be deleted at once, and whether
-    -- it has dropped any. Needed results free nothing, but leave the list: else each call would go through a whole group.
+    -- it has dropped any. Needed results free nothing, but leave the list: else each call would read a whole group.
     function t.free_disk(needed, wanted)
         local all, rank, count = {}, 0, 0
         while wanted > 0 and count < RESULTS_STEP and (all[1] or sum('disk') >= needed) do
