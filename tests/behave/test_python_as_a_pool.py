@@ -99,7 +99,7 @@ with millrace.Executor() as fleet:
     TABLE[0] = 9
     assert fleet.submit(read, settings, block).result()[-1] == 9
     for size in None, 1:
-        assert list(fleet.map(numpy.max, blocks(), buffersize=size)) == list(range(6))
+        assert list(fleet.map(numpy.max, blocks(), buffersize=size, timeout="15m")) == list(range(6))
 """)
 
     def test_reloaded_modules_and_changed_files_are_sent_again(self, run):

@@ -17,6 +17,7 @@ from millrace import environment, program, rebuild
 from millrace.pace import CALLS_MAX, WAY_SECONDS, Cost, Pace
 from millrace.packing import Call, RemoteTraceback, Series, pack, unpack
 from millrace.snapshots import Snapshots
+from millrace.sources import Sources
 
 PYTHON = sys.executable
 
@@ -152,21 +153,43 @@ def test_calls_that_wait_share_the_memory_of_a_large_argument(large, series):
     assert first.new_bytes > 1_000_000 and all(one.new_bytes < 70_000 for one in others)
 
 
-def test_a_large_global_variable_is_pickled_again_only_after_a_call_has_ended():
-    read = by_value("TABLE = list(range(200_000))\ndef read(): return TABLE", "read")
-    snapshots = Snapshots()
-    first, second = [snapshots.take(Call(read, (), {}), ()).definitions for _ in range(2)]
+LARGE_GLOBALS = ["list(range(200_000))", "__import__('numpy').zeros(200_000)", "dict.fromkeys(range(200_000))"]
+
+
+@pytest.mark.parametrize("table", LARGE_GLOBALS)
+def test_one_changed_item_of_a_large_global_variable_reaches_the_next_call(table, monkeypatch):
+    monkeypatch.setattr("millrace.snapshots.REPEAT_SECONDS", float("inf"))
+    read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
+    first, second = [snapshots.take(Call(read, (), {}), ()).definitions.pickled for _ in range(2)]
+    read()[1] = 7
+    assert first == second != snapshots.take(Call(read, (), {}), ()).definitions.pickled
+
+
+@pytest.mark.parametrize("table", LARGE_GLOBALS[:2])
+def test_a_global_variable_that_costs_too_much_is_reused_with_a_warning_until_a_call_has_ended(table, monkeypatch):
+    monkeypatch.setattr("millrace.snapshots.REPEAT_SECONDS", -1)
+    read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
+
+    def take():
+        return snapshots.take(Call(read, (), {}), ()).definitions
+    waiting = [take(), take()]
+    with pytest.warns(RuntimeWarning, match="may not reach later calls. Use map"):
+        assert take() is waiting[1]
+    original, read()[:] = read().copy(), [7] * 200_000
+    assert take().pickled != waiting[1].pickled
+    read()[:] = original
     snapshots.forget_variables()
-    assert first is second is not snapshots.take(Call(read, (), {}), ()).definitions
+    assert take() is not waiting[1]
 
 
-@pytest.mark.parametrize("table", ["list(range(200_000))", "__import__('numpy').zeros(200_000)"])
-def test_a_large_global_variable_that_is_refilled_is_pickled_again(table):
-    read = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read")
-    snapshots = Snapshots()
-    first = snapshots.take(Call(read, (), {}), ()).definitions
-    read()[:] = [7] * 200_000
-    assert snapshots.take(Call(read, (), {}), ()).definitions.pickled != first.pickled
+def test_files_that_cannot_be_packed_again_fail_every_job(tmp_path):
+    (tmp_path / "rate.txt").write_text("1")
+    sources = Sources([tmp_path / "rate.txt"])
+    version = sources.current()
+    (tmp_path / "rate.txt").unlink()
+    for _ in range(2):
+        with pytest.raises(FileNotFoundError):
+            version.archive()
 
 
 # ---- another NumPy ----------------------------------------------------------------------------

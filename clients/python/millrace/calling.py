@@ -2,16 +2,18 @@
 """Runs the calls of a job on a worker. packing.py is the client's side.
 
 IN    a file, or a folder with this file as `input` and large arrays beside it. It has two pickles:
-        {"python": [3, 11], "cloudpickle": "2.2.0"}
+        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..]}, for state.Observer
         [(definitions, call), ..]
       Each of the two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
       describes what the pickles hold. Equal parts are stored once.
 OUT   a line of JSON, then for each call so many bytes of pickle: what it returned, or (its exception as a pickle, the
       traceback as text). The JSON has
-        calls   [[whether it returned, seconds or null, bytes], ..]
-        cost    seconds for all but the functions
-        numpy   its version, if it is loaded
-        left    names of files that the calls have made in the working directory
+        calls      [[whether it returned, seconds or null, bytes], ..]
+        cost       seconds for all but the functions
+        numpy      its version, if it is loaded
+        left       names of files that the calls have made in the working directory
+        variables  [[place, fingerprint], ..] of those that neither a call nor the initializer has changed (state.py)
+        missing    environment variables that the calls have looked for in vain
 """
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ import traceback
 import types
 from typing import Any, NamedTuple
 
-from . import rebuild
+from . import rebuild, state
 
 Packed = tuple[list[bytes], list[bytes | str]]
 
@@ -48,11 +50,13 @@ def main(source: str, target: str, start: float) -> None:
         check_version(head["python"])
         take_own_cloudpickle(head["cloudpickle"])
         calls = pickle.load(file)
-    runner, before = Runner(source), set(os.listdir(folder))
+    observer = state.Observer(head["modules"], head["variables"])
+    runner, before = Runner(source, observer), set(os.listdir(folder))
     outcomes = [runner.run(*call) for call in calls]
     head = {"calls": [[one.has_returned, one.seconds, len(one.data)] for one in outcomes],
             "cost": cost(outcomes, start), "numpy": rebuild.numpy_version(),
-            "left": sorted(set(os.listdir(folder)) - before - {"__pycache__"})[:5]}
+            "left": sorted(set(os.listdir(folder)) - before - {"__pycache__"})[:5],
+            "variables": observer.unchanged_variables(), "missing": observer.missing_environment()}
     with open(target, "wb") as file:
         file.write(json.dumps(head).encode() + b"\n")
         for one in outcomes:
@@ -92,10 +96,11 @@ def leave_threads() -> None:
 class Runner:
     """Runs calls one after the other. Each is unpickled by itself, so it has its own copy of its arguments."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, observer: state.Observer) -> None:
         from . import pickling  # imports cloudpickle, so after take_own_cloudpickle()
         self._pickling = pickling
         self._folder = folder
+        self._observer = observer
         self._loaded: Packed | None = None
         self._definitions: list[Any] = []
         self._places: dict[int, int] = {}  # in self._definitions, by id()
@@ -123,13 +128,17 @@ class Runner:
         main = sys.modules["__main__"] = types.ModuleType("__main__")
         main.__spec__ = importlib.machinery.ModuleSpec("__main__", None)  # multiprocessing must not run its file
         file = self._open(definitions)
-        file.load()
+        *_, settings = file.load()
         self._definitions, names, aliases = file.load()
         self._places = {id(thing): place for place, thing in enumerate(self._definitions)}
         vars(main).update(names)
         for module, name in aliases:
             setattr(importlib.import_module(module), name, getattr(main, name))
-        if initializer := file.load():
+        initializer = file.load()
+        self._observer.import_modules(has_initializer=initializer is not None)
+        state.apply(state.Settings(*settings))
+        state.seed_generators()
+        if initializer:
             initializer()
         self._loaded = definitions
 

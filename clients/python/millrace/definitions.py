@@ -12,6 +12,7 @@ import dis
 import enum
 import functools
 import inspect
+import os
 import pickle
 import random
 import struct
@@ -24,8 +25,9 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from . import hazards, rebuild
-from .pickling import CACHE, Pickler, is_definition
+from .pickling import CACHE, Pickler, is_definition, is_in_modules
 from .sources import imports_of
+from .state import Settings, variables_of
 
 LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # whether it is reentrant
 DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
@@ -58,6 +60,7 @@ class DefinitionPickler(Pickler):
     """own_modules: the names of the modules that are sent as files.
 
     found     the definitions that were written, the roots first
+    own       the functions and classes of own modules that they refer to
     imports   the modules that they import when they run
     """
 
@@ -70,13 +73,14 @@ class DefinitionPickler(Pickler):
         self._variables: set[str] = set()  # of __main__, which were written
         self._named: dict[type, dict[int, tuple[str, str]]] = {}
         self.found: dict[int, Any] = {}  # by id()
+        self.own: list[Any] = []
         self.imports: set[str] = set()
 
-    def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None) -> None:
+    def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings) -> None:
         """Three pickles that share their objects, in the order in which calling.py reads them."""
         self.found.update((id(root), root) for root in roots)
         try:
-            self.dump((roots, initializer))
+            self.dump((roots, initializer, tuple(settings)))
         except (TypeError, pickle.PicklingError) as error:
             error.add_note("The variables that a function of the main file uses are sent with it. Make this object "
                            "inside the function, in Executor(initializer=), or in a module of its own.")
@@ -90,13 +94,17 @@ class DefinitionPickler(Pickler):
         for name in sorted(self._variables):
             value = self._main.get(name)
             if isinstance(value, Collection) and not isinstance(value, (str, bytes, tuple, frozenset, type)):
-                yield from ((module, name) for module in self._own_modules if _variables_of(module).get(name) is value)
+                yield from ((module, name) for module in self._own_modules if variables_of(module).get(name) is value)
 
     def reducer_override(self, thing: Any) -> Any:
         kind = type(thing)
         if is_definition(thing):
             self.found.setdefault(id(thing), thing)
             return self._reduce_definition(thing)
+        if is_in_modules(thing, self._own_modules):
+            self.own.append(thing)
+        if thing is os.environ or thing is getattr(os, "environb", os.environ):  # it has secrets
+            return getattr, (os, "environ" if thing is os.environ else "environb")
         if kind is MainVariables:
             return rebuild.main_variables, (self._main.get("__file__"),)
         if kind is EarlyAttribute:
@@ -142,18 +150,12 @@ class DefinitionPickler(Pickler):
             own = _instances(kind, [kind.__module__, *self._own_modules])
             self._named[kind] = {**_markers(len(sys.modules)), **own} if kind is object else own
         place = self._named[kind].get(id(thing))
-        if not place or _variables_of(place[0]).get(place[1]) is not thing:
+        if not place or variables_of(place[0]).get(place[1]) is not thing:
             return None
         make, arguments, state, *items = thing.__reduce_ex__(5)
         if make is not getattr(copyreg, "__newobj__") or arguments != (kind,) or any(items):
             return None
         return rebuild.variable, (*place, kind), state
-
-
-def _variables_of(module: str) -> dict[str, Any]:
-    found = sys.modules.get(module)
-    # Not by vars(): that would make a lazy module load itself.
-    return object.__getattribute__(found, "__dict__") if issubclass(type(found), types.ModuleType) else {}
 
 
 def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
@@ -163,7 +165,7 @@ def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
             or issubclass(kind, type) or kind in Pickler.dispatch_table or is_definition(kind)):
         return {}
     return {id(value): (module, name) for module in reversed(modules) if module not in ("__main__", "__mp_main__")
-            for name, value in list(_variables_of(module).items()) if type(value) is kind}
+            for name, value in list(variables_of(module).items()) if type(value) is kind}
 
 
 @functools.lru_cache(maxsize=1)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any
 
+from . import hazards
 from .arrays import Arrays
 from .client import Client
 from .environment import Environment
@@ -61,6 +62,7 @@ class Delivery:
             job.delete_result()
         self._arrays.trim()
         self._environment.explain(report)
+        hazards.check_state(report, calls)
         seconds = sum(one.seconds or 0 for one in report.outcomes) / len(calls)
         return report.outcomes, Cost(seconds, load, report.cost)
 

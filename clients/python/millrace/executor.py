@@ -21,6 +21,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from .client import Client
 from .delivery import Delivery
+from .durations import Duration, seconds_of
 from .errors import GatewayAway, JobCancelled, Refused
 from .pace import Cost, Pace
 from .packing import Call, Outcome, Series, Snapshot
@@ -69,7 +70,7 @@ class Executor(concurrent.futures.Executor):
     """
 
     def __init__(self, url: str | None = None, key: str | None = None, *, env: str | None = None,
-                 files: Iterable[str | os.PathLike[str]] = (), progress: bool = False, patience: float = 300,
+                 files: Iterable[str | os.PathLike[str]] = (), progress: bool = False, patience: Duration = 300,
                  initializer: Callable[..., Any] | None = None, initargs: Iterable[Any] = (),
                  **parameters: Any) -> None:
         self._progress = Progress(progress)
@@ -94,17 +95,17 @@ class Executor(concurrent.futures.Executor):
         self._wait_for_memory()
         return self.add(Call(fn, args, kwargs))
 
-    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None,
+    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Duration | None = None,
             chunksize: int = 1, buffersize: int | None = None) -> Iterator[T]:
         """The results in the order of the arguments.
 
         chunksize    means nothing: how many calls make a job is measured
         buffersize   how many arguments are read ahead; None: all of them, at once
         """
+        end = None if timeout is None else time.monotonic() + seconds_of(timeout)
         is_steady = buffersize is None and all(type(one) in (list, tuple, range, repeat) for one in iterables)
         futures = self._add_each(fn, zip(*iterables), Series(is_steady))
-        return _results(deque(islice(futures, buffersize)), futures,
-                        None if timeout is None else time.monotonic() + timeout)
+        return _results(deque(islice(futures, buffersize)), futures, end)
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:

@@ -9,8 +9,11 @@ import random
 import sys
 import types
 import warnings
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Any
+
+from .packing import Report, Snapshot
+from .state import Place, variables_of
 
 PACKAGE = os.path.dirname(__file__)
 HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # behind random() and numpy.random.rand()
@@ -54,12 +57,26 @@ def check_variable(thing: Any) -> None:
     _check_shared(thing)
 
 
-def check_module(module: types.ModuleType) -> None:
-    """One of the program's own, which each job imports anew."""
-    for name, value in list(vars(module).items()):
-        if _is_generator(value) and not hidden_generator(value):
-            warn(f"each job makes the random generator {module.__name__}.{name} anew. If it has a fixed seed, calls "
-                 f"that draw from it repeat the same numbers. {OWN_GENERATOR}")
+def check_module_variable(place: Place) -> None:
+    """One of the program's own modules, which each job imports anew, that a call may read."""
+    value = variables_of(place[0]).get(place[1])
+    if _is_generator(value) and not hidden_generator(value):
+        warn(f"each job makes the random generator {'.'.join(place)} anew. If it has a fixed seed, calls that draw "
+             f"from it repeat the same numbers. {OWN_GENERATOR}")
+
+
+def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
+    """Compares what a job has found in its process with what this process had when the calls were submitted."""
+    states = {id(call.state): call.state for call in calls}.values()
+    if places := sorted({place for state in states for place, here in state.variables.items()
+                         if report.variables.get(place, here) != here}):
+        warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: each job imports "
+             "its modules anew, without what the program has set in them. If the calls need these values, set them in "
+             "Executor(initializer=), or pass them as arguments.")
+    for name in report.missing:
+        if any(name in state.environment for state in states):
+            warn(f"a call looked for the environment variable {name}, which is set here but is not sent to the fleet. "
+                 "Set it in Executor(initializer=), or pass its value as an argument.")
 
 
 def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:

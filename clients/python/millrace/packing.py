@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from . import rebuild
 from .body import Body, body_of
+from .state import Place, settings
 
 FILES_MAX = 12  # input files of a job beside its body
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
@@ -51,6 +52,15 @@ class Definitions(NamedTuple):
     objects: list[Any]  # all of them; the pickles of the call and of its result name them by their places
     imports: frozenset[str]  # modules that they import when they run
     roots: Sequence[Any]  # those that the call itself names
+    own: list[Any]  # the functions and classes of own modules that they refer to
+
+
+class State(NamedTuple):
+    """What this process had when a call was submitted, and does not send (state.py)."""
+
+    modules: frozenset[str]  # the own ones that the pickles of the call refer to
+    variables: dict[Place, int]  # fingerprints of those that the call may read
+    environment: frozenset[str]  # the names in os.environ
 
 
 class Snapshot(NamedTuple):
@@ -58,6 +68,7 @@ class Snapshot(NamedTuple):
 
     definitions: Definitions
     call: Pickled
+    state: State
     new_bytes: int  # of its pieces that no other snapshot had
 
 
@@ -69,7 +80,9 @@ class Series:
 
     def __init__(self, is_steady: bool) -> None:
         self.is_steady = is_steady
+        self.settings = settings()  # joblib submits from other threads too
         self.definitions: dict[tuple[int, ...], Definitions] = {}  # by the id() of their roots
+        self.states: dict[tuple[int, ...], State] = {}  # by the id() of a call's functions and classes
         self.arrays: dict[tuple[int, int], tuple[weakref.ref[Any], Piece]] = {}  # by address and length, with the owner
 
 
@@ -99,6 +112,8 @@ class Report(NamedTuple):
     cost: float  # seconds that its worker has spent on anything but the calls
     numpy: str | None  # the version that was loaded there
     left: list[str]  # some of the files that the calls have made in their working directory
+    variables: dict[Place, int]  # fingerprints of the variables of own modules that the job has left as they were
+    missing: list[str]  # environment variables that the calls have looked for in vain
 
 
 def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Body, dict[str, str]]:
@@ -116,7 +131,10 @@ def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Bo
         return [part.data for part in pickled.parts], [name_or_bytes(array) for array in pickled.buffers]
     distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
     shared = {key: plain(pickled) for key, pickled in distinct.items()}
-    head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__})
+    states = {id(one.state): one.state for one in calls}.values()
+    head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__,
+                         "modules": sorted({name for state in states for name in state.modules}),
+                         "variables": sorted({place for state in states for place in state.variables})})
     data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call)) for one in calls], protocol=5)
     if files:  # then each file needs a name
         return body_of({"input": head + data}), files
@@ -133,7 +151,8 @@ def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
         else:
             error, text = pickle.loads(data)
             outcomes.append(Outcome(None, _exception(error, text, call), seconds))
-    return Report(outcomes, head["cost"], head["numpy"], head["left"])
+    variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
+    return Report(outcomes, head["cost"], head["numpy"], head["left"], variables, head["missing"])
 
 
 def add_note(error: BaseException, note: str) -> None:

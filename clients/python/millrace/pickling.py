@@ -12,7 +12,7 @@ import pickle
 import sys
 import traceback
 import types
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -46,6 +46,11 @@ def is_definition(thing: Any) -> bool:
     # pickle looks up by name what answers __reduce__ with a text, such as a typing.NewType or a singleton.
     return (isinstance(kind.__reduce__, types.FunctionType) and getattr(thing, "__module__", None) == "__main__"
             and isinstance(thing.__reduce__(), str))
+
+
+def is_in_modules(thing: Any, modules: Collection[str]) -> bool:
+    """Whether it is a function or a class of one of these modules."""
+    return issubclass(type(thing), (types.FunctionType, CACHE, type)) and getattr(thing, "__module__", None) in modules
 
 
 def _is_importable(thing: Any) -> bool:

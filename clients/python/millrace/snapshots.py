@@ -8,12 +8,13 @@ Many calls have the same large argument. So a pickle is kept in pieces, and snap
 """
 from __future__ import annotations
 
-import functools
 import hashlib
 import io
+import os
 import pickle
 import sys
 import threading
+import time
 import weakref
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
@@ -22,25 +23,33 @@ from typing import Any, NamedTuple
 from . import hazards, rebuild
 from .arrays import LARGE_BYTES
 from .definitions import DefinitionPickler
-from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot
-from .pickling import Pickler, is_definition
+from .mentions import mentioned
+from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot, State
+from .pickling import Pickler, is_definition, is_in_modules
+from .state import Place, Settings, fingerprints, settings
 
 BULKY_ITEMS = 1000  # containers and arrays from this size on are recognised by identity while their snapshot is reused
 SAMPLE_ITEMS = 100
+REPEAT_SECONDS = 5  # of CPU for pickling unchanged global variables again; after that their snapshots are reused
 SERIES_MAX = 100  # entries that a Series keeps of each sort
 
 
 class CallPickler(Pickler):
-    """roots: the definitions that the pickle refers to, by their places."""
+    """roots: the definitions that the pickle refers to, by their places.
+    own: its functions and classes of own modules."""
 
-    def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool]) -> None:
-        super().__init__(file, buffer_callback)
+    def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
+        super().__init__(file, file.keep_inside)
+        self._own_modules = own_modules
         self.roots: list[Any] = []
+        self.own: list[Any] = []
 
     def reducer_override(self, thing: Any) -> Any:
         if is_definition(thing):
             self.roots.append(thing)
             return rebuild.definition, (len(self.roots) - 1,)
+        if is_in_modules(thing, self._own_modules):
+            self.own.append(thing)
         hazards.check_argument(thing)
         return super().reducer_override(thing)
 
@@ -81,11 +90,14 @@ class Snapshots:
         self._initializer = initializer
         self._pieces = Pieces()
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
+        self._repeat_seconds = 0.0
+        self._environment_names: frozenset[str] = frozenset()
+        self._mentioned: dict[tuple[int, ...], tuple[list[Place], Any]] = {}  # with the objects whose id() is the key
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
         """own_modules: the names of those that are sent as files. Raises whatever pickling the call raises."""
         file = Writer(self._pieces, series)
-        pickler = CallPickler(file, file.keep_inside)
+        pickler = CallPickler(file, own_modules)
         pickler.dump(tuple(call))
         key = tuple(map(id, pickler.roots))
         definitions = series.definitions.get(key) if series else None
@@ -95,7 +107,32 @@ class Snapshots:
             new_bytes += more
             if series:
                 _remember(series.definitions, key, definitions._replace(roots=pickler.roots))
-        return Snapshot(definitions, file.pickled(), new_bytes)
+        state = self._state([*definitions.objects, *definitions.own, *pickler.own], own_modules, series)
+        return Snapshot(definitions, file.pickled(), state, new_bytes)
+
+    def _state(self, things: list[Any], own_modules: Collection[str], series: Series | None) -> State:
+        """things: the functions and classes of a call."""
+        # Closures count by their code: a loop makes many, and they may hold much memory.
+        kept = [own_modules, *(getattr(one, "__code__", one) if is_definition(one) else one for one in things)]
+        key = tuple(map(id, kept))
+        if series and (state := series.states.get(key)):
+            return state
+        if not (known := self._mentioned.get(key)):
+            known = mentioned(things, own_modules) if own_modules else [], kept
+            _remember(self._mentioned, key, known)
+        for place in known[0]:
+            hazards.check_module_variable(place)
+        modules = frozenset(thing.__module__ for thing in things if is_in_modules(thing, own_modules))
+        state = State(modules, fingerprints(known[0]), self._environment())
+        if series:
+            _remember(series.states, key, state)
+        return state
+
+    def _environment(self) -> frozenset[str]:
+        """One object for all calls, while the names stay the same."""
+        if (names := frozenset(os.environ)) != self._environment_names:
+            self._environment_names = names
+        return self._environment_names
 
     def forget_variables(self) -> None:
         """The next call pickles all its global variables again."""
@@ -103,24 +140,37 @@ class Snapshots:
 
     def _define(self, roots: Sequence[Any], own_modules: Collection[str],
                 series: Series | None) -> tuple[Definitions, int]:
-        """With the bytes of memory that they add. A loop of submit() must not pickle a large global table each time, so
-        large definitions are reused until forget_variables() if nothing but the inside of bulky objects can differ."""
-        outline = functools.cache(lambda: self._outline(roots, own_modules))
-        if (large := self._large) and (known := large.get(outline()[0])):
+        """With the bytes of memory that they add.
+
+        A long loop of submit() must not pickle a large global table each time. So once that has cost REPEAT_SECONDS,
+        large definitions are reused until forget_variables() if nothing but the inside of bulky objects can differ.
+        """
+        start, now = time.thread_time(), series.settings if series else settings()
+        digest, bulky = self._outline(roots, own_modules, now) if self._large else (b"", [])
+        if known := self._large.get(digest):
+            hazards.warn("the large global variables of this function take too long to read for each submit(). While "
+                         "earlier calls are unfinished, a change inside one of them may not reach later calls. Use "
+                         "map(), which reads them once, and pass what changes as an argument.")
             return known.definitions, 0
         file = Writer(self._pieces, series)
         pickler = DefinitionPickler(file, file.keep_inside, own_modules)
-        pickler.write(roots, self._initializer)
-        definitions = Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots)
-        if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) >= LARGE_BYTES:
-            digest, bulky = outline()
-            _remember(self._large, digest, Large(definitions, bulky))
+        pickler.write(roots, self._initializer, now)
+        definitions = Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots,
+                                  pickler.own)
+        if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) - file.new_bytes >= LARGE_BYTES:
+            self._repeat_seconds += time.thread_time() - start
+            if self._repeat_seconds > REPEAT_SECONDS:
+                digest, bulky = (digest, bulky) if digest else self._outline(roots, own_modules, now)
+                if bulky:
+                    _remember(self._large, digest, Large(definitions, bulky))
+                else:  # then an outline is slower than the pickle
+                    self._repeat_seconds = 0
         return definitions, file.new_bytes
 
-    def _outline(self, roots: Sequence[Any], own_modules: Collection[str]) -> tuple[bytes, list[Any]]:
+    def _outline(self, roots: Sequence[Any], own_modules: Collection[str], now: Settings) -> tuple[bytes, list[Any]]:
         file = io.BytesIO()
         pickler = OutlinePickler(file, own_modules)
-        pickler.write(roots, self._initializer)
+        pickler.write(roots, self._initializer, now)
         return hashlib.sha256(file.getbuffer()).digest(), pickler.bulky
 
 

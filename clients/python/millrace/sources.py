@@ -56,14 +56,17 @@ class Version:
     def archive(self) -> Archive:
         with self._lock:
             if self.may_be_stale:
-                self.may_be_stale = False
-                if (stamps := self._stamps()) != self._packed_stamps:
-                    self._pack(stamps)
+                self.may_be_stale = False  # first: a call may be submitted meanwhile
+                try:
+                    if (stamps := self._stamps()) != self._packed_stamps:
+                        self._pack(stamps)
+                except BaseException:
+                    self.may_be_stale = True  # else the next job would run with the old files
+                    raise
             return self._archive
 
     def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
         for module in self.modules.values():
-            hazards.check_module(module)
             if _is_edited(module):
                 hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
                              f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
@@ -111,18 +114,18 @@ class Sources:
 
 def imports_of(code: types.CodeType) -> Iterator[str]:
     """The top-level modules in the absolute import statements of this code and of the functions in it."""
-    for one in _all_code(code):
+    for one in all_code(code):
         steps = [step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG"]
         for level, step in zip(steps, steps[2:]):  # the operands of an import are its level and its names
             if step.opname == "IMPORT_NAME" and not level.argval:
                 yield step.argval.partition(".")[0]
 
 
-def _all_code(code: types.CodeType) -> Iterator[types.CodeType]:
+def all_code(code: types.CodeType) -> Iterator[types.CodeType]:
     yield code
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            yield from _all_code(constant)
+            yield from all_code(constant)
 
 
 def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
@@ -182,7 +185,7 @@ def _is_edited(module: types.ModuleType) -> bool:
     values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
     functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
     code = _compiled(file)
-    written = set(_all_code(code)) if code else set()
+    written = set(all_code(code)) if code else set()
     names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
     if any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions):
         return True

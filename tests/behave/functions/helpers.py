@@ -19,6 +19,10 @@ def look_up(key, default=NOTHING):
     return REGISTRY.get(key, default)
 
 
+def nothing():
+    return NOTHING
+
+
 def unset():
     return UNSET
 

@@ -40,6 +40,7 @@ import urllib.error
 import warnings
 import zlib
 from dataclasses import MISSING
+from os import environ
 from random import gauss, seed
 
 import numpy
@@ -357,7 +358,7 @@ DEFAULT, OWN_MARKER = Default(), object()
 
 
 def markers(given, own=OWN_MARKER):
-    return (given is DEFAULT, own is OWN_MARKER, helpers.look_up("no") is NOTHING, helpers.unset() is UNSET, UNSET.name)
+    return (given is DEFAULT, own is OWN_MARKER, helpers.nothing() is NOTHING, helpers.unset() is UNSET, UNSET.name)
 
 
 call(markers, DEFAULT)
@@ -656,6 +657,110 @@ def a_module_that_is_imported_by_a_computed_name(pool):
     return pool.submit(importlib.import_module, "late_by_name").result()
 
 
+# ---- what the program has set -------------------------------------------------------------------
+
+@contextlib.contextmanager
+def own_module(name, text):
+    pathlib.Path(f"{name}.py").write_text(text)
+    try:
+        yield importlib.import_module(name)
+    finally:
+        del sys.modules[name]
+
+
+def third():
+    return decimal.Decimal(2) / 3
+
+
+@same
+def the_decimal_context(pool):
+    with decimal.localcontext(prec=5, rounding=decimal.ROUND_DOWN):
+        return pool.submit(third).result()
+
+
+@same
+def the_error_handling_of_numpy(pool):
+    with numpy.errstate(divide="raise"):
+        return pool.submit(numpy.log, 0).exception()
+
+
+def depth(levels):
+    return levels and 1 + depth(levels - 1)
+
+
+@same
+def the_recursion_limit(pool):
+    sys.setrecursionlimit(3000)
+    return pool.submit(depth, 2000).result()
+
+
+os.environ.update(SCRIPT_UNIT="mile", SCRIPT_SECRET="hidden", COLUMNS="70")
+
+
+@told("environment variable SCRIPT_UNIT.*initializer=")
+def an_environment_variable(pool):
+    return pool.submit(lambda name: os.getenv(f"SCRIPT_{name}", "km"), "UNIT").result()
+
+
+@told("^False .*environment variable SCRIPT_SECRET")
+def the_environment_in_a_global_variable_is_not_sent(pool):
+    return pool.submit(lambda: "SCRIPT_SECRET" in environ).result()
+
+
+@call
+def environment_variables_that_make_no_difference():
+    argparse.ArgumentParser().format_usage()  # reads COLUMNS
+    return os.getenv("SCRIPT_UNSET"), os.environ.setdefault("SCRIPT_UNIT", "mile")
+
+
+UNITS = """
+import dataclasses, functools, os, random
+HERE = os.path.dirname(os.path.abspath(__file__))
+FACTOR, UNUSED, OPTIONS, NAMES, SEEN = 1, 1, {"digits": [1]}, {"a", "b", "c", "d"}, {}
+GENERATOR = random.Random(1)
+@dataclasses.dataclass
+class Unit:
+    name: str = "m"
+    offset = 0
+    def convert(self, length):
+        return STEPS["scale"](length) + self.offset
+@functools.cache
+def scale(length):
+    SEEN[length] = os.path.isdir(HERE)
+    return length * FACTOR, OPTIONS["digits"], UNIT.name, sorted(NAMES)
+UNIT, STEPS = Unit(), {"scale": lambda length: scale(length)[0]}
+"""
+
+
+@told(r"units.FACTOR, units.OPTIONS, units.UNIT, units.Unit.offset: .*initializer=")
+def variables_that_were_set_in_a_module(pool):
+    with own_module("units", UNITS) as units:
+        units.FACTOR, units.OPTIONS["digits"][0], units.UNIT.name, units.Unit.offset = 1000, 2, "km", 1
+        return pool.submit(units.Unit().convert, 2).result()
+
+
+@told(r"helpers.FACTOR: ")
+def a_variable_that_is_set_only_during_submit(pool):
+    helpers.FACTOR = 2
+    future = pool.submit(lambda: helpers.scale(1))
+    helpers.FACTOR = 1
+    return future.result()
+
+
+@same
+def variables_of_a_module_that_make_no_difference(pool):
+    with own_module("same_units", UNITS) as units:
+        units.UNUSED = units.scale(1)
+        return pool.submit(units.scale, 2).result()
+
+
+@same
+def a_module_that_seeds_when_it_is_imported(pool):
+    with own_module("seeding", "import random, numpy\nrandom.seed(1)\nnumpy.random.seed(1)\n"
+                               "def draw():\n    return random.random(), numpy.random.rand()\n") as seeding:
+        return [len(set(column)) for column in zip(*each(pool, seeding.draw, 2))]
+
+
 # ---- random numbers ---------------------------------------------------------------------------
 
 def draw():
@@ -702,12 +807,9 @@ def a_method_of_the_hidden_generator(pool):
 
 @told("random generator seeded.GENERATOR anew")
 def a_generator_of_an_own_module(pool):
-    pathlib.Path("seeded.py").write_text("import random\nGENERATOR = random.Random(1)\n"
-                                         "def draw():\n    return GENERATOR.random()\n")
-    try:
-        return each(pool, importlib.import_module("seeded").draw, 1)
-    finally:
-        del sys.modules["seeded"]
+    with own_module("seeded", "import random\nGENERATOR = random.Random(1)\n"
+                              "def draw():\n    return GENERATOR.random()\n") as seeded:
+        return each(pool, seeded.draw, 1)
 
 
 # ---- NumPy and pandas -------------------------------------------------------------------------

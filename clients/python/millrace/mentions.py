@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the variables of the program's own modules that a call may read, by the names in the code that it can reach."""
+from __future__ import annotations
+
+import gc
+import types
+from collections.abc import Collection, Iterable, Iterator
+from typing import Any
+
+from .sources import all_code
+from .state import ITEMS_MAX, Place, variables_of
+
+OBJECTS_MAX = 20_000  # that are searched for functions
+
+
+def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> list[Place]:
+    """things: the functions and classes of a call. A name counts for every own module that has it."""
+    names: set[str] = set()
+    seen: dict[int, Any] = {}
+    found: dict[Place, Any] = {}
+    waiting = list(things)
+    while waiting:
+        for thing in waiting:  # grows, so the nearest come first
+            if id(thing) in seen:
+                continue
+            seen[id(thing)] = thing
+            if issubclass(type(thing), types.FunctionType) and _is_own(thing, own_modules):
+                names.update(name for code in all_code(thing.__code__) for name in code.co_names)
+            if len(seen) < OBJECTS_MAX:
+                waiting += _parts(thing, own_modules)
+        names = {name for name in names if not name.startswith("__")}
+        found = {(module, name): variables_of(module)[name]
+                 for module in own_modules for name in names.intersection(variables_of(module))}
+        waiting = [value for value in found.values() if id(value) not in seen]
+    classes = [kind for kind in seen.values() if issubclass(type(kind), type) and kind.__module__ in own_modules]
+    attributes = [(kind.__module__, kind.__qualname__, name) for kind in classes
+                  for name in names.intersection(vars(kind))]
+    return sorted({*found, *attributes})
+
+
+def _is_own(thing: Any, own_modules: Collection[str]) -> bool:
+    return thing.__module__ == "__main__" or thing.__module__ in own_modules
+
+
+def _parts(thing: Any, own_modules: Collection[str]) -> Iterator[Any]:
+    """The objects in it that are or may hold functions."""
+    kind = type(thing)
+    if issubclass(kind, types.FunctionType):
+        yield from (thing.__closure__, thing.__defaults__, thing.__kwdefaults__, vars(thing))
+    elif issubclass(kind, type):
+        if _is_own(thing, own_modules):
+            yield from (*thing.__bases__, *vars(thing).values())
+    elif not issubclass(kind, (types.ModuleType, types.FrameType)):
+        if kind not in (list, tuple, dict, set) or len(thing) <= ITEMS_MAX:
+            yield from filter(gc.is_tracked, gc.get_referents(thing))

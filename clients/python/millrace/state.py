@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a program has set in its process. A local pool inherits it by a fork; a job starts without it.
+
+Settings of libraries are sent. Variables of the program's own modules and of the environment are not: they may hold
+secrets, paths of the client's machine, or flags for work that only the client has done. A job reports on those that its
+calls depend on, and the client warns if its own differ. This file is used on both sides.
+"""
+from __future__ import annotations
+
+import enum
+import functools
+import importlib
+import os
+import sys
+import types
+import zlib
+from collections import deque
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+Place = tuple[str, ...]  # a module, a variable in it, and perhaps an attribute of that class
+
+ITEMS_MAX = 1000  # that a fingerprint looks at
+SAMPLE_ITEMS = 100  # of a list or an array that has more
+DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
+DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
+NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
+ENVIRON_MODULES = "os", "collections.abc", "_collections_abc"  # that implement getenv() and environ.get()
+VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
+
+
+# -- settings of libraries
+
+class Settings(NamedTuple):
+    """Of one thread."""
+
+    recursion_limit: int
+    decimal: tuple[tuple[Any, ...], tuple[str, ...]]  # the fields of the context, and its traps
+    numpy: dict[str, Any]  # arguments of numpy.errstate
+
+
+def settings() -> Settings:
+    context: Any = DECIMAL_DEFAULT
+    errors: dict[str, Any] = NUMPY_DEFAULT
+    if hasattr(decimal := sys.modules.get("decimal"), "getcontext"):
+        now = getattr(decimal, "getcontext")()
+        context = (tuple(getattr(now, name) for name in DECIMAL_FIELDS),
+                   tuple(sorted(signal.__name__ for signal, is_on in now.traps.items() if is_on)))
+    if hasattr(numpy := sys.modules.get("numpy"), "geterr"):
+        errors = getattr(numpy, "geterr")()
+        if {"call", "log"} & set(errors.values()):
+            errors["call"] = getattr(numpy, "geterrcall")()
+    return Settings(sys.getrecursionlimit(), context, errors)
+
+
+def apply(wanted: Settings) -> None:
+    """Imports a library only if its settings differ."""
+    now = settings()
+    sys.setrecursionlimit(max(wanted.recursion_limit, now.recursion_limit))
+    if wanted.decimal != now.decimal:
+        import decimal
+        fields, traps = wanted.decimal
+        decimal.setcontext(decimal.Context(**dict(zip(DECIMAL_FIELDS, fields)),
+                                           traps=[getattr(decimal, name) for name in traps]))
+    if wanted.numpy != now.numpy:
+        with suppress(ImportError):  # a call that needs it fails by itself
+            import numpy
+            modes = dict(wanted.numpy)
+            numpy.seterrcall(modes.pop("call", None))
+            numpy.seterr(**modes)
+
+
+# -- variables of modules
+
+def variables_of(module: str) -> dict[str, Any]:
+    found = sys.modules.get(module)
+    # Not by vars(): that would make a lazy module load itself.
+    return object.__getattribute__(found, "__dict__") if issubclass(type(found), types.ModuleType) else {}
+
+
+def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
+    """Equal values have equal fingerprints in any process. Modules that are not loaded are left out."""
+    found = {}
+    for place in places:
+        module, name, *attribute = place
+        if variables := variables_of(module):
+            with suppress(Exception):  # such as a table that another thread is changing
+                value = getattr(variables.get(name), attribute[0], None) if attribute else variables.get(name)
+                found[place] = zlib.crc32(ascii(_summary(value, ITEMS_MAX)).encode())
+    return found
+
+
+def _summary(value: Any, budget: int) -> Any:
+    """Without what differs between machines anyway: addresses, absolute paths, the order of sets, the last digits."""
+    kind = type(value)
+    if issubclass(kind, (str, bytes)) or kind.__module__.startswith("pathlib"):
+        return "path" if os.path.isabs(value) else (os.fspath(value)[:ITEMS_MAX], len(os.fspath(value)))
+    if issubclass(kind, enum.Enum):
+        return value.name
+    if issubclass(kind, (int, float, complex)):
+        return hex(value) if issubclass(kind, int) else f"{value:.12g}"
+    if kind is range or kind.__module__ in VALUE_MODULES:
+        return repr(value)
+    if issubclass(kind, (type, types.FunctionType, types.BuiltinFunctionType)):
+        return value.__qualname__
+    if not budget or issubclass(kind, types.ModuleType):
+        return kind.__name__
+    if kind.__module__ == "numpy" and hasattr(value, "flat"):
+        return value.shape, _items(value.flat[::_step(value.size, budget)].tolist(), budget)
+    if issubclass(kind, (list, tuple, deque)):
+        items = list(value) if issubclass(kind, deque) else value
+        return len(items), _items(items[::_step(len(items), budget)], budget)
+    if kind is functools.partial:
+        return _items([value.func, value.args, value.keywords], budget)
+    if issubclass(kind, (dict, set, frozenset)):
+        items = [] if len(value) > budget else list(value.items() if issubclass(kind, dict) else value)
+        return len(value), sorted(map(ascii, _items(items, 2 * budget)))
+    if kind.__module__ in ("argparse", "types") or not _is_library(kind.__module__):
+        state = getattr(object, "__getstate__")(value)  # its __dict__ and slots
+        return kind.__name__, _summary(state, budget // 2)
+    return kind.__name__
+
+
+def _step(size: int, budget: int) -> int:
+    return 1 if size <= budget else size // min(budget, SAMPLE_ITEMS) + 1
+
+
+def _items(items: Any, budget: int) -> list[Any]:
+    return [_summary(item, budget // max(len(items), 2)) for item in items]
+
+
+def _is_library(module: str) -> bool:
+    file = variables_of(module).get("__file__") or ""
+    return module != "__main__" and (module.partition(".")[0] in sys.stdlib_module_names
+                                     or "site-packages" in file or "dist-packages" in file)
+
+
+# -- on a worker
+
+def seed_generators() -> None:
+    """A module may seed them when it is imported. That happens in each job, so all would draw the same numbers."""
+    for name in "random", "numpy.random":
+        if name in sys.modules:
+            sys.modules[name].seed()
+
+
+class Observer:
+    """Of one job. modules: the own ones that its calls refer to. places: the variables that they may read."""
+
+    def __init__(self, modules: Iterable[str], places: Collection[Place]) -> None:
+        self._modules, self._places = modules, places
+        self._imported: dict[Place, int] | None = None
+        self._has_initializer = False
+        self._missing: set[str] = set()
+        self._watch_environment()
+
+    def import_modules(self, *, has_initializer: bool) -> None:
+        """Before the initializer and the calls run: notes the values that the import has given the variables."""
+        if self._imported is None:
+            for name in self._modules:
+                with suppress(BaseException):  # the calls that need it fail
+                    importlib.import_module(name)
+            self._imported, self._has_initializer = fingerprints(self._places), has_initializer
+
+    def unchanged_variables(self) -> list[tuple[Place, int]]:
+        """The others are caches or counters, or the initializer has set them (also in modules that it imports)."""
+        imported = self._imported or {}
+        return [(place, now) for place, now in fingerprints(self._places).items()
+                if imported.get(place, None if self._has_initializer else now) == now]
+
+    def missing_environment(self) -> list[str]:
+        """The variables that the program's own code has looked for in os.environ, and has not set itself."""
+        return sorted(self._missing.difference(os.environ))
+
+    def _watch_environment(self) -> None:
+        look_up = type(os.environ).__getitem__
+
+        def noting(environment: Any, name: Any) -> Any:
+            try:
+                return look_up(environment, name)
+            except KeyError:
+                frame = sys._getframe(1)
+                while frame.f_back and frame.f_globals.get("__name__") in ENVIRON_MODULES:
+                    frame = frame.f_back
+                if not _is_library(frame.f_globals.get("__name__", "__main__")):
+                    self._missing.add(os.fsdecode(name))
+                raise
+        setattr(type(os.environ), "__getitem__", noting)
