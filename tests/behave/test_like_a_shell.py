@@ -106,6 +106,20 @@ def test_a_job_does_not_see_what_an_earlier_one_did_to_its_files(fleet):
         assert output(fleet, "sh", "-c", "echo 2 >> data/count; cat data/count", **program).text == "1\n2\n"
 
 
+def test_hard_links_are_copied_once(fleet):
+    """Else a small archive could make the guard write terabytes."""
+    archive = io.BytesIO(pack({"a": "one\n", "other": "two\n"}))
+    with tarfile.open(fileobj=archive, mode="a") as tar:
+        for name in "b", "deep/c":
+            member = tarfile.TarInfo(name)
+            member.type, member.linkname = tarfile.LNKTYPE, "a"
+            tar.addfile(member)
+    program = fleet.call("PUT", "/programs", data=archive.getvalue(), headers=KEY).json()["id"]
+    for _ in range(2):
+        line = "echo more >> b; cat deep/c; stat -c %h a other"
+        assert output(fleet, "sh", "-c", line, program=program).text == "one\nmore\n3\n1\n"
+
+
 def test_sent_files_have_one_time(fleet):
     program = send(fleet, {f"{number}.c": "x" * 100_000 for number in range(100)})
     assert output(fleet, "sh", "-c", r"find . -type f -printf '%T@\n' | sort -u | wc -l", **program).text == "1\n"

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sent programs on hosts that allow no namespaces: with Landlock, and without."""
 
+import ctypes
+import fcntl
 import json
 import os
 import socket
@@ -15,6 +17,8 @@ from lacking import LANDLOCK, lacking
 
 warm_and_new = pytest.mark.parametrize("options", [[], ["-E"]], ids=["warm", "new"])
 REWRITE = os.O_RDWR | os.O_NOFOLLOW | os.O_TRUNC
+SECCOMP = ctypes.CDLL("libseccomp.so.2").seccomp_syscall_resolve_name(b"seccomp")
+IN_CLOSE_NOWRITE, F_SETDELEG = 0x10, 1040
 
 ALLOWED = """
 import ctypes, os, socket, sys
@@ -80,6 +84,7 @@ class TestLandlock:
         assert ignored == allowed(
             fleet, options, *ignored, f"open('{secret}')", f"os.remove('{secret}')", f"os.truncate('{secret}', 0)",
             f"os.utime('{secret}')", f"os.open('{model}', os.O_TRUNC)", f"open({shared!r}, 'a')",
+            f"os.open('{model}', {REWRITE})", f"os.open('{model}', {REWRITE | os.O_ACCMODE})",
             f"os.listdir('{fleet.scratch}')", f"open('{fleet.scratch}/x', 'w')", "os.listdir('/dev/shm')",
             f"open('/proc/{fleet.worker.pid}/environ')", "libc('shmget', 0, 0, 0)",
             program=program, env="large")
@@ -121,10 +126,44 @@ class TestLandlock:
             output(fleet, "python3", *options, "-c", code)
         assert not os.path.exists(f"/dev/shm/{name}")
 
+    @warm_and_new
+    def test_it_gets_no_listener_of_its_own(self, fleet, options):
+        """With one it could permit its own chmod, once the executor has died. The missing filter would give EFAULT."""
+        if fleet.is_assisted:
+            assert not allowed(fleet, options, f"libc('syscall', {SECCOMP}, 1, 8, None)")
+
+    def test_truncate_keeps_to_the_limit_of_the_job(self, fleet):
+        sizes = [f"os.truncate('a', {size})" for size in ("1000", "limit", "limit + 1")]
+        code = ("import os, resource\nopen('a', 'w'); limit = resource.getrlimit(resource.RLIMIT_FSIZE)[0]\n" +
+                "".join(f"try: print({one})\nexcept OSError as error: print(error.strerror)\n" for one in sizes))
+        expected = ["None", "None", "File too large"] if fleet.is_assisted else ["Operation not permitted"] * 3
+        for more in {}, {"program": send(fleet, b="")}, {}:  # the executor's own limit depends on the jobs so far
+            assert python(fleet, code, **more).splitlines() == expected
+
+    def test_it_cannot_hold_up_the_executor_with_a_lease(self, fleet):
+        """Its truncate would wait 45 seconds for the lease, and nobody would watch the job's memory."""
+        assert not allowed(fleet, [], *(f"libc('fcntl', os.open('a', os.O_CREAT), {command}, 0)"
+                                        for command in (fcntl.F_SETLEASE, F_SETDELEG)))
+
+    def test_the_executor_does_not_open_a_pipe_of_others_that_a_leftover_points_to(self, fleet):
+        os.mkfifo(path := fleet.folder / f"pipe-{fleet.worker.pid}")
+        code = (f"import os, time\nos.dup2(os.open('{path}', os.O_PATH), 0)\nparent = os.getpid()\n"
+                "if not os.fork():\n while os.getppid() == parent: time.sleep(0.01)\n time.sleep(0.3)")
+        libc = ctypes.CDLL(None)
+        with open(libc.inotify_init1(os.O_NONBLOCK), "rb", buffering=0) as openings:
+            assert libc.inotify_add_watch(openings.fileno(), bytes(path), IN_CLOSE_NOWRITE) > 0
+            os.close(os.open(path, os.O_RDONLY | os.O_NONBLOCK))
+            assert openings.read(4096)
+            python(fleet, code)
+            assert not openings.read(4096)
+
     def test_an_error_names_what_is_closed(self, fleet):
         failed(fleet, "command-failed", "Use $TMPDIR", arguments=["sh", "-c", "echo > /tmp/millrace-test"])
         failed(fleet, "command-failed", "/proc are closed", arguments=["cat", "/proc/self/status"])
-        if not fleet.is_assisted:
+        if fleet.is_assisted:
+            failed(fleet, "command-failed", "SA_RESTART",
+                   arguments=["python3", "-c", "raise OSError(4, __import__('os').strerror(4), 'a')"])
+        else:
             failed(fleet, "command-failed", "chmod has no effect", arguments=["sh", "-c", "echo > a; chmod +x a; ./a"])
 
     def test_a_job_runs_again_if_its_interpreter_is_killed_while_a_leftover_writes(self, fleet):

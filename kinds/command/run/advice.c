@@ -10,7 +10,7 @@
 /* An error and the start of a path in one line, in either order; tail.h puts " | " between lines. */
 #define ABOUT(error, path) error "[^|]*[ '\"(]" path "|(^|[ '\"(])" path "[^|]*" error
 
-enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, UNASSISTED };
+enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, ASSISTED, UNASSISTED };
 
 static const struct {
     enum when   when;
@@ -31,6 +31,9 @@ static const struct {
      "the processes in /proc are closed on this worker (Landlock). Workers with namespaces show a job its own"},
     {UNASSISTED, "\\./[^ ]*: Permission denied",
      "chmod has no effect on this worker, so a job cannot make a file executable. Send the finished program"},
+    {ASSISTED, "Interrupted system call",
+     "on this worker (Landlock) a signal can interrupt unlink, link, chmod and the like. Install the handler with "
+     "SA_RESTART; in Python, signal.siginterrupt(number, False)"},
     {SENT, "out of pty devices|openpty|/dev/ptmx|/dev/tty", "a job has no terminal and cannot make one. Use pipes"},
     {SENT, ABOUT("(" DENIED "|" MISSING ")", "/(etc|opt|srv|var|home|mnt|Users)/"),
      "a job sees only the system's programs and its own files. Send a file with --with, or have the operator add its "
@@ -48,6 +51,8 @@ static bool applies(enum when when, struct advice_facts facts)
         return !facts.has_network;
     case LANDLOCK:
         return facts.has_landlock;
+    case ASSISTED:
+        return facts.is_assisted;
     case UNASSISTED:
         return facts.has_landlock && !facts.is_assisted;
     }

@@ -215,17 +215,32 @@ static bool is_of_job(const struct assist *a, pid_t pid)
     return false;
 }
 
+/* process: a pidfd of the target, or of the leader of the target group. */
+static int signal_held(int process, pid_t pid, int number)
+{
+    int result = result_of((int)syscall(SYS_pidfd_send_signal, process, pid > 0 ? number : 0, NULL, 0));
+
+    return result || pid > 0 ? result : result_of(kill(pid, number));
+}
+
 /* The job has sessions of its own, so a group that one of its processes leads has no others in it. The caller's own pid
- * and group cannot go to others while it waits; any other could, so that signal is sent right after the check. */
+ * and group cannot go to others while it waits; any other could during the check, so its process is held by a pidfd. */
 static int send_signal(const struct call *c, pid_t pid, int number)
 {
+    int process, result;
+
     if (pid == -1 || pid == INT_MIN)
         return -EPERM;
     if (pid == 0 || is_caller(c, pid) || (pid < 0 && getpgid(c->thread) == -pid))
         return TO_KERNEL;
-    if (is_of_job(c->assist, abs(pid)))
-        return result_of(kill(pid, number));
-    return kill(pid, 0) && errno == ESRCH ? -ESRCH : -EPERM;
+    process = (int)syscall(SYS_pidfd_open, abs(pid), 0);
+    if (process >= 0 && is_of_job(c->assist, abs(pid)))
+        result = signal_held(process, pid, number);
+    else
+        result = kill(pid, 0) && errno == ESRCH ? -ESRCH : -EPERM;
+    if (process >= 0)
+        close(process);
+    return result;
 }
 
 /* ---- the whole ---------------------------------------------------------------------- */

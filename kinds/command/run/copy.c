@@ -6,11 +6,27 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <limits.h>
+#include <search.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "common/buf.h"
+
+struct copying {
+    int             folder;
+    struct timespec time;   /* of all files: else the order of copying would decide what make rebuilds */
+    void           *linked; /* a tree of struct linked (tsearch) */
+};
+
+/* A file that has several names, and the one under which it was copied. */
+struct linked {
+    ino_t inode;
+    char  name[];
+};
 
 /* copy_file_range shares the blocks on XFS and Btrfs; some file systems and seccomp profiles refuse it. */
 static bool copy_bytes(int from, int to, off_t size)
@@ -44,6 +60,29 @@ static bool copy_file(const FTSENT *entry, int folder, const char *name, struct 
     return is_copied;
 }
 
+static int compare_inodes(const void *a, const void *b)
+{
+    ino_t x = ((const struct linked *)a)->inode, y = ((const struct linked *)b)->inode;
+
+    return (x > y) - (x < y);
+}
+
+/* Hard links stay links: each costs an archive 512 bytes, so copies of them could take terabytes. */
+static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char *name)
+{
+    struct linked *file = xmalloc(sizeof *file + strlen(name) + 1), **first;
+
+    file->inode = entry->fts_statp->st_ino;
+    memcpy(file->name, name, strlen(name) + 1);
+    first = tsearch(file, &c->linked, compare_inodes);
+    if (!first)
+        abort(); /* out of memory, as in buf.h */
+    if (*first == file)
+        return copy_file(entry, c->folder, name, c->time);
+    free(file);
+    return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
+}
+
 static bool copy_link(const char *path, int folder, const char *name)
 {
     char target[PATH_MAX] = "";
@@ -52,17 +91,18 @@ static bool copy_link(const char *path, int folder, const char *name)
 }
 
 /* False: errno. */
-static bool copy_entry(const FTSENT *entry, int folder, const char *name, struct timespec time)
+static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
 {
     switch (entry->fts_info) {
     case FTS_D:
-        return mkdirat(folder, name, ACCESSPERMS) == 0;
+        return mkdirat(c->folder, name, ACCESSPERMS) == 0;
     case FTS_DP:
         return true;
     case FTS_F:
-        return copy_file(entry, folder, name, time);
+        return entry->fts_statp->st_nlink > 1 ? copy_linked_file(c, entry, name)
+                                              : copy_file(entry, c->folder, name, c->time);
     case FTS_SL:
-        return copy_link(entry->fts_path, folder, name);
+        return copy_link(entry->fts_path, c->folder, name);
     default:
         errno = entry->fts_errno;
         return false;
@@ -78,25 +118,28 @@ static enum err refuse(struct fault *why, const char *name)
 
 enum err copy_folder(const char *from, int to, struct fault *why)
 {
-    struct stat made; /* its time is that of all files: else the order of copying would decide what make rebuilds */
+    struct stat made;
     FTS *walk = fstat(to, &made) ? NULL : fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    const FTSENT *entry;
-    mode_t        mask;
-    enum err      e = ERR_OK;
+    struct copying c = {.folder = to};
+    const FTSENT  *entry;
+    mode_t         mask;
+    enum err       e = ERR_OK;
 
     if (!walk)
         return refuse(why, "the files");
+    c.time = made.st_mtim;
     mask = umask(S_IWGRP | S_IWOTH);
     while (!e && (entry = fts_read(walk))) {
         const char *name = entry->fts_level ? entry->fts_path + strlen(from) + 1 : ".";
         bool        is_top = !entry->fts_level && entry->fts_info == FTS_D;
 
-        if (!is_top && !copy_entry(entry, to, name, made.st_mtim))
+        if (!is_top && !copy_entry(&c, entry, name))
             e = refuse(why, name);
     }
     if (!e && errno) /* fts_read clears it at the regular end */
         e = refuse(why, "the files");
     umask(mask);
+    tdestroy(c.linked, free);
     fts_close(walk);
     return e;
 }

@@ -333,7 +333,10 @@ static void look_at_leftovers(struct run *r)
              "script with `wait`\n",
              l->name);
     if (verdict == LEFTOVERS_TOO_MANY)
-        note(r, "millrace: killed more than %d processes that the program had left running\n", LEFTOVERS_MAX);
+        note(r,
+             "millrace: killed more than %d processes that the program had left running. If the result needs them, "
+             "end the script with `wait`\n",
+             LEFTOVERS_MAX);
     if (verdict != LEFTOVERS_WAIT) {
         l->top = 0;
         guard_finish(&r->guard);

@@ -5,11 +5,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -67,12 +69,26 @@ static bool leads_to_result(const struct leftovers *l, int fds, const char *name
     return l->pipe ? strcmp(target, pipe) == 0 : strncmp(target, l->path, strlen(l->path)) == 0;
 }
 
+/* The standard input of a process if it is a pipe without a name; else -1. Under Landlock a job can point it to any
+ * file of the host (O_PATH), at any moment. So the file is held before it is examined, and opened only after that. */
+static int open_input_pipe(int fds)
+{
+    struct statfs s;
+    char          link[32];
+    int           held = openat(fds, "0", O_PATH | O_CLOEXEC), fd = -1;
+
+    if (held < 0)
+        return -1;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", held);
+    if (fstatfs(held, &s) == 0 && s.f_type == PIPEFS_MAGIC)
+        fd = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    close(held);
+    return fd;
+}
+
 static bool has_unread_input(int fds)
 {
-    struct stat s;
-    int         fd =
-        fstatat(fds, "0", &s, 0) || !S_ISFIFO(s.st_mode) ? -1 : openat(fds, "0", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    int  bytes = 0;
+    int  fd = open_input_pipe(fds), bytes = 0;
     bool is_unread = fd >= 0 && ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
 
     if (fd >= 0)
@@ -109,12 +125,13 @@ static int64_t pause_ms_of(pid_t pid)
     return (!*unit || *unit == 's') && seconds > 0 && seconds <= PAUSE_MAX_S ? (int64_t)(seconds * 1000) : 0;
 }
 
-static void examine(struct leftovers *l, pid_t pid, struct findings *found)
+/* Returns whether it is alive. */
+static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
 {
     struct process process;
 
     if (!read_threads(pid, &process, &found->is_busy))
-        return;
+        return false;
     if (strcmp(process.name, "sleep") == 0) { /* it writes nothing, but a parent may go on after it */
         int64_t pause_ms = process.parent == l->top ? 0 : pause_ms_of(pid);
 
@@ -123,22 +140,23 @@ static void examine(struct leftovers *l, pid_t pid, struct findings *found)
         found->can_write = true;
         memcpy(l->name, process.name, sizeof l->name);
     }
+    return true;
 }
 
 /* ---- all of them -------------------------------------------------------------------- */
 
-/* Examines them, up to LEFTOVERS_MAX, and lists their pids. */
+/* Examines them, until more than LEFTOVERS_MAX are alive, and lists their pids. The guard reaps none meanwhile. */
 static void examine_all(struct leftovers *l, struct buf *pids, struct findings *found)
 {
-    int pid;
+    int pid, alive = 0;
 
     family_children(pids, l->top);
-    for (size_t at = 0; at < pids->len && at < LEFTOVERS_MAX * sizeof pid; at += sizeof pid) {
+    for (size_t at = 0; at < pids->len && alive <= LEFTOVERS_MAX; at += sizeof pid) {
         memcpy(&pid, pids->data + at, sizeof pid);
-        examine(l, pid, found);
+        alive += examine(l, pid, found);
         family_children(pids, pid);
     }
-    found->is_crowd = pids->len > LEFTOVERS_MAX * sizeof pid;
+    found->is_crowd = alive > LEFTOVERS_MAX;
 }
 
 /* Returns whether any may add to the result. A child is missed if its parent ends during the walk, so it takes two
@@ -175,9 +193,12 @@ static bool has_result_changed(struct leftovers *l, uint64_t printed)
 
 static void wait_until(struct leftovers *l, int64_t ms) { l->until_ms = ms > l->until_ms ? ms : l->until_ms; }
 
-static enum leftovers_verdict judge_crowd(struct leftovers *l, bool is_writing, uint64_t printed, int64_t now_ms)
+static enum leftovers_verdict judge_crowd(struct leftovers *l, const struct findings *found, uint64_t printed,
+                                          int64_t now_ms)
 {
-    if (!l->crowd_ms || is_writing || (now_ms >= l->crowd_ms && has_result_changed(l, printed)))
+    bool is_pausing = found->pause_ms && now_ms < l->start_ms + found->pause_ms + IDLE_MS;
+
+    if (!l->crowd_ms || found->is_writing || is_pausing || (now_ms >= l->crowd_ms && has_result_changed(l, printed)))
         l->crowd_ms = now_ms + CROWD_MS;
     wait_until(l, now_ms + IDLE_MS); /* for when they have become fewer */
     return now_ms < l->crowd_ms ? LEFTOVERS_WAIT : LEFTOVERS_TOO_MANY;
@@ -195,7 +216,7 @@ enum leftovers_verdict leftovers_look(struct leftovers *l, uint64_t printed)
         (void)has_result_changed(l, printed);
     }
     if (found.is_crowd)
-        return judge_crowd(l, found.is_writing, printed, now_ms);
+        return judge_crowd(l, &found, printed, now_ms);
     l->busy_looks = found.is_busy ? l->busy_looks + 1 : 0;
     wait_until(l, l->start_ms + found.pause_ms + IDLE_MS);
     if (found.is_writing || l->busy_looks >= BUSY_LOOKS || (now_ms >= l->until_ms && has_result_changed(l, printed)))

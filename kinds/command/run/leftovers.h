@@ -7,7 +7,8 @@
  *   - One that has a file of the result open for writing, or unread input in a pipe, is waited for.
  *   - So are all while one of them computes or the result changes, and for LEFTOVERS_IDLE_S after that. A script's
  *     `sleep` of up to a minute is added to the first such pause.
- *   - More than LEFTOVERS_MAX may be a fork bomb: their computing does not count, and their pause is one second.
+ *   - More than LEFTOVERS_MAX may be a fork bomb: their computing does not count, and they may pause for one second
+ *     beyond such a `sleep`.
  */
 #ifndef MILLRACE_COMMAND_LEFTOVERS_H
 #define MILLRACE_COMMAND_LEFTOVERS_H

@@ -7,6 +7,7 @@
 #include <linux/filter.h>
 #include <linux/fs.h>
 #include <linux/sched.h>
+#include <linux/seccomp.h>
 #include <linux/sockios.h>
 #include <seccomp.h>
 #include <string.h>
@@ -151,6 +152,7 @@ static int add_network_rules(scmp_filter_ctx filter, bool has_network)
 
 /* Newer than the headers of Debian 12; the numbers are the same on all architectures. */
 enum { CALL_FCHMODAT2 = 452, CALL_SETXATTRAT = 463, CALL_REMOVEXATTRAT = 466, CALL_FILE_SETATTR = 469 };
+enum { FCNTL_SETDELEG = 1040 };
 
 /* A filter cannot see whose file is meant, so these change none. They report success: copying a file or unpacking an
  * archive would fail otherwise. */
@@ -194,6 +196,9 @@ static const struct refusal {
     {CALL_FILE_SETATTR, ENOSYS, {0}},
     {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_SETFLAGS)},
     {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_FSSETXATTR)},
+    /* leases: the executor would wait for them in the calls of assist.h, and not watch the limits meanwhile */
+    {SCMP_SYS(fcntl), EPERM, IS(1, F_SETLEASE)},
+    {SCMP_SYS(fcntl), EPERM, IS(1, FCNTL_SETDELEG)},
     /* names in the folders of others */
     {SCMP_SYS(inotify_add_watch), EPERM, {0}},
     {SCMP_SYS(fanotify_init), EPERM, {0}},
@@ -271,6 +276,11 @@ static int add_assisted_rules(scmp_filter_ctx filter)
     };
     int rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), CALL_FCHMODAT2, 0); /* the C library has another way */
 
+    /* The kernel grants a second listener once the executor has died, and that one could let all of these through. */
+    if (!rc)
+        rc = seccomp_rule_add(
+            filter, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(seccomp), 1,
+            SCMP_A1(SCMP_CMP_MASKED_EQ, SECCOMP_FILTER_FLAG_NEW_LISTENER, SECCOMP_FILTER_FLAG_NEW_LISTENER));
     for (size_t i = 0; i < sizeof passed / sizeof *passed && !rc; i++)
         rc =
             seccomp_rule_add_array(filter, SCMP_ACT_NOTIFY, passed[i].call, passed[i].when.op ? 1 : 0, &passed[i].when);
