@@ -211,7 +211,7 @@ static void hash__a_blob_has_up_to_16_mib(void **state)
     assert_int_equal(check_blob("", 1025, &why), ERR_TOO_LARGE); /* the gateway makes a blob of it */
     assert_string_equal(why.detail, "the body has 1025 bytes; the limit is 1024 bytes");
     assert_int_equal(check_blob("{\"blobs\":[\"x\"],\"size\":0}", 0, &why), ERR_BODY);
-    assert_string_equal(why.detail, "the body is empty; hash takes 1 to 16777216 bytes");
+    assert_string_equal(why.detail, "the body is empty; hash needs a file as its input");
     for (int i = 0; i < 5; i++) {
         static const char *const refs[] = {"{\"blobs\":[\"x\"]}", "{\"blobs\":[],\"size\":5}", "[]",
                                            "{\"blobs\":[\"x\"],\"size\":-1}", "{\"blobs\":[\"x\",\"y\"],\"size\":5}"};
