@@ -72,7 +72,7 @@ static enum err put_in_buf(void *ctx, const void *bytes, size_t len)
 /* What stands in front of the one file. Its length does not depend on the size, which only the end tells. */
 static void write_head(const struct upload *u, struct buf *out)
 {
-    (void)!tar_begin_file(u->name, u->size, true, put_in_buf, out); /* a buffer takes anything */
+    (void)!tar_begin_file(u->name, u->size, true, 0, put_in_buf, out); /* a buffer takes anything */
 }
 
 static enum err begin(struct upload *u, struct fault *why)

@@ -39,11 +39,11 @@ static void write_sum(struct header *h)
     snprintf(h->sum, 7, "%06o", sum & 0777777);
 }
 
-static enum err put_header(struct header h, const char *name, uint64_t size, tar_put_fn *put, void *ctx)
+static enum err put_header(struct header h, const char *name, uint64_t size, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
     memcpy(h.uid, "0000000", 8);
     memcpy(h.gid, "0000000", 8);
-    memcpy(h.mtime, "00000000000", 12);
+    snprintf(h.mtime, sizeof h.mtime, "%011o", mtime);
     memcpy(h.name, name, strnlen(name, sizeof h.name));
     memcpy(h.magic, "ustar  ", 8);
     write_size(h.size, size);
@@ -59,20 +59,20 @@ static enum err put_long(const char *path, tar_put_fn *put, void *ctx)
 
     if (len - 1 <= sizeof((struct header *)NULL)->name)
         return ERR_OK;
-    e = put_header((struct header){.mode = "0000644", .type = 'L'}, "././@LongLink", len, put, ctx);
+    e = put_header((struct header){.mode = "0000644", .type = 'L'}, "././@LongLink", len, 0, put, ctx);
     if (!e)
         e = put(ctx, path, len);
     return e ? e : tar_end_file(len, put, ctx);
 }
 
-enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, tar_put_fn *put, void *ctx)
+enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
     struct header h = {.mode = "0000644", .type = '0'};
     enum err      e = put_long(path, put, ctx);
 
     if (is_executable)
         memcpy(h.mode, "0000755", 8);
-    return e ? e : put_header(h, path, size, put, ctx);
+    return e ? e : put_header(h, path, size, mtime, put, ctx);
 }
 
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)
@@ -86,7 +86,7 @@ enum err tar_put_folder(const char *path, tar_put_fn *put, void *ctx)
 {
     enum err e = put_long(path, put, ctx);
 
-    return e ? e : put_header((struct header){.mode = "0000755", .type = '5'}, path, 0, put, ctx);
+    return e ? e : put_header((struct header){.mode = "0000755", .type = '5'}, path, 0, 0, put, ctx);
 }
 
 enum err tar_end(tar_put_fn *put, void *ctx)

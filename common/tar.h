@@ -20,9 +20,10 @@
 /* Takes the next bytes of the archive. */
 typedef enum err tar_put_fn(void *ctx, const void *bytes, size_t len);
 
-/* What stands in front of a file: its path, its size, mode 0644 or 0755, and of the rest always the same (owner 0,
- * 1970), so that the same files make the same archive. Errors are those of put. */
-enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, tar_put_fn *put, void *ctx) MUST_CHECK;
+/* What stands in front of a file: its path, its size, mode 0644 or 0755, and owner 0. mtime is 0 unless it matters,
+ * so that the same files make the same archive. Errors are those of put. */
+enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put,
+                        void *ctx) MUST_CHECK;
 
 /* What stands behind its bytes. */
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx) MUST_CHECK;

@@ -218,7 +218,7 @@ static bool is_note(char type) { return type && strchr("xgLK", type); }
 
 static enum err fill_entry(struct untar *u, const struct header *h, struct untar_entry *out, struct fault *why)
 {
-    uint64_t mode = 0;
+    uint64_t mode = 0, mtime = 0;
 
     switch (h->type) {
     case '\0':
@@ -244,6 +244,7 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
         return refuse(out->path, "a link that leads out of the folder", why);
     out->target = out->type == UNTAR_LINK || out->type == UNTAR_TWIN ? u->target : NULL;
     out->is_executable = read_number(h->mode, sizeof h->mode, &mode) && mode & 0111;
+    out->mtime = read_number(h->mtime, sizeof h->mtime, &mtime) && mtime <= UINT32_MAX ? (uint32_t)mtime : 0;
     return ERR_OK;
 }
 

@@ -29,6 +29,7 @@ struct untar_entry {
     const char     *path;   /* relative, without "." and "..", no slash at its end */
     const char     *target; /* of a link, as it is written there; of a twin: the path of the earlier file */
     uint64_t        size;   /* of a file */
+    uint32_t        mtime;  /* seconds since 1970; 0: the header has none that fits */
     bool            is_executable;
 };
 

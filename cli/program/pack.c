@@ -17,12 +17,18 @@
 #include "common/tar.h"
 
 #define DEPTH_MAX 64
+#define YEAR_2000 946684800
+
+/* Their tools compare the times of files. The Python client has the same list. */
+static const char *const build_files[] = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"};
 
 struct entry {
-    char    *name; /* owned: in the program; that of an empty folder ends with a slash */
-    char    *path; /* owned: here */
-    uint64_t size;
-    bool     is_executable;
+    char           *name; /* owned: in the program; that of an empty folder ends with a slash */
+    char           *path; /* owned: here */
+    uint64_t        size;
+    bool            is_executable;
+    struct timespec modified; /* here */
+    uint32_t        mtime;    /* in the archive */
 };
 
 struct packing {
@@ -66,7 +72,8 @@ static enum err add_file(struct packing *p, const char *path, const char *name, 
         return fault_set(p->why, ERR_TOO_LARGE,
                          "the program has more than %d MiB with %.200s; what .gitignore leaves out is not sent",
                          (int)(PACK_MAX >> 20), path);
-    append(p, (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0});
+    append(p, (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0,
+                             s->st_mtim, 0});
     p->file_count++;
     return ERR_OK;
 }
@@ -246,6 +253,40 @@ static enum err add_path(struct packing *p, const char *path)
     return e;
 }
 
+/* ---- times ---------------------------------------------------------------------------------- */
+
+static bool has_build_file(const struct packing *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        const char *name = p->entries[i].name, *slash = strrchr(name, '/');
+
+        for (size_t k = 0; k < sizeof build_files / sizeof *build_files; k++)
+            if (strcmp(slash ? slash + 1 : name, build_files[k]) == 0)
+                return true;
+    }
+    return false;
+}
+
+static int by_time(const void *a, const void *b)
+{
+    struct timespec x = ((const struct entry *)a)->modified, y = ((const struct entry *)b)->modified;
+
+    return x.tv_sec != y.tv_sec ? (x.tv_sec > y.tv_sec) - (x.tv_sec < y.tv_sec) : (int)(x.tv_nsec - y.tv_nsec);
+}
+
+/* Gives the files times in the order of their own, a second apart, so that make rebuilds what it would rebuild here.
+ * The real times would make a new program of every change that was undone, and a tar has only whole seconds. */
+static void order_times(struct packing *p)
+{
+    uint32_t mtime = YEAR_2000;
+
+    qsort(p->entries, p->count, sizeof *p->entries, by_time);
+    for (size_t i = 0; i < p->count; i++) {
+        mtime += i && by_time(&p->entries[i - 1], &p->entries[i]) != 0;
+        p->entries[i].mtime = mtime;
+    }
+}
+
 /* ---- the archive ---------------------------------------------------------------------------- */
 
 static enum err put(void *ctx, const void *bytes, size_t len)
@@ -258,7 +299,8 @@ static enum err put_file(struct packing *p, const struct entry *entry, struct bu
 {
     int      fd = open(entry->path, O_RDONLY | O_CLOEXEC);
     uint64_t left = entry->size;
-    enum err e = fd < 0 ? refuse(p, entry->path) : tar_begin_file(entry->name, left, entry->is_executable, put, out);
+    enum err e = fd < 0 ? refuse(p, entry->path)
+                        : tar_begin_file(entry->name, left, entry->is_executable, entry->mtime, put, out);
 
     while (!e && left) {
         ssize_t got = read(fd, buf_reserve(out, left), left);
@@ -350,6 +392,8 @@ enum err pack(const char *const *paths, const char *const *skipped, struct buf *
 
     for (; *paths && !e; paths++)
         e = add_path(&p, *paths);
+    if (p.count && has_build_file(&p))
+        order_times(&p);
     if (p.count)
         qsort(p.entries, p.count, sizeof *p.entries, by_name);
     if (!e)

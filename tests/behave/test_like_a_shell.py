@@ -13,7 +13,7 @@ import tarfile
 import pytest
 from test_run import KEY, PYTHON, failed, output, submit
 
-from harness import eventually, seconds_to_start
+from harness import BUILD, eventually, seconds_to_start
 from lacking import LANDLOCK, lacking
 from shell_lines import INPUT, LINES, POOLS, Link
 
@@ -120,9 +120,22 @@ def test_hard_links_are_copied_once(fleet):
         assert output(fleet, "sh", "-c", line, program=program).text == "one\nmore\n3\n1\n"
 
 
-def test_sent_files_have_one_time(fleet):
+def test_files_without_a_time_get_the_same_one(fleet):
     program = send(fleet, {f"{number}.c": "x" * 100_000 for number in range(100)})
     assert output(fleet, "sh", "-c", r"find . -type f -printf '%T@\n' | sort -u | wc -l", **program).text == "1\n"
+
+
+def test_make_rebuilds_what_is_stale_at_home(fleet, tmp_path):
+    files = {"Makefile": "all: fresh stale\n%: %.in\n\tcp $< $@\n", "fresh.in": "rebuilt\n", "fresh": "kept\n",
+             "stale": "old\n", "stale.in": "new\n"}
+    for order, (name, text) in enumerate(files.items()):
+        (tmp_path / name).write_text(text)
+        os.utime(tmp_path / name, ns=(0, 10**18 + order * 1000))
+    packed = subprocess.run([os.path.join(BUILD, "pack-probe"), "."], cwd=tmp_path, capture_output=True, check=True)
+    program = fleet.call("PUT", "/programs", data=packed.stdout, headers=KEY).json()["id"]
+    line = "sh", "-c", "make -s && cat fresh stale"
+    at_home = subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+    assert output(fleet, *line, program=program).text == at_home == "kept\nnew\n"
 
 
 def test_an_unrelated_name_leaves_the_interpreter_warm(fleet):

@@ -173,6 +173,20 @@ def test_patterns_mean_what_they_mean_to_git(pack):
     assert not differences, [(name, lists[int(name.partition("/")[0])]) for name in sorted(differences)]
 
 
+@pytest.mark.parametrize("build_file", ["Makefile", "deep/build.ninja", "notes"])
+def test_times_are_sent_only_as_their_order_and_only_for_make(pack, build_file):
+    def sent_times(start):
+        for name, nanoseconds in (build_file, 0), ("b", 1000), ("c", 1000), ("a", 2000):
+            os.utime(name, ns=(0, start * 10**9 + nanoseconds))
+        with tarfile.open(fileobj=io.BytesIO(pack(["."])[0])) as tar:
+            return [tar.getmember(name).mtime for name in (build_file, "b", "c", "a")]
+
+    make([build_file, "a", "b", "c"], {})
+    oldest, b, c, a = times = sent_times(1000)
+    assert times == [0] * 4 if build_file == "notes" else 0 < oldest < b == c < a
+    assert sent_times(2000) == times
+
+
 # ---- only in Python --------------------------------------------------------------------------
 
 

@@ -26,6 +26,9 @@ RUNNER = "millrace_call.py"
 # Later versions mark what else holds an object, so the same source would give other bytes in another process. But only
 # they have the constants of Python 3.14.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
+# Their tools compare the times of files. The C client has the same list.
+BUILD_FILES = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"}
+YEAR_2000 = 946684800
 
 
 def check(paths: Iterable[Path]) -> None:
@@ -47,10 +50,10 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
     chosen.add_named(paths)
     if notice := chosen.notice():
         warnings.warn(notice, stacklevel=2)
-    packed = io.BytesIO()
+    packed, mtimes = io.BytesIO(), _ordered_times(chosen.entries)
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
-            _add_path(tar, name, path)
+            _add_path(tar, name, path, mtimes.get(name, 0))
         for alias, name in sorted(chosen.aliases().items()):
             _add_alias(tar, alias, name)
     return packed.getvalue()
@@ -102,14 +105,23 @@ def _compiled(source: bytes, name: str) -> bytes:
     return importlib.util.MAGIC_NUMBER + unchecked + marshal.dumps(code, MARSHAL_VERSION)
 
 
-def _add_path(tar: tarfile.TarFile, name: str, path: Path) -> None:
+def _ordered_times(entries: dict[str, Path]) -> dict[str, int]:
+    """Times in the order of the real ones, so that make rebuilds what it would here; none without a Makefile."""
+    if BUILD_FILES.isdisjoint(map(posixpath.basename, entries)):
+        return {}
+    modified = {name: path.stat().st_mtime_ns for name, path in entries.items()}
+    ranks = {time: rank for rank, time in enumerate(sorted(set(modified.values())))}
+    return {name: YEAR_2000 + ranks[time] for name, time in modified.items()}
+
+
+def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int) -> None:
     if name.endswith("/"):
         _add_folder(tar, name)
         return
     data = path.read_bytes()
-    _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644)
+    _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644, mtime)
     if name.endswith(".py") and (code := _compiled(data, name)):
-        _add(tar, _cache_name(name), code, 0o644)
+        _add(tar, _cache_name(name), code, 0o644, mtime)
 
 
 def _add_alias(tar: tarfile.TarFile, alias: str, name: str) -> None:
@@ -128,7 +140,7 @@ def _add_folder(tar: tarfile.TarFile, name: str) -> None:
     tar.addfile(member)
 
 
-def _add(tar: tarfile.TarFile, name: str, data: bytes, mode: int) -> None:
+def _add(tar: tarfile.TarFile, name: str, data: bytes, mode: int, mtime: int) -> None:
     member = tarfile.TarInfo(name)
-    member.size, member.mode = len(data), mode
+    member.size, member.mode, member.mtime = len(data), mode, mtime
     tar.addfile(member, io.BytesIO(data))

@@ -16,9 +16,12 @@
 
 #include "common/buf.h"
 
+/* An earlier time stands for none, as in reproducible archives, and zip could not store it. */
+#define YEAR_1981 347155200
+
 struct copying {
     int             folder;
-    struct timespec time;   /* of all files: else the order of copying would decide what make rebuilds */
+    struct timespec time;   /* of all files without one: else the order of copying would decide what make rebuilds */
     void           *linked; /* a tree of struct linked (tsearch) */
 };
 
@@ -45,12 +48,13 @@ static bool copy_bytes(int from, int to, off_t size)
     return true;
 }
 
-static bool copy_file(const FTSENT *entry, int folder, const char *name, struct timespec time)
+static bool copy_file(const FTSENT *entry, int folder, const char *name, struct timespec now)
 {
-    mode_t mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
-    int    from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
-    int    to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    bool   is_copied =
+    struct timespec time = entry->fts_statp->st_mtime < YEAR_1981 ? now : entry->fts_statp->st_mtim;
+    mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
+    int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
+    int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    bool            is_copied =
         to >= 0 && copy_bytes(from, to, entry->fts_statp->st_size) && !futimens(to, (struct timespec[]){time, time});
 
     if (from >= 0)

@@ -7,7 +7,7 @@
 #include "common/err.h"
 
 /* Copies the contents of the folder `from` into the empty folder `to` (borrowed). Links stay links. The copies are
- * writable and all have the same time. ERR_DISK_FULL, ERR_IO. */
+ * writable. They keep their times, but all from before 1981 get the present one. ERR_DISK_FULL, ERR_IO. */
 enum err copy_folder(const char *from, int to, struct fault *why) MUST_CHECK;
 
 #endif

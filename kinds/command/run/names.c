@@ -174,7 +174,7 @@ static enum err archive_file(const struct names *n, int folder, const char *path
 
     if (e || fd < 0)
         return e;
-    e = tar_begin_file(path, size, n->is_alive && is_executable, put, ctx);
+    e = tar_begin_file(path, size, n->is_alive && is_executable, 0, put, ctx);
     if (!e)
         e = names_copy(n, fd, path, size, put, ctx);
     if (!e)

@@ -24,8 +24,9 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
 }
 
 struct unpacking {
-    int  root, file; /* file: the one that is being written, -1: none */
-    bool is_writable;
+    int    root, file; /* file: the one that is being written, -1: none */
+    time_t mtime;      /* of that file */
+    bool   is_writable;
 };
 
 /* The folder in which path lies, made where it is missing; *name: its last part. No link is followed. -1: errno. */
@@ -60,6 +61,7 @@ static int put(struct unpacking *u, int parent, const char *name, const struct u
     if (entry->type == UNTAR_LINK)
         return symlinkat(entry->target, parent, name);
     if (entry->type == UNTAR_FILE) {
+        u->mtime = entry->mtime;
         u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
         return u->file < 0 ? -1 : 0;
     }
@@ -103,17 +105,19 @@ static enum err put_bytes(void *ctx, const char *bytes, size_t len, struct fault
 static enum err end_entry(void *ctx, struct fault *why)
 {
     struct unpacking *u = ctx;
+    enum err          e = ERR_OK;
 
-    (void)why;
+    if (!u->is_writable && futimens(u->file, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = u->mtime}}))
+        e = refuse(why, "setting the time of", "a file");
     close(u->file);
     u->file = -1;
-    return ERR_OK;
+    return e;
 }
 
 enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct unpack_check *check, struct fault *why)
 {
     static const struct untar_face face = {begin_entry, put_bytes, end_entry};
-    struct unpacking               u = {root, -1, is_writable};
+    struct unpacking               u = {.root = root, .file = -1, .is_writable = is_writable};
     struct untar                  *tar = untar_new(&face, &u);
     char                          *chunk = xmalloc(CHUNK_BYTES);
     enum err                       e = ERR_OK;

@@ -17,8 +17,9 @@ struct unpack_check {
     bool (*is_right)(void *ctx);                           /* behind the last of them */
 };
 
-/* bytes: of the tar, from its start. root: the folder, borrowed. is_writable: else nobody can write to the files.
- * ERR_DIGEST: the check says no. ERR_BODY: it is no tar, or not one that is taken. ERR_DISK_FULL, ERR_IO. */
+/* bytes: of the tar, from its start. root: the folder, borrowed. is_writable: else nobody can write to the files, and
+ * they have the times of the archive. ERR_DIGEST: the check says no. ERR_BODY: it is no tar, or not one that is taken.
+ * ERR_DISK_FULL, ERR_IO. */
 enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct unpack_check *check,
                 struct fault *why) MUST_CHECK;
 
