@@ -108,6 +108,8 @@ def test_what_is_no_number_is_refused_with_its_row_and_column(probe, content, de
     ("Title\n\n1,2\n3,4\n", [[1, 2], [3, 4]]),
     ("1,234;0,5\n", [[1.234, 0.5]]),
     ('"0,5","1,234"\n', [[0.5, 1.234]]),
+    ("1,500\t2,250\n3,5\t4\n", [[1.5, 2.25], [3.5, 4]]),
+    ("1,500;2,250\n", [[1.5, 2.25]]),
     ("7", [[7]]),
 ])
 def test_what_commas_mean(probe, content, expected):
@@ -115,6 +117,12 @@ def test_what_commas_mean(probe, content, expected):
                                      ("B", content.encode())])
     assert taken, detail
     assert taken.operands()[1].tolist() == expected
+
+
+@pytest.mark.parametrize("content", ["1,500\t2,250\n300\t400\n", "45,000 -52,300\n", "a|b\n7|1,000\n"])
+def test_commas_that_may_all_separate_thousands_are_refused(probe, content):
+    array, detail = read(probe, content)
+    assert array is None and "without separators of thousands" in detail
 
 
 @pytest.mark.parametrize("number", [

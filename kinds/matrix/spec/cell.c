@@ -148,7 +148,7 @@ static char *copy_number(const char *p, const char *end, char *out, const char *
 static bool may_be_group(const char *p, const char *mark, const char *end)
 {
     p += *p == '-' || *p == '+';
-    return mark > p && mark - p <= 3 && *p != '0' && end - mark == 4;
+    return mark > p && mark - p <= 3 && *p != '0' && end - mark == 4 && skip_digits(mark + 1, end) == end;
 }
 
 enum cell cell_read(const char *p, const char *end, struct dialect *d, char room[CELL_MAX], const char **text_end,
@@ -171,8 +171,10 @@ enum cell cell_read(const char *p, const char *end, struct dialect *d, char room
         return CELL_GROUPED;
     if (!numtext_read(room, stop, value))
         return CELL_BEYOND;
-    if (mark)
+    if (mark) {
         d->decimal = *mark;
+        d->is_decimal_sure |= *mark == '.' || d->separator == ';' || !may_be_group(p, mark, end);
+    }
     *text_end = stop;
     return CELL_NUMBER;
 }

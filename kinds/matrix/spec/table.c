@@ -70,6 +70,15 @@ static enum err check_numbering(const struct table *t, struct fault *why)
     return ERR_OK;
 }
 
+static enum err check_commas(const struct table *t, struct fault *why)
+{
+    if (!t->dialect.decimal || t->dialect.is_decimal_sure)
+        return ERR_OK;
+    return fault_set(why, ERR_BODY,
+                     "every comma has three digits behind it, so it may be read in two ways; write numbers without "
+                     "separators of thousands, or decimals with a point");
+}
+
 /* Says where a row or a field is missing in front of one that is there. */
 static enum err refuse_gap(const struct table *t, struct fault *why)
 {
@@ -236,6 +245,8 @@ enum err table_end(struct table *t, struct fault *why)
         e = cell_refuse(CELL_WORD, t->held.data, t->held.data + t->held.len - 1, t->line, t->fields + 1, why);
     if (!e)
         e = check_numbering(t, why);
+    if (!e)
+        e = check_commas(t, why);
     if (!e)
         e = gather_shape(t->gather, t->operand, t->rows, t->cols, why);
     return e ? e : gather_close(t->gather, t->operand, why);
