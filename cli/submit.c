@@ -178,7 +178,9 @@ static enum outcome submit_line(struct bulk *b, const char *text, size_t len)
     int64_t      from, to;
     enum outcome o;
 
-    if (range && !bulk_range(range, &from, &to))
+    if (b->number == 1 && !b->count && memchr(text, 0, len))
+        o = give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
+    else if (range && !bulk_range(range, &from, &to))
         o = EXIT_LOCAL;
     else
         o = range ? bulk_array(b, job, from, to) : bulk_add(b, text, len);

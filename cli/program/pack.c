@@ -205,7 +205,7 @@ static enum err read_above(struct packing *p, char **seen)
     return e;
 }
 
-/* As the program finds it: "./a//b" is "a/b", "." nothing, "../b" and "/a/b" are "b". */
+/* As the program finds it: "./a//b" is "a/b", "." and "a/.." nothing, "../b" and "/a/b" are "b". */
 static char *name_of(const char *path)
 {
     struct buf  name = {0};
@@ -215,9 +215,10 @@ static char *name_of(const char *path)
     while (*at) {
         size_t len = strcspn(at, "/");
 
-        if (len == 2 && memcmp(at, "..", 2) == 0)
+        if (len == 2 && memcmp(at, "..", 2) == 0) {
             is_outside = true;
-        else if (len && !(len == 1 && *at == '.')) {
+            name.len = 0;
+        } else if (len && !(len == 1 && *at == '.')) {
             if (is_outside)
                 name.len = 0;
             buf_printf(&name, "%s%.*s", name.len ? "/" : "", (int)len, at);

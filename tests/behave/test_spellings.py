@@ -139,6 +139,13 @@ def test_numbers_of_a_schedule_stay_as_they_were_written(fleet):
     assert fleet.job(fleet.call("POST", f"/schedules/{made.json()['id']}/run").json()["id"])["label"] == "1.10"
 
 
+@pytest.mark.parametrize("encoding", ["utf-32", "utf-32-be"])
+def test_a_file_of_jobs_in_another_encoding_is_refused_as_such(client, tmp_path, encoding):
+    (tmp_path / "jobs").write_text('{"kind":"hash","params":{"iterations":1},"input":"a"}\n', encoding=encoding)
+    ended = client.run("submit", "--jobs", tmp_path / "jobs", status=LOCAL)
+    assert "save the file as UTF-8" in ended.stderr and not ended.stdout
+
+
 def test_the_file_of_an_array_is_not_altered_but_for_the_index(fleet, client, tmp_path):
     file, words = tmp_path / "input.json", ("submit", "hash", "iterations=1", "--array", "1-2", "-f")
     file.write_text('{"x": 0.10, "part": {index}}\n')

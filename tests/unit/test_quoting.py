@@ -66,6 +66,7 @@ OTHER_LINES = [
     ["perl", "-Mlocale", "-le", 's/"//; print "{in}"'],
     ["perl", "-e", "1;", "-e", "print `SAY {in}`"],
     ["awk", "-F", ",", "-v", "a=1", 'BEGIN { print "{in}" }'],
+    ["awk", "-v", "file={in}", "BEGIN { print file }"],
     ["node", "--print", "`{in}`"],
 ]
 

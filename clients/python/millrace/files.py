@@ -30,7 +30,7 @@ SPECIAL = "broken link or special file", "broken links or special files"
 def name_of(path: PurePath) -> str:
     """A relative path stays as it is; of one that is absolute or leads upwards, the last part remains."""
     if path.anchor or ".." in path.parts:
-        return next((part for part in reversed(path.parts) if part not in {"..", path.anchor}), "")
+        return "" if path.name == ".." else path.name
     return "/".join(path.parts)
 
 

@@ -66,7 +66,9 @@ enum err collect_folder(struct collect *c, int folder, bool wants_tar)
     enum err     e = names_read(&n, folder);
 
     if (!e && !n.count)
-        e = fault_set(n.why, ERR_COMMAND, "the program left no file in its output folder");
+        e = fault_set(n.why, ERR_COMMAND,
+                      "the program left no file in its output folder. With {out} in an argument, the result is what it "
+                      "writes to that path");
     if (!e)
         e = n.count == 1 && !wants_tar ? take_one(c, folder, &n) : take_all(c, folder, &n);
     strings_free(n.list);
