@@ -74,8 +74,8 @@ def test_a_program_or_input_without_room_is_refused_and_leaves_nothing(start, sm
 
 def test_programs_that_nobody_uses_make_room_for_others_on_a_full_disk(start, small_disk):
     fleet = start(TMPDIR=small_disk)
-    for text in "echo one", "echo two", "echo three":  # two of them have no room together
-        job = submit(fleet, send(fleet, program(text, ballast=5 * MEGABYTE // 2)))
+    for text in "echo one", "echo two", "echo three":  # two of them and a job's copy have no room together
+        job = submit(fleet, send(fleet, program(text, ballast=3 * MEGABYTE // 2)))
         record = fleet.wait_end(job)
         assert record["state"] == "completed" and record["attempt"] == 1, record
         assert fleet.result(job).text == text[5:] + "\n"
@@ -83,10 +83,11 @@ def test_programs_that_nobody_uses_make_room_for_others_on_a_full_disk(start, sm
 
 def test_an_input_that_has_no_room_beside_old_programs_is_tried_again(start, small_disk):
     fleet = start(TMPDIR=small_disk)
-    assert fleet.wait_end(submit(fleet, send(fleet, program("true", ballast=3 * MEGABYTE))))["state"] == "completed"
-    job = submit(fleet, send(fleet, program("wc -c")), data=b"x" * 2 * MEGABYTE)
+    old = send(fleet, program("true", ballast=3 * MEGABYTE // 2))
+    assert fleet.wait_end(submit(fleet, old))["state"] == "completed"
+    job = submit(fleet, send(fleet, program("wc -c")), data=b"x" * 3 * MEGABYTE)
     assert fleet.wait_end(job)["state"] == "completed"
-    assert fleet.result(job).text.strip() == str(2 * MEGABYTE)
+    assert fleet.result(job).text.strip() == str(3 * MEGABYTE)
 
 
 def test_a_program_is_unpacked_when_there_is_room_again(start, small_disk):
@@ -94,7 +95,7 @@ def test_a_program_is_unpacked_when_there_is_room_again(start, small_disk):
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:
         file.write(b"x" * 3 * MEGABYTE)
-    job = submit(fleet, send(fleet, program("echo done", ballast=2 * MEGABYTE)))
+    job = submit(fleet, send(fleet, program("echo done", ballast=3 * MEGABYTE // 2)))
     assert fleet.wait_state(job, "retrying")["error"]["code"] == "disk-full"
     os.unlink(ballast)
     assert fleet.wait_end(job)["state"] == "completed"

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -205,6 +206,13 @@ static enum err make(int shelf, const char *path, const char *id, int fd, uint64
     return e;
 }
 
+static bool lacks_room(int shelf, uint64_t bytes)
+{
+    struct statvfs disk;
+
+    return fstatvfs(shelf, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
+}
+
 enum err unpacked_open(const char *id, int fd, uint64_t bytes, struct unpacked *out, struct fault *why)
 {
     char     path[FOLDER_PATH_BYTES];
@@ -219,6 +227,8 @@ enum err unpacked_open(const char *id, int fd, uint64_t bytes, struct unpacked *
         if (e == ERR_DISK_FULL && make_room(shelf, path, true))
             e = ERR_OK;
     }
+    while (!e && lacks_room(shelf, bytes) && make_room(shelf, path, true)) /* for the job's own copy */
+        continue;
     close(shelf);
     return e;
 }
