@@ -108,11 +108,11 @@ class Blobs:
             def do_PUT(self):
                 if self.is_refused():
                     return
-                if self.blob in outer.kept:
-                    return self.problem(409, "there is a blob of this name already")
                 data = self.rfile.read(int(self.headers["Content-Length"]))
                 if len(data) < int(self.headers["Content-Length"]):
                     return
+                if self.blob in outer.kept:  # only now: closing with an unread body could reset the connection
+                    return self.problem(409, "there is a blob of this name already")
                 outer.kept[self.blob] = (data, 0)
                 if outer.lose_answer:
                     self.close_connection = True

@@ -181,7 +181,7 @@ def test_a_large_input_is_a_blob(fleet):
     completed(fleet, job)
     assert fleet.result(job).content == data
     refused(fleet.call("POST", "/jobs/sample", data=b"x" * ((16 << 20) + 1)), 413, "too-large", str(16 << 20))
-    refused(fleet.call("POST", "/jobs/sample", data=b""), 400, "bad-body", "empty", str(16 << 20))
+    refused(fleet.call("POST", "/jobs/sample", data=b""), 400, "bad-body", "empty", "needs a file")
 
 
 def test_an_input_that_came_with_a_job_goes_after_it_and_an_uploaded_one_stays(fleet):

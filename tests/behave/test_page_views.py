@@ -438,7 +438,7 @@ def test_a_product_is_a_table_or_a_map_with_a_window(fleet, browser, home):
     browser.sees("Rows 10 to 19")
     row = fleet.call("GET", f"/jobs/{large}/result?rows=10:11&cols=0:1").json()["C"][0][0]
     browser.sees(f"10\t{float(f'{row:.6g}')}", ".cells")
-    link = browser.run("[...document.querySelectorAll('a[download]')].map((a) => a.getAttribute('href'))")[0]
+    link = browser.run("[...document.querySelectorAll('a[download]')].map((a) => a.pathname + a.search)")[0]
     assert fleet.call("GET", link).headers["Content-Type"] == "application/x-npy"
 
 
