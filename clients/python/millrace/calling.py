@@ -11,7 +11,7 @@ OUT   a line of JSON, then for each call so many bytes of pickle: what it return
         calls      [[whether it returned, seconds or null, bytes], ..]
         cost       seconds for all but the functions
         numpy      its version, if it is loaded
-        left       names of files that the calls have made in the working directory
+        files      what the calls have written, and looked for in vain (watching.FileUse)
         variables  [[place, fingerprint], ..] of those that neither a call nor the initializer has changed (state.py)
         missing    environment variables that the calls have looked for in vain
 """
@@ -30,7 +30,7 @@ import traceback
 import types
 from typing import Any, NamedTuple
 
-from . import rebuild, state
+from . import rebuild, state, watching
 
 Packed = tuple[list[bytes], list[bytes | str]]
 
@@ -44,18 +44,17 @@ class Outcome(NamedTuple):
 
 def main(source: str, target: str, start: float) -> None:
     """start: of this job, by time.perf_counter()."""
-    source, target, folder = os.path.abspath(source), os.path.abspath(target), os.getcwd()
+    source, target = os.path.abspath(source), os.path.abspath(target)
     with open(os.path.join(source, "input") if os.path.isdir(source) else source, "rb") as file:
         head = pickle.load(file)
         check_version(head["python"])
         take_own_cloudpickle(head["cloudpickle"])
         calls = pickle.load(file)
     observer = state.Observer(head["modules"], head["variables"])
-    runner, before = Runner(source, observer), set(os.listdir(folder))
+    runner, watcher = Runner(source, observer), watching.Watcher()
     outcomes = [runner.run(*call) for call in calls]
     head = {"calls": [[one.has_returned, one.seconds, len(one.data)] for one in outcomes],
-            "cost": cost(outcomes, start), "numpy": rebuild.numpy_version(),
-            "left": sorted(set(os.listdir(folder)) - before - {"__pycache__"})[:5],
+            "files": watcher.finish(), "cost": cost(outcomes, start), "numpy": rebuild.numpy_version(),
             "variables": observer.unchanged_variables(), "missing": observer.missing_environment()}
     with open(target, "wb") as file:
         file.write(json.dumps(head).encode() + b"\n")

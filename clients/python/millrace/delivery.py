@@ -61,7 +61,7 @@ class Delivery:
         with suppress(MillraceError):
             job.delete_result()
         self._arrays.trim()
-        self._environment.explain(report)
+        self._environment.explain(report, version)
         hazards.check_state(report, calls)
         seconds = sum(one.seconds or 0 for one in report.outcomes) / len(calls)
         return report.outcomes, Cost(seconds, load, report.cost)

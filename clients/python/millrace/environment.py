@@ -9,7 +9,7 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from . import hazards, program, rebuild
+from . import hazards, lookups, program, rebuild
 from .body import Body
 from .errors import MillraceError, Refused, WrongPython
 from .job import Job
@@ -47,29 +47,26 @@ class Environment:
             arg=["python3", program.RUNNER, "{in}", "{out}"],
             blob=[f"{blob}/{name}" for blob, name in blobs.items()], **parameters)
 
-    def explain(self, report: Report) -> None:
+    def explain(self, report: Report, version: Version) -> None:
         """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
         here, there = rebuild.numpy_version(), report.numpy
         if here and there and _major(here) != _major(there):
             hazards.warn(f"this process has NumPy {here} and the environment {self.name!r} has {there}. They compute "
                          "with other types in places, and cannot read all of each other's objects: install the same "
                          "major version on both sides, or choose another environment with env=.")
-        if report.left:
-            hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
-                         "the job. Return their content instead, or use the module tempfile for scratch files.")
+        lookups.check(report, version)
         for error in (one.error for one in report.outcomes if one.error is not None):
-            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error)):
+            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, version)):
                 add_note(error, note)
 
-    def _advice(self, error: BaseException) -> str | None:
+    def _advice(self, error: BaseException, version: Version) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
             return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. Send a "
                     "module of your own with Executor(files=[PATH]). Have a package installed for that environment's "
                     f"interpreter on the workers, or choose another environment with env={others}.")
         if isinstance(error, FileNotFoundError) and isinstance(error.filename, str) and os.path.exists(error.filename):
-            return (f"{error.filename} exists here, but not on the worker. Send it with Executor(files=[PATH]), and "
-                    "open it by a relative path.")
+            return lookups.advice(error.filename, version)
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):
             return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from . import rebuild
 from .body import Body, body_of
 from .state import Place, settings
+from .watching import FileUse
 
 FILES_MAX = 12  # input files of a job beside its body
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
@@ -111,7 +112,7 @@ class Report(NamedTuple):
     outcomes: list[Outcome]
     cost: float  # seconds that its worker has spent on anything but the calls
     numpy: str | None  # the version that was loaded there
-    left: list[str]  # some of the files that the calls have made in their working directory
+    files: FileUse
     variables: dict[Place, int]  # fingerprints of the variables of own modules that the job has left as they were
     missing: list[str]  # environment variables that the calls have looked for in vain
 
@@ -152,7 +153,7 @@ def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
             error, text = pickle.loads(data)
             outcomes.append(Outcome(None, _exception(error, text, call), seconds))
     variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
-    return Report(outcomes, head["cost"], head["numpy"], head["left"], variables, head["missing"])
+    return Report(outcomes, head["cost"], head["numpy"], FileUse(*head["files"]), variables, head["missing"])
 
 
 def add_note(error: BaseException, note: str) -> None:

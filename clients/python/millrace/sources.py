@@ -7,17 +7,20 @@ was saved. Any other file is sent again when it has changed.
 from __future__ import annotations
 
 import dis
+import functools
 import hashlib
 import importlib.machinery
 import importlib.util
+import io
 import os
 import sys
+import tarfile
 import threading
 import types
 import weakref
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from . import hazards, program
@@ -30,6 +33,22 @@ class Archive:
     def __init__(self, files: set[Path], imported: set[Path]) -> None:
         self.data = program.archive(files, imported)
         self.digest = hashlib.sha256(self.data).hexdigest()
+        self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
+
+    @functools.cached_property
+    def names(self) -> set[str]:
+        """Of its files and folders."""
+        paths = [PurePosixPath(member.name) for member in self._members()]
+        return {str(one) for path in paths for one in (path, *path.parents)}
+
+    @functools.cached_property
+    def aliases(self) -> dict[str, str]:
+        """The second names of files, each with the first."""
+        return {member.name: member.linkname for member in self._members() if member.islnk()}
+
+    def _members(self) -> list[tarfile.TarInfo]:
+        with tarfile.open(fileobj=io.BytesIO(self.data)) as tar:
+            return tar.getmembers()
 
 
 class Version:
@@ -64,6 +83,10 @@ class Version:
                     self.may_be_stale = True  # else the next job would run with the old files
                     raise
             return self._archive
+
+    def packed(self) -> Archive:
+        """The last archive, without a look at the files."""
+        return self._archive
 
     def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
         for module in self.modules.values():

@@ -116,7 +116,7 @@ def _summary(value: Any, budget: int) -> Any:
     if issubclass(kind, (dict, set, frozenset)):
         items = [] if len(value) > budget else list(value.items() if issubclass(kind, dict) else value)
         return len(value), sorted(map(ascii, _items(items, 2 * budget)))
-    if kind.__module__ in ("argparse", "types") or not _is_library(kind.__module__):
+    if kind.__module__ in ("argparse", "types") or not is_library(kind.__module__):
         state = getattr(object, "__getstate__")(value)  # its __dict__ and slots
         return kind.__name__, _summary(state, budget // 2)
     return kind.__name__
@@ -130,7 +130,7 @@ def _items(items: Any, budget: int) -> list[Any]:
     return [_summary(item, budget // max(len(items), 2)) for item in items]
 
 
-def _is_library(module: str) -> bool:
+def is_library(module: str) -> bool:
     file = variables_of(module).get("__file__") or ""
     return module != "__main__" and (module.partition(".")[0] in sys.stdlib_module_names
                                      or "site-packages" in file or "dist-packages" in file)
@@ -183,7 +183,7 @@ class Observer:
                 frame = sys._getframe(1)
                 while frame.f_back and frame.f_globals.get("__name__") in ENVIRON_MODULES:
                     frame = frame.f_back
-                if not _is_library(frame.f_globals.get("__name__", "__main__")):
+                if not is_library(frame.f_globals.get("__name__", "__main__")):
                     self._missing.add(os.fsdecode(name))
                 raise
         setattr(type(os.environ), "__getitem__", noting)

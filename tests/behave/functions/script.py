@@ -9,6 +9,7 @@ import argparse
 import asyncio
 import collections
 import concurrent.futures
+import configparser
 import contextlib
 import copy
 import dataclasses
@@ -17,6 +18,7 @@ import decimal
 import enum
 import fractions
 import functools
+import glob
 import importlib
 import itertools
 import json
@@ -28,6 +30,7 @@ import pathlib
 import pickle
 import random
 import re
+import shutil
 import sqlite3
 import string
 import struct
@@ -35,6 +38,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import traceback
 import typing
 import urllib.error
 import warnings
@@ -900,6 +904,69 @@ def an_open_file(pool):
 def a_file_that_was_not_sent(pool):
     pathlib.Path("read.txt").write_text("a")
     return pool.submit(pathlib.Path("read.txt").read_text).result()
+
+
+def with_files(pool, function, files=("survey",)):
+    """The result of a function in an executor that sends these of some new files."""
+    pathlib.Path("survey").mkdir(exist_ok=True)
+    for name in "survey/a.csv", "survey/b.csv", "app.ini":
+        pathlib.Path(name).write_text("[a]")
+    with contextlib.closing(sqlite3.connect("survey/rows.db")) as database:
+        database.execute("create table if not exists rows (a)")
+    if isinstance(pool, concurrent.futures.ProcessPoolExecutor):
+        return pool.submit(function).result()
+    with type(pool)(files=files, timeout=300, attempts=1) as fleet:
+        return fleet.submit(function).result()
+
+
+def append_to_a_sent_file():
+    with open("survey/a.csv", "a") as file:
+        file.write("1")
+
+
+def insert_a_row():
+    with sqlite3.connect("survey/rows.db") as database:
+        database.execute("insert into rows values (1)")
+
+
+def count_files():
+    return sum(len(names) for _, _, names in os.walk("."))
+
+
+SURVEY = ["survey"]
+PARTS = ["survey/a.csv", "survey/b.csv"]
+FILE_CASES = {
+    "by_main_file": (lambda: [*(pathlib.Path(__file__).parent / "survey").glob("*.csv")], SURVEY,
+                     "worker has it as survey. Use that relative path"),
+    "by_absolute_path": (lambda: glob.glob(f"{HERE}/survey/*.csv"), PARTS, "worker has it as survey. Use"),
+    "appended": (append_to_a_sent_file, SURVEY, r"changed or removed sent files \(survey/a.csv\).*lost"),
+    "rewritten": (lambda: pathlib.Path("survey/a.csv").write_text("[b]"), SURVEY, r"\(survey/a.csv\).*lost"),
+    "removed": (lambda: os.remove("survey/b.csv"), SURVEY, r"\(survey/b.csv\).*lost"),
+    "database": (insert_a_row, SURVEY, r"\(survey/rows.db\).*lost"),
+    "new_in_a_folder": (lambda: pathlib.Path("survey/c.csv").touch(), SURVEY, "files that calls write.*deleted"),
+    "unsent_settings": (lambda: configparser.ConfigParser().read("app.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_exists": (lambda: os.path.exists("app.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_pattern": (lambda: glob.glob("*.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_listed": (lambda: os.listdir("survey"), PARTS, "rows.db exists here.*files="),
+    "found_twice": (lambda: [*pathlib.Path().rglob("*.csv")], PARTS, "a.csv, which is a second name.*below survey"),
+    "walked_twice": (count_files, PARTS, "a.csv, which is a second name"),
+}
+TOLD.update({f"files_{name}": (functools.partial(with_files, function=function, files=files), pattern)
+             for name, (function, files, pattern) in FILE_CASES.items()})
+
+
+def read_sent_files():
+    with contextlib.closing(sqlite3.connect("survey/rows.db")) as database, tempfile.TemporaryDirectory() as folder:
+        shutil.copytree("survey", f"{folder}/copy")
+        return (sorted(glob.glob("survey/*")), sorted(os.listdir("survey")), sorted(pathlib.Path().rglob("?.csv")),
+                os.path.exists("nowhere.ini"), pathlib.Path(__file__).resolve().name,
+                len(traceback.format_stack(limit=1)),
+                database.execute("select * from rows").fetchall(), pathlib.Path("survey/a.csv").read_text())
+
+
+@same
+def sent_files_that_are_only_read(pool):
+    return with_files(pool, read_sent_files)
 
 
 @told("RATE was not sent")
