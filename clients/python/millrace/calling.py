@@ -3,8 +3,8 @@
 
 IN    a file, or a folder with this file as `input` and large arrays beside it. It has two pickles:
         {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..]}, for state.Observer
-        [(definitions, call), ..]
-      Each of the two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
+        [(definitions, call, sys.argv or None), ..]
+      Each of the first two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
       describes what the pickles hold. Equal parts are stored once.
 OUT   a line of JSON, then for each call so many bytes of pickle: what it returned, or (its exception as a pickle, the
       traceback as text). The JSON has
@@ -100,11 +100,14 @@ class Runner:
         self._pickling = pickling
         self._folder = folder
         self._observer = observer
+        self._argv: tuple[str, ...] | None = None
         self._loaded: Packed | None = None
         self._definitions: list[Any] = []
         self._places: dict[int, int] = {}  # in self._definitions, by id()
 
-    def run(self, definitions: Packed, call: Packed) -> Outcome:
+    def run(self, definitions: Packed, call: Packed, argv: tuple[str, ...] | None) -> Outcome:
+        if argv is not None and argv != self._argv:  # else an initializer's changes to it stay
+            sys.argv[:] = self._argv = argv
         try:
             is_first = definitions != self._loaded
             if is_first:

@@ -7,6 +7,7 @@ identity matters (markers, the random generators of libraries).
 """
 from __future__ import annotations
 
+import abc
 import copyreg
 import dis
 import enum
@@ -88,6 +89,10 @@ class DefinitionPickler(Pickler):
         names = {name: thing for name, thing in list(self._main.items()) if id(thing) in self.found}
         self.dump((list(self.found.values()), names, list(self._aliases())))
         self.dump(initializer)
+
+    def variables(self) -> list[Any]:
+        """The values of the main file's variables that were written."""
+        return [self._main.get(name) for name in sorted(self._variables)]
 
     def _aliases(self) -> Iterator[tuple[str, str]]:
         """After `from module import TABLE`, the module's functions and those of __main__ must see one object."""
@@ -196,8 +201,30 @@ def _complete_class(kind: type, reduced: Any) -> Any:
         arguments = (*arguments[:2], bases, *arguments[3:])
     hooks = [(base, "__init_subclass__") for base in kind.__mro__[1:] if is_definition(base)]
     hooks += [(meta, name) for meta in type.mro(type(kind)) if is_definition(meta) for name in ("__new__", "__init__")]
-    state = _early_attributes(kind, state[0]), fill, state, kind.__qualname__, members
+    state = _early_attributes(kind, state[0]), fill, state, kind.__qualname__, members, _registrations(kind)
     return rebuild.empty_class, (make, arguments, hooks), state, None, None, rebuild.fill_class
+
+
+def _registrations(kind: type) -> tuple[list[tuple[str, str]], Any]:
+    """The importable abstract classes that it is registered with, and its function of copyreg.pickle()."""
+    bases = [name for registered, name in _abstract_bases(abc.get_cache_token()) if registered() is kind]
+    return bases, copyreg.dispatch_table.get(kind)
+
+
+@functools.lru_cache(maxsize=1)
+def _abstract_bases(token: object) -> list[tuple[weakref.ref[type], tuple[str, str]]]:
+    """Registered classes, each with the name of its abstract class. Only that knows of the registration, so all are
+    searched, again when the token has changed."""
+    found = []
+    kinds: list[type] = [object]
+    seen: set[int] = set()
+    for kind in kinds:  # grows
+        if id(kind) not in seen:
+            seen.add(id(kind))
+            kinds += type.__subclasses__(kind)
+            if "_abc_impl" in vars(kind) and not is_definition(kind):
+                found += [(one, (kind.__module__, kind.__qualname__)) for one in getattr(abc, "_get_dump")(kind)[0]]
+    return found
 
 
 def _early_attributes(kind: type, attributes: dict[str, Any]) -> list[EarlyAttribute]:

@@ -54,12 +54,11 @@ def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
 
 
 def _searched(use: FileUse, version: Version) -> Iterator[str]:
-    """Each pattern is compared once for the same files: it may cover a large tree."""
+    """A pattern that causes no warning is compared once for the same files: it may cover a large tree."""
     for pattern in use.patterns:
         name = os.path.relpath(pattern, use.folder) if _is_in(pattern, [use.folder]) else pattern
         if os.path.isabs(name) or pattern in (archive := version.packed()).searched:
             continue
-        archive.searched.add(pattern)
         parts = PurePosixPath(name).parts
         if parts and glob.has_magic(parts[0]):  # else the call asks for the short name
             for alias, target in archive.aliases.items():
@@ -71,6 +70,7 @@ def _searched(use: FileUse, version: Version) -> Iterator[str]:
                 here = os.path.join(base, match)
                 if Path(match).as_posix() not in archive.names and not _is_code(here):
                     yield f"a call searched for {name} and missed a file: {advice(here, version)}"
+        archive.searched.add(pattern)
 
 
 def _matches(names: Sequence[str], patterns: Sequence[str]) -> bool:
@@ -97,7 +97,7 @@ def _bases(version: Version) -> list[str]:
 
 def _roots(version: Version) -> list[str]:
     """Where the user's files are. Elsewhere, libraries look for their own."""
-    folders = map(os.path.abspath, [".", os.path.dirname(_main_file()), *map(str, version.paths)])
+    folders = [os.getcwd(), os.path.dirname(_main_file()), *(os.path.abspath(path) for path in version.paths)]
     return [folder for folder in folders if folder != os.path.dirname(folder)]
 
 

@@ -5,15 +5,21 @@ from __future__ import annotations
 import gc
 import types
 from collections.abc import Collection, Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from .sources import all_code
 from .state import ITEMS_MAX, Place, variables_of
 
 OBJECTS_MAX = 20_000  # that are searched for functions
+ARGV_NAMES = {"argv", "parse_args", "parse_known_args", "parse_intermixed_args", "parse_known_intermixed_args"}
 
 
-def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> list[Place]:
+class Mentions(NamedTuple):
+    variables: list[Place]
+    has_argv: bool  # whether the call may read the command line
+
+
+def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> Mentions:
     """things: the functions and classes of a call. A name counts for every own module that has it."""
     names: set[str] = set()
     seen: dict[int, Any] = {}
@@ -35,7 +41,7 @@ def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> list[Place
     classes = [kind for kind in seen.values() if issubclass(type(kind), type) and kind.__module__ in own_modules]
     attributes = [(kind.__module__, kind.__qualname__, name) for kind in classes
                   for name in names.intersection(vars(kind))]
-    return sorted({*found, *attributes})
+    return Mentions(sorted({*found, *attributes}), not ARGV_NAMES.isdisjoint(names))
 
 
 def _is_own(thing: Any, own_modules: Collection[str]) -> bool:

@@ -57,11 +57,12 @@ class Definitions(NamedTuple):
 
 
 class State(NamedTuple):
-    """What this process had when a call was submitted, and does not send (state.py)."""
+    """What this process had when a call was submitted, beside its pickles (state.py)."""
 
     modules: frozenset[str]  # the own ones that the pickles of the call refer to
     variables: dict[Place, int]  # fingerprints of those that the call may read
     environment: frozenset[str]  # the names in os.environ
+    argv: tuple[str, ...] | None  # is sent, but only if the call may read it: it may hold secrets
 
 
 class Snapshot(NamedTuple):
@@ -136,7 +137,8 @@ def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Bo
     head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__,
                          "modules": sorted({name for state in states for name in state.modules}),
                          "variables": sorted({place for state in states for place in state.variables})})
-    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call)) for one in calls], protocol=5)
+    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call), one.state.argv) for one in calls],
+                        protocol=5)
     if files:  # then each file needs a name
         return body_of({"input": head + data}), files
     return Body("application/octet-stream", head, data), files

@@ -5,6 +5,7 @@ The functions are named in those pickles: they rebuild what pickling.py and defi
 """
 from __future__ import annotations
 
+import copyreg
 import functools
 import importlib
 import pickle
@@ -35,6 +36,13 @@ class Unpickler(pickle.Unpickler):
                 return functools.partial(array, super().find_class(module, name))
         return super().find_class(module, name)
 
+    def persistent_load(self, module: str) -> Any:
+        """The nan of a module (sharing.py)."""
+        try:
+            return importlib.import_module(module).nan
+        except ImportError:
+            return float("nan")
+
 
 def numpy_version() -> str | None:
     """None: this process has not imported NumPy."""
@@ -51,6 +59,12 @@ def array(from_buffer: Callable[..., Any], buffer: Any, dtype: Any, shape: Any, 
     if order == "K" and axes is not None:
         return from_buffer(buffer, dtype, shape, "C").transpose(axes)
     return from_buffer(buffer, dtype, shape, order)
+
+
+def view(owner: Any, shape: Any, dtype: Any, offset: int, strides: Any, is_writable: bool) -> Any:
+    made = type(owner)(shape, dtype, owner.ravel("K").view("u1"), offset, strides)
+    made.flags.writeable &= is_writable
+    return made
 
 
 # -- exceptions
@@ -100,11 +114,16 @@ def empty_class(make: Callable[..., type], arguments: tuple[Any, ...], hooks: li
             setattr(owner, name, method)
 
 
-def fill_class(kind: Any, state: tuple[Any, Callable[[type, Any], Any], Any, str, dict[str, dict[str, Any]]]) -> None:
-    _, fill, attributes, kind.__qualname__, members = state
+def fill_class(kind: Any, state: tuple[Any, ...]) -> None:
+    _, fill, attributes, kind.__qualname__, members, (abstract_bases, reducer) = state
     fill(kind, attributes)
     for name, variables in members.items():  # of an enumeration
         vars(kind[name]).update(variables)
+    for module, name in abstract_bases:
+        with suppress(ImportError, AttributeError):  # then nothing here can ask for it
+            functools.reduce(getattr, name.split("."), importlib.import_module(module)).register(kind)
+    if reducer:
+        copyreg.pickle(kind, reducer)
 
 
 def variable(module: str, name: str, kind: Any) -> Any:

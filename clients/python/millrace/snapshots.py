@@ -20,13 +20,13 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
-from . import hazards, rebuild
+from . import hazards, rebuild, sharing
 from .arrays import LARGE_BYTES
 from .definitions import DefinitionPickler
-from .mentions import mentioned
+from .mentions import Mentions, mentioned
 from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot, State
 from .pickling import Pickler, is_definition, is_in_modules
-from .state import Place, Settings, fingerprints, settings
+from .state import Settings, fingerprints, settings
 
 BULKY_ITEMS = 1000  # containers and arrays from this size on are recognised by identity while their snapshot is reused
 SAMPLE_ITEMS = 100
@@ -92,7 +92,7 @@ class Snapshots:
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
         self._environment_names: frozenset[str] = frozenset()
-        self._mentioned: dict[tuple[int, ...], tuple[list[Place], Any]] = {}  # with the objects whose id() is the key
+        self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # with the objects whose id() is the key
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
         """own_modules: the names of those that are sent as files. Raises whatever pickling the call raises."""
@@ -118,12 +118,13 @@ class Snapshots:
         if series and (state := series.states.get(key)):
             return state
         if not (known := self._mentioned.get(key)):
-            known = mentioned(things, own_modules) if own_modules else [], kept
+            known = mentioned(things, own_modules), kept
             _remember(self._mentioned, key, known)
-        for place in known[0]:
+        places, has_argv = known[0]
+        for place in places:
             hazards.check_module_variable(place)
         modules = frozenset(thing.__module__ for thing in things if is_in_modules(thing, own_modules))
-        state = State(modules, fingerprints(known[0]), self._environment())
+        state = State(modules, fingerprints(places), self._environment(), tuple(sys.argv) if has_argv else None)
         if series:
             _remember(series.states, key, state)
         return state
@@ -152,9 +153,7 @@ class Snapshots:
                          "earlier calls are unfinished, a change inside one of them may not reach later calls. Use "
                          "map(), which reads them once, and pass what changes as an argument.")
             return known.definitions, 0
-        file = Writer(self._pieces, series)
-        pickler = DefinitionPickler(file, file.keep_inside, own_modules)
-        pickler.write(roots, self._initializer, now)
+        file, pickler = self._write(roots, own_modules, series, now)
         definitions = Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots,
                                   pickler.own)
         if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) - file.new_bytes >= LARGE_BYTES:
@@ -166,6 +165,19 @@ class Snapshots:
                 else:  # then an outline is slower than the pickle
                     self._repeat_seconds = 0
         return definitions, file.new_bytes
+
+    def _write(self, roots: Sequence[Any], own_modules: Collection[str], series: Series | None,
+               now: Settings) -> tuple[Writer, DefinitionPickler]:
+        file = Writer(self._pieces, series)
+        pickler = DefinitionPickler(file, file.keep_inside, own_modules)
+        pickler.write(roots, self._initializer, now)
+        views = sharing.shared_views(pickler.variables())
+        if views or any(sharing.NAN in part.data for part in file.pickled().parts):
+            del file, pickler  # else their pieces would count as those of another snapshot
+            file = Writer(self._pieces, series)
+            pickler = sharing.SharingPickler(file, file.keep_inside, own_modules, views)
+            pickler.write(roots, self._initializer, now)
+        return file, pickler
 
     def _outline(self, roots: Sequence[Any], own_modules: Collection[str], now: Settings) -> tuple[bytes, list[Any]]:
         file = io.BytesIO()

@@ -26,7 +26,7 @@ SAMPLE_ITEMS = 100  # of a list or an array that has more
 DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
 DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
 NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-ENVIRON_MODULES = "os", "collections.abc", "_collections_abc"  # that implement getenv() and environ.get()
+ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # behind getenv(), expandvars() etc.
 VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
 
 

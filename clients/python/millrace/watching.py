@@ -22,7 +22,8 @@ EXAMPLES_MAX = 5
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
 # Modules that look at a path on behalf of their caller.
-HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib"}
+HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
+           "tokenize"}
 # Modules that search for source files, and functions that only normalize a path or create it.
 SEARCHERS = {"importlib", "_frozen_importlib", "_frozen_importlib_external", "zipimport", "linecache", "inspect"}
 NO_LOOKUPS = {"realpath", "resolve", "makedirs", "mkdir"}

@@ -12,6 +12,7 @@ import concurrent.futures
 import configparser
 import contextlib
 import copy
+import copyreg
 import dataclasses
 import datetime
 import decimal
@@ -23,7 +24,9 @@ import importlib
 import itertools
 import json
 import logging
+import math
 import multiprocessing
+import numbers
 import operator
 import os
 import pathlib
@@ -848,6 +851,34 @@ def a_large_global_array():
     return int(TABLE.sum()), clip([0, 5]).tolist()
 
 
+WEIGHTS = numpy.zeros(6)
+FIRST_WEIGHTS = WEIGHTS[:3]
+PLANE = numpy.zeros((300, 200), order="F")
+LAYERS = {"rows": PLANE[::-2], "corner": PLANE.T[:2, -3:]}
+NO_VALUE = [numpy.nan, None]
+MARKS = {math.nan: "none"}
+
+
+@call
+def views_among_global_variables():
+    WEIGHTS[:] = 2
+    LAYERS["rows"][0] = numpy.arange(200)
+    return FIRST_WEIGHTS.tolist(), LAYERS["corner"].tolist()
+
+
+@call
+def nan_in_global_containers():
+    return numpy.nan in NO_VALUE, MARKS.get(math.nan), float("nan") in NO_VALUE
+
+
+HEAD, NECK = (lambda large: (large[:4], large[2:6]))(numpy.zeros(1_000_000))
+
+
+@told("share memory.*separate copies")
+def small_views_of_a_large_array(pool):
+    return pool.submit(lambda: HEAD + NECK).result()
+
+
 def summarise(frame):
     frame.loc[0, "value"] = 7
     sums = frame.groupby("key").value.agg(["sum", square_sum])
@@ -934,11 +965,12 @@ def count_files():
 
 
 SURVEY = ["survey"]
+SURVEY_PATH = pathlib.Path(__file__).absolute().with_name("survey")
 PARTS = ["survey/a.csv", "survey/b.csv"]
 FILE_CASES = {
     "by_main_file": (lambda: [*(pathlib.Path(__file__).parent / "survey").glob("*.csv")], SURVEY,
                      "worker has it as survey. Use that relative path"),
-    "by_absolute_path": (lambda: glob.glob(f"{HERE}/survey/*.csv"), PARTS, "worker has it as survey. Use"),
+    "by_absolute_path": (lambda: glob.glob(f"{SURVEY_PATH}/*.csv"), PARTS, "worker has it as survey. Use"),
     "appended": (append_to_a_sent_file, SURVEY, r"changed or removed sent files \(survey/a.csv\).*lost"),
     "rewritten": (lambda: pathlib.Path("survey/a.csv").write_text("[b]"), SURVEY, r"\(survey/a.csv\).*lost"),
     "removed": (lambda: os.remove("survey/b.csv"), SURVEY, r"\(survey/b.csv\).*lost"),
@@ -967,6 +999,44 @@ def read_sent_files():
 @same
 def sent_files_that_are_only_read(pool):
     return with_files(pool, read_sent_files)
+
+
+@same
+def the_command_line(pool):
+    with contextlib.ExitStack() as stack:
+        stack.callback(setattr, sys, "argv", sys.argv)
+        sys.argv = ["script.py", "--scale", "10"]
+        return pool.submit(scale_option).result()
+
+
+def scale_option():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--scale", type=int, default=1)
+    return parser.parse_known_args()[0].scale
+
+
+@told(r"^\['\S*millrace_call.py")
+def the_command_line_is_not_sent_unless_it_is_mentioned(pool):
+    return pool.submit(lambda: vars(sys)["argv"]).result()
+
+
+@numbers.Number.register
+class Registered:
+    def __init__(self, value=0):
+        self.value = value
+
+
+copyreg.pickle(Registered, lambda _: (Registered, (100,)))
+
+
+@call
+def registrations_of_a_class():
+    return isinstance(Registered(), numbers.Number), copy.copy(Registered()).value
+
+
+@told("environment variable MILLRACE_URL")
+def an_environment_variable_in_a_path(pool):
+    return pool.submit(lambda: os.path.expandvars("$MILLRACE_URL")).result()
 
 
 @told("RATE was not sent")
