@@ -52,7 +52,7 @@ class Watcher:
         self._missing: dict[str, bool] = {}
         self._patterns: set[str] = set()
         self._is_on = True
-        sys.addaudithook(self._audit)
+        sys.addaudithook(self._hook())
         for name in "stat", "lstat", "access":
             setattr(os, name, self._wrapped(getattr(os, name)))
 
@@ -80,12 +80,15 @@ class Watcher:
                 able.add(noting)
         return noting
 
-    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event in EVENTS and self._is_on:
-            with suppress(Exception):  # it would end the operation
-                frame = sys._getframe(1)
-                if frame.f_globals is not globals():
-                    self._note(event, arguments, frame)
+    def _hook(self) -> Callable[[str, tuple[Any, ...]], None]:
+        """Python calls it for each id() too, and a function costs much less there than a method."""
+        def audit(event: str, arguments: tuple[Any, ...]) -> None:
+            if event in EVENTS and self._is_on:
+                with suppress(Exception):  # it would end the operation
+                    frame = sys._getframe(1)
+                    if frame.f_globals is not globals():
+                        self._note(event, arguments, frame)
+        return audit
 
     def _note(self, event: str, arguments: tuple[Any, ...], frame: types.FrameType) -> None:
         path = os.fsdecode("." if arguments[0] is None else arguments[0])
