@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from . import rebuild
 from .body import Body, body_of
 from .state import Place, settings
+from .watching import FileUse
 
 FILES_MAX = 12  # input files of a job beside its body
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
@@ -56,11 +57,12 @@ class Definitions(NamedTuple):
 
 
 class State(NamedTuple):
-    """What this process had when a call was submitted, and does not send (state.py)."""
+    """What this process had when a call was submitted, beside its pickles (state.py)."""
 
     modules: frozenset[str]  # the own ones that the pickles of the call refer to
     variables: dict[Place, int]  # fingerprints of those that the call may read
     environment: frozenset[str]  # the names in os.environ
+    argv: tuple[str, ...] | None  # is sent, but only if the call may read it: it may hold secrets
 
 
 class Snapshot(NamedTuple):
@@ -111,7 +113,7 @@ class Report(NamedTuple):
     outcomes: list[Outcome]
     cost: float  # seconds that its worker has spent on anything but the calls
     numpy: str | None  # the version that was loaded there
-    left: list[str]  # some of the files that the calls have made in their working directory
+    files: FileUse
     variables: dict[Place, int]  # fingerprints of the variables of own modules that the job has left as they were
     missing: list[str]  # environment variables that the calls have looked for in vain
 
@@ -135,7 +137,8 @@ def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Bo
     head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__,
                          "modules": sorted({name for state in states for name in state.modules}),
                          "variables": sorted({place for state in states for place in state.variables})})
-    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call)) for one in calls], protocol=5)
+    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call), one.state.argv) for one in calls],
+                        protocol=5)
     if files:  # then each file needs a name
         return body_of({"input": head + data}), files
     return Body("application/octet-stream", head, data), files
@@ -152,7 +155,7 @@ def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
             error, text = pickle.loads(data)
             outcomes.append(Outcome(None, _exception(error, text, call), seconds))
     variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
-    return Report(outcomes, head["cost"], head["numpy"], head["left"], variables, head["missing"])
+    return Report(outcomes, head["cost"], head["numpy"], FileUse(*head["files"]), variables, head["missing"])
 
 
 def add_note(error: BaseException, note: str) -> None:

@@ -9,25 +9,31 @@ import argparse
 import asyncio
 import collections
 import concurrent.futures
+import configparser
 import contextlib
 import copy
+import copyreg
 import dataclasses
 import datetime
 import decimal
 import enum
 import fractions
 import functools
+import glob
 import importlib
 import itertools
 import json
 import logging
+import math
 import multiprocessing
+import numbers
 import operator
 import os
 import pathlib
 import pickle
 import random
 import re
+import shutil
 import sqlite3
 import string
 import struct
@@ -35,6 +41,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import traceback
 import typing
 import urllib.error
 import warnings
@@ -844,6 +851,34 @@ def a_large_global_array():
     return int(TABLE.sum()), clip([0, 5]).tolist()
 
 
+WEIGHTS = numpy.zeros(6)
+FIRST_WEIGHTS = WEIGHTS[:3]
+PLANE = numpy.zeros((300, 200), order="F")
+LAYERS = {"rows": PLANE[::-2], "corner": PLANE.T[:2, -3:]}
+NO_VALUE = [numpy.nan, None]
+MARKS = {math.nan: "none"}
+
+
+@call
+def views_among_global_variables():
+    WEIGHTS[:] = 2
+    LAYERS["rows"][0] = numpy.arange(200)
+    return FIRST_WEIGHTS.tolist(), LAYERS["corner"].tolist()
+
+
+@call
+def nan_in_global_containers():
+    return numpy.nan in NO_VALUE, MARKS.get(math.nan), float("nan") in NO_VALUE
+
+
+HEAD, NECK = (lambda large: (large[:4], large[2:6]))(numpy.zeros(1_000_000))
+
+
+@told("share memory.*separate copies")
+def small_views_of_a_large_array(pool):
+    return pool.submit(lambda: HEAD + NECK).result()
+
+
 def summarise(frame):
     frame.loc[0, "value"] = 7
     sums = frame.groupby("key").value.agg(["sum", square_sum])
@@ -900,6 +935,108 @@ def an_open_file(pool):
 def a_file_that_was_not_sent(pool):
     pathlib.Path("read.txt").write_text("a")
     return pool.submit(pathlib.Path("read.txt").read_text).result()
+
+
+def with_files(pool, function, files=("survey",)):
+    """The result of a function in an executor that sends these of some new files."""
+    pathlib.Path("survey").mkdir(exist_ok=True)
+    for name in "survey/a.csv", "survey/b.csv", "app.ini":
+        pathlib.Path(name).write_text("[a]")
+    with contextlib.closing(sqlite3.connect("survey/rows.db")) as database:
+        database.execute("create table if not exists rows (a)")
+    if isinstance(pool, concurrent.futures.ProcessPoolExecutor):
+        return pool.submit(function).result()
+    with type(pool)(files=files, timeout=300, attempts=1) as fleet:
+        return fleet.submit(function).result()
+
+
+def append_to_a_sent_file():
+    with open("survey/a.csv", "a") as file:
+        file.write("1")
+
+
+def insert_a_row():
+    with sqlite3.connect("survey/rows.db") as database:
+        database.execute("insert into rows values (1)")
+
+
+def count_files():
+    return sum(len(names) for _, _, names in os.walk("."))
+
+
+SURVEY = ["survey"]
+SURVEY_PATH = pathlib.Path(__file__).absolute().with_name("survey")
+PARTS = ["survey/a.csv", "survey/b.csv"]
+FILE_CASES = {
+    "by_main_file": (lambda: [*(pathlib.Path(__file__).parent / "survey").glob("*.csv")], SURVEY,
+                     "worker has it as survey. Use that relative path"),
+    "by_absolute_path": (lambda: glob.glob(f"{SURVEY_PATH}/*.csv"), PARTS, "worker has it as survey. Use"),
+    "appended": (append_to_a_sent_file, SURVEY, r"changed or removed sent files \(survey/a.csv\).*lost"),
+    "rewritten": (lambda: pathlib.Path("survey/a.csv").write_text("[b]"), SURVEY, r"\(survey/a.csv\).*lost"),
+    "removed": (lambda: os.remove("survey/b.csv"), SURVEY, r"\(survey/b.csv\).*lost"),
+    "database": (insert_a_row, SURVEY, r"\(survey/rows.db\).*lost"),
+    "new_in_a_folder": (lambda: pathlib.Path("survey/c.csv").touch(), SURVEY, "files that calls write.*deleted"),
+    "unsent_settings": (lambda: configparser.ConfigParser().read("app.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_exists": (lambda: os.path.exists("app.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_pattern": (lambda: glob.glob("*.ini"), SURVEY, "app.ini exists here.*files="),
+    "unsent_listed": (lambda: os.listdir("survey"), PARTS, "rows.db exists here.*files="),
+    "found_twice": (lambda: [*pathlib.Path().rglob("*.csv")], PARTS, "a.csv, which is a second name.*below survey"),
+    "walked_twice": (count_files, PARTS, "a.csv, which is a second name"),
+}
+TOLD.update({f"files_{name}": (functools.partial(with_files, function=function, files=files), pattern)
+             for name, (function, files, pattern) in FILE_CASES.items()})
+
+
+def read_sent_files():
+    with contextlib.closing(sqlite3.connect("survey/rows.db")) as database, tempfile.TemporaryDirectory() as folder:
+        shutil.copytree("survey", f"{folder}/copy")
+        return (sorted(glob.glob("survey/*")), sorted(os.listdir("survey")), sorted(pathlib.Path().rglob("?.csv")),
+                os.path.exists("nowhere.ini"), pathlib.Path(__file__).resolve().name,
+                len(traceback.format_stack(limit=1)),
+                database.execute("select * from rows").fetchall(), pathlib.Path("survey/a.csv").read_text())
+
+
+@same
+def sent_files_that_are_only_read(pool):
+    return with_files(pool, read_sent_files)
+
+
+@same
+def the_command_line(pool):
+    with contextlib.ExitStack() as stack:
+        stack.callback(setattr, sys, "argv", sys.argv)
+        sys.argv = ["script.py", "--scale", "10"]
+        return pool.submit(scale_option).result()
+
+
+def scale_option():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--scale", type=int, default=1)
+    return parser.parse_known_args()[0].scale
+
+
+@told(r"^\['\S*millrace_call.py")
+def the_command_line_is_not_sent_unless_it_is_mentioned(pool):
+    return pool.submit(lambda: vars(sys)["argv"]).result()
+
+
+@numbers.Number.register
+class Registered:
+    def __init__(self, value=0):
+        self.value = value
+
+
+copyreg.pickle(Registered, lambda _: (Registered, (100,)))
+
+
+@call
+def registrations_of_a_class():
+    return isinstance(Registered(), numbers.Number), copy.copy(Registered()).value
+
+
+@told("environment variable MILLRACE_URL")
+def an_environment_variable_in_a_path(pool):
+    return pool.submit(lambda: os.path.expandvars("$MILLRACE_URL")).result()
 
 
 @told("RATE was not sent")
