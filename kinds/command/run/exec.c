@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exec.c - see the header. It runs inside the sandbox, so it reports nothing that the program could not see. */
+/* exec.c - see the header. It runs inside the sandbox, so it reports nothing that the program could not see,
+ * and allocates nothing under the program's limit of memory. */
 #include "kinds/command/run/exec.h"
 
 #include <elf.h>
@@ -14,8 +15,6 @@
 #include <sys/statvfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
-
-#include "common/buf.h"
 
 #define HEAD_BYTES 256 /* what the kernel reads of a script */
 
@@ -86,22 +85,23 @@ static bool find_loader(const char *path, char loader[HEAD_BYTES])
     return false;
 }
 
-static void explain_script(char *line, struct buf *out)
+static void explain_script(char *line, struct fault *out)
 {
     char *interpreter = line + strspn(line, " \t");
 
     interpreter[strcspn(interpreter, " \t\n")] = '\0';
     if (strchr(interpreter, '\r'))
-        buf_text(out, "its first line ends with a carriage return, as on Windows. Save it with Unix line ends");
+        fault_set(out, ERR_COMMAND,
+                  "its first line ends with a carriage return, as on Windows. Save it with Unix line ends");
     else
-        buf_printf(out,
-                   "its first line names the interpreter %s, which this worker lacks or may not run. Write "
-                   "\"#!/usr/bin/env NAME\" there, or put the interpreter before the script in the command",
-                   interpreter);
+        fault_set(out, ERR_COMMAND,
+                  "its first line names the interpreter %s, which this worker lacks or may not run. Write "
+                  "\"#!/usr/bin/env NAME\" there, or put the interpreter before the script in the command",
+                  interpreter);
 }
 
 /* Of a file that is there. */
-static void explain_file(const char *path, int error, struct buf *out)
+static void explain_file(const char *path, int error, struct fault *out)
 {
     char           head[HEAD_BYTES];
     struct statvfs disk;
@@ -110,39 +110,43 @@ static void explain_file(const char *path, int error, struct buf *out)
     (void)read_at(path, 0, head, sizeof head);
     (void)uname(&host);
     if (error == EACCES && statvfs(path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
-        buf_text(out, "it lies on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
+        fault_set(out, ERR_COMMAND,
+                  "it lies on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
     else if (error == EACCES && access(path, X_OK))
-        buf_text(out, "it is not executable. Run chmod +x on it, or put its interpreter before it in the command");
+        fault_set(out, ERR_COMMAND,
+                  "it is not executable. Run chmod +x on it, or put its interpreter before it in the command");
     else if (strncmp(head, "#!", 2) == 0)
         explain_script(head + 2, out);
     else if (error == ENOEXEC)
-        buf_printf(out, "it is no program for Linux on %s. Build it for that system", host.machine);
+        fault_set(out, ERR_COMMAND, "it is no program for Linux on %s. Build it for that system", host.machine);
     else if (find_loader(path, head))
-        buf_printf(out, "it needs the loader %s, which this worker lacks or may not run. Link it statically", head);
+        fault_set(out, ERR_COMMAND,
+                  "it needs the loader %s, which this worker lacks or may not run. Link it statically", head);
 }
 
-static void explain_missing(const char *name, struct buf *out)
+static void explain_missing(const char *name, struct fault *out)
 {
     if (*name == '/')
-        buf_text(out, "a job does not see this path. Send the file with --with and use its relative name");
+        fault_set(out, ERR_COMMAND,
+                  "a job does not see this path. Send the file with --with and use its relative name");
     else if (strchr(name, '/'))
-        buf_text(out, "it is not among the files that were sent. Add it with --with");
+        fault_set(out, ERR_COMMAND, "it is not among the files that were sent. Add it with --with");
     else if (is_file(name))
-        buf_printf(out, "it was sent, but its folder is not in PATH. Write ./%.200s", name);
+        fault_set(out, ERR_COMMAND, "it was sent, but its folder is not in PATH. Write ./%.200s", name);
     else if (strchr(name, ' '))
-        buf_text(out, "there is no shell to split it into words. Pass each as an argument, or use sh -c");
+        fault_set(out, ERR_COMMAND, "there is no shell to split it into words. Pass each as an argument, or use sh -c");
     else
-        buf_printf(out, "it is not in this worker's PATH (%.200s). Install it there, or send it with --with",
-                   getenv("PATH"));
+        fault_set(out, ERR_COMMAND,
+                  "it is not in this worker's PATH (%.200s). Install it there, or send it with --with", getenv("PATH"));
 }
 
 void exec_program(char *const *argv, char *const *envp, struct fault *why)
 {
-    char        path[PATH_MAX];
-    struct buf  cause = {0};
-    struct stat s;
-    int         error = ENOENT;
-    bool        is_found;
+    char         path[PATH_MAX];
+    struct fault cause = {0};
+    struct stat  s;
+    int          error = ENOENT;
+    bool         is_found;
 
     environ = (char **)envp;
     is_found = locate(argv[0], path);
@@ -155,10 +159,9 @@ void exec_program(char *const *argv, char *const *envp, struct fault *why)
     if (!is_found || stat(path, &s))
         explain_missing(argv[0], &cause);
     else if (S_ISDIR(s.st_mode))
-        buf_text(&cause, "it is a folder");
+        fault_set(&cause, ERR_COMMAND, "it is a folder");
     else if (error == ENOENT || error == EACCES || error == ENOEXEC)
         explain_file(path, error, &cause);
-    fault_set(why, ERR_COMMAND, "the program %.200s cannot be started: %s%s%.*s", argv[0], strerror(error),
-              cause.len ? ": " : "", (int)cause.len, cause.len ? cause.data : "");
-    buf_free(&cause);
+    fault_set(why, ERR_COMMAND, "the program %.200s cannot be started: %s%s%s", argv[0], strerror(error),
+              *cause.detail ? ": " : "", cause.detail);
 }
