@@ -260,8 +260,8 @@ def needed_for(fleet: Any, path: str) -> list[str]:
 def test_a_schedule_of_0_2_0_keeps_its_blob_and_the_program_of_another_key(fleet: Any, adam: Caller) -> None:
     blob, program = Caller(fleet, "ann").made("PUT", "/blobs", data=b"weekly"), new_program(Caller(fleet, "bob"))
     path = store_as_0_2_0(fleet, "ann", run(program=program, blob=f"{blob}/data"))
-    assert f"blob:{blob}" in eventually(lambda: needed_for(fleet, path), deadline=30)
-    assert len(needed_for(fleet, path)) == 2
+    eventually(lambda: len(needed_for(fleet, path)) == 2, deadline=30)
+    assert f"blob:{blob}" in needed_for(fleet, path)
     assert fire(adam, path)["runs"] == 1
 
 
