@@ -99,7 +99,7 @@ CASES = {
     "named folder that is ignored": Case(PROJECT, {".": "data/\n"}, "./data//deep/", "data/deep/b.csv"),
     "named file": Case(PROJECT, CSV, "top.csv data/a.csv", "data/a.csv top.csv"),
     "absolute folder": Case(PROJECT, CSV, "ROOT/data", "data/a.csv data/deep/b.csv"),
-    "parent": Case("src/a top", {}, "src/..", "src/a top"),
+    "down and up": Case("src/a top", {}, "src/..", "src/a top"),
     "upwards": Case(PROJECT, CSV, "../../data/deep ../../top.csv", "deep/b.csv top.csv", start="data/deep"),
     "parent": Case(PROJECT, CSV, "..", "a.csv deep/b.csv", start="data/deep"),
     "own rules apply": Case(PROJECT, {"data": "/a.csv\n"}, "data", "data/.gitignore data/deep/b.csv",

@@ -14,8 +14,8 @@
 
 /* How the fields of a table are written. */
 struct dialect {
-    char separator; /* ' ' stands for any number of blanks, '\n' for none: a row has one field */
-    char decimal;   /* '.' or ','; 0 until a number has one */
+    char separator;       /* ' ' stands for any number of blanks, '\n' for none: a row has one field */
+    char decimal;         /* '.' or ','; 0 until a number has one */
     bool is_decimal_sure; /* a number's mark cannot have been a separator of thousands */
 };
 
