@@ -151,6 +151,8 @@ static void blob__full_disk_is_told_and_nothing_is_left(void **state)
     blob_abort(w);
     empties(t);
     assert_int_equal(files_in(t), 0);
+    while (t->loop.active_reqs.count) /* the room is free only when the pool has closed the file too */
+        uv_run(&t->loop, UV_RUN_ONCE);
     after = put(t, UUID, bytes, 1 << 19).e; /* what still fits is taken */
     assert_int_equal(after, ERR_OK);
     free(bytes);
