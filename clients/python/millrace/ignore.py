@@ -11,6 +11,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
+from .encoding import as_utf8
+
 Parts = tuple[bytes, ...]
 
 FILE_MAX = 1 << 20
@@ -39,7 +41,7 @@ def read(file: Path, base: Parts) -> list[Rule]:
         return []
     with file.open("rb") as stream:
         raw = stream.read(FILE_MAX + 1)
-    if len(raw) > FILE_MAX or b"\0" in (text := _as_utf8(raw)):
+    if len(raw) > FILE_MAX or b"\0" in (text := as_utf8(raw)):
         raise ValueError(f"{file} is too large or has a NUL byte; save it as UTF-8 text. Nothing was sent: the files "
                          "that it leaves out may be secret")
     return [rule for line in text.splitlines() if (rule := _parse(line, base))]
@@ -51,15 +53,6 @@ def is_ignored(rules: list[Rule], path: Parts, is_folder: bool) -> bool:
         if (is_folder or not rule.is_for_folders) and _matches(rule.parts, path[len(rule.base):]):
             return not rule.is_negated
     return False
-
-
-def _as_utf8(raw: bytes) -> bytes:
-    """PowerShell's `>` writes UTF-16."""
-    if raw.startswith(b"\xff\xfe") or raw[1:2] == b"\0":
-        raw = raw.decode("utf-16-le", "replace").encode()
-    elif raw.startswith((b"\xfe\xff", b"\0")):
-        raw = raw.decode("utf-16-be", "replace").encode()
-    return raw.removeprefix(b"\xef\xbb\xbf")
 
 
 def _parse(line: bytes, base: Parts) -> Rule | None:

@@ -9,6 +9,8 @@ import ssl
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
 
+from .encoding import as_utf8
+
 DEFAULT_URL = "http://127.0.0.1:8080"
 GATEWAYS_MAX = 16
 PORTS = {"http": 80, "https": 443}
@@ -88,13 +90,6 @@ def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
 
 
 def _first_line(path: str) -> str:
-    """Editors save text with a byte-order mark, or as UTF-16."""
     with open(path, "rb") as file:
-        data = file.read(65536)
-    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
-        text = data.decode("utf-16", "replace")
-    elif 0 in data[:2]:  # UTF-16 without a mark
-        text = data.decode("utf-16-le" if data[0] else "utf-16-be", "replace")
-    else:
-        text = data.decode("utf-8-sig", "replace")
+        text = as_utf8(file.read(65536)).decode(errors="replace")
     return next((line.strip() for line in text.splitlines() if line.strip()), "")

@@ -52,12 +52,12 @@ def shared_views(variables: Iterable[Any]) -> dict[int, Any]:
     kind, may_share = getattr(numpy, "ndarray"), getattr(numpy, "may_share_memory")
     families: dict[int, dict[int, Any]] = defaultdict(dict)
     for array in (one for value in variables for one in _items(value) if type(one) is kind):
-        families[id(_owner(array))][id(array)] = array
+        families[id(owner_of(array))][id(array)] = array
     views = {}
     for family in families.values():
         arrays = list(family.values())
         if any(may_share(*pair) for pair in combinations(arrays, 2)):
-            owner = _owner(arrays[0])
+            owner = owner_of(arrays[0])
             if (owner.flags.forc and not owner.dtype.hasobject
                     and owner.nbytes <= 2 * sum(one.nbytes for one in arrays) + SPARE_BYTES):
                 views.update({key: owner for key in family if key != id(owner)})
@@ -74,7 +74,8 @@ def _items(value: Any) -> Iterable[Any]:
     return [value]
 
 
-def _owner(array: Any) -> Any:
+def owner_of(array: Any) -> Any:
+    """The NumPy array whose memory a view shows; the array itself if it is no view."""
     while type(array.base) is type(array):
         array = array.base
     return array

@@ -254,6 +254,4 @@ def _owner_and_place(data: memoryview) -> tuple[Any, tuple[int, int]]:
     if not hasattr(array, "__array_interface__"):
         return None, (id(array), len(data))
     place = array.__array_interface__["data"][0], len(data)
-    while type(array.base) is type(array):  # a view, such as the transposed form in which some arrays travel
-        array = array.base
-    return array, place
+    return sharing.owner_of(array), place  # some arrays travel as a transposed view
