@@ -2,6 +2,7 @@
 """Keys, and those who call with them."""
 
 import hashlib
+import json
 
 
 class KeyFile:
@@ -17,6 +18,17 @@ class KeyFile:
         draft = self.path.with_name(self.path.name + ".draft")  # a gateway must not see the file empty
         draft.write_text("".join(f"{line}\n" for line in lines))
         draft.replace(self.path)
+
+
+def start_fleet(keys, servers, make_standing_fleet):
+    """Two gateways that take these keys, and a worker for hashes, spins and sent programs."""
+    environments = keys.path.with_name("environments.json")
+    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
+    fleet = make_standing_fleet(servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    fleet.start_gateway()
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="hash,spin,run")
+    return fleet
 
 
 class Caller:

@@ -15,7 +15,7 @@ import pytest
 import cli
 from browser import CHROMIUM, Browser
 from harness import eventually, refused
-from people import Caller, KeyFile, sign_in
+from people import Caller, KeyFile, sign_in, start_fleet
 from python_client import PACKAGE, millrace
 
 LIMITS = {  # each test has an owner of its own
@@ -33,14 +33,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     keys = KeyFile(tmp_path_factory.mktemp("limits") / "keys")
     keys.write(keys.line("adam"), keys.line("late", "submit", "expires=2020-01-01"),
                *(keys.line(name, "submit", limits) for name, limits in LIMITS.items()))
-    environments = keys.path.with_name("environments.json")
-    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
-    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
-                                MILLRACE_ENVIRONMENTS_FILE=environments)
-    fleet.start_gateway()
-    fleet.start_gateway()
-    fleet.start_worker(MILLRACE_KINDS="hash,spin,run")
-    return fleet
+    return start_fleet(keys, standing_servers, make_standing_fleet)
 
 
 def is_over(answer, limit):

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from harness import eventually, refused
-from people import Caller, KeyFile
+from people import Caller, KeyFile, start_fleet
 
 NEVER_SOON = "0 0 29 2 *"
 DAY = 86400
@@ -26,14 +26,7 @@ def fleet(standing_servers: Any, make_standing_fleet: Any, tmp_path_factory: Any
     keys = KeyFile(tmp_path_factory.mktemp("schedules") / "keys")
     keys.write(keys.line("adam", "admin"), keys.line("ann", "submit"), keys.line("bob", "submit"),
                keys.line("small", "submit", "bytes=100K"), keys.line("narrow", "submit", "slots=1"))
-    environments = keys.path.with_name("environments.json")
-    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
-    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
-                                MILLRACE_ENVIRONMENTS_FILE=environments)
-    fleet.start_gateway()
-    fleet.start_gateway()
-    fleet.start_worker(MILLRACE_KINDS="hash,spin,run")
-    return fleet
+    return start_fleet(keys, standing_servers, make_standing_fleet)
 
 
 @pytest.fixture
