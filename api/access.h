@@ -63,7 +63,7 @@ void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES]);
 bool access_has_id(const struct caller *c, const char *id);
 
 /* Whether the caller may see and use the program in this blob. A key with the role submit must have sent it, unless
- * nobody knows who has. */
+ * release 0.2.0 stored it, which recorded no senders. */
 bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name);
 
 /* Finds out whether the caller may use these blobs, which his job names. fn hears of it, perhaps at once: OK, GONE

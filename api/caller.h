@@ -11,14 +11,14 @@ struct auth;
 struct request;
 
 struct caller {
-    char     *name;        /* of his key, owned; "": it has none. NULL: he shows no key that is valid */
-    enum role role;        /* of who needs no key: admin */
-    bool      is_plain;    /* his key's line has no role; also who shows none */
+    char     *name;        /* of the key, owned; "": the key has no name. NULL: the request has no valid key */
+    enum role role;        /* admin where no key is needed */
+    bool      is_plain;    /* the key's line has no role, or the request has no key */
     bool      by_session;  /* a browser that has signed in */
-    bool      is_late;     /* his key has expired, so he has no name */
-    bool      is_recalled; /* of caller_recall: the programs that it names were checked when they were accepted */
+    bool      is_late;     /* the key has expired, so name is NULL */
+    bool      is_recalled; /* made by caller_recall: its programs were checked when the schedule was accepted */
 
-    struct quota quota; /* of his key */
+    struct quota quota; /* of the key */
 };
 
 /* Finds out who it is: by the header, else by a session of `keys`. Where all calls are open, keys is NULL and a key of

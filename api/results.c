@@ -154,7 +154,7 @@ static bool is_repeat(struct results *s, const char *id, int64_t finished_ms)
     return true;
 }
 
-/* A job that ran again has more than one end, and each gives what is there now: that is told once. */
+/* A job that ran again has more than one end, and each would give its latest result: that is sent once. */
 static bool was_told(struct results *s, const struct record *record)
 {
     if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))

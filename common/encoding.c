@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "common/text.h"
 
-#define PIECE_BYTES 4096 /* of UTF-8 that are handed on at one time */
+#define PIECE_BYTES 4096 /* of UTF-8 that are passed on at one time */
 #define UNIT_BYTES_MAX 6 /* that one unit of UTF-16 can add: a replacement and a character */
 #define REPLACEMENT 0xfffd
 
@@ -71,7 +71,7 @@ static enum err convert(struct encoding *e, const char *bytes, size_t len, encod
 
 /* ---- the way of the text ----------------------------------------------------------- */
 
-static enum err hand_on(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx,
+static enum err pass_on(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx,
                         struct fault *why)
 {
     if (!len)
@@ -87,7 +87,7 @@ static enum err begin(struct encoding *e, encoding_fn *to, void *ctx, struct fau
 
     memcpy(start, e->held + mark, len);
     e->held_len = 0;
-    return hand_on(e, start, len, to, ctx, why);
+    return pass_on(e, start, len, to, ctx, why);
 }
 
 enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx, struct fault *why)
@@ -100,7 +100,7 @@ enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encodi
         if (e->held_len == ENCODING_START)
             err = begin(e, to, ctx, why);
     }
-    return err || e->is == ENCODING_UNKNOWN ? err : hand_on(e, bytes, len, to, ctx, why);
+    return err || e->is == ENCODING_UNKNOWN ? err : pass_on(e, bytes, len, to, ctx, why);
 }
 
 enum err encoding_end(struct encoding *e, encoding_fn *to, void *ctx, struct fault *why)

@@ -26,11 +26,11 @@ struct encoding {
 
 typedef enum err encoding_fn(void *ctx, const char *text, size_t len, struct fault *why);
 
-/* Hands on what the bytes say, in pieces; stops at the first error. */
+/* Passes the decoded text to `to`, in pieces; stops at the first error. */
 enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx,
                        struct fault *why) MUST_CHECK;
 
-/* There is no more: hands on what was held. An odd last byte of UTF-16 is dropped. */
+/* Ends the input, and passes on the bytes that were held back. An odd last byte of UTF-16 is dropped. */
 enum err encoding_end(struct encoding *e, encoding_fn *to, void *ctx, struct fault *why) MUST_CHECK;
 
 /* An encoding_fn that appends to the struct buf ctx, and never fails. */

@@ -63,7 +63,7 @@ static bool quote_numbers(const char *at, const char *end, struct buf *out)
     const char *copied = at;
     bool        has_nul = false;
 
-    for (const char *next; at<end; at = next> at ? next : at + 1) {
+    for (const char *next; at < end; at = next == at ? at + 1 : next) {
         next = *at == '"' ? skip_string(at, end, &has_nul) : skip_number(at, end);
         if (*at == '"' || next == at || is_exact(at, next))
             continue;

@@ -2,8 +2,8 @@
 """A concurrent.futures.Executor whose calls run on a fleet.
 
 A call is pickled when it is submitted. It waits here until a thread, a *carrier*, takes some calls, sends them as one
-job, waits for its result and hands that out. There are somewhat more carriers than the fleet has slots, so that a slot
-always finds the next job.
+job, waits for its result and completes their futures. There are somewhat more carriers than the fleet has slots, so
+that a slot always finds the next job.
 """
 from __future__ import annotations
 

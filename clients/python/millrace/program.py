@@ -96,7 +96,7 @@ def _cache_name(name: str) -> str:
 
 
 def _compiled(source: bytes, name: str) -> bytes:
-    """As Python keeps it beside the source. A worker cannot write it there, and would compile anew for each job."""
+    """As Python keeps it beside the source. Each job has a fresh copy of the files, and would compile them anew."""
     try:
         code = compile(source, name, "exec", dont_inherit=True, optimize=0)
     except (SyntaxError, ValueError):
