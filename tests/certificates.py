@@ -8,7 +8,6 @@
 """
 
 import contextlib
-import subprocess
 import time
 
 from harness import eventually, free_port
@@ -40,9 +39,7 @@ def amqps(servers, certificate, wants_one=False):
     options = (f'[{{cacertfile, "{certificate.authority}"}}, {{certfile, "{certificate.path}"}}, '
                f'{{keyfile, "{certificate.key}"}}, {verify}]')
     listen = f'ssl:start(), rabbit_networking:start_ssl_listener({{"127.0.0.1", {port}}}, {options}, 1).'
-    done = subprocess.run([servers.rabbitmq.tool("rabbitmqctl"), "-q", "eval", listen], check=True, timeout=60,
-                          env=servers.rabbitmq.program.env, stdout=subprocess.PIPE, text=True)
-    assert done.stdout.strip() == "ok", done.stdout
+    assert servers.rabbitmq.ctl("eval", listen).strip() == "ok"
     return servers.amqp_url.replace("amqp://", "amqps://").replace(str(servers.amqp_port), str(port))
 
 

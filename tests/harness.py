@@ -17,6 +17,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -191,9 +192,12 @@ class Broker(Server):
         self.is_disturbed = True
         super().sigstop()
 
-    def tool(self, name):
-        """The path of a program that came with this RabbitMQ, to be run in the environment of .program."""
-        return os.path.join(os.path.dirname(self.program.argv[0]), name)
+    def ctl(self, *arguments):
+        """Runs rabbitmqctl and returns its output. It has no timeout: on a busy machine its start takes over a minute,
+        and a command that is given up may still take effect, in a broker that later tests use."""
+        tool = os.path.join(os.path.dirname(self.program.argv[0]), "rabbitmqctl")
+        return subprocess.run([tool, "-q", *arguments], env=self.program.env, check=True, stdout=subprocess.PIPE,
+                              text=True).stdout
 
     def kill9(self):
         """Not within the first seconds of a queue: RabbitMQ would lose it, and no test could be about us."""

@@ -148,12 +148,6 @@ def get(channel, queue):
     return eventually(fetch, what=f"a message in {queue}")
 
 
-def rabbitmqctl(servers, *arguments):
-    """What it prints."""
-    return subprocess.run([servers.rabbitmq.tool("rabbitmqctl"), "-q", *arguments], env=servers.rabbitmq.program.env,
-                          check=True, timeout=60, stdout=subprocess.PIPE).stdout.decode()
-
-
 # ---- messages ----
 
 def test_broker__publishes_what_the_protocol_says_and_nothing_else(servers, channel, make_driver):
@@ -402,7 +396,7 @@ def test_broker__classic_queues_have_no_argument_that_rabbitmq_4_3_refuses(serve
     proxy.edit = lambda data: version.sub(lambda found: b"4.3.000000"[:len(found[0])], data)
     try:
         assert make_driver(proxy.url(servers.amqp_url), queue_type="classic").up().outcome() == "confirmed"
-        queues = rabbitmqctl(servers, "list_queues", "name", "arguments")
+        queues = servers.rabbitmq.ctl("list_queues", "name", "arguments")
         assert "millrace.hash" in queues and "x-consumer-timeout" not in queues
     finally:
         proxy.close()
@@ -505,7 +499,7 @@ def test_broker__gives_up_a_frozen_broker_after_two_heartbeats(servers, make_dri
 def test_broker__a_blocked_broker_refuses_at_once_and_serves_again(servers, make_driver):
     driver = make_driver(servers).up()
     driver.say("consume 0 matrix")
-    rabbitmqctl(servers, "set_vm_memory_high_watermark", "0.0001")
+    servers.rabbitmq.ctl("set_vm_memory_high_watermark", "0.0001")
     try:
         driver.publish(deadline_ms=2000)
         driver.expect("publisher", up=False)  # it blocks at the first publish
@@ -514,7 +508,7 @@ def test_broker__a_blocked_broker_refuses_at_once_and_serves_again(servers, make
         driver.say("depths")
         assert driver.expect("depths")["matrix"] == 0  # the consuming connection is not blocked
     finally:
-        rabbitmqctl(servers, "set_vm_memory_high_watermark", "0.4")
+        servers.rabbitmq.ctl("set_vm_memory_high_watermark", "0.4")
     driver.expect("publisher", up=True)
     assert driver.outcome() == "confirmed"
 

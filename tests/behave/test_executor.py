@@ -18,7 +18,7 @@ import time
 import numpy
 import pytest
 
-from harness import BUILD, eventually
+from harness import BUILD, eventually, patience
 
 EXECUTOR = os.path.join(BUILD, "millrace-exec")
 JAIL_PROBE = os.path.join(BUILD, "jail-probe")
@@ -88,7 +88,7 @@ class Executor:
         os.ftruncate(memfd, size)
         self.map = mmap.mmap(memfd, size)
         self.socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        self.socket.settimeout(DEADLINE)
+        self.socket.settimeout(DEADLINE * patience())
         socket.send_fds(self.socket, [bytes(Hello(HELLO, threads, inline_max, memory_max, seats=1))], [memfd])
         os.close(memfd)
         names = ("PATH", "ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS", "LSAN_OPTIONS")
@@ -151,13 +151,13 @@ class Executor:
             return dict(line.rstrip("\n").split(":\t", 1) for line in f if ":\t" in line)
 
     def wait(self):
-        return self.process.wait(DEADLINE)
+        return self.process.wait(DEADLINE * patience())
 
     def close(self):
         self.socket.close()
         if self.process.poll() is None:
             self.process.kill()
-        self.process.wait(DEADLINE)
+        self.process.wait(DEADLINE * patience())
         self.process.stderr.close()
 
 

@@ -13,7 +13,6 @@ import pytest
 import requests
 
 from harness import eventually, refused
-from test_broker_module import rabbitmqctl
 from test_dead import dead, send
 
 
@@ -89,11 +88,11 @@ def test_a_redis_that_is_nearly_full_is_named_before_it_refuses(fleet, standing_
 def silent_leader(servers, queue):
     """The queue's leader answers nobody, as without a majority of its brokers."""
     process = f"whereis('%2F_{queue}')"
-    rabbitmqctl(servers, "eval", f"sys:suspend({process}).")
+    servers.rabbitmq.ctl("eval", f"sys:suspend({process}).")
     try:
         yield
     finally:
-        rabbitmqctl(servers, "eval", f"sys:resume({process}).")
+        servers.rabbitmq.ctl("eval", f"sys:resume({process}).")
 
 
 def slow_confirms(fleet):
@@ -150,11 +149,11 @@ def test_a_dead_queue_that_does_not_answer_is_not_called_empty(fleet, standing_s
 def test_a_broker_is_reached_as_other_clients_reach_it(fleet, standing_servers):
     """A name beyond ASCII, a password as long as a token, and options."""
     name, password = "jürgen@mill", "p/ä:" + "t0ken." * 500
-    rabbitmqctl(standing_servers, "add_user", name, password)
-    rabbitmqctl(standing_servers, "set_permissions", name, ".*", ".*", ".*")
+    standing_servers.rabbitmq.ctl("add_user", name, password)
+    standing_servers.rabbitmq.ctl("set_permissions", name, ".*", ".*", ".*")
     url = as_user(standing_servers, name, password)[0]
     fleet.start_gateway(MILLRACE_AMQP_URL=url + "?heartbeat=7&connection_timeout=3000&channel_max=100")
-    assert f"{name}\t7" in rabbitmqctl(standing_servers, "list_connections", "user", "timeout")
+    assert f"{name}\t7" in standing_servers.rabbitmq.ctl("list_connections", "user", "timeout")
 
 
 # ---- addresses --------------------------------------------------------------------------

@@ -13,7 +13,6 @@ import pytest
 from certificates import Authority, amqps, rediss
 from harness import eventually
 from proxy import Proxy
-from test_broker_module import rabbitmqctl
 
 
 @pytest.fixture(scope="module")
@@ -81,7 +80,7 @@ def test_jobs_run_over_amqps(fleet, standing_servers, own):
     fleet.start_gateway(MILLRACE_AMQP_URL=url)
     fleet.start_worker(MILLRACE_AMQP_URL=url.replace("127.0.0.1", "localhost"))
     run_jobs(fleet)
-    connections = rabbitmqctl(standing_servers, "list_connections", "ssl", "ssl_protocol").splitlines()[1:]
+    connections = standing_servers.rabbitmq.ctl("list_connections", "ssl", "ssl_protocol").splitlines()[1:]
     assert connections == ["true\ttlsv1.3"] * 4, connections
 
 

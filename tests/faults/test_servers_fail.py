@@ -92,7 +92,7 @@ def test_a_broker_out_of_memory_blocks_nobody(servers, make_fleet):
     first = fleet.submit_hash(b"first")
     fleet.wait_end(first)
 
-    set_alarm(servers, "0.00001")
+    servers.rabbitmq.ctl("set_vm_memory_high_watermark", "0.00001")
     try:
         jobs = {first: sha(b"first")}
         for i in range(20):
@@ -102,16 +102,8 @@ def test_a_broker_out_of_memory_blocks_nobody(servers, make_fleet):
         assert answer.json().get("held") == "outbox"
         assert_reads_go_on(fleet, first)
     finally:
-        set_alarm(servers, "0.6")
+        servers.rabbitmq.ctl("set_vm_memory_high_watermark", "0.6")
     all_complete(fleet, jobs)
-
-
-def set_alarm(servers, watermark):
-    program = servers.rabbitmq.program
-    tool = servers.rabbitmq.tool("rabbitmqctl")
-    done = subprocess.run([tool, "-n", program.env["RABBITMQ_NODENAME"], "set_vm_memory_high_watermark", watermark],
-                          env=program.env, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0, done
 
 
 def test_a_broker_that_is_killed_under_a_running_job_costs_nothing(servers, fleet):
