@@ -227,18 +227,17 @@ def test_the_executor_deletes_old_arrays_to_make_room(fleet, tmp_path):
 def test_the_page_waits_for_the_rate(fleet, tmp_path):
     ann = Caller(fleet, "page")
     job_page = f"{fleet.gateways[0].url}/#/jobs/{ann.job()}"
-
-    def is_refused():
-        at_once(ann, 4, "GET", "/jobs")  # uses up the rate, which a slow browser would not reach by itself
-        browser.open(job_page)
-        browser.sees("Sent by")
-        return browser.console
-
     with Browser(tmp_path) as browser:
         browser.open(fleet.gateways[0].url)
         sign_in(browser, "page")
         browser.sees("RabbitMQ and Redis are healthy.")
-        assert all("429" in line for line in eventually(is_refused, deadline=120))
+        for _ in range(30):  # not `eventually`, which would also retry a page that fails to recover from a 429
+            at_once(ann, 4, "GET", "/jobs")  # uses up the rate, which a slow browser would not reach by itself
+            browser.open(job_page)
+            browser.sees("Sent by")
+            if browser.console:
+                break
+        assert browser.console and all("429" in line for line in browser.console)
 
 
 def test_after_a_loss_of_redis_small_jobs_have_their_owner_and_limits_hold(fleet):
