@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "api/http.h"
+#include "api/http/http.h"
 #include "common/broker/broker.h"
 #include "common/config.h"
 #include "common/metrics.h"
@@ -21,17 +21,17 @@ struct depths;    /* stats.c: queue lengths as the broker tells them */
 struct spill;     /* spill.c: what requests write into blobs */
 struct audits;    /* audit.c: who waits for one */
 struct outputs;   /* output.c: who reads the output of jobs */
-struct keeper;    /* keeper.c: where it goes when they have ended */
+struct keeper;    /* output_archive.c: where it goes when they have ended */
 struct history;   /* history.c: how the fleet was */
 struct followers; /* events.c: who reads /events */
-struct bundles;   /* bundles.c: small jobs that travel together */
-struct stranded;  /* stranded.c: messages in queues that nobody reads */
+struct bundles;   /* bundler.c: small jobs that travel together */
+struct stranded;  /* requeue.c: messages in queues that nobody reads */
 struct lanes;     /* lanes.h: the queues of each kind */
-struct usher;     /* usher.h: whose jobs go to which of them */
-struct room;      /* room.c: jobs that may not start yet */
+struct usher;     /* lane_router.h: whose jobs go to which of them */
+struct room;      /* delayed.c: jobs that may not start yet */
 struct sweep;     /* sweep.c: removes blobs that nobody needs */
 struct callbacks; /* callbacks.c: tells URLs that a job has ended */
-struct timetable; /* timetable.c: makes the jobs of schedules */
+struct timetable; /* scheduler.c: makes the jobs of schedules */
 
 struct gateway {
     uv_loop_t         *loop;
@@ -46,7 +46,7 @@ struct gateway {
     struct http       *http;
     struct http       *metrics_http; /* NULL without a port of its own */
     struct auth       *auth;         /* NULL without keys */
-    struct auth       *senders;      /* of programs, beside them: sender.h; NULL */
+    struct auth       *senders;      /* of programs, beside them: program_auth.h; NULL */
     struct quotas     *quotas;       /* quota.h; NULL without keys */
     struct longpolls  *longpolls;
     struct relay      *relay;
@@ -99,14 +99,14 @@ extern const struct handler submit_handler;                                     
 extern const struct handler schedule_post_handler, schedule_list_handler, schedule_get_handler; /* schedules.c */
 extern const struct handler schedule_pause_handler, schedule_resume_handler;                    /* schedules.c */
 extern const struct handler schedule_run_handler, schedule_delete_handler;                      /* schedules.c */
-extern const struct handler many_handler;                                                       /* many.c */
+extern const struct handler many_handler;                                                       /* batch.c */
 extern const struct handler blob_put_handler, blob_get_handler, blob_delete_handler;            /* blobs.c */
 extern const struct handler blob_list_handler;                                                  /* blobs.c */
 extern const struct handler program_put_handler, program_get_handler;                           /* programs.c */
 extern const struct handler environments_handler;                                               /* environments.c */
 extern const struct handler job_get_handler, job_cancel_handler, job_retry_handler;             /* jobs.c */
-extern const struct handler jobs_retry_handler, jobs_cancel_handler, jobs_forget_handler;       /* acts.c */
-extern const struct handler act_get_handler;                                                    /* acts.c */
+extern const struct handler jobs_retry_handler, jobs_cancel_handler, jobs_forget_handler;       /* bulk.c */
+extern const struct handler act_get_handler;                                                    /* bulk.c */
 extern const struct handler kind_pause_handler, kind_resume_handler;                            /* pause.c */
 extern const struct handler why_handler;                                                        /* why.c */
 extern const struct handler group_post_handler, group_get_handler, group_ends_handler;          /* groups.c */
@@ -162,7 +162,7 @@ void        group_to_json(const char *prefix, const char *id, const struct store
 const char *group_state_name(const struct store_group *group);
 void        answer_no_group(struct request *r, const char *id);
 
-/* acts.c, schedules.c, blobs.c: the same of these. */
+/* bulk.c, schedules.c, blobs.c: the same of these. */
 void answer_no_act(struct request *r, const char *id);
 void answer_no_schedule(struct request *r, const char *id);
 void answer_no_blob(struct request *r, const char *name);
@@ -171,7 +171,7 @@ void answer_no_blob(struct request *r, const char *name);
  * enough, else of the store. watch: as store_get has it. */
 void read_job(struct request *r, const char *id, bool watch, bool with_result, store_fn *fn, void *ctx);
 
-/* served.c: calls fn, perhaps at once, when it is known which kinds the living workers take, or that nobody can tell.
+/* capacity.c: calls fn, perhaps at once, when it is known which kinds the living workers take, or that nobody can tell.
  */
 typedef void   served_fn(void *ctx);
 struct served *served_new(struct gateway *gw);
@@ -210,7 +210,7 @@ void              longpolls_finish(struct longpolls *set); /* the gateway stops:
 /* Something happened: the job has ended, with this reply; NULL: who waits has to ask. id NULL: everyone looks again. */
 void longpolls_ended(struct longpolls *set, const char *id, const struct store_reply *reply);
 
-/* bundles.c: small jobs that travel together. */
+/* bundler.c: small jobs that travel together. */
 struct bundles *bundles_new(struct gateway *gw);
 void bundles_stop(struct bundles *b); /* those that have not left are told so; before the broker; accepts NULL */
 void bundles_look(struct bundles *b); /* asks who takes them; the timer does it each second */
@@ -224,7 +224,7 @@ typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answe
  * none, `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
 void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
 
-/* stranded.c */
+/* requeue.c */
 struct stranded *stranded_new(struct gateway *gw);
 void             stranded_stop(struct stranded *s); /* when broker and store call nobody back any more; accepts NULL */
 void             stranded_on_depths(struct gateway *gw, const int64_t *ready);
@@ -232,7 +232,7 @@ void             stranded_on_ready(void *ctx, int channel); /* it has no consume
 void             stranded_on_lost(void *ctx, int channel);
 void             stranded_on_delivery(void *ctx, struct delivery *taken);
 
-/* room.c: the waiting room. */
+/* delayed.c: the waiting room. */
 #define ROOM_CHANNEL 1 /* of the consuming connection; the other one is for stranded bundles */
 struct room *room_new(struct gateway *gw);
 void         room_free(struct room *room); /* when broker and store call nobody back any more; accepts NULL */
@@ -257,7 +257,7 @@ void           audits_stop(struct audits *a); /* all who wait are answered, the 
 struct losses *losses_new(struct gateway *gw);
 void           losses_stop(struct losses *l); /* when broker and store call nobody back any more; accepts NULL */
 
-/* work.c: long works over many jobs, which any gateway goes on with. */
+/* tasks.c: long works over many jobs, which any gateway goes on with. */
 struct works *works_new(struct gateway *gw);
 void          works_kick(struct works *w); /* there may be something to do */
 void          works_stop(struct works *w); /* when the store calls nobody back any more; accepts NULL */
@@ -267,7 +267,7 @@ struct joiner *joiner_new(struct gateway *gw);
 void           joiner_kick(struct joiner *j); /* there may be results to join */
 void           joiner_stop(struct joiner *j); /* after the store has closed, before the blobs stop; accepts NULL */
 
-/* schedule_copy.c */
+/* backup.c */
 struct schedule_copy *schedule_copy_new(struct gateway *gw);
 /* Reads what has changed in the store, which is up; in a new epoch it writes the copy back first. */
 void schedule_copy_update(struct schedule_copy *c);
@@ -275,7 +275,7 @@ void schedule_copy_update(struct schedule_copy *c);
 void schedule_copy_note(struct schedule_copy *c, const char *id, const char *fields);
 void schedule_copy_free(struct schedule_copy *c); /* after the store has closed; accepts NULL */
 
-/* timetable.c */
+/* scheduler.c */
 struct timetable *timetable_new(struct gateway *gw);
 void              timetable_stop(struct timetable *all); /* when the store calls nobody back any more; accepts NULL */
 /* Makes the job of this schedule now, and answers the request. item: from store_schedule, borrowed for the call. */
@@ -296,7 +296,7 @@ struct outputs *outputs_new(struct gateway *gw);
 void            outputs_finish(struct outputs *set); /* the gateway stops: all answers end */
 void            outputs_free(struct outputs *set);   /* behind the loop's last round; accepts NULL */
 
-/* keeper.c */
+/* output_archive.c */
 struct keeper *keeper_new(struct gateway *gw);
 void           keeper_stop(struct keeper *k); /* accepts NULL */
 /* events.c: who follows the fleet */

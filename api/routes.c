@@ -6,7 +6,7 @@
  * (openapi.c). tests/behave/test_openapi.py makes every call, and finds what a
  * row lacks or says wrongly. */
 #include "api/gateway.h"
-#include "api/submit.h"
+#include "api/submit/submit.h"
 #include "common/broker/browse.h"
 
 /* It would put each word of a row on a line of its own. */

@@ -1,4 +1,4 @@
-# The client. http.c and exchange.c alone know libcurl. A verb is a file here and a line in verbs.def.
+# The client. A verb is a file in verbs/ and a line in verbs.def.
 # map/core needs no gateway: a library, which the unit tests link too. map/run is the rest of `millrace map`.
 set(core target plan nameset names choice walk journal state batch record halt joblog progress html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
@@ -11,12 +11,9 @@ target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 # The packer of --with, likewise.
 add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
-add_executable(millrace main.c line.c localkey.c interrupt.c http.c exchange.c fetch.c jobs.c views.c
-    submit.c bulk.c status.c why.c wait.c result.c logs.c cancel.c retry.c ls.c filter.c many.c forget.c pause.c matmul.c hash.c stats.c workers.c top.c dead.c audit.c
-    place.c place/kubectl.c completion.c help.c version.c man.c stream.c watch.c
-    map.c map/run/options.c map/run/show.c map/run/run.c map/run/slot.c map/run/follow.c map/run/silence.c map/run/fetched.c
-    map/run/summary.c map/run/report.c map/run/thumbs.c
-    run.c program/send.c)
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c verbs/*.c map/run/*.c)
+add_executable(millrace main.c line.c help.c interrupt.c ${sources} map/map.c place/place.c place/kubectl.c
+    program/send.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "cli/http.h"
+#include "cli/client/http.h"
 #include "cli/interrupt.h"
-#include "cli/localkey.h"
+#include "cli/client/localkey.h"
 #include "common/buf.h"
 #include "common/text.h"
 #include "common/textfile.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schema.h - what a JSON document contains, as rows. The API description (api/openapi.c) is made of them.
+/* schema.h - what a JSON document contains, as rows. The API description (api/openapi/openapi.c) is made of them.
  *
  * A type is a word: text, id, time, integer, number, flag, file or any, or the name of a schema. To it may be added:
  *

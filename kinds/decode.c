@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/job.h"
+#include "common/job/job.h"
 
 /* The names that refs has, none of which may lead anywhere but to a blob. */
 static enum err read_blobs(const char *refs, struct decoded *out, struct fault *why)

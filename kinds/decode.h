@@ -3,8 +3,8 @@
 #ifndef MILLRACE_KIND_DECODE_H
 #define MILLRACE_KIND_DECODE_H
 
-#include "common/blobname.h"
-#include "common/msg.h"
+#include "common/job/blobname.h"
+#include "common/job/msg.h"
 #include "kinds/kind.h"
 
 /* What a message says that is a job: complete arguments, and blobs that it names. */

@@ -14,7 +14,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
-#include "common/msg.h"
+#include "common/job/msg.h"
 #include "common/schema.h"
 
 enum param_type {
@@ -162,7 +162,7 @@ struct kind_spec {
     /* The result's size is known only when it is there, and result_bytes of check is no more than a bound: it is made
      * in memory or in a file, as it comes (task.h), and its content type may be another than result_type. */
     bool is_open_ended;
-    /* It runs a program of somebody. A job may say what that needs of its worker (common/job_options.def), and it may
+    /* It runs a program of somebody. A job may say what that needs of its worker (common/job/job_options.def), and it may
      * leave something in a folder for another attempt (kinds/keeper.h). */
     bool runs_programs;
     /* What the rows cannot say: sizes that must agree. Called at submit, by the worker, and by run.

@@ -9,7 +9,7 @@
 #ifndef MILLRACE_RAW_H
 #define MILLRACE_RAW_H
 
-#include "common/filemap.h"
+#include "common/sys/filemap.h"
 #include "kinds/task.h"
 
 /* The input as memory: the body, or the one blob that stands for it. filemap_close ends it. ERR_MEMORY, ERR_IO,

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "common/checkpoint.h"
+#include "common/job/checkpoint.h"
 #include "common/checksum.h"
 #include "common/err.h"
 #include "kinds/kind.h"

@@ -11,7 +11,7 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-GROUND = r"common/[a-z0-9_]+\.(h|def)"
+GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
 SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language)\.h)"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|keeper)\.h|kinds/KIND/.*"
@@ -24,10 +24,10 @@ RULES = [
     (r"common/blob/.*", rf"{GROUND}|common/blob/.*", r"uv\.h|openssl/.*|jansson\.h"),
     (r"common/unbundle/.*", rf"{GROUND}|common/(store|broker)/(store|broker)\.h|common/unbundle/.*", r"(?!)"),
     (r"common/reclaim/.*", rf"{GROUND}|common/(store|blob)/(store|blob)\.h|common/reclaim/.*", r"(?!)"),
-    (r"common/curl\.[ch]", GROUND, r"curl/.*"),
+    (r"common/net/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
-    (r"common/(sha256|tls)\.c", GROUND, r"openssl/.*"),
-    (r"common/(msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
+    (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
+    (r"common/(job/msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).
     (r"kinds/matrix/spec/archive\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),
@@ -42,20 +42,20 @@ RULES = [
     (r"kinds/command/run/assist\.c", RUNS, r"seccomp\.h"),
     (r"kinds/\w+/.*", RUNS, r"(?!)"),
     (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|keeper)\.h", r"jansson\.h"),
-    (r"api/(http|request)\.c|api/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
-    (r"api/(certificate|secure)\.[ch]", rf"{GROUND}|api/(certificate|secure)\.h", r"gnutls/.*"),
-    (r"api/pack_page\.c", r"(?!)", r"zlib\.h"),
-    (r"api/coding\.c", rf"{GROUND}|api/.*", r"zlib\.h"),
-    (r"api/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
+    (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
+    (r"api/http/(certificate|tls)\.[ch]", rf"{GROUND}|api/http/(certificate|tls)\.h", r"gnutls/.*"),
+    (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
+    (r"api/http/inflate\.c", rf"{GROUND}|api/.*", r"zlib\.h"),
+    (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
-    (r"cli/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
+    (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(query|replace)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
     (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|keeper|matrix/run/kernel|image/run/prepare|command/run/folder|command/run/tree)\.h|worker/frame\.h|worker/executor/.*",
      r"seccomp\.h"),
-    (r"worker/probe\.c", rf"{GROUND}|worker/probe\.h", r"microhttpd\.h|uv\.h"),
-    (r"worker/pod\.c", rf"{GROUND}|worker/pod\.h", r"uv\.h"),
-    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/[a-z_]+\.h",
+    (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
+    (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
+    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
 ]
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")

@@ -22,7 +22,7 @@
  * when the program has ended, the executor asks for a file (FRAME_ROOM), gets one or none with the answer, writes
  * a tar and says FRAME_KEPT; where nothing is new, it says that at once.
  *
- * Jobs that share a pass (worker/riders.c) may be sent while others of their kind are computed, each for a free seat.
+ * Jobs that share a pass (worker/slot/simd.c) may be sent while others of their kind are computed, each for a free seat.
  * They are answered as they end.
  *
  * Either
@@ -35,10 +35,10 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "common/checkpoint.h"
+#include "common/job/checkpoint.h"
 #include "common/checksum.h"
 #include "common/err.h"
-#include "common/tape.h"
+#include "common/sys/ringbuf.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/kind.h"
 

@@ -16,7 +16,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
-#include "common/health.h"
+#include "common/net/health.h"
 #include "common/log.h"
 
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */

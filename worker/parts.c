@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/bundle.h"
+#include "common/job/bundle.h"
 #include "common/clock.h"
 #include "common/textfile.h"
-#include "worker/cpus.h"
+#include "worker/process/cpus.h"
 #include "worker/worker.h"
 
 /* Those of the kinds, and behind them those of the bundles of kinds that have small jobs. */

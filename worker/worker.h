@@ -13,13 +13,13 @@
  *   programs.c   where the executors are         goods.c    the blobs of an attempt
  *   watch.c      probes, metrics, the pod's cost parts.c    what there is at the start
  *   memory.c     ends a job before its container is full
- *   hands.c      consumers of bundles      bundle.c   the way of one bundle
- *   ahead.c      the next claim leaves with the last finish
+ *   prefetch.c      consumers of bundles      bundle.c   the way of one bundle
+ *   next_claim.c      the next claim leaves with the last finish
  *   lanes.c      whose jobs are next
- *   gather.c     jobs that take several slots
- *   riders.c     jobs that share one
+ *   multislot.c     jobs that take several slots
+ *   simd.c     jobs that share one
  *   usage.c      what an attempt takes, and how it ended
- *   keep.c       the state of a program, kept for the next attempt
+ *   checkpoint.c       the state of a program, kept for the next attempt
  */
 #ifndef MILLRACE_WORKER_H
 #define MILLRACE_WORKER_H
@@ -34,12 +34,12 @@
 #include "common/metrics.h"
 #include "common/store/store.h"
 #include "kinds/command/spec/list.h"
-#include "worker/account.h"
-#include "worker/child.h"
-#include "worker/goods.h"
-#include "worker/kernel.h"
-#include "worker/order.h"
-#include "worker/programs.h"
+#include "worker/slot/account.h"
+#include "worker/process/child.h"
+#include "worker/slot/goods.h"
+#include "worker/process/kernel.h"
+#include "worker/slot/order.h"
+#include "worker/process/programs.h"
 
 #define HOST_BYTES 128
 #define OWNER_BYTES (HOST_BYTES + 64)
@@ -101,7 +101,7 @@ enum space {
     SPACE_MISSED,   /* the attempt has found the disk full */
 };
 
-/* hands.c: a channel beside those of the slots. */
+/* prefetch.c: a channel beside those of the slots. */
 struct hand {
     enum channel_state state;
     int                kind;
@@ -113,7 +113,7 @@ struct hand {
     int64_t            rest_ms;   /* mono: no consumer before */
 };
 
-/* said.c: what the program of the last attempt has printed, and how much of it the store has. */
+/* output.c: what the program of the last attempt has printed, and how much of it the store has. */
 struct said {
     const struct child *child;  /* borrowed: of its executor; NULL: there is nothing to tell */
     int64_t             number; /* of the attempt in this slot */
@@ -124,7 +124,7 @@ struct said {
     bool                is_asked, has_ended;
 };
 
-/* keep.c: the state of the program in a slot. */
+/* checkpoint.c: the state of the program in a slot. */
 struct keep {
     int64_t             fence;   /* of the attempt; 0: none runs that has one */
     int64_t             number;  /* of the last one that was begun */
@@ -142,21 +142,21 @@ struct usage {
     struct buf          report; /* owned */
 };
 
-/* ahead.c: the next job of a slot. */
+/* next_claim.c: the next job of a slot. */
 struct ahead {
     struct delivery *delivery; /* owned; NULL: there is none, or the slot has it by now */
     struct lease     lease;
     bool             is_asked, is_ackable;
 };
 
-/* riders.c: who shares the executor of a slot. */
+/* simd.c: who shares the executor of a slot. */
 struct pass {
     struct slot *seats[SEATS_MAX]; /* the slot itself, then its riders: owned; NULL: not needed yet */
     int          aboard;           /* riders */
     int64_t      shared_ms;        /* mono: the time until then is shared out */
 };
 
-/* riders.c: one of them. */
+/* simd.c: one of them. */
 struct ride {
     bool    is_aboard;
     bool    is_resumed; /* its job came with a checkpoint */
@@ -290,7 +290,7 @@ struct worker {
     struct metrics      *metrics;      /* with it */
     struct pod          *pod;          /* NULL: not in a cluster */
     struct rescue       *rescues;      /* successors of messages whose queue is gone */
-    char                *said_room;    /* owned: for said.c; NULL: not needed yet */
+    char                *said_room;    /* owned: for output.c; NULL: not needed yet */
     unsigned short       dice[3];
 };
 
@@ -373,7 +373,7 @@ bool      space_is_short(const struct slot *s); /* before the executor gets the 
 enum step space_after_failure(struct slot *s);  /* s->fault is set: FAIL, or RECLAIM for a full disk */
 enum step space_reclaim(struct slot *s);
 
-/* ---- said.c ---- */
+/* ---- output.c ---- */
 void said_begin(struct slot *s, const struct child *c); /* the attempt begins to run */
 void said_end(struct slot *s);                          /* before it is settled; again is the same */
 void said_tick(struct slot *s, int64_t now_ms);
@@ -387,7 +387,7 @@ void usage_report(struct slot *s, int status);
 /* CPU time of an executor and of the programs that it has run; 0: it is gone. */
 int64_t usage_cpu_us(const struct child *c);
 
-/* ---- keep.c ---- */
+/* ---- checkpoint.c ---- */
 /* The blob with the state that the job goes on from; "" without. Borrowed from the lease. */
 const char *keep_name(const struct slot *s);
 void        keep_begin(struct slot *s); /* just before the executor gets the job */
@@ -451,7 +451,7 @@ enum step lanes_refused(struct slot *s, int64_t epoch);
 void lanes_charge(struct worker *w, int kind, int lane, int64_t ms);
 void lanes_charge_slot(struct slot *s, int64_t now_ms);
 
-/* ---- hands.c ---- */
+/* ---- prefetch.c ---- */
 void hands_open(struct worker *w);
 void hands_shut(struct worker *w);               /* all that they hold goes back, until a slot is free */
 void hands_deal(struct worker *w);               /* a message came */
@@ -472,14 +472,14 @@ void hands_free(struct worker *w);
  */
 struct delivery *hands_take_next(struct worker *w, int kind);
 
-/* ---- ahead.c ---- */
+/* ---- next_claim.c ---- */
 void      ahead_claim(struct slot *s);     /* right behind its finish */
 enum step ahead_take_over(struct slot *s); /* instead of becoming free */
 void      ahead_give_back(struct slot *s); /* the finish was refused, and the slot runs that job again */
 void      ahead_channel_lost(struct slot *s, int channel);
 void      ahead_queue_gone(struct slot *s, int channel);
 
-/* ---- riders.c ---- */
+/* ---- simd.c ---- */
 void      riders_open(struct worker *w); /* before the executors */
 void      riders_free(struct worker *w);
 void      riders_tick(struct worker *w, int64_t now_ms);
@@ -492,7 +492,7 @@ void      riders_on_ready(struct worker *w, int door);
 void      riders_on_lost(struct worker *w, int door);
 void      riders_on_got(struct worker *w, int door, struct delivery *taken); /* NULL: the queue was empty */
 
-/* ---- gather.c ---- */
+/* ---- multislot.c ---- */
 /* Where a message leads whose executor is ready: CLAIM when it has all slots that its job takes. */
 enum step gather_slots(struct slot *s);
 bool      gather_takes(struct slot *s); /* one that becomes free is lent */

@@ -14,7 +14,7 @@
 
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
-#include "common/tar.h"
+#include "common/sys/tar.h"
 
 #define DEPTH_MAX 64
 #define YEAR_2000 946684800

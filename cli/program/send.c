@@ -5,8 +5,8 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "cli/fetch.h"
-#include "cli/jobs.h"
+#include "cli/client/fetch.h"
+#include "cli/client/jobs.h"
 #include "cli/program/pack.h"
 #include "cli/query.h"
 #include "common/sha256.h"

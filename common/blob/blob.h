@@ -10,7 +10,7 @@
  *             -> blob_seal (durable and named) or blob_abort
  *   reading:  blob_open (a directory, at once) or blob_fetch (either, later)
  *
- * What they are called: common/blobname.h. Beside each blob lies a small file NAME.sum: its size and checksum.
+ * What they are called: common/job/blobname.h. Beside each blob lies a small file NAME.sum: its size and checksum.
  *
  * All calls come from the loop's thread. What may wait for a disk or a network
  * runs on the loop's thread pool and answers by a callback, never from inside
@@ -28,10 +28,10 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "common/blobname.h"
+#include "common/job/blobname.h"
 #include "common/checksum.h"
 #include "common/err.h"
-#include "common/tls.h"
+#include "common/net/tls.h"
 
 struct blob_store;  /* one per process */
 struct blob_writer; /* one blob that is being written */

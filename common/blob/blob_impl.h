@@ -27,7 +27,7 @@
 
 #include "common/blob/blob.h"
 #include "common/buf.h"
-#include "common/job.h"
+#include "common/job/job.h"
 
 #define DIR_COUNT 256                   /* DIR/00 to DIR/ff */
 #define PATH_BYTES 160                  /* a path below DIR */

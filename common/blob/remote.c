@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
-#include "common/curl.h"
+#include "common/net/curl.h"
 
 #define CONNECT_MAX_MS 10000L
 #define TRY_MAX_MS 3000L
@@ -108,7 +108,7 @@ static size_t on_answer(char *bytes, size_t size, size_t count, void *ctx)
     return size * count;
 }
 
-/* As common/tls.c has it for the other servers. */
+/* As common/net/tls.c has it for the other servers. */
 static void use_files(CURL *easy, const struct tls_files *files)
 {
     if (files->authorities && *files->authorities)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/broker/broker_impl.h"
-#include "common/url.h"
+#include "common/net/url.h"
 
 #define NAME "MILLRACE_AMQP_URL"
 

@@ -20,8 +20,8 @@
 #include <uv.h>
 
 #include "common/err.h"
-#include "common/msg.h"
-#include "common/tls.h"
+#include "common/job/msg.h"
+#include "common/net/tls.h"
 
 struct broker; /* one per process */
 

@@ -19,7 +19,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "common/retry.h"
+#include "common/job/retry.h"
 
 #define LOCK_QUEUE "millrace.dead.lock"
 #define CONSUMER_TAG "browse"

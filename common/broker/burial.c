@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/bundle.h"
+#include "common/job/bundle.h"
 #include "common/clock.h"
 
 #define ENTRIES_MAX 256     /* headers that are kept of one message */

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "common/retry.h"
+#include "common/job/retry.h"
 
 #define MUTE_MS 200 /* a broker waits 250 ms for the leader of a quorum queue, and then says that it has 0 messages */
 

@@ -5,7 +5,7 @@
 
 #include "common/broker/broker_impl.h"
 #include "common/broker/browse.h"
-#include "common/bundle.h"
+#include "common/job/bundle.h"
 #include "common/checksum.h"
 
 void letter_drop(struct browser *w)

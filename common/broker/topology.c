@@ -22,7 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/retry.h"
+#include "common/job/retry.h"
 
 #define DEAD_QUEUE "millrace.dead"
 #define DELIVERY_LIMIT 100000                  /* means the same in every version; losses are counted elsewhere */

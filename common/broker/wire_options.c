@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wire_options.c - the options of a job (common/job_options.h) as headers of its message. */
+/* wire_options.c - the options of a job (common/job/job_options.h) as headers of its message. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

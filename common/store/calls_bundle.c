@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* calls_bundle.c - what is asked of the store about all jobs of one message at once: bundle.lua,
  * bundle_create.lua, readers.lua, buried.lua. */
-#include "common/bundle.h"
+#include "common/job/bundle.h"
 #include "common/store/internal.h"
 
 static struct call *call_about(struct store *s, const char *what, const struct store_batch *batch, store_fn *fn,

@@ -6,8 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/job.h"
-#include "common/msg.h"
+#include "common/job/job.h"
+#include "common/job/msg.h"
 
 #define PARAMS_PIECES 10 /* a digit numbers their fields */
 
@@ -34,7 +34,7 @@ struct record {
     const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */
     const char    *verified;    /* JSON of the check it stood; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */
-    const char    *options[JOB_OPTION_COUNT]; /* of common/job_options.def; NULL where it has none */
+    const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
     const char    *said;  /* where its output is kept: said.lua; "" when it is not in a blob */

@@ -21,11 +21,11 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "common/checkpoint.h"
+#include "common/job/checkpoint.h"
 #include "common/err.h"
-#include "common/msg.h"
+#include "common/job/msg.h"
 #include "common/store/record.h"
-#include "common/tls.h"
+#include "common/net/tls.h"
 
 struct store; /* one per process */
 

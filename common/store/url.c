@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/store/internal.h"
-#include "common/url.h"
+#include "common/net/url.h"
 
 static bool parse_login(const char *p, const char *end, struct redis_url *out)
 {

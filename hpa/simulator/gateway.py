@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The gateway, as far as it decides what a message is: api/bundles.c and api/stranded.c.
+"""The gateway, as far as it decides what a message is: api/queue/bundler.c and api/repair/requeue.c.
 
 A small job leaves at once if no bundle waits for its confirm, else with the next
 one. That holds while a worker is known to read bundles. Where none is, each job

@@ -170,10 +170,10 @@ def _bundles():
     """A kind has them if it can tell the work of a job."""
     kinds = {path.relative_to(ROOT / "kinds").parts[0] for path in (ROOT / "kinds").glob("*/**/spec.c")
              if ".work_us =" in path.read_text(encoding="utf-8")}
-    return Bundles(tuple(sorted(kinds)), work=_defined("api/bundles.c", "WORK_US_MAX") / 1e6,
-                   jobs=_defined("common/bundle.h", "BUNDLE_JOBS_MAX"),
+    return Bundles(tuple(sorted(kinds)), work=_defined("api/queue/bundler.c", "WORK_US_MAX") / 1e6,
+                   jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
                    read_for=_number("common/store/lua/beat.lua", "'readers:' .*'PX',") / 1000,
-                   look=_defined("api/stranded.c", "LOOK_MS") / 1000)
+                   look=_defined("api/repair/requeue.c", "LOOK_MS") / 1000)
 
 
 def _environment(container, maps):
@@ -219,8 +219,8 @@ def workload_of(document, kind, maps):
         tolerations=tuple((item.get("key"), item.get("value") if item.get("operator", "Equal") == "Equal" else None)
                           for item in pod.get("tolerations", ())),
         cost_after=float(env["MILLRACE_POD_COST_SECONDS"]) if tells_cost else None,
-        cost_pause=_defined("worker/pod.c", "BETWEEN_MS") / 1000,
-        cost_hold=_defined("worker/pod.c", "LOWER_AFTER_MS") / 1000)
+        cost_pause=_defined("worker/report/pod.c", "BETWEEN_MS") / 1000,
+        cost_hold=_defined("worker/report/pod.c", "LOWER_AFTER_MS") / 1000)
 
 
 # ---- nodes, and who orders them --------------------------------------------

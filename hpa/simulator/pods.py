@@ -104,7 +104,7 @@ class Crew:
                 self._join(pod)
 
     def cost(self, pod):
-        """The deletion cost that the worker has told the cluster (worker/pod.c), in slots: those that have been at the
+        """The deletion cost that the worker has told the cluster (worker/report/pod.c), in slots: those that have been at the
         same job for long. Busy with shorter jobs it keeps up what it told; with fewer it takes that back after a while.
         Worked out when somebody asks."""
         if pod.running_since is None:

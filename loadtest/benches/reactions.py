@@ -387,16 +387,16 @@ REACTIONS: tuple[tuple[Callable[[Rig], float], float], ...] = (
     (restart_by_run_up, 0),
     (spin_of_200_ms, 0.2),
     (delay_of_2_s, 2),
-    (cancel_of_a_job, 1),  # RENEW_MS in worker/attempt.c
+    (cancel_of_a_job, 1),  # RENEW_MS in worker/slot/attempt.c
     (cancel_of_tiles, 1),
-    (line_of_output, 0.25),  # AGAIN_MS in api/output.c
+    (line_of_output, 0.25),  # AGAIN_MS in api/results/output.c
     (end_of_a_group, 0),
     (probe_beside_stalled_readers, 0),
     (stop_with_event_readers, 0),
-    (longest_long_poll, 55),  # WAIT_MAX_S in api/longpoll.c
-    (dribbling_client_cut_off, 31),  # HEAD_SLACK_MS in api/http.c, plus the idle time
+    (longest_long_poll, 55),  # WAIT_MAX_S in api/reply/longpoll.c
+    (dribbling_client_cut_off, 31),  # HEAD_SLACK_MS in api/http/http.c, plus the idle time
     (client_passes_dead_gateway, 0),
-    (client_passes_silent_machine, 3),  # CONNECT_SOON_MS in cli/exchange.c
+    (client_passes_silent_machine, 3),  # CONNECT_SOON_MS in cli/client/exchange.c
     (client_patience_of_1_s, 1),
     (client_retry_after_1_s_twice, 2),
     (client_refused_3_gib, 0),

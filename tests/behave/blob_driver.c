@@ -22,7 +22,7 @@
 #include "common/blob/blob.h"
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/filemap.h"
+#include "common/sys/filemap.h"
 
 struct driver {
     uv_loop_t          loop;

@@ -20,7 +20,7 @@
 #include "common/broker/broker.h"
 #include "common/broker/browse.h"
 #include "common/clock.h"
-#include "common/job.h"
+#include "common/job/job.h"
 #include "common/log.h"
 
 #define CHANNELS_MAX 64

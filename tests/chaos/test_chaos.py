@@ -33,7 +33,7 @@ class Bug:
 BUGS = {
     "ack-before-settle": Bug(
         "worker-killed", "spin", LOST + r"\tspin \S+ attempt=[1-9]",  # a job that had started has no message
-        (("worker/attempt.c", "    log_start(s);\n    if (w->phase",
+        (("worker/slot/attempt.c", "    log_start(s);\n    if (w->phase",
           "    log_start(s);\n    if (s->is_ackable)\n        broker_ack(w->broker, s->delivery);\n"
           "    s->is_ackable = false;\n    if (w->phase"),)),
     "fence-ignored": Bug(
@@ -41,11 +41,11 @@ BUGS = {
         (("common/store/lua/lib.lua", "if r[2] == fence then", "if r[2] == fence or state then"),)),
     "confirm-ignored": Bug(
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
-        (("api/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
+        (("api/submit/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
           "    if (outcome != BROKER_RETURNED)\n        store_accept"),)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
-        (("api/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),
+        (("api/queue/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),
     "tile-counted-twice": Bug(  # one that was lost and ran again: its product completes without another one
         "worker-killed-at-step", "tiles,spin", r"result: \d+\tmatrix",
         (("common/store/lua/group.lua", "local is_new = t.seal(parent, number, fence) == 1",

@@ -290,7 +290,7 @@ def test_a_worker_may_change_pods_and_the_policy_says_which_and_what(cluster):
     assert condition["expression"] == ("request.userInfo.username == "
                                        f"'system:serviceaccount:' + request.namespace + ':{account}'")
     cost, = [one["expression"] for one in policy["variables"] if one["name"] == "cost"]
-    assert cost.strip("'") + '\\":' in (ROOT / "worker" / "pod.c").read_text()  # what the worker asks for
+    assert cost.strip("'") + '\\":' in (ROOT / "worker" / "report" / "pod.c").read_text()  # what the worker asks for
     bound = cluster.get("ValidatingAdmissionPolicyBinding", account)["spec"]
     assert bound == {"policyName": account, "validationActions": ["Deny"]}  # in every namespace
 

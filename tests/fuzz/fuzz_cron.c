@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "api/cron.h"
+#include "api/schedules/cron.h"
 #include "common/buf.h"
 
 #define FROM_S 1792884600 /* 2026-10-24T23:30Z, shortly before Europe's clocks go back */

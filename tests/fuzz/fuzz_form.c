@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/form.h"
+#include "api/http/form.h"
 #include "common/buf.h"
 
 #define WHOLE (SIZE_MAX / 2)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/orders.h"
+#include "api/submit/batch_parser.h"
 #include "common/buf.h"
 
 #define LINE_BYTES 200

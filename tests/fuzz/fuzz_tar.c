@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/tar.h"
-#include "common/untar.h"
+#include "common/sys/tar.h"
+#include "common/sys/untar.h"
 
 #define SUM_AT 148
 #define SUM_BYTES 8

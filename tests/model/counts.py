@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Those who count messages to learn about jobs: the audit (api/audit.c), the look for lost messages (api/lost.c), KEDA.
+"""Those who count messages to learn about jobs: the audit (api/repair/audit.c), the look for lost messages (api/repair/lost.c), KEDA.
 
 A model of its own, as it needs what world.py leaves out: two queues, their consumers, and what the broker tells of
 them. AMQP counts ready messages alone, so a delivery is nowhere until its job is claimed, and a bundle until it ends.
@@ -55,7 +55,7 @@ class State(NamedTuple):
     ready: frozenset = frozenset()      # of messages; the one with the oldest job is the first of its queue
     hand: tuple[int, ...] = ()
     at_stranger: tuple[int, ...] = ()
-    at_gateway: tuple[int, ...] = ()    # api/stranded.c
+    at_gateway: tuple[int, ...] = ()    # api/repair/requeue.c
     lost: frozenset = frozenset()       # jobs
     audit: Audit = Audit()
     look: Look = Look()

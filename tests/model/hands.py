@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deliveries that wait in a worker: worker/hands.c, worker/ahead.c, and the slot's own channel in worker/consume.c.
+"""Deliveries that wait in a worker: worker/inbox/prefetch.c, worker/slot/next_claim.c, and the slot's own channel in worker/inbox/consume.c.
 
 A model of its own, as it needs what world.py leaves out: queues with an order, consumers of prefetch 1, and jobs that
 are short or long. Of the store it needs only whether a job is claimed. A worker has one slot. It is judged by

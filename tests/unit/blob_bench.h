@@ -15,7 +15,7 @@
 #include "common/blob/blob.h"
 #include "common/buf.h"
 #include "common/checksum.h"
-#include "common/job.h"
+#include "common/job/job.h"
 #include "tests/unit/check.h"
 
 #define UUID "01934000-0000-7000-8000-0000000000ab"

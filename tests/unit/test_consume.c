@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "tests/unit/check.h"
-#include "worker/consume_pick.h"
+#include "worker/inbox/consume_pick.h"
 
 static const bool none_out[3];
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "tests/unit/check.h"
-#include "worker/cpus.h"
+#include "worker/process/cpus.h"
 
 /* Writes root + path, with all folders on the way. */
 static void put(const char *root, const char *path, const char *text)

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "api/cron.h"
+#include "api/schedules/cron.h"
 #include "common/clock.h"
 #include "tests/unit/check.h"
 

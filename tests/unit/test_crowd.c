@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_crowd.c - who waits for whom, and for how long. */
-#include "api/crowd.h"
+#include "api/queue/linger.h"
 #include "tests/unit/check.h"
 
 #define NOW 1000

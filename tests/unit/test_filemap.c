@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/filemap.h"
+#include "common/sys/filemap.h"
 #include "tests/unit/check.h"
 
 #define FILE_BYTES (3 * 4096 + 17)

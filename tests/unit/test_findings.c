@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What an audit makes of what it found: pure. */
-#include "api/findings.h"
+#include "api/repair/findings.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_forecast.c - queues that slots share, worked out by hand. */
-#include "api/forecast.h"
+#include "api/jobs/forecast.h"
 #include "tests/unit/check.h"
 
 enum { A = 0, B = 1 };

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/job.h"
-#include "common/retry.h"
+#include "common/job/job.h"
+#include "common/job/retry.h"
 #include "tests/unit/check.h"
 
 static void job__terminal_states_are_left_by_a_retry_alone(void **state)

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "tests/unit/check.h"
-#include "worker/kernel.h"
+#include "worker/process/kernel.h"
 
 static char script[] = "/tmp/test_kernel_XXXXXX";
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/auth.h"
-#include "api/keyfile.h"
+#include "api/auth/auth.h"
+#include "api/auth/keyfile.h"
 #include "common/clock.h"
 #include "tests/unit/check.h"
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/msg.h"
+#include "common/job/msg.h"
 #include "tests/unit/check.h"
 
 static struct msg *sample(void)

@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "common/network.h"
+#include "common/net/network.h"
 #include "tests/unit/check.h"
 
 static struct address read_address(const char *text)

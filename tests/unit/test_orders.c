@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/orders.h"
+#include "api/submit/batch_parser.h"
 #include "common/buf.h"
 #include "tests/unit/check.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "tests/unit/check.h"
-#include "worker/outcome.h"
+#include "worker/process/outcome.h"
 
 /* Wait statuses as Linux lays them out. */
 #define EXITED(code) ((code) << 8)

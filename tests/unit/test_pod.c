@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_pod.c - what a pod costs to delete. */
 #include "tests/unit/check.h"
-#include "worker/pod.h"
+#include "worker/report/pod.h"
 
 static void pod__only_long_jobs_raise_the_cost(void **state)
 {

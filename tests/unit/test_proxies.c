@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/proxies.h"
+#include "api/http/proxies.h"
 #include "tests/unit/check.h"
 
 static void expect_client(const char *trusted, const char *from, const char *forwarded, const char *client)

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/said.h"
+#include "api/results/output_text.h"
 #include "common/base64.h"
-#include "common/tape.h"
+#include "common/sys/ringbuf.h"
 #include "common/text.h"
 #include "tests/unit/check.h"
 

@@ -10,7 +10,7 @@
 
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
-#include "common/job.h"
+#include "common/job/job.h"
 
 #define PAGE 100
 #define WAIT_S 25

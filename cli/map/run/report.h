@@ -7,7 +7,7 @@
 #ifndef MILLRACE_CLI_MAP_REPORT_H
 #define MILLRACE_CLI_MAP_REPORT_H
 
-#include "cli/http.h"
+#include "cli/client/http.h"
 #include "cli/map/core/plan.h"
 #include "cli/map/core/state.h"
 #include "cli/map/run/summary.h"

@@ -15,7 +15,7 @@
 
 #include <stdio.h>
 
-#include "cli/http.h"
+#include "cli/client/http.h"
 #include "cli/map/core/halt.h"
 #include "cli/map/core/plan.h"
 #include "cli/map/core/progress.h"

@@ -7,7 +7,7 @@
 #ifndef MILLRACE_CLI_MAP_THUMBS_H
 #define MILLRACE_CLI_MAP_THUMBS_H
 
-#include "cli/http.h"
+#include "cli/client/http.h"
 
 #define THUMBS_MAX 12 /* pairs */
 

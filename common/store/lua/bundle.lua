@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- What concerns all jobs that travel in one message (common/bundle.h). sent: when that was, by the clock of Redis.
+-- What concerns all jobs that travel in one message (common/job/bundle.h). sent: when that was, by the clock of Redis.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): the broker has confirmed it; counts its
 -- jobs. Answers a letter for each: a accepted (it may have ended since), g gone.

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- join(epoch, verb, ..): results that are too many or too large for a message are joined in a blob, by a gateway
--- (api/join.c), as the input of a job with result_of. work.lua asks for that, and lets the job start afterwards.
+-- (api/repair/join.c), as the input of a job with result_of. work.lua asks for that, and lets the job start afterwards.
 --
 -- take                  ok, a job and '': for this gateway alone while it calls within HELD_MS. gone: there is none
 -- read, id, cursor      ok; `more` or `over`; the next cursor ('' at first); then of some results, in order, the name of

@@ -9,7 +9,7 @@
 --                   state     unconfirmed pending in-progress retrying completed failed cancelled
 --                   kind, created (of the producer's clock), max (attempts it may spend on errors)
 --                   deadline  it must have started by then; absent: none
---                   label     and other options that every job takes (common/job_options.def); absent without
+--                   label     and other options that every job takes (common/job/job_options.def); absent without
 --                   sender    name of the key that sent it; absent without
 --                   params0 to params9   pieces of JSON, to be shown; only of records that create.lua has made
 --                   idem, digest   Idempotency-Key, SHA-256 of the request; absent without a key

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- schedule(epoch, verb, id, ..): what the gateways make jobs of again and again (api/schedules.c). Answers ok, then of each
+-- schedule(epoch, verb, id, ..): what the gateways make jobs of again and again (api/schedules/schedules.c). Answers ok, then of each
 -- schedule that the verb concerns its id and a JSON object of its fields, all of them text; gone where there is none.
 --
 -- check, group, after           whether create.lua would take a job with these, each '' if absent: ok alone, or its refusal
@@ -32,7 +32,7 @@
 --   schedule:needs     hash id -> the needs that are registered for it. A 0.2.0 gateway deletes and restores schedules
 --                      without regard to them, so `changes` compares the two
 --   schedule:changes   zset of ids by the place of their last change; those without a hash were deleted, a day ago at most
-local HELD_MS = 20000 -- well below the minute behind which a time counts as missed (api/schedule.c)
+local HELD_MS = 20000 -- well below the minute behind which a time counts as missed (api/schedules/schedule.c)
 local RESTORED_MS = 7000 -- for every gateway to come back, as in boot.lua
 local TURN_MS = 2 * HELD_MS -- so a time whose gateway has died is taken again before another turn may begin
 local FAILED_MAX = 100

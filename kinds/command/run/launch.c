@@ -20,8 +20,8 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/family.h"
-#include "common/tape.h"
+#include "common/sys/proctree.h"
+#include "common/sys/ringbuf.h"
 #include "kinds/command/run/advice.h"
 #include "kinds/command/run/assist.h"
 #include "kinds/command/run/collect.h"

@@ -16,7 +16,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/family.h"
+#include "common/sys/proctree.h"
 #include "kinds/command/run/names.h"
 #include "kinds/command/run/process.h"
 #include "kinds/command/spec/fill.h"

@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 #include "common/checksum.h"
-#include "common/tar.h"
+#include "common/sys/tar.h"
 
 struct names {
     const char *what;       /* which folder, for the sentence when something is wrong with it */

@@ -21,7 +21,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/apart.h"
+#include "common/sys/sandbox_mode.h"
 #include "common/err.h"
 #include "kinds/command/run/folder.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* unpack.h - a tar that lies in a file, as files in a folder. What could lead out of the folder is refused
- * (common/untar.h). */
+ * (common/sys/untar.h). */
 #ifndef MILLRACE_COMMAND_UNPACK_H
 #define MILLRACE_COMMAND_UNPACK_H
 

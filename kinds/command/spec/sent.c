@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/blobname.h"
-#include "common/job.h"
+#include "common/job/blobname.h"
+#include "common/job/job.h"
 #include "kinds/command/spec/bundle.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/quote.h"

@@ -10,7 +10,7 @@
 #ifndef MILLRACE_SOURCE_H
 #define MILLRACE_SOURCE_H
 
-#include "common/filemap.h"
+#include "common/sys/filemap.h"
 #include "kinds/matrix/spec/matrix.h"
 #include "kinds/task.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/job.h"
+#include "common/job/job.h"
 
 #define FIRST_ROOM 512 /* bytes; doubles up to inline_max */
 #define ALIGNMENT 8    /* of B within a body */

@@ -22,7 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/blobname.h"
+#include "common/job/blobname.h"
 #include "common/buf.h"
 #include "kinds/kind.h"
 #include "kinds/matrix/spec/exact.h"

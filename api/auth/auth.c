@@ -1,0 +1,365 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* auth.c - libcrypto for the hash, the comparison and the encryption. */
+#include "api/auth/auth.h"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "api/auth/keyfile.h"
+#include "common/buf.h"
+#include "common/log.h"
+
+#define HEX_BYTES KEY_HASH_DIGITS
+#define DIGEST_BYTES 32
+#define MARK_BYTES KEY_MARK_BYTES
+#define POSTPONED_MAX 3 /* so that a file that is rewritten all the time is read, too */
+
+struct auth {
+    int         count;
+    struct key *keys; /* owned */
+    const char *setting, *path;
+    struct stat seen;      /* the file as it was last read; zero: it was none */
+    struct stat last;      /* the file at the last look */
+    int         postponed; /* looks in a row that found the file still changing */
+    unsigned    flags;     /* for keyfile_read */
+};
+
+static void digest(const struct digest_part *parts, int count, unsigned char raw[static DIGEST_BYTES])
+{
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+
+    if (!ctx || !EVP_DigestInit_ex(ctx, EVP_sha256(), NULL))
+        abort(); /* no memory, or a libcrypto without SHA-256 */
+    for (int i = 0; i < count; i++)
+        EVP_DigestUpdate(ctx, parts[i].bytes, parts[i].len);
+    EVP_DigestFinal_ex(ctx, raw, NULL);
+    EVP_MD_CTX_free(ctx);
+}
+
+static void to_hex(const unsigned char raw[static DIGEST_BYTES], char out[static 2 * DIGEST_BYTES + 1])
+{
+    for (size_t i = 0; i < DIGEST_BYTES; i++)
+        snprintf(out + 2 * i, 3, "%02x", raw[i]);
+}
+
+void digest_hex(const struct digest_part *parts, int count, char out[65])
+{
+    unsigned char raw[DIGEST_BYTES];
+
+    digest(parts, count, raw);
+    to_hex(raw, out);
+}
+
+/* Another secret for each purpose, from the hash of a key. */
+static void derive(const char *purpose, const char *hash, unsigned char out[static DIGEST_BYTES])
+{
+    digest((struct digest_part[]){{purpose, strlen(purpose)}, {hash, HEX_BYTES}}, 2, out);
+}
+
+static void session_mark(const char *hash, unsigned char out[static MARK_BYTES])
+{
+    unsigned char raw[DIGEST_BYTES];
+
+    derive("millrace session mark", hash, raw);
+    memcpy(out, raw, MARK_BYTES);
+}
+
+/* Reads the file; what was there before stays where that fails. */
+static enum err read_keys(struct auth *a, struct fault *why)
+{
+    struct key *keys;
+    int         count;
+    enum err    e;
+
+    if (stat(a->path, &a->seen))
+        memset(&a->seen, 0, sizeof a->seen);
+    e = keyfile_read(a->setting, a->path, a->flags, &keys, &count, why);
+    if (e)
+        return e;
+    for (int i = 0; i < count; i++)
+        session_mark(keys[i].hash, keys[i].mark);
+    keys_free(a->keys, a->count);
+    a->keys = keys;
+    a->count = count;
+    return ERR_OK;
+}
+
+enum err auth_load(const char *setting, const char *path, unsigned flags, struct auth **out, struct fault *why)
+{
+    struct auth *a = xcalloc(1, sizeof *a);
+    enum err     e;
+
+    a->setting = setting;
+    a->path = path;
+    a->flags = flags;
+    e = read_keys(a, why);
+    a->flags |= KEYFILE_MAY_BE_EMPTY; /* the last key can be revoked, too */
+    if (e)
+        auth_free(a);
+    else
+        *out = a;
+    return e;
+}
+
+void auth_free(struct auth *a)
+{
+    if (!a)
+        return;
+    keys_free(a->keys, a->count);
+    free(a);
+}
+
+static bool is_same(const struct stat *a, const struct stat *b)
+{
+    return a->st_ino == b->st_ino && a->st_dev == b->st_dev && a->st_size == b->st_size &&
+           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec &&
+           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+void auth_look(struct auth *a)
+{
+    struct stat  now = {0};
+    struct fault why;
+
+    if (!a || (!stat(a->path, &now) && !S_ISREG(now.st_mode)) || is_same(&now, &a->seen)) /* a pipe is read once */
+        return;
+    if (!is_same(&now, &a->last) && a->postponed++ < POSTPONED_MAX) {
+        a->last = now; /* it may be half written, and a line that is cut after its hash is an admin key */
+        return;
+    }
+    a->postponed = 0;
+    if (read_keys(a, &why))
+        log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
+    else
+        log_event(EVENT_KEYS_READ, LOG_TEXT("path", a->path), LOG_INT("keys", a->count));
+}
+
+const struct key *auth_named(const struct auth *a, const char *name)
+{
+    for (int i = 0; i < a->count; i++)
+        if (!strcmp(a->keys[i].name, name))
+            return &a->keys[i];
+    return NULL;
+}
+
+const struct key *auth_sender(const struct auth *a, const char *name, int64_t now_ms)
+{
+    for (const struct key *key = a->keys; key < a->keys + a->count; key++)
+        if (!strcmp(key->name, name) && (!key->expires_ms || now_ms < key->expires_ms) &&
+            (key->role == ROLE_SUBMIT || key->role == ROLE_ADMIN))
+            return key;
+    return NULL;
+}
+
+void auth_put_slots(const struct auth *a, struct buf *out)
+{
+    const char *before = "";
+
+    buf_text(out, "{");
+    for (int i = a->count - 1; i >= 0; i--) { /* keys with one name have the same value */
+        if (!a->keys[i].slots)
+            continue;
+        buf_text(out, before);
+        buf_json(out, a->keys[i].name);
+        buf_printf(out, ":%lld", (long long)a->keys[i].slots);
+        before = ",";
+    }
+    buf_printf(out, "}");
+}
+
+/* What follows "Bearer ", or NULL. */
+static const char *bearer_key(const char *authorization)
+{
+    return authorization && !strncasecmp(authorization, "Bearer ", 7) ? authorization + 7 : NULL;
+}
+
+static bool is_key(const struct key *key, const void *text, size_t len)
+{
+    char hash[65];
+
+    digest_hex(&(struct digest_part){text, len}, 1, hash);
+    return CRYPTO_memcmp(hash, key->hash, HEX_BYTES) == 0;
+}
+
+const struct key *auth_find(const struct auth *a, const char *authorization)
+{
+    const char       *text = bearer_key(authorization);
+    const struct key *found = NULL;
+    char              hash[65];
+
+    if (!text)
+        return NULL;
+    digest_hex(&(struct digest_part){text, strlen(text)}, 1, hash);
+    /* All of them, whichever fits. The first digits are compared as one word: with a thousand keys, comparing them all
+     * would take longer than the rest of a request. */
+    for (int i = 0; i < a->count; i++)
+        if (!memcmp(hash, a->keys[i].hash, sizeof(uint64_t)) && CRYPTO_memcmp(hash, a->keys[i].hash, HEX_BYTES) == 0)
+            found = &a->keys[i];
+    return found;
+}
+
+/* ---- ids that tell whose they are ------------------------------------------------------ */
+
+#define TAG_DIGITS 8 /* the last of an id: the rest keeps it unique, and hard to guess */
+#define TAG_AT (JOB_ID_BYTES - 1 - TAG_DIGITS)
+
+static void make_tag(const char *name, char out[static 65])
+{
+    digest_hex((struct digest_part[]){{"millrace owner", 15}, {name, strlen(name)}}, 2, out);
+    out[TAG_DIGITS] = 0;
+}
+
+void owned_id_new(const char *name, char out[JOB_ID_BYTES])
+{
+    char tag[65];
+
+    job_id_new(out);
+    if (!*name)
+        return;
+    make_tag(name, tag);
+    memcpy(out + TAG_AT, tag, TAG_DIGITS);
+}
+
+bool owned_id_is_of(const char *name, const char *id)
+{
+    char tag[65];
+
+    make_tag(name, tag);
+    return job_id_is_valid(id) && id[14] == '7' && !strcmp(id + TAG_AT, tag);
+}
+
+const char *owned_id_name(const struct auth *a, const char *id)
+{
+    for (int i = 0; i < a->count; i++)
+        if (*a->keys[i].name && owned_id_is_of(a->keys[i].name, id))
+            return a->keys[i].name;
+    return "";
+}
+
+/* ---- signatures ---------------------------------------------------------------------- */
+
+/* Of the time, a full stop and the body, by the secret that this key has for it. */
+static void put_signature(const struct key *key, const struct buf *signed_text, struct buf *out)
+{
+    unsigned char secret[DIGEST_BYTES], raw[DIGEST_BYTES];
+    char          text[65];
+
+    derive("millrace callback", key->hash, secret);
+    to_hex(secret, text);
+    if (!HMAC(EVP_sha256(), text, HEX_BYTES, (const unsigned char *)signed_text->data, signed_text->len, raw, NULL))
+        abort(); /* no memory, or a libcrypto without SHA-256 */
+    to_hex(raw, text);
+    buf_printf(out, ",v1=%s", text);
+    OPENSSL_cleanse(secret, sizeof secret);
+}
+
+void auth_sign(const struct auth *a, const char *name, int64_t now_s, const struct buf *body, struct buf *out)
+{
+    struct buf text = {0};
+
+    buf_printf(&text, "%lld.", (long long)now_s);
+    buf_append(&text, body->data, body->len);
+    buf_printf(out, "t=%lld", (long long)now_s);
+    for (int i = 0; i < a->count; i++)
+        if (strcmp(a->keys[i].name, name) == 0)
+            put_signature(&a->keys[i], &text, out);
+    buf_free(&text);
+}
+
+/* ---- sessions ------------------------------------------------------------------------ */
+
+/* Its bytes, in hex: the mark, the nonce, encrypted the end and the key, the tag. */
+#define NONCE_BYTES 12
+#define UNTIL_BYTES 8
+#define TAG_BYTES 16
+#define HEAD_BYTES (MARK_BYTES + NONCE_BYTES)
+#define FRAME_BYTES (HEAD_BYTES + UNTIL_BYTES + TAG_BYTES)
+#define SESSION_BYTES 1900 /* browsers keep cookies up to 4096 characters */
+
+/* AES-256-GCM, under the head of the session, which carries the nonce. tag is written, or when opening compared. */
+static bool cipher(bool is_sealing, const char *hash, const unsigned char *head, const unsigned char *in, int len,
+                   unsigned char *out, unsigned char tag[static TAG_BYTES])
+{
+    EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
+    unsigned char   key[DIGEST_BYTES];
+    int             got = 0, rest = 0;
+    bool            is_good;
+
+    derive("millrace session", hash, key);
+    is_good = ctx && EVP_CipherInit_ex(ctx, EVP_aes_256_gcm(), NULL, key, head + MARK_BYTES, is_sealing) &&
+              EVP_CipherUpdate(ctx, NULL, &got, head, HEAD_BYTES) && EVP_CipherUpdate(ctx, out, &got, in, len) &&
+              (is_sealing || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag)) &&
+              EVP_CipherFinal_ex(ctx, out + got, &rest) > 0 &&
+              (!is_sealing || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, tag));
+    EVP_CIPHER_CTX_free(ctx);
+    OPENSSL_cleanse(key, sizeof key);
+    return is_good;
+}
+
+bool session_seal(const char *authorization, int64_t until_ms, struct buf *out)
+{
+    const char   *text = bearer_key(authorization);
+    size_t        len = text ? strlen(text) : 0, body = UNTIL_BYTES + len;
+    unsigned char plain[SESSION_BYTES], sealed[SESSION_BYTES];
+    char          hash[65];
+
+    if (!text || FRAME_BYTES + len > SESSION_BYTES)
+        return false;
+    digest_hex(&(struct digest_part){text, len}, 1, hash);
+    session_mark(hash, sealed);
+    memcpy(plain, &until_ms, UNTIL_BYTES);
+    memcpy(plain + UNTIL_BYTES, text, len);
+    if (RAND_bytes(sealed + MARK_BYTES, NONCE_BYTES) != 1 ||
+        !cipher(true, hash, sealed, plain, (int)body, sealed + HEAD_BYTES, sealed + HEAD_BYTES + body))
+        abort(); /* no memory, or a libcrypto without AES */
+    OPENSSL_cleanse(plain, sizeof plain);
+    for (size_t i = 0; i < FRAME_BYTES + len; i++)
+        buf_printf(out, "%02x", sealed[i]);
+    return true;
+}
+
+/* The bytes that hex stands for; 0: it is too long, or no hex. */
+static size_t read_hex(const char *hex, unsigned char out[static SESSION_BYTES])
+{
+    size_t len = strspn(hex, "0123456789abcdef");
+
+    if (hex[len] || len % 2 || len > 2 * SESSION_BYTES)
+        return 0;
+    for (size_t i = 0; i < len; i += 2) {
+        const char pair[3] = {hex[i], hex[i + 1], 0};
+
+        out[i / 2] = (unsigned char)strtoul(pair, NULL, 16);
+    }
+    return len / 2;
+}
+
+const struct key *session_find(const struct auth *a, const char *session, int64_t now_ms)
+{
+    unsigned char     sealed[SESSION_BYTES], plain[SESSION_BYTES];
+    size_t            len = session ? read_hex(session, sealed) : 0, body = len - HEAD_BYTES - TAG_BYTES;
+    int64_t           until_ms = 0;
+    const struct key *found = NULL;
+
+    if (len < FRAME_BYTES)
+        return NULL;
+    for (int i = 0; i < a->count && !found; i++) {
+        const struct key *key = &a->keys[i];
+
+        if (memcmp(key->mark, sealed, MARK_BYTES) != 0 ||
+            !cipher(false, key->hash, sealed, sealed + HEAD_BYTES, (int)body, plain, sealed + HEAD_BYTES + body))
+            continue;
+        memcpy(&until_ms, plain, UNTIL_BYTES);
+        if (now_ms < until_ms && (!key->expires_ms || now_ms < key->expires_ms) &&
+            is_key(key, plain + UNTIL_BYTES, body - UNTIL_BYTES))
+            found = key;
+    }
+    OPENSSL_cleanse(plain, sizeof plain);
+    return found;
+}

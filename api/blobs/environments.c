@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* environments.c - GET /environments: in what sent programs run, as the operator lists it, with the versions that the
+ * workers have found. */
+#include <string.h>
+
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "kinds/command/spec/list.h"
+
+/* Text of a worker, a JSON object; "{}" until one has told. */
+static const char *versions_of(const struct store_reply *reply, const char *name, size_t *len)
+{
+    for (size_t i = 0; i < reply->item_count; i++)
+        if (strcmp(reply->items[i].id, name) == 0) {
+            *len = reply->items[i].len;
+            return reply->items[i].data;
+        }
+    *len = 2;
+    return "{}";
+}
+
+static bool is_allowed(const struct request *r, const struct command *c)
+{
+    const char           *key = request_caller(r)->name;
+    const struct command *chosen;
+    struct fault          why;
+
+    return key && !environment_choose(request_gateway(r)->limits.environments, c->name, key, &chosen, &why);
+}
+
+static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
+                            struct buf *out)
+{
+    size_t      len;
+    const char *versions = versions_of(reply, c->name, &len);
+
+    buf_text(out, "{\"name\":");
+    buf_json(out, c->name);
+    buf_text(out, ",\"interpreter\":");
+    buf_json(out, c->argv[0]);
+    buf_text(out, ",\"versions\":");
+    buf_append(out, versions, len);
+    buf_printf(out, ",\"allowed\":%s", is_allowed(r, c) ? "true" : "false");
+    buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
+}
+
+static void on_versions(void *ctx, const struct store_reply *reply)
+{
+    struct request        *r = ctx;
+    const struct gateway  *gw = request_gateway(r);
+    const struct commands *list = gw->limits.environments;
+    const struct command  *c;
+    struct buf             body = {0};
+
+    if (reply->answer != STORE_OK) {
+        answer_store_trouble(r, reply->answer);
+        return;
+    }
+    buf_text(&body, "{\"environments\":[");
+    for (size_t at = 0; list && (c = commands_next(list, &at));) {
+        buf_text(&body, at > 1 ? ",\n" : "");
+        put_environment(r, c, reply, &body);
+    }
+    buf_text(&body, "]}\n");
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void environments_end(struct request *r)
+{
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else
+        store_environments(request_gateway(r)->store, NULL, 0, on_versions, r);
+}
+
+const struct handler environments_handler = {NULL, NULL, environments_end, NULL};

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* programs.c - programs that clients send: PUT /programs, GET /programs/ID.
+ *
+ * A program is a tar, and a blob that is called by its SHA-256: the same program is there once, whoever sends it. One
+ * file becomes a tar with this file in it. It is looked through while it arrives, so that who sends it hears of a name
+ * that leads out of its folder, and not who runs it. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/auth/caller.h"
+#include "api/http/form.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/auth/quota.h"
+#include "api/auth/program_auth.h"
+#include "api/input/spill.h"
+#include "common/store/tally.h"
+#include "common/sys/tar.h"
+#include "common/sys/untar.h"
+
+#define SHA256_DIGITS 64
+
+struct upload {
+    struct request  *request;
+    struct spill    *spill; /* owned */
+    struct spilled  *blob;  /* belongs to spill */
+    struct untar    *check; /* owned: looks through a tar; NULL: the body is one file */
+    struct form     *form;  /* owned: around the file; NULL: there is none */
+    struct form_file file;
+    const char      *name;             /* of the one file; borrowed */
+    uint64_t         size;             /* of the body so far */
+    char             id[JOB_ID_BYTES]; /* under which it counts for the key's limit: its name is known too late */
+};
+
+static const struct untar_face nobody = {0};
+
+static enum err check_name(const char *name, struct fault *why)
+{
+    if (*name && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strlen(name) < 256)
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM, "name must be that of a file, without a slash, not '%.60s'", name);
+}
+
+static enum err check_size(const struct gateway *gw, uint64_t size, struct fault *why)
+{
+    if (size <= (uint64_t)gw->settings.program_max)
+        return ERR_OK;
+    return fault_set(why, ERR_TOO_LARGE, "a program has at most %lld bytes here (MILLRACE_PROGRAM_MAX)",
+                     (long long)gw->settings.program_max);
+}
+
+static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct upload *u = ctx;
+    enum err       e;
+
+    u->size += len;
+    e = check_size(request_gateway(u->request), u->size, why);
+    if (!e && u->check)
+        e = untar_feed(u->check, bytes, len, why);
+    return e ? e : spill_append(u->blob, bytes, len, why);
+}
+
+static enum err put_in_buf(void *ctx, const void *bytes, size_t len)
+{
+    buf_append(ctx, bytes, len);
+    return ERR_OK;
+}
+
+/* What stands in front of the one file. Its length does not depend on the size, which only the end tells. */
+static void write_head(const struct upload *u, struct buf *out)
+{
+    (void)!tar_begin_file(u->name, u->size, true, 0, put_in_buf, out); /* a buffer takes anything */
+}
+
+static enum err begin(struct upload *u, struct fault *why)
+{
+    struct gateway *gw = request_gateway(u->request);
+    const char     *type = request_header(u->request, "Content-Type");
+    int64_t         length = request_body_length(u->request);
+    struct buf      head = {0};
+    const char     *sender;
+    enum err        e = sender_check(u->request, &sender, why);
+
+    if (!e && !gw->blobs)
+        e = fault_set(why, ERR_NO_BLOBS, "it has no MILLRACE_BLOB_DIR, where programs are kept");
+    if (!e)
+        e = query_only(u->request, why);
+    if (!e && u->name)
+        e = check_name(u->name, why);
+    if (!e)
+        e = check_size(gw, length > 0 ? (uint64_t)length : 0, why);
+    if (!e && form_is_announced(type))
+        e = form_new(type, form_take_file, &u->file, &u->form, why);
+    if (e)
+        return e;
+    if (u->name)
+        write_head(u, &head);
+    else
+        u->check = untar_new(&nobody, NULL);
+    e = spill_create(u->spill, NULL, -1, head.len, &u->blob, why);
+    buf_free(&head);
+    return e;
+}
+
+static void put_start(struct request *r)
+{
+    struct upload *u = xcalloc(1, sizeof *u);
+    struct fault   why;
+
+    u->request = r;
+    u->name = request_query(r, "name");
+    u->file = (struct form_file){.append = append, .ctx = u};
+    u->spill = spill_new(request_gateway(r));
+    request_set_state(r, u);
+    if (begin(u, &why))
+        request_fail_why(r, &why);
+}
+
+static void put_body(struct request *r, const char *bytes, size_t len)
+{
+    struct upload *u = request_state(r);
+    struct fault   why;
+
+    if (!(u->form ? form_feed(u->form, bytes, len, &why) : append(u, bytes, len, &why)))
+        return;
+    spill_drop(u->spill);
+    request_fail_why(r, &why);
+}
+
+static enum err put_behind(void *ctx, const void *bytes, size_t len)
+{
+    struct fault why;
+
+    return spill_append(ctx, bytes, len, &why);
+}
+
+/* The rest of the tar around the one file, or whether the tar that came is whole. */
+static enum err complete(struct upload *u, struct fault *why)
+{
+    struct buf head = {0};
+    enum err   e = u->form ? form_end_file(u->form, &u->file, why) : ERR_OK;
+
+    if (e || u->check)
+        return e ? e : untar_end(u->check, why);
+    write_head(u, &head);
+    spill_set_head(u->blob, head.data);
+    buf_free(&head);
+    e = tar_end_file(u->size, put_behind, u->blob);
+    if (!e)
+        e = tar_end(put_behind, u->blob);
+    return e ? fault_set(why, e, "the program cannot be stored") : ERR_OK;
+}
+
+static void answer(struct request *r, int status, const struct blob_info *info)
+{
+    struct buf body = {0};
+
+    buf_printf(&body, "{\"id\":\"%s\",\"size\":%lld}\n", info->sha256, (long long)info->size);
+    request_answer(r, status, "application/json", &body);
+}
+
+/* *is_new: as far as the caller can know. That another key has sent the same bytes is not revealed. */
+static enum err note_sender(const struct request *r, const struct blob_info *info, bool *is_new, struct fault *why)
+{
+    const struct gateway *gw = request_gateway(r);
+    char                  name[BLOB_NAME_BYTES];
+
+    blob_name_digest(name, info->sha256);
+    *is_new = !info->was_there || !access_has_program(gw, request_caller(r), name);
+    return blob_add_sender(gw->blobs, name, request_caller(r)->name, why);
+}
+
+static void on_stored(void *ctx, enum err e, const struct fault *why)
+{
+    struct upload          *u = ctx;
+    const char             *name;
+    const struct blob_info *info = e ? NULL : spill_info(u->spill, 0, &name);
+    struct fault            unnoted;
+    bool                    is_new = false;
+    char                    path[SHA256_DIGITS + 16];
+
+    request_gateway(u->request)->submits--;
+    if (e || info->was_there)
+        quota_release(request_gateway(u->request), request_caller(u->request), u->id);
+    if (e || note_sender(u->request, info, &is_new, &unnoted)) {
+        request_fail_why(u->request, e ? why : &unnoted);
+        return;
+    }
+    store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
+                (int64_t)u->size);
+    snprintf(path, sizeof path, "/programs/%s", info->sha256);
+    request_add_header(u->request, "Location", path);
+    answer(u->request, is_new ? 201 : 200, info);
+}
+
+static void on_room(void *ctx, const struct denial *no)
+{
+    struct upload *u = ctx;
+
+    if (no) {
+        request_gateway(u->request)->submits--;
+        quota_refuse(u->request, no);
+    } else {
+        spill_seal_by_digest(u->spill, on_stored, u);
+    }
+}
+
+static void put_end(struct request *r)
+{
+    struct upload *u = request_state(r);
+    struct fault   why;
+
+    if (complete(u, &why)) {
+        spill_drop(u->spill);
+        request_fail_why(r, &why);
+        return;
+    }
+    request_gateway(r)->submits++;
+    job_id_new(u->id);
+    quota_admit_upload(r, u->id, (int64_t)u->size, on_room, u);
+}
+
+static void put_gone(struct request *r)
+{
+    struct upload *u = request_state(r);
+
+    spill_free(u->spill);
+    untar_free(u->check);
+    form_free(u->form);
+    free(u);
+}
+
+const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
+
+/* ---- GET --------------------------------------------------------------------------- */
+
+/* Whether it is there for the caller; then it stays for a while: who asks is about to use it. */
+static bool find(const struct request *r, const char *id, struct blob_info *info)
+{
+    const struct gateway *gw = request_gateway(r);
+    char                  name[BLOB_NAME_BYTES];
+    struct fault          why;
+    int                   fd;
+
+    if (!gw->blobs || strlen(id) != SHA256_DIGITS || id[strspn(id, "0123456789abcdef")])
+        return false;
+    blob_name_digest(name, id);
+    if (!access_has_program(gw, request_caller(r), name) || blob_open(gw->blobs, name, &fd, info, &why))
+        return false;
+    (void)futimens(fd, NULL);
+    close(fd);
+    return strcmp(info->sha256, id) == 0;
+}
+
+static void get_end(struct request *r)
+{
+    struct blob_info info;
+    struct fault     why;
+    char             id[SHA256_DIGITS + 2]; /* one more: what is too long stays too long */
+
+    snprintf(id, sizeof id, "%s", request_segment(r));
+    for (char *c = id; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+    if (find(r, id, &info)) {
+        answer(r, 200, &info);
+        return;
+    }
+    fault_set(&why, ERR_NOT_FOUND, "there is no program '%.64s'; PUT /programs sends one", id);
+    request_fail_why(r, &why);
+}
+
+const struct handler program_get_handler = {NULL, NULL, get_end, NULL};

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* accounts.c - what each owner has used: GET /accounts, and the same as metrics. A caller who sees only his own jobs
+ * sees only his own account. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "common/clock.h"
+#include "common/store/tally.h"
+
+#define MONTH_LETTERS 7
+#define DAY_LETTERS 10
+
+static const struct {
+    const char *field;
+    enum metric metric;
+    int         per_unit;
+    int         decimals;
+} uses[USE_COUNT] = {
+    [USE_CPU_US] = {"cpu_seconds", METRIC_OWNER_CPU, 1000000, 6},
+    [USE_JOBS] = {"jobs", METRIC_OWNER_JOBS, 1, 0},
+    [USE_INPUT_BYTES] = {"input_bytes", METRIC_OWNER_INPUT, 1, 0},
+    [USE_RESULT_BYTES] = {"result_bytes", METRIC_OWNER_RESULT, 1, 0},
+};
+
+static double amount_of(const json_t *sums, size_t use)
+{
+    return json_number_value(json_array_get(sums, use)) / uses[use].per_unit;
+}
+
+/* ---- GET /accounts ------------------------------------------------------------------ */
+
+static int compare_names(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
+
+/* Appends {NAME: sums, ..} as a list, sorted by the names, which become this field. */
+static void put_rows(json_t *rows, const char *field, struct buf *out)
+{
+    const char **names = xcalloc(json_object_size(rows) + 1, sizeof *names);
+    size_t       count = 0;
+
+    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at))
+        names[count++] = json_object_iter_key(at);
+    qsort(names, count, sizeof *names, compare_names);
+    buf_text(out, "[");
+    for (size_t i = 0; i < count; i++) {
+        buf_printf(out, "%s{\"%s\":", i ? ",\n" : "", field);
+        buf_json(out, names[i]);
+        for (size_t use = 0; use < USE_COUNT; use++)
+            buf_printf(out, ",\"%s\":%.*f", uses[use].field, uses[use].decimals,
+                       amount_of(json_object_get(rows, names[i]), use));
+        buf_text(out, "}");
+    }
+    buf_text(out, "]");
+    free(names);
+}
+
+/* NULL: all are asked for. */
+static const char *owner_of(const struct request *r)
+{
+    const char *only = access_only(request_caller(r));
+
+    return only ? only : request_query(r, "sender");
+}
+
+static void on_accounts(void *ctx, const struct store_reply *reply)
+{
+    struct request *r = ctx;
+    const char     *period = request_state(r);
+    struct buf      body = {0};
+    json_t         *all;
+
+    if (reply->answer != STORE_OK) {
+        answer_store_trouble(r, reply->answer);
+        return;
+    }
+    all = json_loadb(reply->data, reply->data_len, 0, NULL);
+    buf_printf(&body, "{\"period\":\"%s\",\"accounts\":", period);
+    put_rows(json_object_get(all, "owners"), "sender", &body);
+    if (owner_of(r) && strlen(period) == MONTH_LETTERS) {
+        buf_text(&body, ",\"days\":");
+        put_rows(json_object_get(all, "days"), "day", &body);
+    }
+    buf_text(&body, "}\n");
+    json_decref(all);
+    request_answer(r, 200, "application/json", &body);
+}
+
+static enum err read_period(const char *text, char out[static WALL_TEXT_BYTES], struct fault *why)
+{
+    size_t len = text ? strlen(text) : MONTH_LETTERS;
+    char   start[] = "YYYY-MM-01T00:00:00Z";
+    bool   is_right = len == MONTH_LETTERS || len == DAY_LETTERS;
+
+    if (text && is_right)
+        memcpy(start, text, len); /* NOLINT(bugprone-not-null-terminated-result): the rest of start follows */
+    wall_format(text ? wall_parse(start) : wall_ms(), out);
+    if (text && (!is_right || strncmp(out, text, len) != 0))
+        return fault_set(why, ERR_PARAM,
+                         "period is '%.40s'; it is a month such as 2027-01, or a day such as 2027-01-31", text);
+    out[len] = 0;
+    return ERR_OK;
+}
+
+static void accounts_end(struct request *r)
+{
+    const char  *sender = request_query(r, "sender"), *owner = owner_of(r);
+    char         period[WALL_TEXT_BYTES];
+    struct fault why;
+    enum err     e = query_only(r, &why);
+
+    if (!e)
+        e = read_period(request_query(r, "period"), period, &why);
+    if (!e && sender)
+        e = job_option_check(JOB_OPTION_sender, sender, &why);
+    if (!e && sender && strcmp(sender, owner) != 0)
+        e = fault_set(&why, ERR_NOT_ALLOWED, "this key sees only the account of '%s'", owner);
+    if (e) {
+        request_fail_why(r, &why);
+        return;
+    }
+    request_set_state(r, xstrdup(period));
+    store_accounts(request_gateway(r)->store, period, owner ? owner : "", on_accounts, r);
+}
+
+static void accounts_gone(struct request *r) { free(request_state(r)); }
+
+const struct handler accounts_handler = {NULL, NULL, accounts_end, accounts_gone};
+
+/* ---- metrics ------------------------------------------------------------------------ */
+
+void accounts_put_metrics(const struct store_reply *reply, struct buf *out)
+{
+    json_t         *all = json_loadb(reply->data, reply->data_len, 0, NULL), *owners = json_object_get(all, "owners");
+    struct metrics *m = metrics_new(); /* not those of the gateway, which the next caller would see */
+
+    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at)) {
+        struct buf labels = {0};
+
+        buf_text(&labels, "sender=\"");
+        for (const char *c = json_object_iter_key(at); *c; c++)
+            buf_printf(&labels, "%s%c", strchr("\"\\\n", *c) ? "\\" : "", *c == '\n' ? 'n' : *c);
+        buf_printf(&labels, "\"");
+        for (size_t use = 0; use < USE_COUNT; use++)
+            series_set(metrics_series(m, uses[use].metric, labels.data), amount_of(json_object_iter_value(at), use));
+        buf_free(&labels);
+    }
+    metrics_render(m, out);
+    metrics_free(m);
+    json_decref(all);
+}

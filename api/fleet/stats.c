@@ -1,0 +1,449 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* stats.c - numbers about the fleet: /stats, /metrics, /healthz, /readyz, and the event `status`.
+ *
+ * The store counts jobs; only the broker knows how many messages are ready.
+ * It is asked at every call, and its answer waited for at most 50 ms.
+ */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/gateway.h"
+#include "api/queue/lanes.h"
+#include "common/clock.h"
+#include "common/store/tally.h"
+
+#define DEPTHS_WAIT_MS 50
+#define OUTBOX_FULL "the broker is away and the outbox is full"
+
+/* ---- queue depths ----------------------------------------------------------- */
+
+struct ask {
+    struct ask *next;
+    store_fn   *fn;
+    void       *ctx;
+};
+
+struct depths {
+    struct gateway *gw;
+    int64_t         ready[KIND_COUNT];       /* < 0: the broker did not say */
+    bool            has_bundles[KIND_COUNT]; /* among them: each is several jobs, perhaps */
+    struct ask     *waiting;                 /* requests that want fresh counts */
+    uv_timer_t      timer;
+};
+
+static void serve_waiting(struct depths *d)
+{
+    struct ask *each = d->waiting, *next;
+
+    d->waiting = NULL;
+    uv_timer_stop(&d->timer);
+    for (; each; each = next) {
+        next = each->next;
+        store_stats(d->gw->store, each->fn, each->ctx);
+        free(each);
+    }
+}
+
+static void on_no_answer(uv_timer_t *timer)
+{
+    struct depths *d = timer->data;
+
+    for (int i = 0; i < KIND_COUNT; i++)
+        d->ready[i] = -1;
+    serve_waiting(d);
+}
+
+struct depths *depths_new(struct gateway *gw)
+{
+    struct depths *d = xcalloc(1, sizeof *d);
+
+    d->gw = gw;
+    uv_timer_init(gw->loop, &d->timer);
+    d->timer.data = d;
+    for (int i = 0; i < KIND_COUNT; i++)
+        d->ready[i] = -1;
+    return d;
+}
+
+static void on_closed(uv_handle_t *timer) { free(timer->data); }
+
+void depths_free(struct depths *d)
+{
+    if (!d)
+        return;
+    serve_waiting(d);
+    uv_close((uv_handle_t *)&d->timer, on_closed);
+}
+
+void depths_arrived(struct depths *d, const int64_t *ready)
+{
+    for (int i = 0; i < KIND_COUNT; i++) {
+        int64_t bundles = lanes_sum_bundles(d->gw, ready, i), single = lanes_sum(d->gw, ready, i);
+
+        d->has_bundles[i] = bundles > 0;
+        d->ready[i] = bundles < 0 || single < 0 ? -1 : single + bundles;
+    }
+    serve_waiting(d);
+}
+
+void depths_then_stats(struct depths *d, store_fn *fn, void *ctx)
+{
+    struct ask *ask = xcalloc(1, sizeof *ask);
+
+    ask->fn = fn;
+    ask->ctx = ctx;
+    ask->next = d->waiting;
+    d->waiting = ask;
+    if (!broker_publisher_is_up(d->gw->broker) || d->gw->is_stopping) {
+        on_no_answer(&d->timer);
+        return;
+    }
+    if (!ask->next)
+        uv_timer_start(&d->timer, on_no_answer, DEPTHS_WAIT_MS, 0);
+    broker_ask_depths(d->gw->broker);
+}
+
+/* ---- the two documents --------------------------------------------------------- */
+
+static int64_t number(json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
+
+/* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind. The store knows what is pending: that stands for
+ * ready while the broker is away, and where some travel in bundles. */
+static json_t *queue_stats(const struct gateway *gw, int kind, json_t *counts)
+{
+    int64_t ready = gw->depths->ready[kind];
+    int64_t delayed = number(counts, "delayed"), pending = number(counts, "pending") - delayed;
+    int64_t paused = number(counts, "paused");
+    char    since[WALL_TEXT_BYTES];
+    json_t *queue;
+
+    if (ready < 0 || (gw->depths->has_bundles[kind] && ready < pending))
+        ready = pending;
+    queue = json_pack("{s:I, s:I, s:I, s:f}", "ready", (json_int_t)ready, "delayed", (json_int_t)delayed,
+                      "unacknowledged", (json_int_t)number(counts, "in-progress"), "oldest_seconds",
+                      (double)number(counts, "oldest_ms") / 1000);
+    wall_format(paused, since);
+    if (paused)
+        json_object_set_new(queue, "paused", json_string(since));
+    return queue;
+}
+
+static json_t *all_queue_stats(const struct gateway *gw, json_t *store)
+{
+    json_t *queues = json_object();
+
+    for (int i = 0; i < KIND_COUNT; i++)
+        json_object_set_new(queues, kinds[i]->name,
+                            queue_stats(gw, i, json_object_get(json_object_get(store, "kinds"), kinds[i]->name)));
+    return queues;
+}
+
+static void answer_stats(struct request *r, json_t *store)
+{
+    struct gateway *gw = request_gateway(r);
+    json_t         *queues = all_queue_stats(gw, store), *all;
+    struct buf      body = {0};
+    char           *text;
+
+    all = json_pack("{s:I, s:O, s:o, s:O, s:O, s:{s:b}}", "epoch", (json_int_t)number(store, "epoch"), "jobs",
+                    json_object_get(store, "jobs"), "queues", queues, "outbox", json_object_get(store, "outbox"),
+                    "workers", json_object_get(store, "workers"), "store", "durable", store_is_durable(gw->store));
+    text = json_dumps(all, JSON_COMPACT | JSON_PRESERVE_ORDER);
+    json_decref(all);
+    buf_text(&body, text ? text : "{}");
+    buf_text(&body, "\n");
+    free(text);
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void set_gauge(struct metrics *m, enum metric id, const char *labels, double value)
+{
+    series_set(metrics_series(m, id, labels), value);
+}
+
+/* One histogram of the fleet: {"0":n, .., "sum":seconds}, an entry per bucket. */
+static void set_histogram(struct metrics *m, enum metric id, const char *kind, json_t *samples)
+{
+    double buckets[METRICS_BUCKETS + 1] = {0};
+    char   labels[64], name[16];
+
+    for (int i = 0; i <= METRICS_BUCKETS; i++) {
+        snprintf(name, sizeof name, "%d", i);
+        buckets[i] = json_number_value(json_object_get(samples, name));
+    }
+    snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
+    series_replace(metrics_series(m, id, labels), buckets, json_number_value(json_object_get(samples, "sum")));
+}
+
+/* A counter that the scripts keep beside the histograms. */
+static double count_of(json_t *histograms, const char *name)
+{
+    return json_number_value(json_object_get(json_object_get(histograms, name), "count"));
+}
+
+/* What the scripts count of one kind. */
+static void set_kind_metrics(struct metrics *m, const char *kind, json_t *counts, json_t *histograms)
+{
+    char labels[96], name[64];
+
+    for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++) {
+        snprintf(labels, sizeof labels, "kind=\"%s\",state=\"%s\"", kind, job_state_name(s));
+        set_gauge(m, METRIC_JOBS, labels, (double)number(counts, job_state_name(s)));
+    }
+    snprintf(name, sizeof name, "wait:%s", kind);
+    set_histogram(m, METRIC_WAIT_SECONDS, kind, json_object_get(histograms, name));
+    snprintf(name, sizeof name, "run:%s", kind);
+    set_histogram(m, METRIC_RUN_SECONDS, kind, json_object_get(histograms, name));
+    snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
+    set_gauge(m, METRIC_OLDEST, labels, (double)number(counts, "oldest_ms") / 1000);
+    set_gauge(m, METRIC_PAUSED, labels, number(counts, "paused") > 0);
+    if (kinds[kind_find(kind)]->runs_programs)
+        set_gauge(m, METRIC_SLOTS_WANTED, labels, (double)number(counts, "slots"));
+    snprintf(name, sizeof name, "retries:%s", kind);
+    set_gauge(m, METRIC_RETRIES, labels, count_of(histograms, name));
+    snprintf(name, sizeof name, "losses:%s", kind);
+    set_gauge(m, METRIC_LOSSES, labels, count_of(histograms, name));
+}
+
+/* Jobs accepted, less those in all states: of one moment, as the script counted them. */
+static double books_difference(json_t *jobs)
+{
+    int64_t difference = number(jobs, "accepted");
+
+    for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++)
+        difference -= number(jobs, job_state_name(s));
+    return (double)difference;
+}
+
+static void set_fleet_metrics(struct gateway *gw, json_t *store)
+{
+    struct metrics *m = gw->metrics;
+    json_t         *histograms = json_object_get(store, "histograms");
+    json_t         *outbox = json_object_get(store, "outbox");
+    json_t         *by_kind = json_object_get(store, "kinds");
+
+    for (int i = 0; i < KIND_COUNT; i++)
+        set_kind_metrics(m, kinds[i]->name, json_object_get(by_kind, kinds[i]->name), histograms);
+    set_gauge(m, METRIC_BOOKS, "", books_difference(json_object_get(store, "jobs")));
+    set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)number(outbox, "count"));
+    set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)number(outbox, "bytes"));
+    set_gauge(m, METRIC_DEAD, "", count_of(histograms, "dead"));
+    set_gauge(m, METRIC_UNVERIFIED, "", count_of(histograms, "unverified"));
+    set_gauge(m, METRIC_EPOCH, "", (double)number(store, "epoch"));
+}
+
+/* accounts: NULL where none were asked for. */
+static void send_metrics(void *ctx, const struct store_reply *accounts)
+{
+    struct buf body = {0};
+
+    metrics_render(request_gateway(ctx)->metrics, &body);
+    if (accounts && accounts->answer == STORE_OK)
+        accounts_put_metrics(accounts, &body);
+    request_answer(ctx, 200, "text/plain; version=0.0.4; charset=utf-8", &body);
+}
+
+/* store: NULL while Redis is away; the fleet's numbers stay as they were last seen. */
+static void answer_metrics(struct request *r, json_t *store)
+{
+    struct gateway *gw = request_gateway(r);
+    const char     *only = access_only(request_caller(r));
+
+    if (store)
+        set_fleet_metrics(gw, store);
+    set_gauge(gw->metrics, METRIC_STORE_UP, "", store_is_up(gw->store));
+    set_gauge(gw->metrics, METRIC_BROKER_UP, "", broker_publisher_is_up(gw->broker));
+    set_gauge(gw->metrics, METRIC_CONFIRMS, "", (double)broker_confirms_outstanding(gw->broker));
+    set_gauge(gw->metrics, METRIC_BUILD_INFO, "version=\"" MILLRACE_VERSION "\"", 1);
+    if (store && (gw->auth || gw->senders))
+        store_accounts(gw->store, "all", only ? only : "", send_metrics, r);
+    else
+        send_metrics(r, NULL);
+}
+
+/* ---- readiness -------------------------------------------------------------------- */
+
+/* Kinds whose new jobs go to the outbox though the broker is connected, as JSON texts with commas between. */
+static void put_unconfirmed(const struct gateway *gw, struct buf *out)
+{
+    for (int i = 0; i < KIND_COUNT; i++)
+        if (!broker_queue_confirms(gw->broker, i))
+            buf_printf(out, "%s\"%s\"", out->len ? "," : "", kinds[i]->name);
+}
+
+/* What does not keep the gateway from taking jobs, or what no other gateway could do better: behind a balancer clients
+ * have to reach one to fetch their results, which makes room again. */
+static void put_warnings(const struct gateway *gw, struct buf *out)
+{
+    int               percent = store_percent_full(gw->store);
+    const char *const warnings[] = {store_is_durable(gw->store) ? NULL : "store-not-durable",
+                                    percent >= STORE_FULL_PERCENT  ? "store-full"
+                                    : percent >= STORE_NEARLY_FULL ? "store-nearly-full"
+                                                                   : NULL};
+    const char *before = ",\"warnings\":[";
+
+    for (size_t i = 0; i < sizeof warnings / sizeof *warnings; i++) {
+        if (!warnings[i])
+            continue;
+        buf_printf(out, "%s\"%s\"", before, warnings[i]);
+        before = ",";
+    }
+    if (*before == ',' && !before[1])
+        buf_text(out, "]");
+}
+
+static void put_ready(const struct gateway *gw, const char *how, struct buf *out)
+{
+    struct buf unconfirmed = {0};
+
+    put_unconfirmed(gw, &unconfirmed);
+    buf_printf(out, "{\"ready\":true,\"accepts_by\":\"%s\"", unconfirmed.len ? "outbox" : how);
+    if (unconfirmed.len)
+        buf_printf(out, ",\"unconfirmed\":[%.*s]", (int)unconfirmed.len, unconfirmed.data);
+    served_put_missing(gw->served, out);
+    put_warnings(gw, out);
+    buf_text(out, "}");
+    buf_free(&unconfirmed);
+}
+
+static void answer_ready(struct request *r, const char *how)
+{
+    struct buf body = {0};
+
+    put_ready(request_gateway(r), how, &body);
+    buf_text(&body, "\n");
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void answer_ready_by_broker(void *ctx) { answer_ready(ctx, "broker"); }
+
+/* The broker is away: ready while the outbox has room. */
+static void answer_outbox_room(struct request *r, json_t *store)
+{
+    int64_t bytes = number(json_object_get(store, "outbox"), "bytes");
+
+    if (!store)
+        request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
+    else if (bytes < request_gateway(r)->settings.outbox_max)
+        answer_ready(r, "outbox");
+    else
+        request_fail(r, ERR_BROKER_DOWN, OUTBOX_FULL);
+}
+
+/* ---- both in short, as an event ------------------------------------------------------ */
+
+static json_t *worker_totals(json_t *workers)
+{
+    json_int_t busy = 0, slots = 0, busy_slots = 0;
+
+    for (size_t i = 0; i < json_array_size(workers); i++) {
+        json_t *worker = json_array_get(workers, i);
+
+        busy += number(worker, "busy") > 0;
+        slots += number(worker, "slots");
+        busy_slots += number(worker, "busy");
+    }
+    return json_pack("{s:I, s:I, s:I, s:I}", "count", (json_int_t)json_array_size(workers), "busy", busy, "slots",
+                     slots, "busy_slots", busy_slots);
+}
+
+/* With the jobs that wait: `ready` counts messages, also those of jobs that have ended. */
+static json_t *queues_with_pending(const struct gateway *gw, json_t *store)
+{
+    json_t     *queues = all_queue_stats(gw, store), *by_kind = json_object_get(store, "kinds"), *queue;
+    const char *kind;
+
+    json_object_foreach(queues, kind, queue)
+    {
+        json_object_set_new(queue, "pending", json_integer(number(json_object_get(by_kind, kind), "pending")));
+    }
+    return queues;
+}
+
+/* value is taken. */
+static void put_member(const char *name, json_t *value, struct buf *out)
+{
+    char *text = json_dumps(value, JSON_COMPACT | JSON_PRESERVE_ORDER);
+
+    buf_printf(out, ",\"%s\":%s", name, text ? text : "{}");
+    free(text);
+    json_decref(value);
+}
+
+void status_to_json(struct gateway *gw, const struct store_reply *reply, struct buf *out)
+{
+    json_t *store = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+
+    if (!store) {
+        buf_text(out, "{\"health\":{\"ready\":false,\"detail\":\"Redis does not answer\"}}");
+        return;
+    }
+    served_note(gw->served, store);
+    buf_text(out, "{\"health\":");
+    if (broker_publisher_is_up(gw->broker))
+        put_ready(gw, "broker", out);
+    else if (number(json_object_get(store, "outbox"), "bytes") < gw->settings.outbox_max)
+        put_ready(gw, "outbox", out);
+    else
+        buf_text(out, "{\"ready\":false,\"detail\":\"" OUTBOX_FULL "\"}");
+    put_member("jobs", json_incref(json_object_get(store, "jobs")), out);
+    put_member("queues", queues_with_pending(gw, store), out);
+    put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
+    put_member("workers", worker_totals(json_object_get(store, "workers")), out);
+    buf_text(out, "}");
+    json_decref(store);
+}
+
+/* ---- the calls --------------------------------------------------------------------- */
+
+static void on_stats(void *ctx, const struct store_reply *reply)
+{
+    struct request       *r = ctx;
+    const struct handler *handler = request_route(r)->handler;
+    json_t               *store = NULL;
+
+    if (reply->answer == STORE_OK)
+        store = json_loadb(reply->data, reply->data_len, 0, NULL);
+    if (handler == &metrics_handler)
+        answer_metrics(r, store);
+    else if (handler == &readyz_handler)
+        answer_outbox_room(r, store);
+    else if (store)
+        answer_stats(r, store);
+    else
+        answer_store_trouble(r, reply->answer);
+    json_decref(store);
+}
+
+static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, on_stats, r); }
+
+static void stats_end(struct request *r) { depths_then_stats(request_gateway(r)->depths, on_stats, r); }
+
+static void readyz_end(struct request *r)
+{
+    struct gateway *gw = request_gateway(r);
+
+    if (gw->is_stopping)
+        request_fail(r, ERR_BUSY, "this gateway is stopping");
+    else if (!store_is_up(gw->store))
+        request_fail(r, ERR_STORE_DOWN, "Redis is not connected");
+    else if (broker_publisher_is_up(gw->broker))
+        served_ask(gw->served, answer_ready_by_broker, r);
+    else
+        stats_ask(r);
+}
+
+static void healthz_end(struct request *r)
+{
+    struct buf body = {0};
+
+    buf_printf(&body, "{\"alive\":true,\"version\":\"%s\"}\n", MILLRACE_VERSION);
+    request_answer(r, 200, "application/json", &body);
+}
+
+const struct handler stats_handler = {NULL, NULL, stats_end, NULL};
+const struct handler metrics_handler = {NULL, NULL, stats_ask, NULL};
+const struct handler readyz_handler = {NULL, NULL, readyz_end, NULL};
+const struct handler healthz_handler = {NULL, NULL, healthz_end, NULL};

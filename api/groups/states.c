@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* states.c - GET /groups/ID/states, GET /jobs/ID/states: the state of each job of a group, or of each tile of a
+ * product, as one letter.
+ *
+ * Those of a group are read in parts, so that nobody waits long for Redis: first the jobs that are live, then those
+ * that have ended. A job that ends meanwhile comes in both; what was read last is right. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/gateway.h"
+#include "api/http/query.h"
+
+#define CELLS_MAX 100000 /* of one group; 6 MB while they are sorted */
+#define CHUNK 1000       /* jobs that one call of the store looks at: a millisecond of Redis' time */
+
+struct cell {
+    char     id[STORE_CELL_BYTES - 1]; /* behind the time of the submit, so that the order is that of the submits */
+    char     letter;
+    uint32_t number; /* in the order in which they were read */
+};
+
+struct states {
+    struct request    *request;
+    enum store_members part;
+    int64_t            from, to; /* ids that are wanted */
+    struct cell       *cells;    /* owned */
+    size_t             count, room;
+};
+
+static void states_free(struct states *s)
+{
+    free(s->cells);
+    free(s);
+}
+
+/* Of one job what was read last comes first. */
+static int compare_cells(const void *a, const void *b)
+{
+    const struct cell *one = a, *other = b;
+    int                order = memcmp(one->id, other->id, sizeof one->id);
+
+    return order ? order : one->number < other->number ? 1 : -1;
+}
+
+static void sort_cells(struct states *s)
+{
+    size_t kept = 0;
+
+    if (s->count)
+        qsort(s->cells, s->count, sizeof *s->cells, compare_cells);
+    for (size_t i = 0; i < s->count; i++)
+        if (!kept || memcmp(s->cells[kept - 1].id, s->cells[i].id, sizeof s->cells->id) != 0)
+            s->cells[kept++] = s->cells[i];
+    s->count = kept;
+}
+
+static void add_cells(struct states *s, const char *data, size_t count)
+{
+    if (s->count + count > s->room) {
+        s->room = 2 * (s->count + count);
+        s->cells = xrealloc(s->cells, s->room * sizeof *s->cells);
+    }
+    for (size_t i = 0; i < count; i++, data += STORE_CELL_BYTES) {
+        struct cell *c = &s->cells[s->count];
+
+        memcpy(c->id, data, sizeof c->id);
+        c->letter = data[sizeof c->id];
+        c->number = (uint32_t)s->count++;
+    }
+}
+
+static void answer_group_states(struct states *s, const struct store_group *group)
+{
+    struct buf body = {0};
+    char      *letters;
+    int64_t    left_out;
+
+    sort_cells(s);
+    left_out = group->accepted - (int64_t)s->count;
+    buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"states\":\"", request_segment(s->request),
+               group_state_name(group));
+    letters = buf_reserve(&body, s->count);
+    for (size_t i = 0; i < s->count; i++)
+        letters[i] = s->cells[i].letter;
+    body.len += s->count;
+    buf_printf(&body, "\",\"left_out\":%lld", (long long)(left_out > 0 ? left_out : 0));
+    if (s->to)
+        buf_text(&body, ",\"ids\":[");
+    for (int64_t i = s->from; i < s->to && i < (int64_t)s->count; i++)
+        buf_printf(&body, "%s\"%.*s\"", i > s->from ? "," : "", JOB_ID_BYTES - 1, s->cells[i].id + STORE_TIME_DIGITS);
+    buf_text(&body, s->to ? "]}\n" : "}\n");
+    request_answer(s->request, 200, "application/json", &body);
+}
+
+static void on_part(void *ctx, const struct store_reply *reply)
+{
+    struct states  *s = ctx;
+    struct request *r = s->request;
+    struct store   *store = request_gateway(r)->store;
+
+    if (reply->answer == STORE_OK) {
+        add_cells(s, reply->data, reply->data_len / STORE_CELL_BYTES);
+        if (s->count < CELLS_MAX && (*reply->last_id || s->part == STORE_LIVE)) {
+            s->part = *reply->last_id ? s->part : STORE_ENDS;
+            store_group_states(store, request_segment(r), s->part, *reply->last_id ? reply->last_id : "0", CHUNK,
+                               on_part, s);
+            return;
+        }
+        answer_group_states(s, reply->group);
+    } else if (reply->answer == STORE_GONE) {
+        answer_no_group(r, request_segment(r));
+    } else {
+        answer_store_trouble(r, reply->answer);
+    }
+    states_free(s);
+}
+
+/* The window of ids that is asked for, if the call has no other parameter. */
+static enum err read_query(struct request *r, int64_t *from, int64_t *to, struct fault *why)
+{
+    enum err e = query_only(r, why);
+
+    return e ? e : query_range(r, "ids", from, to, why);
+}
+
+static void group_states_end(struct request *r)
+{
+    const char    *id = request_segment(r);
+    struct states *s;
+    int64_t        from, to;
+    struct fault   why;
+
+    if (!job_id_is_valid(id)) {
+        request_fail(r, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
+        return;
+    }
+    if (read_query(r, &from, &to, &why)) {
+        request_fail_why(r, &why);
+        return;
+    }
+    s = xcalloc(1, sizeof *s);
+    *s = (struct states){.request = r, .part = STORE_LIVE, .from = from, .to = to};
+    store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_part, s);
+}
+
+const struct handler group_states_handler = {NULL, NULL, group_states_end, NULL};
+
+/* ---- tiles ------------------------------------------------------------------------- */
+
+static void put_grid(const struct record *record, struct buf *out)
+{
+    int      kind = kind_find(record->kind);
+    uint64_t rows, cols;
+
+    if (kind >= 0 && kinds[kind]->grid && *record->layout && kinds[kind]->grid(record->layout, &rows, &cols))
+        buf_printf(out, ",\"grid\":[%llu,%llu]", (unsigned long long)rows, (unsigned long long)cols);
+}
+
+static void on_tiles(void *ctx, const struct store_reply *reply)
+{
+    struct request *r = ctx;
+    struct buf      body = {0};
+
+    if (reply->answer != STORE_OK) {
+        answer_job_trouble(r, reply->answer);
+        return;
+    }
+    buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"states\":\"", reply->record->id,
+               job_state_name(reply->record->state));
+    buf_append(&body, reply->data, reply->data_len);
+    buf_text(&body, "\"");
+    put_grid(reply->record, &body);
+    if (request_query(r, "ids"))
+        buf_text(&body, ",\"ids\":[");
+    for (size_t i = 0; i < reply->item_count; i++)
+        buf_printf(&body, "%s\"%s\"", i ? "," : "", reply->items[i].id);
+    buf_text(&body, request_query(r, "ids") ? "]}\n" : "}\n");
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void job_states_end(struct request *r)
+{
+    const char  *id = request_job_id(r);
+    int64_t      from, to;
+    struct fault why;
+
+    if (!id)
+        return;
+    if (read_query(r, &from, &to, &why))
+        request_fail_why(r, &why);
+    else
+        store_tile_states(request_gateway(r)->store, id, from, to, on_tiles, r);
+}
+
+const struct handler job_states_handler = {NULL, NULL, job_states_end, NULL};

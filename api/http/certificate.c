@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* certificate.c - see the header. */
+#include "api/http/certificate.h"
+
+#include <errno.h>
+#include <gnutls/x509.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/clock.h"
+#include "common/log.h"
+
+struct pem_files {
+    char               *paths[2];    /* owned: certificate and key */
+    struct timespec     changed[2];  /* when their files were written, replaced or made readable; 0: there is none */
+    bool                has_changed; /* since the look before the last one */
+    struct certificate *present;
+};
+
+/* ---- one certificate ------------------------------------------------------------------ */
+
+struct certificate *certificate_share(struct certificate *c)
+{
+    c->users++;
+    return c;
+}
+
+void certificate_free(struct certificate *c)
+{
+    if (!c || --c->users)
+        return;
+    for (unsigned i = 0; i < c->count; i++)
+        gnutls_pcert_deinit(&c->chain[i]);
+    gnutls_privkey_deinit(c->key);
+    free(c->chain);
+    free(c);
+}
+
+static enum err refuse_files(char *const paths[2], int error, struct fault *why)
+{
+    for (int i = 0; i < 2; i++)
+        if (access(paths[i], R_OK))
+            return fault_set(why, ERR_CONFIG, "%s: %s", paths[i], strerror(errno));
+    if (error == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
+        return fault_set(why, ERR_CONFIG, "the key in %s does not belong to the certificate in %s", paths[1], paths[0]);
+    return fault_set(why, ERR_CONFIG,
+                     "%s and %s are not a certificate and its key, without a password, in PEM form: %s", paths[0],
+                     paths[1], gnutls_strerror(error));
+}
+
+static enum err check_time(gnutls_x509_crt_t certificate, const char *path, struct fault *why)
+{
+    int64_t now = wall_ms(), from = gnutls_x509_crt_get_activation_time(certificate) * INT64_C(1000),
+            until = gnutls_x509_crt_get_expiration_time(certificate) * INT64_C(1000);
+    char date[WALL_TEXT_BYTES];
+
+    if (until < now) {
+        wall_format(until, date);
+        return fault_set(why, ERR_CONFIG, "the certificate in %s has expired at %s: renew it", path, date);
+    }
+    if (from > now) {
+        wall_format(from, date);
+        return fault_set(why, ERR_CONFIG, "the certificate in %s is valid from %s on: is this machine's clock right?",
+                         path, date);
+    }
+    wall_format(until, date);
+    log_event(EVENT_CERTIFICATE_READ, LOG_TEXT("file", path), LOG_TEXT("expires", date));
+    return ERR_OK;
+}
+
+/* In the form that a handshake wants. */
+static struct certificate *convert(gnutls_x509_crt_t *chain, unsigned count, gnutls_x509_privkey_t key)
+{
+    struct certificate *c = xcalloc(1, sizeof *c);
+
+    c->users = 1;
+    c->chain = xcalloc(count, sizeof *c->chain);
+    for (; c->count < count; c->count++)
+        if (gnutls_pcert_import_x509(&c->chain[c->count], chain[c->count], 0))
+            abort(); /* out of memory */
+    if (gnutls_privkey_init(&c->key) || gnutls_privkey_import_x509(c->key, key, GNUTLS_PRIVKEY_IMPORT_COPY))
+        abort();
+    return c;
+}
+
+/* By way of credentials, since GnuTLS sorts the chain for these, and checks the key. */
+static enum err read_certificate(char *const paths[2], struct certificate **out, struct fault *why)
+{
+    gnutls_certificate_credentials_t both;
+    gnutls_x509_crt_t               *chain = NULL;
+    gnutls_x509_privkey_t            key = NULL;
+    unsigned                         count = 0;
+    int                              error;
+    enum err                         e;
+
+    if (gnutls_certificate_allocate_credentials(&both))
+        abort(); /* out of memory */
+    error = gnutls_certificate_set_x509_key_file(both, paths[0], paths[1], GNUTLS_X509_FMT_PEM);
+    if (error >= 0)
+        error = gnutls_certificate_get_x509_crt(both, 0, &chain, &count);
+    if (error >= 0)
+        error = gnutls_certificate_get_x509_key(both, 0, &key);
+    e = error < 0 ? refuse_files(paths, error, why) : check_time(chain[0], paths[0], why);
+    if (!e)
+        *out = convert(chain, count, key);
+    for (unsigned i = 0; i < count; i++)
+        gnutls_x509_crt_deinit(chain[i]);
+    gnutls_free(chain);
+    gnutls_x509_privkey_deinit(key);
+    gnutls_certificate_free_credentials(both);
+    return e;
+}
+
+/* ---- files that are renewed -------------------------------------------------------------- */
+
+/* Whether one of them is another than at the last look. */
+static bool see(struct pem_files *f)
+{
+    bool has_changed = false;
+
+    for (int i = 0; i < 2; i++) {
+        struct stat s;
+
+        if (stat(f->paths[i], &s))
+            s.st_ctim = (struct timespec){0};
+        has_changed |= s.st_ctim.tv_sec != f->changed[i].tv_sec || s.st_ctim.tv_nsec != f->changed[i].tv_nsec;
+        f->changed[i] = s.st_ctim;
+    }
+    return has_changed;
+}
+
+enum err pem_files_open(const char *certificate, const char *key, struct pem_files **out, struct fault *why)
+{
+    struct pem_files *f = xcalloc(1, sizeof *f);
+    enum err          e;
+
+    f->paths[0] = xstrdup(certificate);
+    f->paths[1] = xstrdup(key && *key ? key : certificate);
+    see(f);
+    e = read_certificate(f->paths, &f->present, why);
+    if (e)
+        pem_files_close(f);
+    else
+        *out = f;
+    return e;
+}
+
+void pem_files_close(struct pem_files *f)
+{
+    if (!f)
+        return;
+    certificate_free(f->present);
+    free(f->paths[0]);
+    free(f->paths[1]);
+    free(f);
+}
+
+struct certificate *pem_files_present(const struct pem_files *f) { return f->present; }
+
+void pem_files_look(struct pem_files *f)
+{
+    bool                had_changed = f->has_changed;
+    struct certificate *renewed;
+    struct fault        why;
+
+    f->has_changed = see(f);
+    if (f->has_changed || !had_changed)
+        return; /* the second file may still be on its way: they are read when nothing moves any more */
+    if (read_certificate(f->paths, &renewed, &why)) {
+        log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", why.detail));
+        return;
+    }
+    certificate_free(f->present);
+    f->present = renewed;
+}

@@ -1,0 +1,663 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* http.c - libmicrohttpd in external epoll mode, inside the libuv loop.
+ *
+ * The daemon has no thread: its epoll descriptor is polled by the loop, and
+ * MHD_run does the rest. A request may wait (suspend.c); answering it
+ * wakes it and marks the daemon dirty, so that MHD_run is called once per
+ * round of the loop, however many were answered: in the check phase, behind
+ * the polling, so that what requests then ask of the store and the broker
+ * leaves before the loop sleeps.
+ */
+#include "api/http/http_impl.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "api/http/inflate.h"
+#include "api/auth/quota.h"
+#include "api/http/origin.h"
+#include "common/net/address.h"
+#include "common/clock.h"
+#include "common/job/job.h"
+#include "common/log.h"
+
+#define CONNECTION_BYTES 32768 /* per connection: the head, and of a body as much as is left of it at one time */
+#define HEAD_SLACK_MS 30000    /* a head takes at most this and the idle time, a body this and its length at */
+#define BODY_BYTES_PER_MS 16
+#define HOST_BYTES 256 /* a name of DNS has fewer */
+
+/* ---- routing ----------------------------------------------------------- */
+
+/* Whether path fits the pattern; a trailing slash does not matter. segment:
+ * where the text of the first "*" lies. */
+static bool path_matches(const char *pattern, const char *path, const char **segment, size_t *segment_len)
+{
+    for (; *pattern; pattern++) {
+        if (*pattern == '*') {
+            size_t n = strcspn(path, "/");
+
+            if (!n)
+                return false;
+            *segment = path;
+            *segment_len = n;
+            path += n;
+        } else if (*pattern != *path++) {
+            return false;
+        }
+    }
+    return !*path || (path[0] == '/' && !path[1]);
+}
+
+/* The row for method and path, or NULL with the methods that the path takes in allow ("" : no such path). */
+static const struct route *route_find(const struct route *routes, const char *method, const char *path, char **segment,
+                                      char allow[static 64])
+{
+    const char *wanted = !strcmp(method, "HEAD") ? "GET" : method;
+
+    *allow = 0;
+    for (const struct route *row = routes; row->method; row++) {
+        const char *at = "";
+        size_t      len = 0;
+
+        if (!path_matches(row->path, path, &at, &len))
+            continue;
+        if (!strcmp(row->method, wanted)) {
+            *segment = len ? xmemdup(at, len) : NULL;
+            return row;
+        }
+        snprintf(allow + strlen(allow), 64 - strlen(allow), "%s%s%s", *allow ? ", " : "", row->method,
+                 strcmp(row->method, "GET") ? "" : ", HEAD");
+    }
+    return NULL;
+}
+
+/* ---- handshakes ------------------------------------------------------------- */
+
+/* While a handshake waits for the client, libmicrohttpd takes its connection for one that is ready, and the loop would
+ * never sleep. So such a connection is suspended until something comes. */
+static void on_silence(void *ctx)
+{
+    struct connection *c = ctx;
+    struct epoll_event voice = {.events = EPOLLIN | EPOLLRDHUP, .data.ptr = c};
+
+    if (c->http->is_refusing || epoll_ctl(c->http->silent_fd, EPOLL_CTL_ADD, c->fd, &voice))
+        return; /* at its end the daemon must have no suspended ones */
+    c->is_silent = true;
+    MHD_suspend_connection(c->connection);
+}
+
+static void end_silence(struct connection *c)
+{
+    if (!c->is_silent)
+        return;
+    c->is_silent = false;
+    epoll_ctl(c->http->silent_fd, EPOLL_CTL_DEL, c->fd, NULL);
+    MHD_resume_connection(c->connection);
+    http_mark_dirty(c->http);
+}
+
+static void on_voices(uv_poll_t *poll, int status, int events)
+{
+    const struct http *h = poll->data;
+    struct epoll_event voices[64];
+    int                count = epoll_wait(h->silent_fd, voices, sizeof voices / sizeof *voices, 0);
+
+    (void)status, (void)events;
+    for (int i = 0; i < count; i++)
+        end_silence(voices[i].data.ptr);
+}
+
+/* ---- connections ----------------------------------------------------------- */
+
+static void on_connection(void *ctx, struct MHD_Connection *connection, void **link,
+                          enum MHD_ConnectionNotificationCode code)
+{
+    struct http       *h = ctx;
+    struct connection *c = *link;
+
+    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+        c = *link = xcalloc(1, sizeof *c);
+        c->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+        if (h->certificate)
+            c->secure = secure_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
+                                   c->fd, pem_files_present(h->certificate), on_silence, c);
+        c->since_ms = mono_ms();
+        c->http = h;
+        c->connection = connection;
+        c->next = h->connections;
+        if (c->next)
+            c->next->before = c;
+        h->connections = c;
+    } else if (c) {
+        if (c->next)
+            c->next->before = c->before;
+        *(c->before ? &c->before->next : &h->connections) = c->next;
+        secure_free(c->secure);
+        free(c);
+        *link = NULL;
+    }
+}
+
+static void connection_enter(struct connection *c, int part)
+{
+    c->part = part;
+    c->bytes = c->tick_bytes = 0;
+    c->since_ms = mono_ms();
+}
+
+/* Each byte restarts libmicrohttpd's own clock; this one a client cannot restart. */
+static bool is_slow(const struct http *h, const struct connection *c, int64_t now)
+{
+    int64_t patience = HEAD_SLACK_MS;
+
+    patience += c->part == IN_HEAD ? h->config.idle_s * (int64_t)1000 : c->bytes / BODY_BYTES_PER_MS;
+    return c->part != IN_ANSWER && now - c->since_ms > patience;
+}
+
+/* Whether the client has gone in the middle of its body. libmicrohttpd overlooks that when it reads the last bytes
+ * and the end is there already: the socket tells of both at one time. */
+static bool has_gone(struct connection *c)
+{
+    bool stands_still = c->part == IN_BODY && c->bytes == c->tick_bytes;
+    char byte;
+
+    c->tick_bytes = c->bytes;
+    return stands_still && recv(c->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
+static void cut_connections(struct http *h)
+{
+    int64_t now = mono_ms();
+
+    for (struct connection *c = h->connections; c; c = c->next) {
+        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest || c->request->space.wait);
+
+        if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && talk_is_stuck(c->request)))
+            shutdown(c->fd, SHUT_RDWR);
+    }
+}
+
+/* ---- the head of a request ----------------------------------------------- */
+
+/* What a head says about where its body ends. */
+struct framing {
+    int  lengths, encodings; /* headers that do */
+    bool is_blurred;         /* a name holds a blank: others may read it as one that counts */
+};
+
+static enum MHD_Result see_header(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    struct framing *f = ctx;
+
+    (void)kind, (void)value;
+    f->lengths += !strcasecmp(name, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    f->encodings += !strcasecmp(name, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+    f->is_blurred |= name[strcspn(name, " \t")] != 0;
+    return MHD_YES;
+}
+
+/* Refuses a head that can be read in two ways: a proxy in front of us may have read it in the other one, and taken
+ * for a body what we would take for the next request. */
+static bool is_framed(struct request *r)
+{
+    struct framing f = {0};
+
+    MHD_get_connection_values(r->connection, MHD_HEADER_KIND, see_header, &f);
+    if (f.is_blurred)
+        request_fail(r, ERR_REQUEST, "the name of a header holds a blank");
+    else if (f.lengths + f.encodings > 1)
+        request_fail(r, ERR_REQUEST,
+                     "the request tells the end of its body twice: one Content-Length is taken, or "
+                     "one Transfer-Encoding");
+    r->is_misframed = r->is_answered;
+    return !r->is_misframed;
+}
+
+/* A request that is meant for a proxy names a whole URL, whose host then counts (RFC 9112, 3.2.2): it is cut off into
+ * host. Any other leaves host as it is. */
+static const char *path_of(const char *target, char host[static HOST_BYTES])
+{
+    size_t scheme = strncasecmp(target, "http://", 7) ? strncasecmp(target, "https://", 8) ? 0 : 8 : 7;
+    size_t len = scheme ? strcspn(target + scheme, "/") : 0;
+
+    if (!scheme)
+        return target;
+    snprintf(host, HOST_BYTES, "%.*s", len < HOST_BYTES ? (int)len : 0, target + scheme);
+    return target[scheme + len] ? target + scheme + len : "/";
+}
+
+/* A client that appends a link to the gateway's URL, as millrace 0.2.0 and the examples do, sends the prefix twice, and
+ * the proxy removes it once. Only routes with an id are found this way, so that a proxy's rule for a path such as
+ * /metrics cannot be evaded. */
+static void route_appended_link(struct request *r, const char *path)
+{
+    size_t len = strlen(r->prefix);
+    char   allow[64];
+
+    if (strncmp(path, r->prefix, len) != 0 || path[len] != '/')
+        return;
+    r->route = route_find(r->http->config.routes, "GET", path + len, &r->segment, allow);
+    if (!r->segment)
+        r->route = NULL;
+}
+
+/* ---- who asks ---------------------------------------------------------------- */
+
+/* Not by a session: a page of another site may make use of it. */
+static bool has_key(const struct request *r) { return r->http->config.auth && r->caller.name && !r->caller.by_session; }
+
+/* Refuses what a web page of somebody else sends. One that the rules list may read the answer, too. */
+static bool is_welcome(struct request *r, const char *method, const char *host)
+{
+    struct visitor_rules rules = r->http->config.visitors;
+    const struct visitor visitor = {.method = method,
+                                    .host = *host ? host : request_header(r, MHD_HTTP_HEADER_HOST),
+                                    .origin = request_header(r, MHD_HTTP_HEADER_ORIGIN),
+                                    .site = request_header(r, "Sec-Fetch-Site"),
+                                    .mode = request_header(r, "Sec-Fetch-Mode"),
+                                    .dest = request_header(r, "Sec-Fetch-Dest")};
+    struct fault         why;
+
+    rules.has_any_names |= r->route && r->route->access == ACCESS_OPEN; /* probes call a host as they like */
+    if (visitor_is_listed(&rules, visitor.origin)) {
+        request_add_header(r, MHD_HTTP_HEADER_ACCESS_CONTROL_ALLOW_ORIGIN, visitor.origin);
+        request_add_header(r, "Access-Control-Expose-Headers", "*");
+        request_add_header(r, MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ORIGIN);
+    }
+    if (!rules.origins || !visitor_check(&rules, &visitor, &why) || has_key(r))
+        return true;
+    request_fail_why(r, &why);
+    return false;
+}
+
+/* Before some requests a browser asks whether the page may send them. */
+static bool is_question(const struct request *r, const char *method)
+{
+    return !strcmp(method, "OPTIONS") && request_header(r, "Access-Control-Request-Method") &&
+           visitor_is_listed(&r->http->config.visitors, request_header(r, MHD_HTTP_HEADER_ORIGIN));
+}
+
+static void answer_question(struct request *r, const char *allow)
+{
+    const char *headers = request_header(r, "Access-Control-Request-Headers");
+
+    request_add_header(r, "Access-Control-Allow-Methods", allow);
+    if (headers)
+        request_add_header(r, "Access-Control-Allow-Headers", headers);
+    request_add_header(r, "Access-Control-Max-Age", "600");
+    request_answer_empty(r, 204);
+}
+
+/* ---- the life of a request ---------------------------------------------- */
+
+static struct request *request_new(struct http *h, struct MHD_Connection *connection, const char *method,
+                                   const char *path)
+{
+    struct request *r = xcalloc(1, sizeof *r);
+    const char     *encoding;
+    char            allow[64], host[HOST_BYTES] = "";
+    struct fault    why;
+
+    r->http = h;
+    standby_begin(r);
+    r->connection = connection;
+    r->start_us = mono_us();
+    r->link = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+    r->is_head = !strcmp(method, "HEAD");
+    r->link->request = r;
+    connection_enter(r->link, IN_BODY);
+    encoding = request_header(r, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+    request_read_prefix(r);
+    path = path_of(path, host);
+    r->route = route_find(h->config.routes, method, path, &r->segment, allow);
+    if (!r->route && !*allow && r->prefix && !strcmp(method, "GET"))
+        route_appended_link(r, path);
+    if (r->segment)
+        job_id_lower(r->segment);
+    if (r->route)
+        caller_find(r, h->config.auth, h->config.senders, &r->caller);
+    if (!is_framed(r)) {
+        /* answered */
+    } else if (h->is_refusing) {
+        request_fail(r, ERR_BUSY, "this gateway is stopping");
+    } else if (encoding && strcasecmp(encoding, "chunked") != 0) {
+        request_fail(r, ERR_REQUEST, "the Transfer-Encoding is not chunked: nothing else is read");
+    } else if (!is_welcome(r, method, host)) {
+        /* answered */
+    } else if (*allow && is_question(r, method)) {
+        answer_question(r, allow);
+    } else if (!r->route && *allow) {
+        request_add_header(r, MHD_HTTP_HEADER_ALLOW, allow);
+        request_fail(r, ERR_METHOD, "the Allow header lists the methods of this path");
+    } else if (!r->route) {
+        request_fail(r, ERR_NOT_FOUND, "no such path");
+    } else if (access_check(r, &why)) {
+        request_fail_why(r, &why);
+    } else if (r->caller.quota.rate && r->route->access != ACCESS_OPEN) {
+        r->is_counting = true;
+        request_hold(r);
+        quota_count_request(r);
+    }
+    return r;
+}
+
+static enum MHD_Result request_queue(struct request *r)
+{
+    if (r->is_queued)
+        return MHD_YES;
+    r->is_queued = true;
+    log_flush(); /* also a line that was written in this very run */
+    return MHD_queue_response(r->connection, (unsigned)r->status, r->response);
+}
+
+/* Whether an answer that came before the body can be given to libmicrohttpd at
+ * once, which closes the connection: when the client waits for a word before it
+ * sends the body, or nothing could end the body. Else the body is read and
+ * dropped, since many clients send all before they look at an answer. */
+static bool answers_at_once(const struct request *r)
+{
+    const char *encoding = request_header(r, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+
+    return r->is_answered &&
+           (request_header(r, MHD_HTTP_HEADER_EXPECT) || (encoding && strcasecmp(encoding, "chunked") != 0));
+}
+
+static enum MHD_Result suspend(struct request *r)
+{
+    request_suspend(r);
+    return MHD_YES;
+}
+
+static void start_handler(struct request *r)
+{
+    struct fault why;
+
+    if (r->http->is_refusing) {
+        request_fail(r, ERR_BUSY, "this gateway is stopping");
+    } else if (incoming_begin(r, &why)) {
+        request_add_header(r, MHD_HTTP_HEADER_ACCEPT_ENCODING, CODINGS_TAKEN);
+        request_fail_why(r, &why);
+    } else {
+        r->has_started = true;
+        space_start(r);
+    }
+}
+
+/* The head has arrived. If the request is suspended here, libmicrohttpd repeats this call when it is resumed. */
+static enum MHD_Result on_head(struct request *r)
+{
+    r->is_counting = r->is_held || (!r->is_answered && space_announce(r));
+    if (r->is_counting)
+        return suspend(r);
+    if (!r->is_answered)
+        start_handler(r);
+    if (!r->is_misframed && answers_at_once(r))
+        return request_queue(r);
+    if (r->is_misframed || (r->is_answered && r->text && incoming_is_endless(r)))
+        request_send_early(r);
+    return MHD_YES;
+}
+
+static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, const char *path, const char *method,
+                                 const char *version, const char *bytes, size_t *len, void **state)
+{
+    struct request *r = *state;
+    struct fault    why;
+
+    (void)version;
+    if (!r) {
+        *state = request_new(ctx, connection, method, path);
+        return on_head(*state);
+    }
+    if (r->is_counting)
+        return on_head(r);
+    if (r->http->is_refusing && !r->is_answered && !r->has_ended)
+        request_fail(r, ERR_BUSY, "this gateway is stopping");
+    if (*len) {
+        bool is_wanted = incoming_take(r, bytes, *len);
+
+        *len = 0;
+        if (is_wanted && (r->is_held || r->has_rest || r->space.wait))
+            return suspend(r);
+        return is_wanted ? MHD_YES : MHD_NO;
+    }
+    if (r->has_rest || r->space.wait)
+        return suspend(r);
+    r->link->part = IN_ANSWER;
+    if (r->is_early)
+        return MHD_NO;
+    if (!request_is_done(r) && !r->has_ended && incoming_end(r, &why)) {
+        if (r->talk)
+            talk_cut(r);
+        else
+            request_fail_why(r, &why);
+    }
+    if (!request_is_done(r) && !r->has_ended) {
+        access_end(r);
+        r->has_ended = !r->is_held;
+    }
+    if (r->is_early)
+        return MHD_NO;
+    if (request_is_done(r))
+        return request_queue(r);
+    request_wait(r);
+    return MHD_YES;
+}
+
+static void on_completed(void *ctx, struct MHD_Connection *connection, void **state,
+                         enum MHD_RequestTerminationCode code)
+{
+    struct request *r = *state;
+
+    (void)ctx, (void)connection, (void)code;
+    if (!r)
+        return;
+    connection_enter(r->link, IN_HEAD);
+    r->link->request = NULL;
+    talk_end(r);
+    if (r->has_started && r->route->handler->gone)
+        r->route->handler->gone(r);
+    incoming_free(r);
+    space_end(r);
+    r->http->streams -= r->is_stream;
+    if (r->response)
+        MHD_destroy_response(r->response);
+    for (int i = 0; i < r->header_count; i++)
+        free(r->headers[i].value);
+    caller_free(&r->caller);
+    free(r->segment);
+    free(r->prefix);
+    standby_end(r);
+    free(r);
+    *state = NULL;
+}
+
+/* ---- the daemon in the loop ---------------------------------------------- */
+
+static void on_busy(uv_idle_t *busy) { (void)busy; }
+
+void http_mark_dirty(struct http *h)
+{
+    h->is_dirty = true;
+    uv_idle_start(&h->busy, on_busy);
+}
+
+/* One step for every connection that can move. What is left to do (a body of
+ * which one piece was read, a pipelined request) is done in the next round, so
+ * that no client keeps the loop to itself. */
+static void run(struct http *h)
+{
+    h->is_dirty = false;
+    uv_idle_stop(&h->busy);
+    incoming_go_on(h);
+    log_flush(); /* whoever has an answer finds its line in the log */
+    standby_run(h);
+}
+
+/* Also where it all happens when nothing was answered: the check phase is next. */
+static void on_poll(uv_poll_t *poll, int status, int events)
+{
+    (void)status, (void)events;
+    ((struct http *)poll->data)->is_dirty = true;
+}
+
+static void on_tick(uv_timer_t *tick)
+{
+    struct http *h = tick->data;
+
+    run(h); /* first what has arrived: we may have stood still ourselves */
+    cut_connections(h);
+    if (h->certificate)
+        pem_files_look(h->certificate);
+}
+
+static int hex_digit(char c)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char       *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
+
+    return at ? (int)(at - digits) : -1;
+}
+
+/* Undoes %-escapes in place, but for %00: an escaped NUL would cut the text short. */
+static size_t unescape(void *ctx, struct MHD_Connection *connection, char *text)
+{
+    char *out = text;
+
+    (void)ctx, (void)connection;
+    for (const char *in = text; *in; in++) {
+        int high = *in == '%' ? hex_digit(in[1]) : -1, low = high >= 0 ? hex_digit(in[2]) : -1;
+        int byte = low >= 0 ? high * 16 + low : 0;
+
+        *out++ = byte ? (char)byte : *in;
+        in += byte ? 2 : 0;
+    }
+    *out = 0;
+    return (size_t)(out - text);
+}
+
+static void on_check(uv_check_t *check)
+{
+    struct http *h = check->data;
+
+    if (h->is_dirty)
+        run(h);
+}
+
+static struct MHD_Daemon *start_daemon(struct http *h, struct sockaddr_storage *address)
+{
+    const struct http_config *c = &h->config;
+    unsigned                  flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME;
+
+    flags |= h->certificate ? MHD_USE_TLS : MHD_USE_TURBO; /* the second would end TLS without its word for that */
+    if (address->ss_family == AF_INET6)
+        flags |= MHD_USE_DUAL_STACK; /* :: is also 0.0.0.0 */
+    return MHD_start_daemon(flags, 0, NULL, NULL, on_access, h, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)address,
+                            MHD_OPTION_NOTIFY_COMPLETED, on_completed, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
+                            h, MHD_OPTION_UNESCAPE_CALLBACK, unescape, NULL, MHD_OPTION_CONNECTION_LIMIT,
+                            (unsigned)c->connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
+                            MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)CONNECTION_BYTES,
+                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)c->idle_s, MHD_OPTION_LISTEN_BACKLOG_SIZE, 1024u,
+                            MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1 /* else it would not sendfile */,
+                            /* without TLS these two are passed over */
+                            MHD_OPTION_HTTPS_PRIORITIES, SECURE_PRIORITIES, MHD_OPTION_HTTPS_CERT_CALLBACK,
+                            secure_certificate, MHD_OPTION_END);
+}
+
+enum err http_start(uv_loop_t *loop, const struct http_config *config, struct http **out, struct fault *why)
+{
+    struct http            *h;
+    struct sockaddr_storage address;
+    enum err                e = address_read(config->listen, config->port, &address, why);
+
+    if (e)
+        return e;
+    h = xcalloc(1, sizeof *h);
+    h->config = *config;
+    e = proxies_read(config->proxies, &h->proxies, why);
+    if (!e && *config->tls_cert_file)
+        e = pem_files_open(config->tls_cert_file, config->tls_key_file, &h->certificate, why);
+    if (!e)
+        h->daemon = start_daemon(h, &address);
+    if (!e && !h->daemon)
+        e = fault_set(why, ERR_CONFIG, "cannot listen on %.60s port %d: is the port taken, or the address not here?",
+                      config->listen, config->port);
+    if (e) {
+        pem_files_close(h->certificate);
+        proxies_free(h->proxies);
+        free(h);
+        return e;
+    }
+    h->epoll_fd = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    uv_poll_init(loop, &h->poll, h->epoll_fd);
+    uv_check_init(loop, &h->check);
+    uv_idle_init(loop, &h->busy);
+    uv_timer_init(loop, &h->tick);
+    uv_timer_init(loop, &h->standby);
+    h->silent_fd = epoll_create1(EPOLL_CLOEXEC);
+    uv_poll_init(loop, &h->voices, h->silent_fd);
+    h->poll.data = h->check.data = h->busy.data = h->tick.data = h->standby.data = h->voices.data = h;
+    uv_poll_start(&h->poll, UV_READABLE, on_poll);
+    uv_poll_start(&h->voices, UV_READABLE, on_voices);
+    uv_check_start(&h->check, on_check);
+    uv_timer_start(&h->tick, on_tick, 1000, 1000);
+    *out = h;
+    return ERR_OK;
+}
+
+int http_port(const struct http *h) { return MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_BIND_PORT)->port; }
+
+int http_streams(const struct http *h) { return h->streams; }
+
+void http_quiesce(struct http *h)
+{
+    int fd = MHD_quiesce_daemon(h->daemon);
+
+    h->is_quiet = true;
+    if (fd >= 0)
+        close(fd);
+}
+
+void http_refuse(struct http *h) { h->is_refusing = true; }
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct http *h = handle->data;
+
+    if (--h->open_handles)
+        return;
+    close(h->silent_fd);
+    pem_files_close(h->certificate);
+    proxies_free(h->proxies);
+    free(h);
+}
+
+void http_stop(struct http *h)
+{
+    if (!h)
+        return;
+    http_refuse(h);
+    for (struct connection *c = h->connections; c; c = c->next) {
+        end_silence(c);
+        if (c->request && c->request->talk)
+            talk_cut(c->request);
+        else if (c->request)
+            request_release(c->request);
+    }
+    run(h); /* answers on their way leave */
+    uv_poll_stop(&h->poll);
+    MHD_stop_daemon(h->daemon);
+    h->open_handles = 6;
+    uv_close((uv_handle_t *)&h->standby, on_closed);
+    uv_close((uv_handle_t *)&h->voices, on_closed);
+    uv_close((uv_handle_t *)&h->poll, on_closed);
+    uv_close((uv_handle_t *)&h->check, on_closed);
+    uv_close((uv_handle_t *)&h->busy, on_closed);
+    uv_close((uv_handle_t *)&h->tick, on_closed);
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* http.h - HTTP on the event loop; hides libmicrohttpd.
+ *
+ * With a certificate it is HTTPS, TLS 1.2 or later.
+ *
+ * A request passes through its route's handler:
+ *
+ *   start (headers are there) -> body* (pieces as they arrive) -> end (all of it) -> gone
+ *
+ * Any of the first three may answer; if none has when end returns, the request
+ * waits, and may be answered later from any callback of the loop. gone is
+ * called exactly once, last. A body that follows an answer is read and dropped;
+ * where much of it is still to come the answer leaves at once, and the
+ * connection closes behind them. A request that waits is not gone before its
+ * answer, unless it stands by (request_stand_by).
+ *
+ * A handler that is busy with what has come holds its request: until it is
+ * released no more of the body is received (some small chunks that have been
+ * may still come), nor its end told; one that is held by its end is told of the
+ * end again. A stopping server releases all.
+ *
+ * A body that comes compressed reaches the handler unpacked (inflate.h).
+ *
+ * A head that tells the end of its body in more than one way is refused, and
+ * its connection closes: nothing behind it is taken for a request.
+ *
+ * A client that delivers its request slower than 30 s and 16 KiB/s is cut off;
+ * a request that waits for its answer may wait for ever.
+ *
+ * Answers of any length are produced while they are sent, one block for each
+ * client in each round of the loop, and only as its socket takes them: a slow
+ * reader costs a block and what its source holds, and delays nobody. He is cut
+ * off when his socket took nothing for the idle time; of such answers there are
+ * streams_max at one time, more are told to come later (503). A source that has
+ * nothing to say for now costs nothing until it is woken.
+ */
+#ifndef MILLRACE_HTTP_H
+#define MILLRACE_HTTP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <uv.h>
+
+#include "api/auth/access.h"
+#include "api/http/origin.h"
+#include "common/buf.h"
+#include "common/err.h"
+#include "common/net/network.h"
+
+struct http;    /* one listening socket */
+struct request; /* lives from start to gone */
+struct gateway;
+struct metrics;
+struct auth;
+struct caller; /* caller.h */
+
+struct handler {
+    void (*start)(struct request *r);                               /* may be NULL */
+    void (*body)(struct request *r, const char *bytes, size_t len); /* NULL: the body is dropped */
+    void (*end)(struct request *r);                                 /* NULL only if start always answers */
+    void (*gone)(struct request *r);                                /* may be NULL */
+};
+
+/* A parameter of the query, or a header. */
+struct call_param {
+    const char *name;
+    const char *type;        /* common/schema.h, or one of api/openapi/openapi_type.c */
+    int64_t     least, most; /* of an integer; of a text: bytes. Both 0: not said */
+    int64_t     fallback;    /* of an integer that is absent; out of bounds: it has no default */
+    const char *help;        /* one sentence */
+    bool        is_required;
+};
+
+struct call_answer {
+    int         status;
+    const char *type; /* common/schema.h, or a media type; NULL: no body, CALL_RESULT: any form of a result */
+};
+#define CALL_RESULT "*"
+#define CALL_LINES "application/x-ndjson of " /* before a type: a JSON document of that type in each line */
+
+/* One row per method and path. A segment "*" matches any one segment, whose
+ * text request_segment returns. What stands behind access describes the call
+ * (openapi.c); query.c checks parameters by it, too. */
+struct route {
+    const char           *method;
+    const char           *path;
+    const struct handler *handler;
+    const char           *kind;  /* submitting routes: the kind, NULL: it is the path's segment */
+    const char           *media; /* submitting routes: what a body is that says nothing; it is to be one that the
+                                    kind has a reader for. NULL: raw bytes are taken too */
+    enum access access;          /* who may make the call, and about whose jobs */
+
+    const char               *help;    /* one sentence */
+    const char               *segment; /* what "*" stands for; NULL: there is none, or it is a kind */
+    const struct call_param  *params;  /* of the query, beside those of a kind; ends with name NULL. NULL: none */
+    const struct call_param  *headers; /* the same */
+    const char               *body;    /* of calls that submit nothing: its type, as of an answer; NULL: none */
+    const struct call_answer *answers; /* ends with status 0 */
+    const enum err           *errors;  /* that tell of this call; ends with ERR_OK. Any call may give others */
+};
+
+struct http_config {
+    const char          *listen;                       /* address, v4 or v6, borrowed */
+    int                  port;                         /* 0: any */
+    const char          *tls_cert_file, *tls_key_file; /* certificate.h; the first "": plain HTTP */
+    int                  connections_max;
+    int                  streams_max; /* streamed answers at one time: each holds a descriptor or a block */
+    int                  idle_s;
+    const struct route  *routes;   /* ends with method NULL, borrowed */
+    struct gateway      *gateway;  /* handed to handlers by request_gateway */
+    struct metrics      *metrics;  /* NULL: requests are not counted */
+    const struct auth   *auth;     /* NULL: no keys */
+    const char          *proxies;  /* that are trusted: proxies.h */
+    const struct auth   *senders;  /* keys that only give a name, where auth is NULL; NULL */
+    struct visitor_rules visitors; /* web pages that may call */
+};
+
+/* The program ignores SIGPIPE. */
+enum err http_start(uv_loop_t *loop, const struct http_config *config, struct http **out, struct fault *why) MUST_CHECK;
+int      http_port(const struct http *h);
+int      http_streams(const struct http *h); /* streamed answers under way */
+
+/* No new connections; those that are there get one more answer each. */
+void http_quiesce(struct http *h);
+
+/* From now on every new request is answered 503; those under way go on. */
+void http_refuse(struct http *h);
+
+/* Every waiting request must have been answered. Accepts NULL. */
+void http_stop(struct http *h);
+
+/* ---- what a handler may ask ------------------------------------------- */
+
+struct gateway      *request_gateway(const struct request *r);
+const struct route  *request_route(const struct request *r);
+const struct caller *request_caller(const struct request *r);
+
+/* For a call that can last: whether its key has been removed since, has expired, or has another name or role. */
+bool        request_has_lost_key(struct request *r);
+const char *request_segment(const struct request *r); /* text of the first "*", ids in small letters; or "" */
+const char *request_header(const struct request *r, const char *name); /* NULL: absent */
+const char *request_query(const struct request *r, const char *name);  /* NULL: absent */
+const char *request_cookie(const struct request *r, const char *name); /* NULL: absent */
+int64_t     request_body_length(const struct request *r); /* -1: not known, chunked or compressed; 0: no body */
+bool        request_is_answered(const struct request *r);
+bool        request_is_head(const struct request *r); /* HEAD, on a GET route */
+
+/* The address of the client, as trusted proxies tell it. */
+#define PEER_BYTES ADDRESS_TEXT_BYTES
+void request_peer(const struct request *r, char out[PEER_BYTES]);
+
+/* Whether it came over TLS, to us or to a trusted proxy in front. */
+bool request_is_secure(const struct request *r);
+
+/* The path under which a trusted proxy serves the gateway, such as "/millrace"; else "". Links begin with it. */
+const char *request_prefix(const struct request *r);
+
+/* Whether the client has closed his side by now. */
+bool request_has_left(const struct request *r);
+
+/* Calls fn for each query parameter in order, value "" without one; stops at the first error. A value that is
+ * not UTF-8 is refused by name. */
+enum err request_each_query(struct request *r,
+                            enum err (*fn)(void *ctx, const char *name, const char *value, struct fault *why),
+                            void *ctx, struct fault *why);
+
+/* From body or end only: holds the request, see above. */
+void request_hold(struct request *r);
+
+/* From end only: the answer is a matter of milliseconds, and the request waits for it in a cheaper way. The price:
+ * should its connection break meanwhile, gone comes before the answer. */
+void request_stand_by(struct request *r);
+
+/* From any callback of the loop; nothing happens to a request that is not held. */
+void request_release(struct request *r);
+
+/* The handler's own state, NULL at start. */
+void  request_set_state(struct request *r, void *state);
+void *request_state(const struct request *r);
+
+/* ---- how it is answered ----------------------------------------------- */
+
+/* One more header of the coming answer; name is static, value is copied. At most 8. A Location is given as a
+ * path of the gateway, and gets the request's prefix. */
+void request_add_header(struct request *r, const char *name, const char *value);
+
+/* Answers: body is taken (emptied). content_type is static, or once the body has come borrowed. The second answer to a
+ * request is ignored. */
+void request_answer(struct request *r, int status, const char *content_type, struct buf *body);
+
+#define HTTP_SOURCE_IDLE (-2)
+
+/* Where the bytes of an answer come from while it is sent. */
+struct http_source {
+    void *ctx;
+    /* Up to len (> 0) bytes at offset of the answer, asked for in order; 0: the end, -1: it broke off, and so does
+     * the answer: the connection is closed so that the client can tell. Called from the loop: it must not wait.
+     * HTTP_SOURCE_IDLE: there is nothing yet; it is asked again after request_go_on. A client that leaves meanwhile is
+     * noticed when something is sent to him. */
+    int64_t (*read)(void *ctx, uint64_t offset, char *out, size_t len);
+    void (*close)(void *ctx); /* once, whatever became of the answer and the client; may come after gone */
+};
+
+/* Answers with size bytes of the source, or with what comes until its end (size -1: chunked). source is copied,
+ * its ctx taken; HEAD reads nothing of it, and where the size is unknown ends the connection. */
+void request_answer_stream(struct request *r, int status, const char *content_type, int64_t size,
+                           const struct http_source *source);
+
+/* The same of an unknown size, from the body of a handler: the answer begins now, the handler goes on getting the body
+ * and its end, and the connection closes behind both. If the source ends before the body, the rest of that is dropped.
+ * A client that does not read is cut off as any other, so it has to read while it sends. */
+void request_answer_beside(struct request *r, int status, const char *content_type, const struct http_source *source);
+
+/* The source of this answer was idle and has something to say, or an end. */
+void request_go_on(struct request *r);
+
+/* Answers with size bytes of a file from offset on, without TLS straight from the kernel. fd is taken. */
+void request_answer_file(struct request *r, int status, const char *content_type, int fd, int64_t offset, int64_t size);
+
+/* Answers with the headers added so far and no body: 204. */
+void request_answer_empty(struct request *r, int status);
+
+/* Answers 304 Not Modified: the headers added so far, no body. size: of the body that 200 would have; -1: unknown. */
+void request_answer_unmodified(struct request *r, int64_t size);
+
+/* Answers with application/problem+json (RFC 9457): the row of err.def and the detail. */
+void request_fail(struct request *r, enum err err, const char *detail);
+void request_fail_why(struct request *r, const struct fault *why);
+
+/* The same with one more member, for programs. */
+void request_fail_with(struct request *r, const struct fault *why, const char *name, const char *value);
+
+/* Writes a refusal into the audit trail. request_fail does so itself for 401, 403 and 429. */
+void request_log_refused(const struct request *r, enum err err);
+
+#endif

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* http_impl.h - what http.c (the daemon in the loop, the life of a request),
+ * incoming.c (its body), suspend.c (how it waits) and request.c (asking and answering) share; for these alone. */
+#ifndef MILLRACE_HTTP_IMPL_H
+#define MILLRACE_HTTP_IMPL_H
+
+#include <microhttpd.h>
+
+#include "api/auth/caller.h"
+#include "api/http/http.h"
+#include "api/input/space.h"
+#include "api/http/proxies.h"
+#include "api/http/tls.h"
+
+#define HEADERS_MAX 16
+#define ROUTES_MAX 96
+#define STATUS_SLOTS 12
+
+struct series;
+
+struct route_counts {
+    struct series *seconds;
+    struct {
+        int            status;
+        struct series *count;
+    } by_status[STATUS_SLOTS];
+};
+
+enum stance { STANCE_MOVING, STANCE_STANDING, STANCE_SUSPENDED, STANCE_COUNT }; /* of a request */
+
+struct http {
+    struct MHD_Daemon  *daemon;
+    struct http_config  config;
+    uv_poll_t           poll;
+    uv_check_t          check;
+    uv_idle_t           busy;   /* active while there is more to do: the loop then does not sleep */
+    uv_poll_t           voices; /* of clients that were silent in their handshakes; silent_fd has their sockets */
+    int                 silent_fd;
+    uv_timer_t          tick;                  /* idle connections are found by running now and then */
+    uv_timer_t          standby;               /* active while requests stand by and the loop may sleep */
+    int                 stances[STANCE_COUNT]; /* requests in each */
+    int64_t             run_ms;                /* mono: when the last run of libmicrohttpd began */
+    bool                has_ended_one;         /* a request, in that run */
+    int                 busy_runs;             /* in a row that ended no request, and left some that do not wait */
+    bool                is_dirty;
+    bool                is_quiet; /* quiesced: each answer closes its connection */
+    bool                is_refusing;
+    int                 open_handles;
+    int                 streams; /* answers under way that are streamed or sent from a file */
+    int                 rests;   /* requests that have one */
+    int                 epoll_fd;
+    struct connection  *connections;
+    struct pem_files   *certificate;            /* NULL: plain HTTP */
+    struct proxies     *proxies;                /* owned */
+    bool                has_warned_of_prefix;
+    struct route_counts counts[ROUTES_MAX + 1]; /* the last: no route */
+};
+
+/* One client's connection: how long it has been delivering the present request. */
+struct connection {
+    struct connection     *next, *before;
+    struct http           *http;
+    struct MHD_Connection *connection;
+    struct request        *request; /* the present one, NULL in a head */
+    int                    fd;
+    struct secure         *secure;    /* NULL: plain HTTP */
+    bool                   is_silent; /* in its handshake: suspended until something comes */
+    int64_t                since_ms; /* mono; when it was opened, or its last request ended, or the present head came */
+    int64_t                bytes;    /* of the body since then */
+    int64_t                tick_bytes; /* of these, what had come at the last tick */
+    enum { IN_HEAD, IN_BODY, IN_ANSWER } part;
+};
+
+struct request {
+    struct http           *http;
+    struct MHD_Connection *connection;
+    struct connection     *link;
+    const struct route    *route;
+    struct caller          caller;
+    int64_t                key_seen_ms; /* mono: when his key was last found again */
+    bool                   is_head;
+    bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
+    char                  *segment;      /* owned */
+    char                  *prefix;       /* owned; NULL: none */
+    void                  *state;
+    bool                   is_counting; /* held before its start: for the key's rate, or for room for its body */
+    bool                   has_started; /* start was called, gone is owed */
+    bool                   has_ended;   /* end was called */
+    bool                   is_answered; /* response is set */
+    struct unpacker       *unpacker;    /* owned: of a compressed body; NULL for others */
+    bool                   has_rest;    /* some of what came is not unpacked yet: it is suspended until it is */
+    struct space           space;
+    bool                   is_held;
+    int64_t                held_ms; /* mono; since when */
+    enum stance            stance;
+    int64_t                standby_until_ms; /* mono; 0: it is suspended whenever it waits */
+    bool                   is_stream;        /* counts in streams */
+    bool                   is_queued;        /* response was handed to libmicrohttpd */
+    bool                   is_early;         /* it was sent past libmicrohttpd, which may only drop the body yet */
+    struct talk           *talk;             /* it is being sent so while the handler still gets the body; NULL */
+    int                    status;
+    struct MHD_Response   *response;
+    const char            *content_type, *text; /* of a response that is in memory: what it has, borrowed; or NULL */
+    size_t                 text_len;
+    uint64_t               dropped_bytes;
+    int64_t                start_us;
+    int                    header_count;
+    struct {
+        const char *name;
+        char       *value;
+    } headers[HEADERS_MAX];
+};
+
+/* Sends the answer, which is in memory, while the body is still coming: libmicrohttpd would first wait for its end.
+ * The connection has to be closed behind the body. */
+void request_send_early(struct request *r);
+
+/* Appends the head of an answer that goes past libmicrohttpd, but for how it ends. */
+void request_put_head(const struct request *r, const char *content_type, struct buf *out);
+
+/* Sets r->prefix from X-Forwarded-Prefix. The first header that has to be ignored is logged. */
+void request_read_prefix(struct request *r);
+
+/* Counts the answer in the metrics. */
+void request_count(const struct request *r);
+
+/* Whether there may be one more answer that is streamed; else it is refused. */
+bool request_stream_begin(struct request *r);
+
+/* duplex.c; all but talk_end need r->talk. */
+void talk_go_on(struct request *r);
+void talk_cut(struct request *r);
+void talk_end(struct request *r);            /* the connection is going; may have none */
+bool talk_is_stuck(const struct request *r); /* its client reads nothing; may have none */
+
+/* Whether the handler gets no more of the body. */
+static inline bool request_is_done(const struct request *r) { return r->is_answered && !r->talk; }
+
+/* Content-Length as it came, -1: chunked; 0: no body. */
+int64_t request_wire_length(const struct request *r);
+
+/* Past libmicrohttpd: as send, without waiting, encrypted with TLS; and the end of what we say. */
+ssize_t connection_send(struct connection *c, const void *bytes, size_t len);
+void    connection_end(struct connection *c);
+
+/* suspend.c: the first and the last that happens to a request. */
+void standby_begin(struct request *r);
+void standby_end(struct request *r);
+
+/* One run of libmicrohttpd; sees to it that the next comes in time. */
+void standby_run(struct http *h);
+
+/* Until request_wake nothing more is received for it; small chunks that have been may still be handed out. */
+void request_suspend(struct request *r);
+
+/* For its answer: stands by if it may, or is suspended. */
+void request_wait(struct request *r);
+
+/* One that waits in either way goes on. */
+void request_wake(struct request *r);
+
+/* incoming.c: finds out whether the body is compressed; ERR_MEDIA: in a way that is not taken. */
+enum err incoming_begin(struct request *r, struct fault *why) MUST_CHECK;
+
+/* A piece of the body; false: no more of it is read, and the connection is to be cut. */
+bool incoming_take(struct request *r, const char *bytes, size_t len);
+
+/* So much is announced that it is not read only to be dropped. */
+bool incoming_is_endless(const struct request *r);
+
+/* One round for each request with a rest. */
+void incoming_go_on(struct http *h);
+void incoming_set_rest(struct request *r, bool has_rest);
+
+/* All of it has come and is unpacked. ERR_BODY: it is cut short. */
+enum err incoming_end(const struct request *r, struct fault *why) MUST_CHECK;
+void     incoming_free(struct request *r);
+
+/* There is something for MHD_run: the loop must not sleep before its next check phase. */
+void http_mark_dirty(struct http *h);
+
+#endif

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* body.c - see the header. */
+#include "api/input/body.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "api/input/ahead.h"
+#include "api/http/form.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "common/job/blobname.h"
+
+struct body {
+    struct body_head        head;
+    struct gateway         *gw;
+    const struct kind_spec *kind;
+    const struct limits    *limits;
+    struct spill           *spill;
+    const struct intake    *intake;     /* NULL: raw bytes */
+    struct ahead           *ahead;      /* owned: reads for the intake; NULL without one */
+    struct form            *form;       /* owned: around the parts of an intake, or around a raw input */
+    struct form_file        file;       /* of a form around a raw input */
+    bool                    is_guessed; /* that it is JSON: its type does not say so, its first character will */
+    uint64_t                arrived;    /* bytes of the body */
+    struct buf              input;      /* raw, while it may travel in the message */
+    struct spilled         *blob;       /* raw, beyond that; belongs to spill */
+    char                    named[JOB_ID_BYTES]; /* the blob that is the input, and came before it; "": none */
+    uint64_t                raw_bytes;
+    bool                    expects_results; /* of other jobs, as its input */
+};
+
+/* ---- the head ------------------------------------------------------------------ */
+
+static enum err refuse_media(const struct body *b, const char *type, struct fault *why)
+{
+    struct buf list = {0};
+    char      *names;
+    enum err   e;
+
+    for (const struct intake *i = b->kind->intakes; i->begin; i++)
+        buf_printf(&list, "%s%s", list.len ? " and " : "", i->content_type);
+    names = buf_detach(&list);
+    e = fault_set(why, ERR_MEDIA, "the body is '%.80s'; this call takes %s", type, names);
+    free(names);
+    return e;
+}
+
+/* Other names under which clients send JSON. */
+static bool is_json(const char *type)
+{
+    size_t len = type ? strcspn(type, "; \t") : 0;
+
+    return media_is(type, "text/json") || (len > 5 && !strncasecmp(type + len - 5, "+json", 5));
+}
+
+/* Picks the reader for the body by its content type. The default that curl
+ * sends with -d and --data-binary says nothing about the body: where the route
+ * has a type of its own it is taken for that, elsewhere for raw bytes. What a
+ * browser's fetch sends with a text, and others with any bytes, may be JSON:
+ * the first character will tell. */
+static enum err choose_intake(struct body *b, struct fault *why)
+{
+    const char *type = b->head.type, *media = b->head.media;
+    const char *read_as = type;
+    bool        is_text = media_is(type, "text/plain");
+    bool        is_any = media_is(type, "application/octet-stream");
+
+    b->is_guessed = is_text || (media && is_any);
+    if (media && (!type || is_any || media_is(type, "application/x-www-form-urlencoded")))
+        read_as = media;
+    else if (is_text || is_json(type))
+        read_as = "application/json";
+    for (const struct intake *i = b->kind->intakes; i->begin && !b->intake; i++)
+        if (media_is(read_as, i->content_type))
+            b->intake = i;
+    if (media && !b->intake)
+        return refuse_media(b, type, why);
+    return ERR_OK;
+}
+
+/* Bytes of a raw input, as long as it can be kept. */
+static uint64_t raw_max(const struct body *b)
+{
+    bool has_more = b->limits->has_blobs && b->kind->raw_max > b->limits->inline_max;
+
+    return has_more ? b->kind->raw_max : b->limits->inline_max;
+}
+
+/* size: 0 when it is not known. */
+static enum err too_large(uint64_t size, uint64_t max, struct fault *why)
+{
+    if (size)
+        return fault_set(why, ERR_TOO_LARGE, "the input has %llu bytes; at most %llu are taken",
+                         (unsigned long long)size, (unsigned long long)max);
+    return fault_set(why, ERR_TOO_LARGE, "the input has more than %llu bytes, which is the most that is taken",
+                     (unsigned long long)max);
+}
+
+static enum err refuse_body(const struct body *b, struct fault *why)
+{
+    return fault_set(why, ERR_BODY, "jobs of kind %s take no body", b->kind->name);
+}
+
+/* What the length of the body, if it is known, says already. */
+static enum err check_length(const struct body *b, struct fault *why)
+{
+    int64_t  length = b->head.length; /* -1: not known */
+    uint64_t max = b->intake || b->form ? b->limits->upload_max : raw_max(b);
+
+    if (length && !b->intake && !b->kind->takes_body)
+        return refuse_body(b, why);
+    return length > 0 && (uint64_t)length > max ? too_large((uint64_t)length, max, why) : ERR_OK;
+}
+
+static form_part_fn on_form_part;
+static enum err     append_raw(void *ctx, const char *bytes, size_t len, struct fault *why);
+
+static void on_read(void *ctx) { request_release(((struct body *)ctx)->head.request); }
+
+static enum err begin(struct body *b, struct fault *why)
+{
+    const char *type = b->head.type;
+    enum err    e = choose_intake(b, why);
+
+    b->file = (struct form_file){.append = append_raw, .ctx = b};
+    if (!e && form_is_announced(type))
+        e = b->intake ? form_new(type, on_form_part, b, &b->form, why)
+                      : form_new(type, form_take_file, &b->file, &b->form, why);
+    if (!e)
+        e = check_length(b, why);
+    if (!e && b->intake)
+        b->ahead = ahead_new(b->gw, b->intake, b->spill, on_read, b);
+    return e;
+}
+
+struct body_head body_head_of(struct request *r)
+{
+    return (struct body_head){r, request_header(r, "Content-Type"), request_route(r)->media, request_body_length(r)};
+}
+
+enum err body_new(const struct body_head *head, struct gateway *gw, const struct kind_spec *kind, struct spill *spill,
+                  struct body **out, struct fault *why)
+{
+    struct body *b = xcalloc(1, sizeof *b);
+    enum err     e;
+
+    b->head = *head;
+    b->gw = gw;
+    b->kind = kind;
+    b->limits = &gw->limits;
+    b->spill = spill;
+    e = begin(b, why);
+    if (e)
+        body_free(b);
+    else
+        *out = b;
+    return e;
+}
+
+/* ---- raw bytes ------------------------------------------------------------------- */
+
+/* From here on the input goes to a blob. */
+static enum err begin_blob(struct body *b, struct fault *why)
+{
+    int64_t  size = b->form ? -1 : b->head.length;
+    enum err e = spill_create(b->spill, NULL, size, 0, &b->blob, why);
+
+    if (!e)
+        e = spill_append(b->blob, b->input.data, b->input.len, why);
+    buf_free(&b->input);
+    return e;
+}
+
+static enum err append_raw(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct body *b = ctx;
+    int64_t      length = b->head.length;
+    enum err     e = ERR_OK;
+
+    b->raw_bytes += len;
+    if (b->raw_bytes > raw_max(b))
+        return too_large(0, raw_max(b), why);
+    if (b->raw_bytes > b->limits->inline_max && !b->blob)
+        e = begin_blob(b, why);
+    if (e || b->blob)
+        return e ? e : spill_append(b->blob, bytes, len, why);
+    if (!b->input.cap && length > 0 && (uint64_t)length <= b->limits->inline_max)
+        buf_reserve(&b->input, (size_t)length + 1);
+    buf_append(&b->input, bytes, len);
+    return ERR_OK;
+}
+
+/* ---- pieces ----------------------------------------------------------------------- */
+
+static enum err on_form_part(void *ctx, const char *name, const char *filename, const char *bytes, size_t len,
+                             bool is_first, struct fault *why)
+{
+    (void)filename;
+    return ahead_feed(((struct body *)ctx)->ahead, name, is_first, bytes, len, why);
+}
+
+/* Looks at the first character that is no blank, behind the marks that some editors write before UTF-8 and UTF-16. */
+static enum err check_guess(struct body *b, const char *bytes, size_t len, struct fault *why)
+{
+    size_t i = 0;
+
+    while (i < len && strchr(" \t\r\n\xef\xbb\xbf\xff\xfe", bytes[i])) /* a NUL, too: half a character of UTF-16 */
+        i++;
+    b->is_guessed = i == len;
+    return i == len || bytes[i] == '{' ? ERR_OK : refuse_media(b, b->head.type, why);
+}
+
+/* To be read by an intake that gets all of it. */
+static enum err take_document(struct body *b, const char *bytes, size_t len, struct fault *why)
+{
+    enum err e = b->is_guessed ? check_guess(b, bytes, len, why) : ERR_OK;
+
+    if (!e)
+        e = ahead_feed(b->ahead, NULL, false, bytes, len, why);
+
+    if (!e && ahead_is_full(b->ahead))
+        request_hold(b->head.request);
+    return e;
+}
+
+void body_expect_results(struct body *b) { b->expects_results = true; }
+
+enum err body_refer(struct body *b, const char *blob, struct fault *why)
+{
+    char   nothing;
+    size_t got;
+
+    if (b->intake || !b->kind->raw_max)
+        return fault_set(why, ERR_BODY, "jobs of kind %s take no blob as their input", b->kind->name);
+    if (!query_id(blob, b->named))
+        return fault_set(why, ERR_NO_BLOB, "there is no blob '%.60s': an id is a UUID", blob);
+    return spill_peek(b->spill, b->named, &nothing, 0, &got, &b->raw_bytes, why);
+}
+
+enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why)
+{
+    b->arrived += len;
+    if (b->arrived > b->limits->upload_max)
+        return too_large(0, b->limits->upload_max, why);
+    if (!b->intake && !b->kind->takes_body)
+        return refuse_body(b, why);
+    if (b->form)
+        return form_feed(b->form, bytes, len, why);
+    if (b->intake)
+        return take_document(b, bytes, len, why);
+    return append_raw(b, bytes, len, why);
+}
+
+/* ---- the end ------------------------------------------------------------------------- */
+
+static enum err end_form(const struct body *b, struct fault *why)
+{
+    if (!b->intake)
+        return form_end_file(b->form, &b->file, why);
+    return form_is_whole(b->form) ? ERR_OK : fault_set(why, ERR_BODY, "the multipart form is cut short");
+}
+
+bool body_wait(struct body *b)
+{
+    bool is_busy = b->ahead && ahead_is_busy(b->ahead);
+
+    if (is_busy)
+        request_hold(b->head.request);
+    return is_busy;
+}
+
+/* HTTP libraries give this type to a request whose caller gave them nothing to send, and programs written for version
+ * 0.1 rely on its refusal. */
+static enum err check_presence(const struct body *b, struct fault *why)
+{
+    const char *type = b->head.type;
+
+    if (b->arrived || b->intake || !b->kind->takes_empty || !media_is(type, "application/x-www-form-urlencoded"))
+        return ERR_OK;
+    return fault_set(why, ERR_BODY,
+                     "the body is empty; if an empty file is meant, send it as Content-Type: application/octet-stream");
+}
+
+static enum err peek(void *ctx, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+                     struct fault *why)
+{
+    return spill_peek(ctx, name, bytes, len, got, size, why);
+}
+
+/* Blobs that the parameters name, which are complete for that. */
+static enum err refer(const struct body *b, struct args *args, struct taken *taken, struct fault *why)
+{
+    const struct blobs_face face = {.ctx = b->spill, .peek = peek};
+    enum err                e = args_complete(b->kind, args, why);
+
+    return e ? e : b->kind->refer(args, &face, taken, why);
+}
+
+enum err body_end(struct body *b, struct args *args, struct taken *out, struct fault *why)
+{
+    struct taken taken = {0};
+    enum err     e = b->form ? end_form(b, why) : check_presence(b, why);
+
+    if (e)
+        return e;
+    if (b->intake) {
+        e = ahead_end(b->ahead, args, &taken, why);
+    } else {
+        taken.body = b->input;
+        b->input = (struct buf){0};
+        if (b->blob || *b->named)
+            buf_printf(&taken.refs, "{\"blobs\":[\"%s\"],\"size\":%llu}", b->blob ? spilled_name(b->blob) : b->named,
+                       (unsigned long long)b->raw_bytes);
+    }
+    if (!e && b->expects_results && (taken.body.len || taken.refs.len))
+        e = fault_set(why, ERR_BODY, "with result_of the job has its input, so there can be no body");
+    if (!e && b->kind->refer)
+        e = refer(b, args, &taken, why);
+    if (e) {
+        buf_free(&taken.body);
+        buf_free(&taken.refs);
+    } else {
+        *out = taken;
+    }
+    return e;
+}
+
+/* The name is longer than a real name and size together, so the real references fit wherever these do. */
+enum err body_preview_results(const struct body *b, struct args *args, struct taken *out, struct fault *why)
+{
+    *out = (struct taken){0};
+    buf_printf(&out->refs, "{\"blobs\":[\"%0*d\"],\"size\":1}", BLOB_NAME_BYTES - 1, 0);
+    return b->kind->refer ? refer(b, args, out, why) : ERR_OK;
+}
+
+void body_free(struct body *b)
+{
+    if (!b)
+        return;
+    ahead_free(b->ahead);
+    form_free(b->form);
+    buf_free(&b->input);
+    free(b);
+}

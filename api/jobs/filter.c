@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* filter.c - a row for each condition: how its value is checked, and passed on. */
+#include "api/jobs/filter.h"
+
+#include <string.h>
+
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "common/clock.h"
+
+static enum err put_state(const char *name, struct buf *out, struct fault *why)
+{
+    enum job_state state = job_state_from_name(name);
+
+    buf_json(out, name);
+    if (state != JOB_STATE_COUNT && state != JOB_UNCONFIRMED)
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM,
+                     "state is '%.40s'; it takes pending, in-progress, retrying, completed, failed or cancelled", name);
+}
+
+static enum err put_kind(const char *name, struct buf *out, struct fault *why)
+{
+    buf_json(out, name);
+    return kind_find(name) < 0 ? fault_set(why, ERR_PARAM, "there is no kind '%.60s'", name) : ERR_OK;
+}
+
+static enum err put_group(const char *text, struct buf *out, struct fault *why)
+{
+    char id[JOB_ID_BYTES];
+
+    if (!query_id(text, id))
+        return fault_set(why, ERR_PARAM, "group is '%.60s'; an id is a UUID", text);
+    buf_json(out, id);
+    return ERR_OK;
+}
+
+static enum err put_text(const char *text, struct buf *out, struct fault *why)
+{
+    (void)why;
+    buf_json(out, text);
+    return ERR_OK;
+}
+
+static enum err put_code(const char *code, struct buf *out, struct fault *why)
+{
+    buf_json(out, code);
+    for (int e = ERR_OK + 1; e < ERR_COUNT; e++)
+        if (strcmp(err_code((enum err)e), code) == 0)
+            return ERR_OK;
+    return fault_set(why, ERR_PARAM, "there is no error code '%.60s'", code);
+}
+
+static enum err put_time(const char *text, struct buf *out, struct fault *why)
+{
+    int64_t wall = wall_parse(text);
+
+    buf_printf(out, "%lld", (long long)wall);
+    return wall < 0 ? fault_set(why, ERR_PARAM, "'%.60s' is no time; write " WALL_WANTED, text) : ERR_OK;
+}
+
+static const struct {
+    const char *name;
+    enum err (*put)(const char *value, struct buf *out, struct fault *why);
+} conditions[] = {
+    {"state", put_state}, {"kind", put_kind},  {"group", put_group}, {"label", put_text},  {"sender", put_text},
+    {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time},
+};
+
+/* Who sees no jobs but his own has this condition without naming it. */
+static enum err put_only(struct request *r, struct buf *out, bool is_first, struct fault *why)
+{
+    const char *only = access_only(request_caller(r)), *given = request_query(r, "sender");
+
+    if (!only || (given && !strcmp(given, only)))
+        return ERR_OK;
+    if (given && *given)
+        return fault_set(why, ERR_NOT_ALLOWED, "this key sees no jobs but those of '%.60s'", only);
+    buf_text(out, is_first ? "{\"sender\":" : ",\"sender\":");
+    buf_json(out, only);
+    return ERR_OK;
+}
+
+enum err filter_read(struct request *r, bool may_be_empty, struct buf *out, int *count, struct fault *why)
+{
+    size_t   start = out->len;
+    enum err e = ERR_OK;
+
+    *count = 0;
+    for (size_t i = 0; i < sizeof conditions / sizeof *conditions && !e; i++) {
+        const char *value = request_query(r, conditions[i].name);
+
+        if (!value || (!*value && may_be_empty))
+            continue;
+        if (!*value)
+            return fault_set(why, ERR_PARAM, "%s has no value", conditions[i].name);
+        buf_printf(out, "%s\"%s\":", (*count)++ ? "," : "{", conditions[i].name);
+        e = conditions[i].put(value, out, why);
+    }
+    if (!e)
+        e = put_only(r, out, !*count, why);
+    buf_text(out, out->len > start ? "}" : "{}");
+    return e;
+}

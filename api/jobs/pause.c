@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* pause.c - POST /kinds/KIND/pause and /resume: whether jobs of a kind begin to run. */
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "common/clock.h"
+#include "common/log.h"
+
+static void on_paused(void *ctx, const struct store_reply *reply)
+{
+    struct request *r = ctx;
+    struct buf      body = {0};
+    char            since[WALL_TEXT_BYTES];
+
+    if (reply->answer != STORE_OK) {
+        answer_store_trouble(r, reply->answer);
+        return;
+    }
+    if (reply->position)
+        bundles_pause(request_gateway(r)->bundles, kind_find(request_segment(r)));
+    log_event(reply->position ? EVENT_KIND_PAUSED : EVENT_KIND_RESUMED, LOG_TEXT("kind", request_segment(r)),
+              LOG_BY(r));
+    buf_printf(&body, "{\"kind\":\"%s\",\"paused\":", request_segment(r));
+    wall_format(reply->position, since);
+    buf_printf(&body, reply->position ? "\"%s\"}\n" : "null}\n", since);
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void set(struct request *r, bool is_paused)
+{
+    const char  *kind = request_segment(r);
+    struct fault why;
+
+    if (kind_find(kind) < 0)
+        fault_set(&why, ERR_NOT_FOUND, "there is no kind '%.60s'", kind);
+    else if (!query_only(r, &why)) {
+        store_pause(request_gateway(r)->store, kind, is_paused, on_paused, r);
+        return;
+    }
+    request_fail_why(r, &why);
+}
+
+static void pause_end(struct request *r) { set(r, true); }
+
+static void resume_end(struct request *r) { set(r, false); }
+
+const struct handler kind_pause_handler = {NULL, NULL, pause_end, NULL};
+const struct handler kind_resume_handler = {NULL, NULL, resume_end, NULL};

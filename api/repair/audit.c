@@ -1,0 +1,479 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* audit.c - GET /audit: whether every accepted job is accounted for.
+ *
+ *   read the counters, count messages, read the counters -> walk through the indexes, the
+ *   outbox, the kept inputs, step by step -> name the oldest jobs, if there are fewer
+ *   messages -> look ROUNDS times again at what was found, a second apart -> answer
+ *
+ * Each step is one script of a millisecond or two, however many jobs there are. Nothing is
+ * changed. A gateway runs one audit at a time; who asks meanwhile gets the next one, which
+ * begins after he has asked. The walk is shared by all gateways: audit.lua.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/repair/audit_impl.h"
+#include "api/queue/lanes.h"
+#include "api/http/query.h"
+#include "common/broker/browse.h"
+#include "common/job/bundle.h"
+#include "common/clock.h"
+
+#define PART 250       /* jobs that one script looks at again */
+#define ROUNDS 3       /* looks at what was found, beyond the first */
+#define ROUND_MS 1000  /* between two */
+#define OLDEST_MAX 500 /* jobs of one kind that are candidates for having no message */
+#define RESTARTS 3     /* by a store with a new epoch */
+#define RECOUNTS 3     /* while a queue does not say how many messages it has */
+
+/* ---- who asks ------------------------------------------------------------------ */
+
+static void begin(struct audits *a);
+
+/* Answers all who wait for this one, with a copy of body each, or the fault. */
+static void answer_all(struct audits *a, const struct buf *body, enum err err, const char *detail)
+{
+    struct asker *each = a->running, *next;
+
+    a->running = NULL;
+    for (; each; each = next) {
+        struct buf copy = {0};
+
+        next = each->next;
+        if (err) {
+            request_fail(each->request, err, detail);
+        } else {
+            buf_append(&copy, body->data, body->len);
+            request_answer(each->request, 200, "application/json", &copy);
+        }
+        free(each);
+    }
+}
+
+static void forget(struct audits *a)
+{
+    findings_clear(&a->found);
+    json_decref(a->before);
+    json_decref(a->books);
+    json_decref(a->walk);
+    a->before = a->books = a->walk = NULL;
+}
+
+/* This audit is over. */
+static void end(struct audits *a)
+{
+    forget(a);
+    a->is_busy = false;
+    if (a->waiting && !a->is_stopped)
+        begin(a);
+}
+
+static void fail(struct audits *a, enum err err, const char *detail)
+{
+    answer_all(a, NULL, err, detail);
+    end(a);
+}
+
+static void answer(struct audits *a)
+{
+    struct buf body = {0};
+
+    series_add(audit_to_json(a, &body) ? a->ok : a->wrong, 1);
+    answer_all(a, &body, ERR_OK, NULL);
+    buf_free(&body);
+    end(a);
+}
+
+/* ---- asking the store --------------------------------------------------------------- */
+
+/* What is to be done with a reply about the books: false, and all is done, when there is none to go on with. */
+static bool go_on(struct audits *a, const struct store_reply *reply)
+{
+    if (reply->answer != STORE_OK || a->is_stopped) {
+        fail(a, ERR_STORE_DOWN, "Redis does not answer");
+        return false;
+    }
+    if (a->epoch && reply->epoch != a->epoch) {
+        findings_clear(&a->found);
+        if (++a->restarts > RESTARTS)
+            fail(a, ERR_BUSY, "Redis was restarted while the books were read; try again");
+        else
+            begin(a);
+        return false;
+    }
+    a->epoch = reply->epoch;
+    return true;
+}
+
+static const char *text(const json_t *object, const char *name)
+{
+    const char *value = json_string_value(json_object_get(object, name));
+
+    return value ? value : "";
+}
+
+static struct finding finding_of(const json_t *each)
+{
+    struct finding f = {.kind = kind_find(text(each, "kind")),
+                        .since = (int64_t)json_number_value(json_object_get(each, "since"))};
+
+    snprintf(f.id, sizeof f.id, "%s", text(each, "id"));
+    snprintf(f.state, sizeof f.state, "%s", text(each, "state"));
+    snprintf(f.mark, sizeof f.mark, "%s", text(each, "mark"));
+    f.is_bare = json_is_true(json_object_get(each, "bare"));
+    f.is_final = json_is_true(json_object_get(each, "final"));
+    return f;
+}
+
+/* Adds what a part has found. */
+static void take_found(struct audits *a, const json_t *part)
+{
+    const json_t *list = json_object_get(part, "found"), *each;
+    size_t        i;
+
+    json_array_foreach(list, i, each)
+    {
+        struct finding f = finding_of(each);
+
+        findings_add(&a->found, &f, text(each, "why"));
+    }
+}
+
+static json_t *read_part(const struct store_reply *reply) { return json_loadb(reply->data, reply->data_len, 0, NULL); }
+
+/* ---- looking again ---------------------------------------------------------------------- */
+
+static void count_messages(struct audits *a);
+static void check_next(struct audits *a);
+
+static void finish(struct audits *a)
+{
+    findings_suspect(&a->found, &a->balance, a->has_broker ? a->missing : 0);
+    answer(a);
+}
+
+static void on_round(uv_timer_t *timer)
+{
+    struct audits *a = timer->data;
+
+    a->round++;
+    count_messages(a);
+}
+
+static void next_round(struct audits *a)
+{
+    bool is_open = false;
+
+    for (size_t i = 0; i < a->found.count; i++) /* where there are enough messages a bare job is none */
+        is_open = is_open || (!a->found.each[i].is_final && (!a->found.each[i].is_bare || a->missing > 0));
+    if (is_open && a->round < ROUNDS)
+        uv_timer_start(&a->timer, on_round, ROUND_MS, 0);
+    else
+        finish(a);
+}
+
+static void on_checked(void *ctx, const struct store_reply *reply)
+{
+    struct audits *a = ctx;
+    json_t        *part, *each;
+    size_t         i;
+
+    if (!go_on(a, reply))
+        return;
+    part = read_part(reply);
+    json_array_foreach(json_object_get(part, "found"), i, each)
+        findings_see(&a->found, text(each, "id"), a->part, text(each, "mark"));
+    json_decref(part);
+    check_next(a);
+}
+
+/* Looks at the next findings, as many of one kind as one script may. */
+static void check_next(struct audits *a)
+{
+    const char *ids[PART];
+    size_t      count = 0;
+
+    while (a->at < a->found.count && a->found.each[a->at].is_final)
+        a->at++;
+    if (a->at == a->found.count) {
+        findings_keep(&a->found);
+        next_round(a);
+        return;
+    }
+    a->part = a->found.each[a->at].kind;
+    while (a->at < a->found.count && count < PART && a->found.each[a->at].kind == a->part)
+        ids[count++] = a->found.each[a->at++].id;
+    store_audit_check(a->gw->store, kinds[a->part]->name, ids, count, on_checked, a);
+}
+
+static void check_again(struct audits *a)
+{
+    findings_look(&a->found);
+    a->at = 0;
+    check_next(a);
+}
+
+/* ---- the oldest jobs ------------------------------------------------------------------------ */
+
+/* Jobs whose messages the broker does not count any more, and that have no lease yet. Only a word said since the
+ * audit began counts: a worker that has died is listed for some seconds more. */
+static int64_t count_held(const struct audits *a, int kind)
+{
+    const json_t *worker;
+    size_t        i;
+    int64_t       count = 0;
+
+    json_array_foreach(json_object_get(a->books, "workers"), i, worker)
+    {
+        const char *id = json_string_value(json_object_get(worker, "id"));
+
+        if (audit_number(json_object_get(a->books, "beats"), id) > a->since_ms)
+            count += audit_number(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
+    }
+    return count;
+}
+
+/* Of a bundle nobody but who reads it knows how many jobs it has: it may be the message of as many as one may hold. */
+static int64_t ready_with_bundles(const struct audits *a, int kind)
+{
+    int64_t ready = a->balance.ready[kind], most = ready + a->bundles[kind] * BUNDLE_JOBS_MAX + count_held(a, kind);
+
+    if (ready < 0 || a->balance.bare[kind] <= ready)
+        return ready;
+    return a->balance.bare[kind] < most ? a->balance.bare[kind] : most;
+}
+
+/* What came while the messages were counted may have its message behind the count: it is no bare job. Nor is one
+ * whose outbox entry was sent meanwhile. */
+static void set_bare(struct audits *a)
+{
+    int64_t sent = audit_number(json_object_get(a->before, "outbox"), "count");
+    bool    has_bare = false;
+
+    for (int i = 0; i < KIND_COUNT; i++) {
+        const json_t *now = audit_kind(a->books, i);
+        int64_t       came = audit_number(now, "accepted") - audit_number(audit_kind(a->before, i), "accepted");
+        int64_t live = audit_number(now, "pending") - audit_number(now, "delayed") + audit_number(now, "retrying");
+        int64_t bare = live + findings_lost(&a->found, i);
+
+        a->balance.bare[i] = bare > came ? bare - came : 0;
+        a->balance.ready[i] = ready_with_bundles(a, i);
+        has_bare = has_bare || a->balance.bare[i];
+        if (!a->balance.bare[i] && a->balance.ready[i] < 0)
+            a->balance.ready[i] = 0; /* nobody waits for a message: as good as known */
+    }
+    if (!has_bare && a->balance.delayed < 0)
+        a->balance.delayed = 0;
+    a->balance.outbox = audit_number(json_object_get(a->books, "outbox"), "count");
+    if (a->balance.outbox < sent)
+        a->balance.outbox = sent;
+}
+
+/* What is being claimed this very moment stands in front, so a few more than are missing. */
+static int candidates(const struct audits *a, int kind)
+{
+    int64_t count = a->missing + a->consumers[kind];
+
+    if (a->balance.ready[kind] < 0 || a->balance.bare[kind] <= a->balance.ready[kind])
+        return 0;
+    return (int)(count < OLDEST_MAX ? count : OLDEST_MAX);
+}
+
+static void ask_oldest(struct audits *a);
+
+static void on_oldest(void *ctx, const struct store_reply *reply)
+{
+    struct audits *a = ctx;
+    json_t        *part;
+
+    if (!go_on(a, reply))
+        return;
+    part = read_part(reply);
+    take_found(a, part);
+    a->part++;
+    json_decref(part);
+    ask_oldest(a);
+}
+
+static void ask_oldest(struct audits *a)
+{
+    while (a->part < KIND_COUNT && !candidates(a, a->part))
+        a->part++;
+    if (a->part < KIND_COUNT)
+        store_audit_oldest(a->gw->store, kinds[a->part]->name, candidates(a, a->part), on_oldest, a);
+    else
+        next_round(a);
+}
+
+static void on_walked(struct audits *a)
+{
+    set_bare(a);
+    a->missing = balance_missing(&a->balance);
+    a->part = a->has_broker && a->missing > 0 ? 0 : KIND_COUNT;
+    ask_oldest(a);
+}
+
+/* ---- the walk ------------------------------------------------------------------------------- */
+
+static void next_step(struct audits *a);
+
+static void on_rested(uv_timer_t *timer) { next_step(timer->data); }
+
+static void on_step(void *ctx, const struct store_reply *reply)
+{
+    struct audits *a = ctx;
+    json_t        *part;
+
+    if (!go_on(a, reply))
+        return;
+    part = read_part(reply);
+    a->since_ms = audit_number(part, "since");
+    if (!json_is_true(json_object_get(part, "is_over"))) {
+        json_decref(part);
+        uv_timer_start(&a->timer, on_rested, (uint64_t)work_rest_ms(a->asked_ms), 0);
+        return;
+    }
+    json_decref(a->walk);
+    a->walk = part;
+    take_found(a, part);
+    a->found.more += audit_number(part, "more");
+    on_walked(a);
+}
+
+static void next_step(struct audits *a)
+{
+    a->asked_ms = mono_ms();
+    store_audit_walk(a->gw->store, a->since_ms, on_step, a);
+}
+
+/* ---- the counters --------------------------------------------------------------------------- */
+
+static void on_books(void *ctx, const struct store_reply *reply)
+{
+    struct audits *a = ctx;
+    int64_t        missing;
+
+    if (!go_on(a, reply))
+        return;
+    json_decref(a->books);
+    a->books = read_part(reply);
+    if (a->round == 0) {
+        a->since_ms = 0;
+        next_step(a);
+        return;
+    }
+    set_bare(a);
+    missing = balance_missing(&a->balance);
+    if (missing < a->missing)
+        a->missing = missing;
+    check_again(a);
+}
+
+static bool is_counted(const struct browsed *seen)
+{
+    bool is_known = seen->delayed >= 0;
+
+    for (int i = 0; i < KIND_COUNT; i++)
+        is_known = is_known && seen->ready[i] >= 0;
+    return is_known;
+}
+
+/* The counters again: a message that is taken before its job is counted was counted here. */
+static void on_counted(void *ctx, const struct browsed *seen)
+{
+    struct audits *a = ctx;
+
+    if (seen->outcome == BROWSE_OK && !is_counted(seen) && !a->is_stopped && a->recounts++ < RECOUNTS) {
+        count_messages(a);
+        return;
+    }
+    a->has_broker = a->has_broker && seen->outcome == BROWSE_OK;
+    for (int i = 0; i < KIND_COUNT && a->has_broker; i++) {
+        a->bundles[i] = lanes_sum_bundles(a->gw, seen->ready, i);
+        a->balance.ready[i] = a->bundles[i] < 0 ? BROKER_NOT_KNOWN : lanes_sum(a->gw, seen->ready, i);
+        a->consumers[i] = lanes_sum(a->gw, seen->consumers, i) + lanes_sum_bundles(a->gw, seen->consumers, i);
+    }
+    a->balance.delayed = a->has_broker ? seen->delayed : 0;
+    store_stats(a->gw->store, on_books, a);
+}
+
+static void on_before(void *ctx, const struct store_reply *reply)
+{
+    struct audits *a = ctx;
+
+    if (!go_on(a, reply))
+        return;
+    json_decref(a->before);
+    a->before = read_part(reply);
+    broker_count(a->gw->broker, on_counted, a);
+}
+
+static void count_messages(struct audits *a) { store_stats(a->gw->store, on_before, a); }
+
+static void begin(struct audits *a)
+{
+    if (!a->running) {
+        a->running = a->waiting;
+        a->waiting = NULL;
+        a->restarts = 0;
+    }
+    if (a->gw->is_stopping) {
+        fail(a, ERR_BUSY, "the gateway stops");
+        return;
+    }
+    a->is_busy = true;
+    a->has_broker = true;
+    a->epoch = 0;
+    a->round = a->recounts = 0;
+    count_messages(a);
+}
+
+/* ---- the call --------------------------------------------------------------------------------- */
+
+static void audit_end(struct request *r)
+{
+    struct audits *a = request_gateway(r)->audits;
+    struct asker  *asker;
+    struct fault   why;
+
+    if (query_only(r, &why)) {
+        request_fail_why(r, &why);
+        return;
+    }
+    asker = xcalloc(1, sizeof *asker);
+    asker->request = r;
+    asker->next = a->waiting;
+    a->waiting = asker;
+    if (!a->is_busy)
+        begin(a);
+}
+
+const struct handler audit_handler = {NULL, NULL, audit_end, NULL};
+
+struct audits *audits_new(struct gateway *gw)
+{
+    struct audits *a = xcalloc(1, sizeof *a);
+
+    a->gw = gw;
+    a->ok = metrics_series(gw->metrics, METRIC_AUDITS, "result=\"ok\"");
+    a->wrong = metrics_series(gw->metrics, METRIC_AUDITS, "result=\"wrong\"");
+    uv_timer_init(gw->loop, &a->timer);
+    a->timer.data = a;
+    return a;
+}
+
+static void on_closed(uv_handle_t *timer) { free(timer->data); }
+
+void audits_stop(struct audits *a)
+{
+    if (!a)
+        return;
+    a->is_stopped = true;
+    answer_all(a, NULL, ERR_BUSY, "the gateway stops");
+    a->running = a->waiting;
+    a->waiting = NULL;
+    answer_all(a, NULL, ERR_BUSY, "the gateway stops");
+    forget(a);
+    uv_close((uv_handle_t *)&a->timer, on_closed);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* audit_impl.h - one audit, for audit.c, which makes it, and audit_json.c, which tells it. */
+#ifndef MILLRACE_AUDIT_IMPL_H
+#define MILLRACE_AUDIT_IMPL_H
+
+#include <jansson.h>
+
+#include "api/repair/findings.h"
+#include "api/gateway.h"
+
+struct asker {
+    struct asker   *next;
+    struct request *request;
+};
+
+struct audits {
+    struct gateway *gw;
+    struct series  *ok, *wrong;        /* audits made, by what they found */
+    struct asker   *running, *waiting; /* owned */
+    uv_timer_t      timer;
+    bool            is_busy, is_stopped;
+
+    /* of the one that runs */
+    struct findings found;
+    struct balance  balance; /* of the last look */
+    int64_t         missing; /* least of all looks */
+    json_t         *before;  /* owned: the counters of the last look, before the messages were counted .. */
+    json_t         *books;   /* .. and behind that */
+    bool            has_broker;
+    int64_t         consumers[KIND_COUNT];
+    int64_t         bundles[KIND_COUNT]; /* that are ready: each is the message of some jobs */
+    json_t         *walk;                /* owned: what the walk through the books has told */
+    int64_t         asked_ms;            /* mono: for its last step */
+    int64_t         since_ms;            /* it is to begin then or later, by the store's clock */
+    int64_t         epoch;
+    int             round, restarts, recounts;
+    int             part; /* kind that is being looked at */
+    size_t          at;   /* finding to look at next */
+};
+
+/* A number of a JSON object, 0 without; the counters of a kind. */
+int64_t       audit_number(const json_t *object, const char *name);
+const json_t *audit_kind(const json_t *books, int kind);
+
+/* Appends what the audit found; false: something is wrong. */
+bool audit_to_json(const struct audits *a, struct buf *out);
+
+#endif

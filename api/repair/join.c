@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* join.c - joins the results of many jobs in one blob: the input of a job with result_of, if a message cannot hold it.
+ *
+ *   take a job -> read some results -> copy them, a piece in each turn of the loop -> .. -> seal -> done
+ *
+ * One job at a time. If the gateway dies or loses the store, any gateway begins again some seconds later
+ * (common/store/lua/join.lua).
+ */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/gateway.h"
+#include "api/input/spill.h"
+#include "common/reclaim/reclaim.h"
+
+#define PERIOD_MS 5000
+#define PIECE_BYTES (1 << 20) /* copied at a time; other requests are served in between */
+
+struct source {
+    char  *blob;  /* owned: its name; "" if the result is in bytes */
+    char  *bytes; /* owned */
+    size_t len;
+};
+
+struct joiner {
+    struct gateway *gw;
+    uv_timer_t      timer;
+    bool            is_busy, is_wanted, is_stopped;
+    char            id[JOB_ID_BYTES];
+    char            cursor[STORE_CURSOR_BYTES];
+    bool            is_last; /* no results come after these */
+    struct source  *sources; /* owned */
+    size_t          count, at;
+    int             fd;    /* of the blob that is being copied, or -1 */
+    struct spill   *spill; /* owned */
+    struct spilled *target;
+};
+
+static void drop_sources(struct joiner *j)
+{
+    for (size_t i = 0; i < j->count; i++) {
+        free(j->sources[i].blob);
+        free(j->sources[i].bytes);
+    }
+    free(j->sources);
+    j->sources = NULL;
+    j->count = j->at = 0;
+    if (j->fd >= 0)
+        close(j->fd);
+    j->fd = -1;
+}
+
+static void on_time(uv_timer_t *timer);
+
+/* Ends the work on this job, whatever came of it. */
+static void rest(struct joiner *j)
+{
+    drop_sources(j);
+    spill_free(j->spill);
+    j->spill = NULL;
+    j->is_busy = false;
+    if (!j->is_stopped)
+        uv_timer_start(&j->timer, on_time, j->is_wanted ? 0 : PERIOD_MS, 0);
+}
+
+/* A gateway that is busy or stops leaves the job for a later try. */
+static void fail(struct joiner *j, const struct fault *why)
+{
+    if (why->err != ERR_BUSY && !j->is_stopped)
+        store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
+    rest(j);
+}
+
+static void on_done(void *ctx, const struct store_reply *reply)
+{
+    struct joiner *j = ctx;
+
+    if (reply->answer != STORE_GONE) /* without an answer the job may have the blob; if not, a sweep removes it */
+        spill_keep(j->spill);
+    rest(j);
+}
+
+static void on_sealed(void *ctx, enum err e, const struct fault *why)
+{
+    struct joiner *j = ctx;
+    const char    *name;
+    char           size[24];
+
+    if (e) {
+        fail(j, why);
+    } else if (j->is_stopped) {
+        rest(j);
+    } else {
+        snprintf(size, sizeof size, "%lld", (long long)spill_info(j->spill, 0, &name)->size);
+        store_join(j->gw->store, (const char *const[]){"done", j->id, name, size, NULL}, on_done, j);
+    }
+}
+
+/* Copies the next piece of the present source and adds its length to *copied. At its end the next source follows. */
+static enum err copy_piece(struct joiner *j, size_t *copied, struct fault *why)
+{
+    const struct source *s = &j->sources[j->at];
+    char                 bytes[64 << 10];
+    struct blob_info     info;
+    ssize_t              got;
+
+    if (!*s->blob) {
+        j->at++;
+        *copied += s->len;
+        return spill_append(j->target, s->bytes, s->len, why);
+    }
+    if (j->fd < 0 && blob_open(j->gw->blobs, s->blob, &j->fd, &info, why))
+        return why->err;
+    got = read(j->fd, bytes, sizeof bytes);
+    if (got < 0)
+        return fault_set(why, ERR_IO, "the blob %s cannot be read: %s", s->blob, strerror(errno));
+    *copied += (size_t)got;
+    if (got)
+        return spill_append(j->target, bytes, (size_t)got, why);
+    close(j->fd);
+    j->fd = -1;
+    j->at++;
+    return ERR_OK;
+}
+
+static store_fn on_read, go_on;
+
+static void copy_some(struct joiner *j)
+{
+    struct fault why;
+    enum err     e = ERR_OK;
+
+    for (size_t copied = 0; !e && j->at < j->count && copied < PIECE_BYTES;)
+        e = copy_piece(j, &copied, &why);
+    if (e)
+        fail(j, &why);
+    else if (j->at < j->count)
+        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, go_on, j);
+    else if (j->is_last)
+        spill_seal(j->spill, NULL, on_sealed, j);
+    else
+        store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+}
+
+static void on_reclaimed(void *ctx, bool has_dropped)
+{
+    struct joiner *j = ctx;
+
+    (void)has_dropped;
+    if (j->is_stopped)
+        rest(j);
+    else
+        copy_some(j);
+}
+
+/* The store has answered whether the job still needs it. */
+static void go_on(void *ctx, const struct store_reply *reply)
+{
+    struct joiner *j = ctx;
+
+    if (reply->answer != STORE_OK)
+        rest(j);
+    else if (blob_lack(j->gw->blobs, PIECE_BYTES).with_reserve)
+        reclaim(j->gw->store, j->gw->blobs, 0, PIECE_BYTES, on_reclaimed, j);
+    else
+        copy_some(j);
+}
+
+static void on_read(void *ctx, const struct store_reply *reply)
+{
+    struct joiner           *j = ctx;
+    const struct store_item *items = reply->items;
+
+    drop_sources(j);
+    if (reply->answer == STORE_OK) {
+        j->is_last = !strcmp(items->id, "over");
+        snprintf(j->cursor, sizeof j->cursor, "%s", (const char *)items->data);
+        j->sources = xcalloc(reply->item_count, sizeof *j->sources);
+        for (size_t i = 1; i < reply->item_count; i++)
+            j->sources[j->count++] =
+                (struct source){xstrdup(items[i].id), xmemdup(items[i].data, items[i].len), items[i].len};
+    }
+    go_on(j, reply);
+}
+
+static void on_taken(void *ctx, const struct store_reply *reply)
+{
+    struct joiner *j = ctx;
+    struct fault   why;
+
+    if (reply->answer != STORE_OK) {
+        rest(j);
+        return;
+    }
+    snprintf(j->id, sizeof j->id, "%s", reply->items->id);
+    j->is_wanted = true; /* more jobs may wait */
+    j->spill = spill_new(j->gw);
+    if (spill_create(j->spill, NULL, -1, 0, &j->target, &why))
+        fail(j, &why);
+    else
+        store_join(j->gw->store, (const char *const[]){"read", j->id, "", NULL}, on_read, j);
+}
+
+static void on_time(uv_timer_t *timer)
+{
+    struct joiner *j = timer->data;
+
+    j->is_busy = true;
+    j->is_wanted = false;
+    store_join(j->gw->store, (const char *const[]){"take", NULL}, on_taken, j);
+}
+
+void joiner_kick(struct joiner *j)
+{
+    j->is_wanted = true;
+    if (!j->is_busy)
+        rest(j);
+}
+
+struct joiner *joiner_new(struct gateway *gw)
+{
+    struct joiner *j = xcalloc(1, sizeof *j);
+
+    j->gw = gw;
+    j->fd = -1;
+    j->timer.data = j;
+    uv_timer_init(gw->loop, &j->timer);
+    rest(j);
+    return j;
+}
+
+static void on_closed(uv_handle_t *timer) { free(timer->data); }
+
+void joiner_stop(struct joiner *j)
+{
+    if (!j)
+        return;
+    j->is_stopped = true;
+    uv_close((uv_handle_t *)&j->timer, on_closed);
+}

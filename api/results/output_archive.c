@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* output_archive.c - moves the output of jobs that have ended out of the store, into blobs.
+ *
+ *   every second: which jobs? -> the output of each -> one blob -> the store notes where each lies
+ *
+ * Of many jobs in one blob, so that the disk is asked once, however many end; those that completed apart from the
+ * others, as their blobs are the first to go. Every gateway does so: the store names a job to one of them. What goes
+ * wrong is done again by whoever is named the job next. Without blobs, what is old goes.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/gateway.h"
+#include "api/results/output_text.h"
+#include "common/blob/blob.h"
+#include "common/log.h"
+
+#define PERIOD_MS 1000
+#define JOBS_MAX 200         /* as many as said.lua looks at */
+#define BLOB_BYTES (4 << 20) /* then no more jobs are added */
+#define BLOB_SHARE 8         /* nor when it has such a part of all room */
+#define ALL INT64_C(1000000000)
+
+struct keeper {
+    struct gateway      *gw;
+    uv_timer_t           timer;
+    bool                 is_busy, is_stopped;
+    bool                 is_completed; /* which jobs this round is about */
+    struct store_output *outputs;      /* JOBS_MAX; owned */
+    size_t               count, next;  /* those that are due; the next to be asked for */
+    size_t               taken;        /* of the first of them the output is in text */
+    struct buf           text;
+    char                 blob[JOB_ID_BYTES];
+};
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct keeper *k = handle->data;
+
+    free(k->outputs);
+    free(k);
+}
+
+static void rest(struct keeper *k)
+{
+    buf_free(&k->text);
+    k->count = k->next = k->taken = 0;
+    k->is_busy = false;
+    if (k->is_stopped)
+        uv_close((uv_handle_t *)&k->timer, on_closed);
+}
+
+static void on_noted(void *ctx, const struct store_reply *reply)
+{
+    (void)reply;
+    rest(ctx);
+}
+
+static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct keeper            *k = ctx;
+    const struct store_bundle bundle = {.blob = k->blob,
+                                        .bytes = (int64_t)k->text.len,
+                                        .all_max = k->gw->settings.output_kept_max,
+                                        .outputs = k->outputs,
+                                        .count = k->taken};
+
+    (void)info;
+    if (e && !k->is_stopped)
+        log_event(EVENT_OUTPUT_NOT_KEPT, LOG_INT("jobs", (int64_t)k->taken), LOG_TEXT("reason", why->detail));
+    if (e || k->is_stopped)
+        rest(k);
+    else
+        store_said_keep(k->gw->store, k->is_completed, &bundle, on_noted, k);
+}
+
+static void write_blob(struct keeper *k)
+{
+    struct blob_writer *writer = NULL;
+    struct fault        why;
+    enum err            e;
+
+    if (!k->taken || k->is_stopped) {
+        rest(k);
+        return;
+    }
+    job_id_new(k->blob);
+    e = blob_create(k->gw->blobs, k->blob, (int64_t)k->text.len, 0, &writer, &why);
+    if (!e)
+        e = blob_append(writer, k->text.data, k->text.len, &why);
+    if (!e) {
+        blob_seal(writer, NULL, NULL, NULL, on_sealed, k);
+        return;
+    }
+    blob_abort(writer);
+    on_sealed(k, e, &why, NULL);
+}
+
+/* Puts the output of the job behind that of the others. */
+static void take(struct keeper *k, const struct store_reply *reply)
+{
+    struct store_output *output = &k->outputs[k->taken];
+    const char          *at = reply->data, *end = at + reply->data_len;
+    struct said_piece    piece;
+
+    memcpy(output->id, reply->record->id, sizeof output->id);
+    output->end = 0;
+    while (said_next(&at, end, &piece))
+        output->end = piece.at + (int64_t)piece.len;
+    if (!output->end)
+        return;
+    output->offset = (int64_t)k->text.len;
+    output->len = (int64_t)reply->data_len;
+    buf_append(&k->text, reply->data, reply->data_len);
+    k->taken++;
+}
+
+static bool is_full(const struct keeper *k)
+{
+    return k->text.len >= BLOB_BYTES || (int64_t)k->text.len >= k->gw->settings.output_kept_max / BLOB_SHARE;
+}
+
+static void on_output(void *ctx, const struct store_reply *reply);
+
+static void ask(struct keeper *k)
+{
+    if (k->next == k->count || k->is_stopped || (k->taken && is_full(k)))
+        write_blob(k);
+    else
+        store_hear(k->gw->store, k->outputs[k->next++].id, 0, ALL, on_output, k);
+}
+
+static void on_output(void *ctx, const struct store_reply *reply)
+{
+    struct keeper *k = ctx;
+
+    if (reply->answer == STORE_OK)
+        take(k, reply);
+    ask(k);
+}
+
+static void on_due(void *ctx, const struct store_reply *reply)
+{
+    struct keeper *k = ctx;
+
+    for (size_t i = 0; reply->answer == STORE_OK && i < reply->item_count && i < JOBS_MAX; i++)
+        snprintf(k->outputs[k->count++].id, JOB_ID_BYTES, "%s", reply->items[i].id);
+    ask(k);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct keeper *k = timer->data;
+
+    if (k->is_busy || !store_is_up(k->gw->store))
+        return;
+    k->is_busy = true;
+    k->is_completed = !k->is_completed;
+    store_said_due(k->gw->store, k->is_completed, k->gw->blobs ? JOBS_MAX : 0, on_due, k);
+}
+
+struct keeper *keeper_new(struct gateway *gw)
+{
+    struct keeper *k = xcalloc(1, sizeof *k);
+
+    k->gw = gw;
+    k->outputs = xcalloc(JOBS_MAX, sizeof *k->outputs);
+    uv_timer_init(gw->loop, &k->timer);
+    k->timer.data = k;
+    uv_timer_start(&k->timer, on_timer, PERIOD_MS, PERIOD_MS);
+    return k;
+}
+
+void keeper_stop(struct keeper *k)
+{
+    if (!k)
+        return;
+    k->is_stopped = true;
+    uv_timer_stop(&k->timer);
+    if (!k->is_busy)
+        uv_close((uv_handle_t *)&k->timer, on_closed);
+}

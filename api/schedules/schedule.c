@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* schedule.c - see the header. */
+#include "api/schedules/schedule.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/schedules/cron.h"
+#include "api/submit/batch_parser.h"
+#include "common/clock.h"
+#include "common/verbatim.h"
+
+#define LATE_MS 60000 /* gateways were away, not merely slow */
+#define NAME_BYTES 200
+
+/* What becomes of times at which no gateway was there. */
+enum missed { MISSED_ONCE, MISSED_SKIP, MISSED_ALL };
+static const char *const missed_names[] = {[MISSED_ONCE] = "once", [MISSED_SKIP] = "skip", [MISSED_ALL] = "all"};
+
+struct schedule {
+    json_t        *document; /* owned */
+    struct cron    cron;
+    struct zone   *zone; /* owned */
+    enum missed    missed;
+    bool           is_single;
+    struct orders *orders; /* owned: what the last schedule_order points into; NULL */
+};
+
+/* ---- the document ---------------------------------------------------------------------- */
+
+static const char *text_of(const json_t *document, const char *name, const char *fallback)
+{
+    const char *text = json_string_value(json_object_get(document, name));
+
+    return text ? text : fallback;
+}
+
+static enum err check_members(const json_t *document, struct fault *why)
+{
+    static const char *const texts[] = {"cron", "zone", "name", "overlap", "missed"};
+    const size_t             count = sizeof texts / sizeof *texts;
+    const char              *name;
+    json_t                  *value;
+
+    json_object_foreach((json_t *)document, name, value)
+    {
+        size_t i = 0;
+
+        while (i < count && strcmp(name, texts[i]) != 0)
+            i++;
+        if (i == count && strcmp(name, "job") != 0)
+            return fault_set(why, ERR_PARAM,
+                             "a schedule has no member '%.60s', but cron, job, zone, name, overlap and missed", name);
+        if (verbatim_typeof(value) != (i < count ? JSON_STRING : JSON_OBJECT))
+            return fault_set(why, ERR_JSON, "%s is to be %s", name, i < count ? "a text" : "an object");
+    }
+    if (!json_object_get(document, "cron") || !json_object_get(document, "job"))
+        return fault_set(why, ERR_PARAM, "a schedule has \"cron\", when, and \"job\", what: as a line of POST /jobs");
+    if (json_object_get(json_object_get(document, "job"), "array"))
+        return fault_set(why, ERR_PARAM, "a schedule makes one job at a time: it takes no array");
+    return ERR_OK;
+}
+
+static enum err read_policies(struct schedule *s, struct fault *why)
+{
+    const char *overlap = text_of(s->document, "overlap", "run"), *missed = text_of(s->document, "missed", "once");
+    size_t      i = 0, count = sizeof missed_names / sizeof *missed_names;
+
+    if (strcmp(overlap, "run") != 0 && strcmp(overlap, "skip") != 0)
+        return fault_set(why, ERR_PARAM, "overlap is run or skip, not '%.60s'", overlap);
+    while (i < count && strcmp(missed, missed_names[i]) != 0)
+        i++;
+    if (i == count)
+        return fault_set(why, ERR_PARAM, "missed is once, skip or all, not '%.60s'", missed);
+    s->is_single = strcmp(overlap, "skip") == 0;
+    s->missed = (enum missed)i;
+    return ERR_OK;
+}
+
+static enum err read_document(struct schedule *s, struct fault *why)
+{
+    const char *name = text_of(s->document, "name", "");
+    enum err    e = check_members(s->document, why);
+
+    if (!e && strlen(name) > NAME_BYTES)
+        e = fault_set(why, ERR_PARAM, "name has %zu bytes; at most %d are taken", strlen(name), NAME_BYTES);
+    if (!e)
+        e = read_policies(s, why);
+    if (!e)
+        e = cron_read(text_of(s->document, "cron", ""), &s->cron, why);
+    return e ? e : zone_find(text_of(s->document, "zone", "UTC"), &s->zone, why);
+}
+
+enum err schedule_read(const char *text, size_t len, struct schedule **out, struct fault *why)
+{
+    struct schedule *s = xcalloc(1, sizeof *s);
+    json_error_t     error;
+    enum err         e;
+
+    s->document = verbatim_load(text, len, &error);
+    if (json_is_object(s->document))
+        e = read_document(s, why);
+    else
+        e = fault_set(why, ERR_JSON, "the body is no JSON object: %.120s",
+                      s->document ? "it is another value" : error.text);
+    if (e)
+        schedule_free(s);
+    else
+        *out = s;
+    return e;
+}
+
+void schedule_free(struct schedule *s)
+{
+    if (!s)
+        return;
+    json_decref(s->document);
+    zone_free(s->zone);
+    orders_free(s->orders);
+    free(s);
+}
+
+/* What release 0.2.0 accepted, and ran at other times than its author meant. */
+static enum err check_spelling(const json_t *document, struct fault *why)
+{
+    enum err e = cron_check(text_of(document, "cron", ""), why);
+
+    return e ? e : zone_check(text_of(document, "zone", "UTC"), why);
+}
+
+enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why)
+{
+    enum err e = check_spelling(s->document, why);
+
+    if (!e && schedule_next(s, now_ms) < 0)
+        e = fault_set(why, ERR_PARAM, "there is no such day: the schedule would never be due");
+    return e;
+}
+
+void schedule_put_text(const struct schedule *s, struct buf *out) { verbatim_put(s->document, out); }
+
+enum err schedule_order(struct schedule *s, struct order *out, struct fault *why)
+{
+    struct buf text = {0};
+    enum err   e;
+
+    verbatim_put(json_object_get(s->document, "job"), &text);
+    orders_free(s->orders);
+    s->orders = orders_new(text.len);
+    orders_feed(s->orders, text.data, text.len);
+    orders_end(s->orders);
+    buf_free(&text);
+    e = orders_next(s->orders, out, why);
+    out->key = out->group = "";
+    return e;
+}
+
+/* ---- when ------------------------------------------------------------------------------- */
+
+int64_t schedule_next(const struct schedule *s, int64_t after_ms)
+{
+    int64_t next = cron_next(&s->cron, s->zone, after_ms / 1000);
+
+    return next < 0 ? -1 : next * 1000;
+}
+
+bool schedule_is_single(const struct schedule *s) { return s->is_single; }
+
+bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, int64_t *next_ms)
+{
+    *next_ms = schedule_next(s, s->missed == MISSED_ALL || now_ms < due_ms ? due_ms : now_ms);
+    return s->missed != MISSED_SKIP || now_ms - due_ms < LATE_MS;
+}
+
+/* ---- for clients --------------------------------------------------------------------------- */
+
+const char *schedule_field(const json_t *fields, const char *name) { return text_of(fields, name, ""); }
+
+static int64_t number_of(const json_t *fields, const char *name)
+{
+    return strtoll(text_of(fields, name, "0"), NULL, 10);
+}
+
+static void put_time(struct buf *out, const char *name, int64_t ms)
+{
+    char text[WALL_TEXT_BYTES];
+
+    if (ms <= 0)
+        return;
+    wall_format(ms, text);
+    buf_printf(out, ",\"%s\":\"%s\"", name, text);
+}
+
+static void put_text(struct buf *out, const char *name, const char *text)
+{
+    if (!*text)
+        return;
+    buf_printf(out, ",\"%s\":", name);
+    buf_json(out, text);
+}
+
+void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out)
+{
+    const char  *text = text_of(fields, "text", "{}"), *name;
+    json_t      *document = verbatim_load(text, strlen(text), NULL), *value;
+    bool         is_paused = json_object_get(fields, "paused");
+    struct fault why;
+
+    buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
+    json_object_foreach(document, name, value)
+    {
+        buf_printf(out, ",\"%s\":", name);
+        verbatim_put(value, out);
+    }
+    if (check_spelling(document, &why))
+        put_text(out, "warning", why.detail);
+    json_decref(document);
+    put_text(out, "sender", text_of(fields, "sender", ""));
+    put_time(out, "created", number_of(fields, "created"));
+    put_time(out, "next", is_paused ? 0 : number_of(fields, "due"));
+    buf_printf(out, ",\"runs\":%lld", (long long)number_of(fields, "runs"));
+    put_time(out, "last_at", number_of(fields, "ran"));
+    put_text(out, "last_job", text_of(fields, "job", ""));
+    put_text(out, "note", text_of(fields, "note", ""));
+    buf_printf(out, ",\"links\":{\"self\":\"%s/schedules/%s\"}}", prefix, id);
+}

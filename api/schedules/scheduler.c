@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scheduler.c - makes the jobs of schedules, when they are due and on request ("run now").
+ *
+ * Redis has the schedules in the order in which they are due. Any gateway takes what is due, for a while, and submits
+ * the job with an Idempotency-Key that names the schedule and the time. So whatever becomes of the gateway, each time
+ * has one job.
+ *
+ * Both ways are one turn: begin (only with overlap=skip) -> submit in the owner's name -> done.
+ */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/auth/auth.h"
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/schedules/schedule.h"
+#include "api/submit/submit.h"
+#include "common/clock.h"
+#include "common/log.h"
+
+#define PERIOD_MS 500
+#define BATCH "16"
+#define MS_BYTES 24
+
+struct timetable {
+    struct gateway *gw;
+    uv_timer_t      timer;
+    bool            is_asking, is_stopped;
+};
+
+/* ---- making the job ---------------------------------------------------------------------- */
+
+/* One attempt to make a job of a schedule. */
+struct turn {
+    struct gateway  *gw;
+    struct request  *request; /* of "run now"; NULL: the schedule was due */
+    char             id[JOB_ID_BYTES];
+    char             key[IDEMPOTENCY_BYTES]; /* of the job; the same when the turn is repeated */
+    char            *sender;                 /* owned */
+    struct schedule *schedule;               /* owned until the submit; NULL: this version cannot read it */
+    int64_t          due_ms, next_ms;        /* without a request */
+    struct outcome   accepted;               /* with a request, until the store has noted the job */
+    char             job[JOB_ID_BYTES], kind[KIND_BYTES];
+};
+
+static void turn_free(struct turn *t)
+{
+    schedule_free(t->schedule);
+    free(t->sender);
+    free(t);
+}
+
+/* note: why there is no job. */
+static void end_due(struct turn *t, const char *job, const char *note)
+{
+    char due[MS_BYTES], next[MS_BYTES];
+
+    snprintf(due, sizeof due, "%lld", (long long)t->due_ms);
+    if (t->next_ms < 0)
+        snprintf(next, sizeof next, "inf");
+    else
+        snprintf(next, sizeof next, "%lld", (long long)t->next_ms);
+    log_event(EVENT_SCHEDULE_DUE, LOG_TEXT("schedule", t->id), LOG_TEXT("job_id", job), LOG_TEXT("reason", note));
+    store_schedule(t->gw->store, (const char *const[]){"done", t->id, due, next, job, note, t->key, NULL}, NULL, NULL);
+    turn_free(t);
+}
+
+/* The job is accepted, whatever the store answers. */
+static void on_noted(void *ctx, const struct store_reply *reply)
+{
+    struct turn *t = ctx;
+
+    (void)reply;
+    submit_tell(t->request, &t->accepted);
+    turn_free(t);
+}
+
+/* A 202 waits for the store, so that the client's next call sees the job on any gateway. */
+static void end_requested(struct turn *t, const struct outcome *outcome)
+{
+    const char *const done[] = {"done", t->id, "", "", t->job, "", t->key, NULL};
+
+    if (outcome->err) {
+        store_schedule(t->gw->store, done, NULL, NULL);
+        submit_tell(t->request, outcome);
+        turn_free(t);
+        return;
+    }
+    snprintf(t->job, sizeof t->job, "%s", outcome->id);
+    snprintf(t->kind, sizeof t->kind, "%s", outcome->kind);
+    t->accepted = *outcome;
+    t->accepted.id = t->job;
+    t->accepted.kind = t->kind;
+    log_event(EVENT_SCHEDULE_CHANGED, LOG_TEXT("schedule", t->id), LOG_TEXT("act", "run"), LOG_TEXT("job_id", t->job),
+              LOG_BY(t->request));
+    store_schedule(t->gw->store, done, on_noted, t);
+}
+
+static void on_outcome(void *ctx, const struct outcome *outcome)
+{
+    struct turn *t = ctx;
+
+    if (t->request) {
+        end_requested(t, outcome);
+        return;
+    }
+    if (err_class(outcome->err) == ERR_CLASS_TRANSIENT || outcome->err == ERR_UNKNOWN_OUTCOME)
+        t->next_ms = t->due_ms; /* it is taken again soon, with the same key */
+    end_due(t, outcome->err ? "" : outcome->id, outcome->err ? outcome->detail : "");
+}
+
+static void turn_fail(struct turn *t, const struct fault *why)
+{
+    on_outcome(t, &(struct outcome){.err = why->err, .detail = why->detail});
+}
+
+static void submit_turn(struct turn *t)
+{
+    struct schedule *s = t->schedule;
+    struct order     order;
+    struct fault     why;
+
+    t->schedule = NULL; /* the turn may end before submit_for returns */
+    if (schedule_order(s, &order, &why)) {
+        turn_fail(t, &why);
+    } else {
+        order.key = t->key;
+        submit_for(t->gw, t->request, t->sender, &order, on_outcome, t);
+    }
+    schedule_free(s);
+}
+
+static void refuse_request(struct request *r, const struct store_reply *reply)
+{
+    struct fault why;
+
+    if (reply->answer == STORE_EXISTS) {
+        fault_set(&why, ERR_WRONG_STATE,
+                  "the schedule has overlap=skip, and its job %s has not ended; wait for that job, or cancel it",
+                  reply->record->id);
+        request_fail_why(r, &why);
+    } else if (reply->answer == STORE_HELD) {
+        request_fail(r, ERR_WRONG_STATE,
+                     "the schedule has overlap=skip, and another job of it is being submitted; wait for that job");
+    } else if (reply->answer == STORE_GONE) {
+        answer_no_schedule(r, request_segment(r));
+    } else {
+        answer_store_trouble(r, reply->answer);
+    }
+}
+
+static void on_begun(void *ctx, const struct store_reply *reply)
+{
+    struct turn *t = ctx;
+
+    if (reply->answer == STORE_OK) {
+        submit_turn(t);
+    } else if (t->request) {
+        refuse_request(t->request, reply);
+        turn_free(t);
+    } else if (reply->answer == STORE_EXISTS) {
+        end_due(t, "", "the job before had not ended");
+    } else {
+        turn_free(t); /* the time stays due: the submit of another turn may yet fail */
+    }
+}
+
+static void turn_begin(struct turn *t)
+{
+    if (schedule_is_single(t->schedule))
+        store_schedule(t->gw->store, (const char *const[]){"begin", t->id, t->key, NULL}, on_begun, t);
+    else
+        submit_turn(t);
+}
+
+/* Owned by the caller. why is set if it has no schedule. */
+static struct turn *turn_new(struct gateway *gw, const struct store_item *item, struct fault *why)
+{
+    json_t      *fields = json_loadb(item->data, item->len, 0, NULL);
+    const char  *text = schedule_field(fields, "text");
+    struct turn *t = xcalloc(1, sizeof *t);
+
+    t->gw = gw;
+    snprintf(t->id, sizeof t->id, "%s", item->id);
+    t->sender = xstrdup(schedule_field(fields, "sender"));
+    t->due_ms = t->next_ms = strtoll(schedule_field(fields, "due"), NULL, 10);
+    if (schedule_read(text, strlen(text), &t->schedule, why))
+        t->schedule = NULL;
+    json_decref(fields);
+    return t;
+}
+
+/* ---- on request ---------------------------------------------------------------------------- */
+
+/* A job's key is one of its sender's. So the key of anybody else must not find a job that the owner has sent. */
+static enum err choose_key(struct turn *t, struct fault *why)
+{
+    const char *caller = request_caller(t->request)->name ? request_caller(t->request)->name : "";
+    char        unique[65];
+    enum err    e = submit_copy_header(t->request, "Idempotency-Key", t->key, sizeof t->key, why);
+
+    if (e || (*t->key && !strcmp(caller, t->sender)))
+        return e;
+    if (*t->key)
+        digest_hex((struct digest_part[]){{caller, strlen(caller) + 1}, {t->key, strlen(t->key)}}, 2, unique);
+    else
+        job_id_new(unique);
+    snprintf(t->key, sizeof t->key, "schedule:%s:%s:0", t->id, unique);
+    return ERR_OK;
+}
+
+void timetable_run(struct request *r, const struct store_item *item)
+{
+    struct fault why;
+    struct turn *t = turn_new(request_gateway(r), item, &why);
+
+    t->request = r;
+    if (!t->schedule || choose_key(t, &why))
+        turn_fail(t, &why);
+    else
+        turn_begin(t);
+}
+
+/* ---- when it is due ------------------------------------------------------------------------ */
+
+static void run_due(struct gateway *gw, const struct store_item *item)
+{
+    struct fault why;
+    struct turn *t = turn_new(gw, item, &why);
+
+    snprintf(t->key, sizeof t->key, "schedule:%s:%lld", t->id, (long long)t->due_ms);
+    if (!t->schedule)
+        turn_fail(t, &why); /* a newer gateway has made it */
+    else if (!schedule_is_on(t->schedule, t->due_ms, wall_ms(), &t->next_ms))
+        end_due(t, "", "no gateway was there");
+    else
+        turn_begin(t);
+}
+
+static void on_taken(void *ctx, const struct store_reply *reply)
+{
+    struct timetable *all = ctx;
+
+    all->is_asking = false;
+    for (size_t i = 0; reply->answer == STORE_OK && !all->is_stopped && i < reply->item_count; i++)
+        run_due(all->gw, &reply->items[i]);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct timetable *all = timer->data;
+
+    if (all->is_asking || all->gw->is_stopping || !store_is_up(all->gw->store))
+        return;
+    schedule_copy_update(all->gw->schedule_copy);
+    all->is_asking = true;
+    store_schedule(all->gw->store, (const char *const[]){"take", BATCH, NULL}, on_taken, all);
+}
+
+struct timetable *timetable_new(struct gateway *gw)
+{
+    struct timetable *all = xcalloc(1, sizeof *all);
+
+    all->gw = gw;
+    uv_timer_init(gw->loop, &all->timer);
+    all->timer.data = all;
+    uv_timer_start(&all->timer, on_timer, PERIOD_MS, PERIOD_MS);
+    return all;
+}
+
+static void on_closed(uv_handle_t *timer) { free(timer->data); }
+
+void timetable_stop(struct timetable *all)
+{
+    if (!all)
+        return;
+    all->is_stopped = true;
+    uv_close((uv_handle_t *)&all->timer, on_closed);
+}

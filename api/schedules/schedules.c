@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* schedules.c - the calls about schedules: jobs that are made again and again. scheduler.c makes them. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/schedules/schedule.h"
+#include "api/submit/submit.h"
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/textfile.h"
+
+#define BODY_MAX_BYTES (1 << 20)
+#define MS_BYTES 24
+
+/* ---- answers -------------------------------------------------------------------------- */
+
+static void put_item(const struct request *r, const struct store_item *item, struct buf *out)
+{
+    json_t *fields = json_loadb(item->data, item->len, 0, NULL);
+
+    schedule_to_json(request_prefix(r), item->id, fields, out);
+    json_decref(fields);
+}
+
+void answer_no_schedule(struct request *r, const char *id)
+{
+    (void)id;
+    request_fail(r, ERR_NOT_FOUND, "there is no such schedule");
+}
+
+/* False: it has been answered, as there is no schedule. */
+static bool check_reply(struct request *r, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_GONE)
+        answer_no_schedule(r, request_segment(r));
+    else if (reply->answer == STORE_MISMATCH)
+        request_fail(r, ERR_KEY_REUSED, "the first request with this key had another schedule");
+    else if (reply->answer == STORE_FULL)
+        request_fail(r, ERR_SCHEDULE_LIMIT,
+                     "the fleet has 1,000 schedules or 8 MiB of them, and no reserve beyond that is left for this "
+                     "key. Delete a schedule, or upload large inputs with PUT /blobs");
+    else if (reply->answer != STORE_OK)
+        answer_store_trouble(r, reply->answer);
+    return reply->answer == STORE_OK;
+}
+
+/* For the audit trail: what the call has done to the schedule, if anything. */
+static void log_change(const struct request *r, const char *id)
+{
+    static const struct {
+        const struct handler *handler;
+        const char           *act;
+    } acts[] = {{&schedule_post_handler, "make"},
+                {&schedule_pause_handler, "pause"},
+                {&schedule_resume_handler, "resume"},
+                {&schedule_delete_handler, "delete"}};
+
+    for (size_t i = 0; i < sizeof acts / sizeof *acts; i++)
+        if (acts[i].handler == request_route(r)->handler)
+            log_event(EVENT_SCHEDULE_CHANGED, LOG_TEXT("schedule", id), LOG_TEXT("act", acts[i].act), LOG_BY(r));
+}
+
+static void answer_schedule(struct request *r, int status, const struct store_reply *reply)
+{
+    struct buf body = {0};
+
+    log_change(r, reply->items->id);
+    put_item(r, reply->items, &body);
+    buf_text(&body, "\n");
+    request_answer(r, status, "application/json", &body);
+}
+
+static void on_schedule(void *ctx, const struct store_reply *reply)
+{
+    if (check_reply(ctx, reply))
+        answer_schedule(ctx, 200, reply);
+}
+
+/* What a client is told was changed is in this gateway's copy already. */
+static void note_change(struct request *r, const struct store_reply *reply, bool is_deleted)
+{
+    if (reply->answer == STORE_OK)
+        schedule_copy_note(request_gateway(r)->schedule_copy, reply->items->id, is_deleted ? "" : reply->items->data);
+}
+
+static void on_changed(void *ctx, const struct store_reply *reply)
+{
+    note_change(ctx, reply, false);
+    on_schedule(ctx, reply);
+}
+
+static void on_deleted(void *ctx, const struct store_reply *reply)
+{
+    note_change(ctx, reply, true);
+    if (reply->answer == STORE_OK)
+        quota_release_blob(request_gateway(ctx), reply->items->id);
+    on_schedule(ctx, reply);
+}
+
+/* ---- POST /schedules ---------------------------------------------------------------------- */
+
+/* read -> find a repeated request -> check its job -> count its bytes for the key -> make */
+struct post {
+    struct buf       body;
+    struct schedule *schedule; /* owned */
+    struct buf       text;     /* of the schedule, as it is stored */
+    char            *needs;    /* owned: what its job refers to */
+    char             id[JOB_ID_BYTES], key[IDEMPOTENCY_BYTES];
+};
+
+static const char *sender_of(const struct request *r) { return request_caller(r)->name ? request_caller(r)->name : ""; }
+
+static void post_start(struct request *r) { request_set_state(r, xcalloc(1, sizeof(struct post))); }
+
+static enum err check_size(size_t bytes, struct fault *why)
+{
+    if (bytes <= BODY_MAX_BYTES)
+        return ERR_OK;
+    return fault_set(why, ERR_TOO_LARGE,
+                     "a schedule has at most 1 MiB; upload a large input with PUT /blobs, and name it as blob");
+}
+
+static void post_body(struct request *r, const char *bytes, size_t len)
+{
+    struct post *p = request_state(r);
+    struct fault why;
+
+    if (check_size(p->body.len + len, &why))
+        request_fail_why(r, &why);
+    else
+        buf_append(&p->body, bytes, len);
+}
+
+static void answer_made(struct request *r, const struct store_reply *reply)
+{
+    char path[64];
+
+    if (!check_reply(r, reply))
+        return;
+    note_change(r, reply, false);
+    snprintf(path, sizeof path, "/schedules/%s", reply->items->id);
+    request_add_header(r, "Location", path);
+    answer_schedule(r, 201, reply);
+}
+
+static void on_made(void *ctx, const struct store_reply *reply)
+{
+    struct request    *r = ctx;
+    const struct post *p = request_state(r);
+
+    if (reply->answer == STORE_OK ? strcmp(reply->items->id, p->id) != 0 : reply->answer != STORE_DOWN)
+        quota_release(request_gateway(r), request_caller(r), p->id);
+    answer_made(r, reply);
+}
+
+static void on_room(void *ctx, const struct denial *no)
+{
+    struct request    *r = ctx;
+    const struct post *p = request_state(r);
+    char               due[MS_BYTES];
+
+    if (no) {
+        quota_refuse(r, no);
+        return;
+    }
+    snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, wall_ms()));
+    store_schedule(request_gateway(r)->store,
+                   (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
+                   on_made, r);
+}
+
+static void on_checked(void *ctx, const struct outcome *outcome)
+{
+    struct request *r = ctx;
+    struct post    *p = request_state(r);
+
+    if (outcome->err) {
+        submit_tell(r, outcome);
+        return;
+    }
+    p->needs = xstrdup(outcome->needs);
+    access_new_id(r, p->id);
+    quota_admit_upload(r, p->id, (int64_t)p->text.len, on_room, r);
+}
+
+static void check_new(struct request *r)
+{
+    const struct post *p = request_state(r);
+    struct order       order;
+    struct fault       why;
+
+    if (schedule_check(p->schedule, wall_ms(), &why) || schedule_order(p->schedule, &order, &why)) {
+        request_fail_why(r, &why);
+    } else {
+        order.is_check = true;
+        submit_order(r, &order, on_checked, r);
+    }
+}
+
+/* A repeated request gets its schedule even if the checks would refuse a new one by now. */
+static void on_found(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_GONE)
+        check_new(ctx);
+    else
+        answer_made(ctx, reply);
+}
+
+static enum err read_post(struct request *r, struct post *p, struct fault *why)
+{
+    enum err e = query_only(r, why);
+
+    textfile_plain(&p->body);
+    if (!e)
+        e = submit_copy_header(r, "Idempotency-Key", p->key, sizeof p->key, why);
+    if (!e)
+        e = schedule_read(p->body.data, p->body.len, &p->schedule, why);
+    if (e)
+        return e;
+    schedule_put_text(p->schedule, &p->text);
+    return check_size(p->text.len, why); /* UTF-16 may have grown */
+}
+
+static void post_end(struct request *r)
+{
+    struct post *p = request_state(r);
+    struct fault why;
+
+    if (read_post(r, p, &why))
+        request_fail_why(r, &why);
+    else if (*p->key)
+        store_schedule(request_gateway(r)->store,
+                       (const char *const[]){"find", p->key, p->text.data, sender_of(r), NULL}, on_found, r);
+    else
+        check_new(r);
+}
+
+static void post_gone(struct request *r)
+{
+    struct post *p = request_state(r);
+
+    buf_free(&p->body);
+    buf_free(&p->text);
+    schedule_free(p->schedule);
+    free(p->needs);
+    free(p);
+}
+
+/* ---- the others ------------------------------------------------------------------------------ */
+
+static void on_listed(void *ctx, const struct store_reply *reply)
+{
+    struct buf  body = {0};
+    const char *before = "";
+
+    if (!check_reply(ctx, reply))
+        return;
+    buf_text(&body, "{\"schedules\":[");
+    for (size_t i = 0; i < reply->item_count; i++) {
+        if (!access_has_id(request_caller(ctx), reply->items[i].id))
+            continue;
+        buf_text(&body, before);
+        put_item(ctx, &reply->items[i], &body);
+        before = ",\n";
+    }
+    buf_text(&body, "]}\n");
+    request_answer(ctx, 200, "application/json", &body);
+}
+
+static void list_end(struct request *r)
+{
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else
+        store_schedule(request_gateway(r)->store, (const char *const[]){"list", NULL}, on_listed, r);
+}
+
+/* Asks the store to do this with the schedule in the path. */
+static void ask(struct request *r, const char *verb, store_fn *fn)
+{
+    const char  *id = request_segment(r);
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else if (!job_id_is_valid(id))
+        request_fail(r, ERR_NOT_FOUND, "the path names no schedule: an id is a UUID");
+    else
+        store_schedule(request_gateway(r)->store, (const char *const[]){verb, id, NULL}, fn, r);
+}
+
+static void get_end(struct request *r) { ask(r, "get", on_schedule); }
+static void pause_end(struct request *r) { ask(r, "pause", on_changed); }
+static void delete_end(struct request *r) { ask(r, "forget", on_deleted); }
+
+/* The schedule of a reply, and its fields; NULL after an answer. */
+static struct schedule *read_reply(struct request *r, const struct store_reply *reply, json_t **fields)
+{
+    struct schedule *s = NULL;
+    const char      *text;
+    struct fault     why;
+
+    if (!check_reply(r, reply))
+        return NULL;
+    *fields = json_loadb(reply->items->data, reply->items->len, 0, NULL);
+    text = schedule_field(*fields, "text");
+    if (schedule_read(text, strlen(text), &s, &why)) {
+        request_fail_why(r, &why);
+        json_decref(*fields);
+    }
+    return s;
+}
+
+static void on_paused(void *ctx, const struct store_reply *reply)
+{
+    struct request  *r = ctx;
+    json_t          *fields;
+    struct schedule *s = read_reply(r, reply, &fields);
+    char             due[MS_BYTES];
+
+    if (!s)
+        return;
+    snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
+    store_schedule(request_gateway(r)->store, (const char *const[]){"resume", request_segment(r), due, NULL},
+                   on_changed, r);
+    json_decref(fields);
+    schedule_free(s);
+}
+
+static void resume_end(struct request *r) { ask(r, "get", on_paused); }
+
+static void on_wanted(void *ctx, const struct store_reply *reply)
+{
+    if (check_reply(ctx, reply))
+        timetable_run(ctx, reply->items);
+}
+
+static void run_end(struct request *r) { ask(r, "get", on_wanted); }
+
+const struct handler schedule_post_handler = {post_start, post_body, post_end, post_gone};
+const struct handler schedule_list_handler = {NULL, NULL, list_end, NULL};
+const struct handler schedule_get_handler = {NULL, NULL, get_end, NULL};
+const struct handler schedule_pause_handler = {NULL, NULL, pause_end, NULL};
+const struct handler schedule_resume_handler = {NULL, NULL, resume_end, NULL};
+const struct handler schedule_run_handler = {NULL, NULL, run_end, NULL};
+const struct handler schedule_delete_handler = {NULL, NULL, delete_end, NULL};

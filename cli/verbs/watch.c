@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* watch.c - millrace watch: a line for each new state of a job, as it happens. */
+#include <string.h>
+#include <strings.h>
+
+#include "cli/interrupt.h"
+#include "cli/client/jobs.h"
+#include "cli/query.h"
+#include "cli/client/stream.h"
+#include "common/job/job.h"
+
+#define LOOK_MS 200 /* how soon it notices that it is done */
+
+enum { KIND_OPTION, GROUP_OPTION };
+
+static const struct option options[] = {
+    [KIND_OPTION] = {"kind", 'k', OPTION_TEXT, "KIND", "only jobs of this kind", 0, 0, NULL},
+    [GROUP_OPTION] = {"group", 'g', OPTION_TEXT, "ID", "only members of this group", 0, 0, NULL},
+    {0},
+};
+
+struct watch {
+    struct cli    *cli;
+    struct stream  stream;
+    const char    *id;        /* of the one job that is watched; NULL: of many */
+    enum job_state state;     /* of that job, as last shown */
+    bool           is_unsure; /* it may have ended without an event */
+};
+
+static void show(struct watch *w, const json_t *event)
+{
+    char line[160];
+
+    if (job_state_is_terminal(w->state))
+        return;
+    if (w->id && !strcasecmp(w->id, text_of(event, "id")))
+        w->state = job_state_from_name(text_of(event, "state"));
+    snprintf(line, sizeof line, "%s  %s  %-7s  %s", text_of(event, "time"), text_of(event, "id"),
+             text_of(event, "kind"), text_of(event, "state"));
+    if (w->cli->is_json)
+        print_json(event);
+    else
+        print_line(line);
+    fflush(stdout);
+}
+
+static void on_event(void *ctx, const char *type, json_t *data)
+{
+    struct watch *w = ctx;
+
+    if (!strcmp(type, "job")) {
+        show(w, data);
+    } else if (!strcmp(type, "missed")) {
+        w->is_unsure = true;
+        complain("some changes are left out here: there were too many, or the connection was lost for too long");
+    }
+}
+
+/* Shows the end of the one job, if its record has it. */
+static enum outcome look_up(struct watch *w)
+{
+    json_t      *record, *event;
+    enum outcome o;
+
+    w->is_unsure = false;
+    o = job_call(w->cli, "GET", w->id, "", &record);
+    if (o)
+        return o;
+    event = json_pack("{s:s, s:s, s:s, s:s}", "id", text_of(record, "id"), "kind", text_of(record, "kind"), "state",
+                      text_of(record, "state"), "time", text_of(record, "finished"));
+    if (job_state_is_terminal(job_state_from_name(text_of(record, "state"))))
+        show(w, event);
+    json_decref(event);
+    json_decref(record);
+    return EXIT_OK;
+}
+
+/* A gateway that stops ends the stream in good order: it goes on at the next one. */
+static enum outcome start_again(struct watch *w)
+{
+    struct transfer *call = &w->stream.call;
+
+    if (call->outcome)
+        return give_up(call->outcome, "%s", call->reason);
+    if (strcmp(call->type, call->accept) != 0)
+        return give_up(EXIT_AWAY, "%s answered, and not as a gateway does", http_url(w->cli->http));
+    http_start(w->cli->http, call);
+    return EXIT_OK;
+}
+
+static enum outcome follow(struct watch *w)
+{
+    enum outcome o = EXIT_OK;
+
+    http_start(w->cli->http, &w->stream.call);
+    while (!o && !ferror(stdout)) {
+        http_run(w->cli->http, LOOK_MS);
+        if (interrupt_count())
+            return EXIT_INTERRUPTED;
+        if (job_state_is_terminal(w->state))
+            return w->state == JOB_COMPLETED ? EXIT_OK : EXIT_JOB;
+        if (!w->stream.call.exchange)
+            o = start_again(w);
+        else if (w->id && w->is_unsure && *w->stream.last_id) /* once the stream has begun, no end falls between */
+            o = look_up(w);
+    }
+    return o;
+}
+
+static enum outcome run(struct cli *cli)
+{
+    const struct line *line = &cli->line;
+    struct watch       w = {.cli = cli, .state = JOB_PENDING, .is_unsure = true};
+    struct buf         path = {0};
+    enum outcome       o;
+
+    w.id = line->operand_count ? line->operands[0] : NULL;
+    if (w.id && (line_has(line, KIND_OPTION) || line_has(line, GROUP_OPTION)))
+        return give_up(EXIT_USAGE, "name a job, or --kind and --group, not both");
+    buf_text(&path, "/events");
+    if (w.id)
+        query_put(&path, "job", w.id);
+    for (int i = 0; options[i].name; i++)
+        if (line_has(line, i))
+            query_put(&path, options[i].name, line_text(line, i, NULL));
+    buf_append(&path, "", 1);
+    stream_init(&w.stream, path.data, on_event, &w);
+    buf_free(&path);
+    o = follow(&w);
+    http_abort(cli->http, &w.stream.call);
+    transfer_free(&w.stream.call);
+    return o;
+}
+
+const struct verb verb_watch = {
+    .name = "watch",
+    .operands = "[ID]",
+    .summary = "Print each new state of a job as it happens",
+    .text =
+        "A line has the time, the id, the kind and the state. With an ID it shows that job and its tiles, and ends\n"
+        "with the job: 0 if it completed, else 1. Without, it goes on until Ctrl-C (130).\n",
+    .options = options,
+    .operands_max = 1,
+    .completes = OPERAND_JOB,
+    .run = run,
+};

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* why.c - millrace why ID...: what jobs wait for, or how they ended, in one sentence each. */
+#include "cli/client/jobs.h"
+
+static enum outcome show(struct cli *cli, const char *id)
+{
+    json_t      *why;
+    struct buf   line = {0};
+    enum outcome o = job_call(cli, "GET", id, "/why", &why);
+
+    if (o)
+        return o;
+    buf_text(&line, text_of(why, "says"));
+    if (*text_of(why, "until"))
+        buf_printf(&line, " It waits until %s.", text_of(why, "until"));
+    buf_append(&line, "", 1);
+    if (cli->is_json)
+        print_json(why);
+    else
+        print_line(line.data);
+    buf_free(&line);
+    json_decref(why);
+    return EXIT_OK;
+}
+
+static enum outcome run(struct cli *cli) { return for_each_operand(cli, 0, show); }
+
+const struct verb verb_why = {
+    .name = "why",
+    .operands = "ID...",
+    .summary = "Say what jobs wait for, or how they ended",
+    .text = "Of a job in its queue: how many are ahead of it, and when it should start.\n",
+    .operands_min = 1,
+    .operands_max = -1,
+    .completes = OPERAND_JOB,
+    .run = run,
+};

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* bundle.c - see the header. */
+#include "common/job/bundle.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PARAMS_BYTES_MAX 65536 /* as in a header */
+#define DAY_MS INT64_C(86400000)
+#define JOB_TYPE "application/octet-stream" /* of all inputs that gateways send */
+
+void bundle_queue(const char *kind, char out[KIND_BYTES]) { snprintf(out, KIND_BYTES, "%s" BUNDLE_SUFFIX, kind); }
+
+bool bundle_strip(char name[KIND_BYTES])
+{
+    size_t len = strlen(name), suffix = strlen(BUNDLE_SUFFIX);
+
+    if (len <= suffix || strcmp(name + len - suffix, BUNDLE_SUFFIX) != 0)
+        return false;
+    name[len - suffix] = 0;
+    return true;
+}
+
+bool bundle_needs_record(const struct msg *job)
+{
+    bool has_options = false;
+
+    for (int i = 0; i < JOB_OPTION_COUNT; i++)
+        has_options = has_options || (job->options[i] && !job_options[i].is_ours);
+    return *job->idempotency || *job->group || has_options;
+}
+
+bool bundle_suits(const struct msg *a, const struct msg *b)
+{
+    const char *first = a->options[JOB_OPTION_sender], *second = b->options[JOB_OPTION_sender];
+
+    return first && second ? !strcmp(first, second) : first == second;
+}
+
+void bundle_add(struct buf *body, const struct msg *job)
+{
+    struct msg common = *job; /* borrows its texts */
+    struct buf packed = {0};
+
+    common.kind[0] = common.content_type[0] = common.copy[0] = 0;
+    common.epoch = 0;
+    common.options[JOB_OPTION_sender] = NULL;
+    buf_reserve(&packed, BUNDLE_JOB_BYTES);
+    msg_pack(&common, &packed);
+    buf_int(body, (int64_t)packed.len);
+    buf_text(body, "\n");
+    buf_append(body, packed.data, packed.len);
+    buf_free(&packed);
+}
+
+void bundle_free(struct msg **jobs, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        msg_free(jobs[i]);
+    free(jobs);
+}
+
+/* The length at *at, which moves on to what has it. */
+static bool read_length(const char **at, const char *end, size_t *out)
+{
+    size_t length = 0;
+
+    for (; *at < end && **at >= '0' && **at <= '9' && length <= SIZE_MAX / 16; (*at)++)
+        length = length * 10 + (size_t)(**at - '0');
+    if (*at == end || **at != '\n' || length > (size_t)(end - *at - 1))
+        return false;
+    (*at)++;
+    *out = length;
+    return length > 0;
+}
+
+/* Gives a job what the bundle says for all. */
+static void complete(struct msg *job, const struct msg *bundle, const char *kind)
+{
+    const char *sender = bundle->options[JOB_OPTION_sender];
+
+    if (job->created_ms > bundle->created_ms + DAY_MS) /* anybody may have written it */
+        job->created_ms = bundle->created_ms + DAY_MS;
+    snprintf(job->kind, sizeof job->kind, "%s", kind);
+    strcpy(job->content_type, JOB_TYPE);
+    job->epoch = bundle->epoch;
+    job->lane = bundle->lane;
+    free(job->options[JOB_OPTION_sender]);
+    job->options[JOB_OPTION_sender] = sender ? xstrdup(sender) : NULL;
+}
+
+enum err bundle_read(const struct msg *bundle, const char *kind, struct msg ***out, size_t *count, struct fault *why)
+{
+    const char  *at = bundle->body, *end = at + bundle->body_len;
+    struct msg **jobs = xcalloc(BUNDLE_JOBS_MAX, sizeof(struct msg *));
+    size_t       n = 0, length;
+    enum err     e = bundle->body_len ? ERR_OK : fault_set(why, ERR_UNDECODABLE, "the bundle is empty");
+
+    while (at < end && !e) {
+        if (n == BUNDLE_JOBS_MAX || !read_length(&at, end, &length)) {
+            e = fault_set(why, ERR_UNDECODABLE, "job %zu of the bundle cannot be read", n);
+            break;
+        }
+        e = msg_unpack(at, length, &jobs[n], why);
+        if (e)
+            break;
+        if (*jobs[n]->refs || strlen(jobs[n]->params) > PARAMS_BYTES_MAX) { /* or its own message would be refused */
+            n++;
+            e = fault_set(why, ERR_UNDECODABLE, "job %zu of the bundle has an input elsewhere, or too many params",
+                          n - 1);
+            break;
+        }
+        complete(jobs[n++], bundle, kind);
+        at += length;
+    }
+    if (e) {
+        bundle_free(jobs, n);
+        return e;
+    }
+    *out = jobs;
+    *count = n;
+    return ERR_OK;
+}

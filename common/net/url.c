@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* url.c - see the header. */
+#include "common/net/url.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+bool url_unescape(const char *p, const char *end, char *out, size_t room)
+{
+    while (p < end && room > 1) {
+        if (*p == '%') {
+            char hex[3] = {0};
+
+            if (end - p < 3 || !isxdigit((unsigned char)p[1]) || !isxdigit((unsigned char)p[2]))
+                return false;
+            memcpy(hex, p + 1, 2);
+            *out = (char)strtol(hex, NULL, 16);
+            if (!*out++)
+                return false;
+            p += 3;
+        } else {
+            *out++ = *p++;
+        }
+        room--;
+    }
+    *out = 0;
+    return p == end;
+}
+
+int url_number(const char *p, const char *end, int max)
+{
+    int n = 0;
+
+    if (p == end)
+        return -1;
+    for (; p < end; p++) {
+        if (!isdigit((unsigned char)*p) || n > max / 10)
+            return -1;
+        n = n * 10 + (*p - '0');
+    }
+    return n <= max ? n : -1;
+}
+
+bool url_host(const char *p, const char *end, char *host, size_t room, int *port)
+{
+    const char *host_end, *rest;
+
+    if (p < end && *p == '[') {
+        host_end = memchr(p, ']', (size_t)(end - p));
+        if (!host_end)
+            return false;
+        p++;
+        rest = host_end + 1;
+    } else {
+        host_end = memchr(p, ':', (size_t)(end - p));
+        if (!host_end)
+            host_end = end;
+        rest = host_end;
+    }
+    if (!url_unescape(p, host_end, host, room))
+        return false;
+    if (rest == end)
+        return true;
+    *port = *rest == ':' ? url_number(rest + 1, end, 65535) : -1;
+    return *port > 0;
+}

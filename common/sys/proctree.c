@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* proctree.c - see the header. */
+#include "common/sys/proctree.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* The children of one thread. */
+static void append_children_of(struct buf *pids, pid_t pid, const char *thread)
+{
+    char  path[64];
+    FILE *list;
+    int   child;
+
+    snprintf(path, sizeof path, "/proc/%d/task/%.20s/children", (int)pid, thread);
+    list = fopen(path, "re");
+    while (list && fscanf(list, "%d", &child) == 1)
+        buf_append(pids, &child, sizeof child);
+    if (list)
+        fclose(list);
+}
+
+void family_children(struct buf *pids, pid_t pid)
+{
+    char           path[64];
+    DIR           *threads;
+    struct dirent *thread;
+
+    snprintf(path, sizeof path, "/proc/%d/task", (int)pid);
+    threads = opendir(path);
+    while (threads && (thread = readdir(threads)))
+        if (thread->d_name[0] != '.')
+            append_children_of(pids, pid, thread->d_name);
+    if (threads)
+        closedir(threads);
+}
+
+/* Resident bytes, with those of files, or without: then shared memory is missing, too. */
+static uint64_t resident(pid_t pid, bool with_files)
+{
+    char     path[64];
+    uint64_t pages = 0, shared = 0;
+    FILE    *f;
+
+    snprintf(path, sizeof path, "/proc/%d/statm", (int)pid);
+    f = fopen(path, "re");
+    if (f && fscanf(f, "%*d %" SCNu64 " %" SCNu64, &pages, &shared) != 2)
+        pages = shared = 0;
+    if (f)
+        fclose(f);
+    return (pages - (with_files ? 0 : shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+/* Its share of what it has in memory, but for files. */
+static uint64_t share(pid_t pid)
+{
+    char     path[64], line[128];
+    uint64_t kib, sum = 0;
+    bool     is_told = false;
+    FILE    *f;
+
+    snprintf(path, sizeof path, "/proc/%d/smaps_rollup", (int)pid);
+    f = fopen(path, "re");
+    while (f && fgets(line, sizeof line, f)) {
+        if (sscanf(line, "Pss_Anon: %" SCNu64, &kib) != 1 && sscanf(line, "Pss_Shmem: %" SCNu64, &kib) != 1)
+            continue;
+        is_told = true;
+        sum += kib * 1024;
+    }
+    if (f)
+        fclose(f);
+    return is_told ? sum : resident(pid, false); /* another user's, or an old kernel */
+}
+
+static uint64_t sum_of(const struct buf *pids, bool is_exact)
+{
+    uint64_t sum = 0;
+    int      pid;
+
+    for (size_t at = 0; at < pids->len; at += sizeof pid) {
+        memcpy(&pid, pids->data + at, sizeof pid);
+        sum += is_exact ? share(pid) : resident(pid, true);
+    }
+    return sum;
+}
+
+/* Appends top and all its descendants. */
+static void append_family(struct buf *pids, int top)
+{
+    int pid = top;
+
+    buf_append(pids, &pid, sizeof pid);
+    for (size_t at = 0; at < pids->len; at += sizeof pid) {
+        memcpy(&pid, pids->data + at, sizeof pid);
+        family_children(pids, pid);
+    }
+}
+
+/* CPU time of a process and of its children that were waited for, in ms; -1: it is gone. */
+static int64_t cpu_of(pid_t pid)
+{
+    char    path[64], text[1024];
+    int64_t user, system, child_user, child_system;
+    FILE   *f;
+    size_t  len;
+
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    f = fopen(path, "re");
+    if (!f)
+        return -1;
+    len = fread(text, 1, sizeof text - 1, f);
+    fclose(f);
+    text[len] = 0;
+    if (!strrchr(text, ')') ||
+        sscanf(strrchr(text, ')') + 1, /* behind a name that may have anything in it */
+               " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &user,
+               &system, &child_user, &child_system) != 4)
+        return -1;
+    return (user + system + child_user + child_system) * 1000 / sysconf(_SC_CLK_TCK);
+}
+
+bool family_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
+{
+    struct buf pids = {0};
+    int64_t    cpu = 0, memory = 0;
+    bool       is_there = cpu_of(top) >= 0;
+    int        pid;
+
+    append_family(&pids, top);
+    for (size_t at = 0; at < pids.len; at += sizeof pid) {
+        int64_t used;
+
+        memcpy(&pid, pids.data + at, sizeof pid);
+        used = cpu_of(pid);
+        cpu += used > 0 ? used : 0;
+        memory += bytes ? (int64_t)resident(pid, false) : 0;
+    }
+    buf_free(&pids);
+    if (!is_there)
+        return false;
+    *cpu_ms = cpu;
+    if (bytes)
+        *bytes = memory;
+    return true;
+}
+
+uint64_t family_memory(pid_t top, uint64_t enough)
+{
+    struct buf pids = {0};
+    uint64_t   sum;
+
+    append_family(&pids, top);
+    sum = sum_of(&pids, false);
+    if (sum >= enough)
+        sum = sum_of(&pids, true);
+    buf_free(&pids);
+    return sum;
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sandbox_mode.c - see the header. */
+#include "common/sys/sandbox_mode.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/landlock.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define VARIABLE "MILLRACE_APART"
+
+static const char *const variables[APART_WAYS] = {VARIABLE "=namespaces", VARIABLE "=landlock", VARIABLE "=not"};
+
+pid_t apart_fork(void)
+{
+    unsigned long flags = CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | SIGCHLD;
+
+    return (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, NULL);
+}
+
+/* Each call that a job's mounts need: gVisor has mount, but no mount_setattr. */
+static bool can_mount(void)
+{
+    struct mount_attr change = {.attr_set = MOUNT_ATTR_NOSUID};
+
+    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 && mount("room", "/", "tmpfs", 0, NULL) == 0 &&
+           mount_setattr(AT_FDCWD, "/", 0, &change, sizeof change) == 0;
+}
+
+static bool has_namespaces(struct fault *why)
+{
+    pid_t pid = apart_fork();
+    int   status = 0;
+
+    if (pid == 0)
+        _exit(can_mount() ? EXIT_SUCCESS : EXIT_FAILURE);
+    if (pid < 0) {
+        fault_set(why, ERR_IO, "this host allows no namespaces: %s", strerror(errno));
+        return false;
+    }
+    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    if (status)
+        fault_set(why, ERR_IO, "this host allows no mounts in namespaces, or lacks mount_setattr (Linux 5.12)");
+    return status == 0;
+}
+
+enum apart apart_find(struct fault *why)
+{
+    if (has_namespaces(why))
+        return APART_NAMESPACES;
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0 ? APART_LANDLOCK
+                                                                                              : APART_NOT;
+}
+
+const char *apart_variable(enum apart way) { return variables[way]; }
+
+enum apart apart_chosen(void)
+{
+    const char *value = getenv(VARIABLE);
+
+    for (int way = 0; value && way < APART_WAYS; way++)
+        if (strcmp(value, strchr(variables[way], '=') + 1) == 0)
+            return (enum apart)way;
+    return APART_NAMESPACES;
+}

@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* attempt.c - what is done for a job between its claim and its settle.
+ *
+ *   FETCH -+---------------> RUN -+---------> FINISH
+ *          | blobs fetched        +-> SEAL ---/  the result is a blob
+ *          |                      +-> KEEP -> PAUSE or FAIL: the program has left a state
+ *          +-> LIST -> SPLIT                     it falls into members
+ *
+ * All the while the lease is renewed, and the time limit, a cancel and a
+ * takeover are obeyed: fetching and sealing may take longer than computing.
+ * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods. Where the disk is
+ * short, RECLAIM comes before RUN or FAIL (space.c).
+ */
+#include "worker/worker.h"
+
+#include "common/clock.h"
+#include "worker/process/outcome.h"
+
+#define RENEW_MS 1000
+#define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
+#define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
+
+const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
+
+bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_FETCH && s->step <= STEP_LIST; }
+
+/* The attempt ends without a result. */
+static enum step fail(struct slot *s, const struct fault *why)
+{
+    const struct settings *settings = s->worker->settings;
+
+    s->fault = *why;
+    usage_report(s, s->ended_by);
+    if (why->err == ERR_UNVERIFIED)
+        beat_unverified(s->worker);
+    s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
+                           worker_dice(s->worker));
+    return space_after_failure(s);
+}
+
+void attempt_stop(struct slot *s, enum kill_reason reason)
+{
+    if (s->step != STEP_RUN)
+        return;
+    usage_look(s);
+    child_end_job(slot_child(s, s->delivery->kind), reason);
+    said_end(s);
+    usage_report(s, 0);
+}
+
+void attempt_hand_back(struct slot *s)
+{
+    attempt_renew(s, mono_ms()); /* with the last checkpoint */
+    attempt_stop(s, KILL_END);
+    slot_go(s, STEP_DRAIN);
+}
+
+void attempt_pass_on(struct slot *s)
+{
+    attempt_renew(s, mono_ms());
+    attempt_stop(s, KILL_JOB);
+    slot_go(s, STEP_PAUSE);
+}
+
+void attempt_give_up(struct slot *s, const struct fault *why)
+{
+    attempt_renew(s, mono_ms());
+    attempt_stop(s, KILL_JOB);
+    slot_go(s, fail(s, why));
+}
+
+/* ---- the lease -------------------------------------------------------------- */
+
+static void on_renewed(void *ctx, const struct store_reply *reply)
+{
+    struct slot *s = ctx;
+
+    s->is_renewing = false;
+    if (!attempt_is_at_work(s) || s->worker->phase == PHASE_ENDED)
+        return; /* settling: that answer will say the same */
+    if (reply->answer == STORE_STALE) {
+        log_event(EVENT_JOB_TAKEN_OVER, SLOT_JOB(s), LOG_INT("run_ms", mono_ms() - s->claimed_ms));
+        attempt_stop(s, KILL_JOB);
+        keep_end(s);
+        s->claimed_ms = 0;
+        slot_go(s, STEP_AWAIT);
+    } else if (reply->answer == STORE_OK) {
+        keep_on_told(s);
+    } else if (reply->answer == STORE_CANCELLED ||
+               (reply->answer == STORE_GONE && reply->epoch == s->lease.claim_epoch)) {
+        log_event(reply->answer == STORE_GONE ? EVENT_JOB_GONE : EVENT_JOB_STOPPED, SLOT_JOB(s),
+                  LOG_INT("run_ms", mono_ms() - s->claimed_ms));
+        attempt_stop(s, KILL_JOB);
+        keep_forget(s);
+        slot_go(s, STEP_ACK);
+    }
+}
+
+void attempt_renew(struct slot *s, int64_t now_ms)
+{
+    bool   has_run = s->step >= STEP_RUN && s->step <= STEP_SEAL; /* else it is the progress of another job */
+    double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
+
+    usage_look(s);
+    if (has_run && now_ms - s->claimed_ms >= CHECKPOINT_MS)
+        (void)child_checkpoint(slot_child(s, s->delivery->kind), &s->lease.checkpoint);
+    s->renewed_ms = now_ms;
+    s->is_renewing = true;
+    keep_tell(s);
+    store_renew(s->worker->store, &s->lease, progress, s->is_detached, on_renewed, s);
+}
+
+void attempt_tick(struct slot *s, int64_t now_ms)
+{
+    struct fault why;
+
+    if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
+        usage_look(s);
+        child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
+    } else if (now_ms >= s->limit_ms) {
+        outcome_of_end(0, KILL_TIMEOUT, s->order.limit_s, &why);
+        slot_go(s, fail(s, &why));
+        return;
+    }
+    if (now_ms - s->renewed_ms >= RENEW_MS && !s->is_renewing)
+        attempt_renew(s, now_ms);
+    keep_tick(s, now_ms);
+}
+
+/* ---- steps -------------------------------------------------------------------- */
+
+/* Who writes a file computes its checksum. */
+static bool is_in_memory(const struct slot *s) { return !s->done.sum[0]; }
+
+/* Fetched, sealed or listed. */
+static void on_goods(void *ctx, enum err e, const struct fault *why)
+{
+    struct slot *s = ctx;
+
+    if (s->worker->phase == PHASE_ENDED)
+        return;
+    if (s->step == STEP_LIST) {
+        if (e) /* what is there already would only have saved work */
+            log_event(EVENT_BLOBS_NOT_LISTED, SLOT_JOB(s), LOG_TEXT("reason", why->detail));
+        slot_go(s, STEP_SPLIT);
+    } else if (e && s->step == STEP_SEAL && is_in_memory(s)) {
+        s->order.is_blob = false; /* the record takes it as well */
+        slot_go(s, STEP_FINISH);
+    } else if (e) {
+        slot_go(s, fail(s, why));
+    } else {
+        slot_go(s, s->step == STEP_FETCH ? STEP_RUN : STEP_FINISH);
+    }
+}
+
+/* Once for an attempt: of a group's parent only the first visit is one. */
+static void log_start(const struct slot *s)
+{
+    const struct msg *m = s->delivery->msg;
+
+    if (s->lease.losses >= 0)
+        log_event(EVENT_JOB_LOST, LOG_JOB(m->id, attempt_kind(s)->name, s->lease.attempt - !s->lease.is_visit),
+                  LOG_TEXT("worker", s->worker->id), LOG_INT("losses", s->lease.losses));
+    if (!s->lease.is_visit)
+        log_event(EVENT_JOB_STARTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id), LOG_INT("slot", s->index),
+                  LOG_INT("wait_ms", s->wait_ms), LOG_TEXT("parent", m->parent), LOG_TEXT("group", m->group));
+}
+
+enum step attempt_fetch(struct slot *s)
+{
+    struct worker    *w = s->worker;
+    const struct msg *m = s->delivery->msg;
+    int64_t           now_ms = mono_ms();
+    struct fault      why = {0};
+
+    s->claimed_ms = s->renewed_ms = now_ms;
+    s->usage.child = NULL; /* of an earlier one */
+    s->ended_by = 0;
+    s->others_ms = 0;
+    s->space = SPACE_UNCHECKED;
+    s->ride.is_resumed = s->lease.checkpoint.done > 0;
+    s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
+    if (s->wait_ms < 0)
+        s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */
+    log_start(s);
+    if (w->phase != PHASE_SERVING)
+        return STEP_DRAIN; /* the claim was under way when the end was asked for */
+    order_free(&s->order);
+    if (order_read(w->settings, w->lists, &w->share, attempt_kind(s), s->delivery, &s->order, &why)) {
+        s->is_dead = s->order.is_undecodable;
+        return fail(s, &why);
+    }
+    s->limit_ms = now_ms + s->order.limit_s * 1000;
+    if (s->is_detached)
+        attempt_renew(s, now_ms);
+    if (s->order.member_count > 1)
+        return STEP_LIST;
+    beat_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
+    if (s->order.job.blob_count == 0 && !*keep_name(s))
+        return STEP_RUN;
+    goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, keep_name(s), on_goods, s);
+    return STEP_FETCH;
+}
+
+static void name_result(const struct slot *s, char name[BLOB_NAME_BYTES])
+{
+    const struct msg *m = s->delivery->msg;
+    bool              is_member = m->parent[0] != '\0';
+
+    blob_name_result(name, is_member ? m->parent : m->id, is_member ? m->member : -1, s->lease.fence);
+}
+
+/* Room for the result is taken before the work, not missed after it: as far as one knows how much it will be. */
+static enum err create_result(struct slot *s, struct fault *why)
+{
+    bool may_be_blob = attempt_kind(s)->is_open_ended && s->worker->blobs;
+    char name[BLOB_NAME_BYTES];
+
+    if (!s->order.is_blob && !may_be_blob)
+        return ERR_OK;
+    name_result(s, name);
+    return goods_create(&s->goods, s->worker->blobs, name, s->order.is_blob ? (int64_t)s->order.result_max : -1, why);
+}
+
+enum step attempt_run(struct slot *s)
+{
+    const struct msg *m = s->delivery->msg;
+    struct child     *c = slot_child(s, s->delivery->kind);
+    struct fault      why = {0};
+    bool              has_state = attempt_kind(s)->runs_programs; /* then the checkpoint is the name of that */
+
+    if (c->state != CHILD_READY) /* ended since the claim */
+        return fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
+    if (space_is_short(s))
+        return STEP_RECLAIM;
+    if (create_result(s, &why))
+        return fail(s, &why);
+    usage_begin(s, c);
+    keep_begin(s);
+    child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],
+                                     .args = &s->order.job.args,
+                                     .input = m->body,
+                                     .input_len = m->body_len,
+                                     .refs = m->refs,
+                                     .blob_count = s->order.job.blob_count,
+                                     .blob_fds = s->goods.inputs,
+                                     .blob_bytes = s->goods.input_bytes,
+                                     .state_fd = s->goods.has_state ? s->goods.state : -1,
+                                     .state_bytes = (uint64_t)s->goods.state_info.size,
+                                     .state_sum = s->goods.state_info.sum,
+                                     .output_fd = goods_output(&s->goods),
+                                     .output_max = s->order.result_max,
+                                     .limit_s = s->order.limit_s,
+                                     .from = has_state ? &(struct checkpoint){0} : &s->lease.checkpoint,
+                                     .cores = s->order.cores,
+                                     .memory = s->order.memory});
+    said_begin(s, c);
+    riders_stir(s);
+    return STEP_RUN;
+}
+
+/* What the executor's answer means, when all that it has brought is there. */
+static enum step conclude(struct slot *s);
+
+enum step attempt_keep(struct slot *s) { return keep_is_sealing(s) ? STEP_KEEP : conclude(s); }
+
+enum step attempt_seal(struct slot *s)
+{
+    goods_seal(&s->goods, is_in_memory(s) ? NULL : s->done.sum, on_goods, s);
+    return STEP_SEAL;
+}
+
+/* After the loss of the store's data results of members may lie there that it does not know. Where the message did not
+ * say how the job is cut, they may be those of another cut, by a worker of another size: they do not count. */
+enum step attempt_list(struct slot *s)
+{
+    if (s->order.is_recut)
+        return STEP_SPLIT;
+    goods_list(&s->goods, s->worker->blobs, s->delivery->msg->id, on_goods, s);
+    return STEP_LIST;
+}
+
+/* ---- what the executor says ------------------------------------------------------ */
+
+/* Whether this executor is the one of the message that the slot has; others have nothing to do with it. */
+static bool is_concerned(struct slot *s, const struct child *c)
+{
+    return s->delivery && slot_child(s, s->delivery->kind) == c;
+}
+
+static void on_child_ready(void *ctx, struct child *c, const char *kernel)
+{
+    struct slot *s = ctx;
+
+    if (c->config->has_kernel && worker_see_kernel(s->worker, kernel))
+        return; /* it comes again with another one */
+    if (s->step == STEP_AWAIT && is_concerned(s, c))
+        slot_go(s, STEP_AWAIT);
+    else
+        consumers_slot(s);
+    if (s->step == STEP_FREE)
+        hands_slot_is_free(s->worker);
+}
+
+/* Redis' memory is for records: a result of some size that came in memory moves to a blob. What does not work out stays
+ * as it is. What pull hands out it finds in the records alone. */
+static void move_to_blob(struct slot *s, const struct child *c)
+{
+    struct blob_store *blobs = s->worker->blobs;
+    char               name[BLOB_NAME_BYTES];
+    struct fault       why;
+
+    if (!blobs || s->done.output_len <= RECORD_RESULT_MAX || attempt_kind(s)->is_pulled || !blob_is_served(blobs))
+        return;
+    name_result(s, name);
+    s->order.is_blob = !goods_put(&s->goods, blobs, name, child_output(c), (size_t)s->done.output_len, &why);
+}
+
+static enum step conclude(struct slot *s)
+{
+    struct child        *c = slot_child(s, s->delivery->kind);
+    struct result_bounds bounds = {.file_bytes = goods_output_bytes(&s->goods),
+                                   .file_max = s->order.result_max,
+                                   .is_open_ended = attempt_kind(s)->is_open_ended};
+    struct fault         why = {0};
+
+    if (s->done.is_continued && keep_is_whole(s))
+        return STEP_PAUSE;
+    if (s->done.is_continued)
+        return fail(s, &(struct fault){ERR_IO, "the state that the program left could not be kept"});
+    bounds.room_max = bounds.is_open_ended ? c->config->inline_max : child_output_max(c);
+    if (bounds.room_max > s->order.result_max)
+        bounds.room_max = s->order.result_max;
+    if (outcome_of_done(&s->done, &bounds, &why))
+        return fail(s, &why);
+    if (bounds.is_open_ended)
+        s->order.is_blob = s->done.is_file;
+    if (!s->order.is_blob) {
+        s->done.sum[0] = '\0';
+        move_to_blob(s, c);
+    }
+    return s->order.is_blob ? STEP_SEAL : STEP_FINISH;
+}
+
+static void on_child_done(void *ctx, struct child *c, const struct frame_done *done)
+{
+    struct slot *s = ctx;
+
+    if (s->step == STEP_BUNDLE) {
+        bundle_on_done(s, done);
+        return;
+    }
+    if (s->step != STEP_RUN || !is_concerned(s, c))
+        return;
+    said_end(s);
+    usage_look(s);
+    if (s->lease.cpu_ms || s->lease.peak_bytes)
+        attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
+    s->done = *done;
+    s->ended_by = done->status;
+    slot_go(s, done->err || done->is_continued ? attempt_keep(s) : conclude(s));
+}
+
+/* ---- the state of its program ------------------------------------------------------ */
+
+static int on_child_room(void *ctx, struct child *c)
+{
+    struct slot *s = ctx;
+
+    return is_concerned(s, c) ? keep_room(s) : -1;
+}
+
+static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *kept)
+{
+    struct slot *s = ctx;
+
+    if (is_concerned(s, c))
+        keep_written(s, kept);
+}
+
+static void on_child_ended(void *ctx, struct child *c, const struct fault *why, int64_t restart_ms)
+{
+    struct slot *s = ctx;
+
+    riders_stir(s);
+    if (restart_ms > 0)
+        consumers_suspend(s, c); /* before the message goes back, or it would come here again */
+    if (s->step == STEP_RUN && is_concerned(s, c)) {
+        said_end(s);
+        s->ended_by = c->status;
+        attempt_renew(s, mono_ms()); /* the memory with the checkpoint outlives the process */
+        slot_go(s, fail(s, why));
+    } else if (s->step == STEP_AWAIT && is_concerned(s, c)) {
+        slot_go(s, restart_ms > 0 ? STEP_RETURN : STEP_AWAIT);
+    } else if (s->step == STEP_BUNDLE) {
+        bundle_on_ended(s, c);
+    }
+    if (s->worker->phase != PHASE_SERVING)
+        return;
+    child_tick(c, mono_ms());
+    consumers_slot(s);
+    if (s->step == STEP_FREE && c->state == CHILD_READY) /* it has only dropped the job */
+        hands_deal(s->worker);
+}
+
+const struct child_events attempt_child_events = {on_child_room, on_child_kept, on_child_ready, on_child_done,
+                                                  on_child_ended};

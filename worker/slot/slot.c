@@ -1,0 +1,592 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* slot.c - the way of one message, from its delivery to its ack.
+ *
+ *   FREE -> AWAIT -> CLAIM -> (work) -> FINISH ---------> ACK -> FREE
+ *                     |  |      | | \-> FAIL --+---------/  |
+ *                    ASK |      | |            +-> COPY ----+  a successor is confirmed first
+ *                        |      | \-> SPLIT ---+-> BURY ----+
+ *                        |    DRAIN -> RETURN -> FREE          the message goes back to its queue
+ *                        |    PAUSE -> COPY                    behind all that wait there
+ *                        +-> COPY, ACK
+ *
+ * A step starts something and waits, or names the next one; those that are the
+ * work itself (FETCH, RUN, SEAL, LIST) are in attempt.c. The store's answers
+ * choose the way by one table. What guards all of it: a message is acked only in
+ * ACK, and ACK is reached only when the store said that the job has ended, or when
+ * a successor of the message is confirmed. While the store or the broker is away a
+ * step stalls: result and message are held, and the step is done again when they
+ * are back.
+ */
+#include "worker/worker.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/faultpoint.h"
+#include "common/job/retry.h"
+
+#define ASK_MS 400   /* between the two questions about an owner that may have lost its message */
+#define STALL_MS 250 /* a stalled step is tried again after so long, or when things come up */
+
+/* ---- waiting ---------------------------------------------------------------- */
+
+/* No answer, or none that moves: hold everything and do the step again. */
+static void stall(struct slot *s)
+{
+    enum phase phase = s->worker->phase;
+
+    s->again_ms = mono_ms() + STALL_MS;
+    if (phase >= PHASE_HANDBACK || (phase == PHASE_GRACE && s->step == STEP_CLAIM))
+        slot_go(s, STEP_RETURN);
+}
+
+/* Where an answer of the store leads; one that is not listed stalls. */
+static const struct move {
+    enum step         at;
+    enum store_answer answer;
+    enum step         next;
+    enum log_event    event; /* EVENT_COUNT: not worth a line, or has one of its own */
+} moves[] = {
+    {STEP_CLAIM, STORE_RUN, STEP_FETCH, EVENT_COUNT},
+    {STEP_CLAIM, STORE_MINE, STEP_FETCH, EVENT_COUNT}, /* the first answer was lost */
+    {STEP_CLAIM, STORE_ASK, STEP_ASK, EVENT_COUNT},
+    {STEP_CLAIM, STORE_LATER, STEP_COPY, EVENT_JOB_NOT_DUE},
+    {STEP_CLAIM, STORE_HELD, STEP_COPY, EVENT_JOB_HELD},
+    {STEP_CLAIM, STORE_TERMINAL, STEP_ACK, EVENT_JOB_ENDED_BEFORE},
+    {STEP_CLAIM, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_SPLIT, STORE_RETRYING, STEP_COPY, EVENT_COUNT},
+    {STEP_SPLIT, STORE_OK, STEP_ACK, EVENT_JOB_MEMBERS_DONE},
+    {STEP_SPLIT, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_SPLIT, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_SPLIT, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_FINISH, STORE_OK, STEP_ACK, EVENT_JOB_COMPLETED},
+    {STEP_FINISH, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_FINISH, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_FINISH, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_FAIL, STORE_RETRYING, STEP_COPY, EVENT_JOB_RETRYING},
+    {STEP_FAIL, STORE_FAILED, STEP_ACK, EVENT_JOB_FAILED},
+    {STEP_FAIL, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_FAIL, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_FAIL, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_PAUSE, STORE_OK, STEP_COPY, EVENT_JOB_PAUSED},
+    {STEP_PAUSE, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_PAUSE, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_PAUSE, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_DRAIN, STORE_OK, STEP_RETURN, EVENT_JOB_HANDED_BACK},
+    {STEP_DRAIN, STORE_STALE, STEP_RETURN, EVENT_JOB_TAKEN_OVER},
+    {STEP_DRAIN, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_DRAIN, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_DRAIN, STORE_DOWN, STEP_RETURN, EVENT_JOB_DROPPED},
+};
+#define MOVE_COUNT (sizeof moves / sizeof *moves)
+
+/* reply: a claim says why it ended the job itself. */
+static void log_move(const struct slot *s, enum log_event event, const struct store_reply *reply)
+{
+    bool        is_claimed = s->claimed_ms > 0, has_fault = s->step == STEP_FAIL;
+    const char *error = has_fault ? err_code(s->fault.err) : reply->code;
+
+    if (event == EVENT_COUNT)
+        return;
+    log_event(
+        event, LOG_JOB(s->delivery->msg->id, attempt_kind(s)->name, reply->code ? reply->attempt : s->lease.attempt),
+        LOG_TEXT("worker", s->worker->id), LOG_INT("slot", s->index), LOG_INT_IF(is_claimed, "wait_ms", s->wait_ms),
+        LOG_INT_IF(is_claimed, "run_ms", mono_ms() - s->claimed_ms),
+        LOG_INT_IF(event == EVENT_JOB_RETRYING, "again_s", retry_rung_seconds(s->rung)),
+        LOG_TEXT("parent", s->delivery->msg->parent), LOG_TEXT("error", error),
+        LOG_TEXT("reason", has_fault ? s->fault.detail : reply->detail));
+}
+
+/* What a move says; most of them the same always. */
+static enum log_event event_of(const struct slot *s, const struct move *move, const struct store_reply *reply)
+{
+    if (move->answer == STORE_TERMINAL && reply->code) /* by this very claim: too often lost, too late, or unwanted */
+        return strcmp(reply->code, "cancelled") ? EVENT_JOB_FAILED : EVENT_JOB_CANCELLED;
+    if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_visit)
+        return EVENT_JOB_SPLIT;
+    return move->event;
+}
+
+/* What becomes of the state that a program has left. */
+static void settle_state(struct slot *s, enum store_answer answer)
+{
+    if (answer == STORE_CANCELLED || (answer == STORE_OK && s->step == STEP_FINISH))
+        keep_forget(s);
+    else if (answer == STORE_OK || answer == STORE_RETRYING || answer == STORE_FAILED)
+        keep_on_told(s);
+    else if (answer == STORE_STALE)
+        keep_end(s);
+}
+
+/* Every answer about the attempt but that of renew comes through here. */
+void slot_on_answer(void *ctx, const struct store_reply *reply)
+{
+    struct slot       *s = ctx;
+    const struct move *move = moves;
+
+    s->is_asked = false;
+    if (s->worker->phase == PHASE_ENDED)
+        return;
+    if (reply->is_paused) {
+        consumers_pause(s->worker, s->delivery->kind, true); /* before the message goes back, or it would come again */
+        slot_go(s, STEP_RETURN);
+        return;
+    }
+    if (reply->is_limited) {
+        slot_go(s, lanes_refused(s, reply->epoch));
+        return;
+    }
+    while (move < moves + MOVE_COUNT && (move->at != s->step || move->answer != reply->answer))
+        move++;
+    if (move == moves + MOVE_COUNT) {
+        stall(s);
+        return;
+    }
+    log_move(s, event_of(s, move, reply), reply);
+    switch (move->answer) {
+    case STORE_LATER:
+    case STORE_HELD:
+        s->rung = retry_rung_within(reply->wait_ms);
+        break;
+    case STORE_RETRYING:
+        if (s->step == STEP_SPLIT) {
+            s->rung = retry_rung_within(reply->wait_ms);
+            s->claimed_ms = 0; /* the job is its members' from here */
+            s->is_split = !reply->is_other_cut;
+        }
+        break;
+    case STORE_STALE:
+        s->claimed_ms = 0;
+        break; /* from here it is a delivery like any other */
+    default:
+        break;
+    }
+    settle_state(s, move->answer);
+    if (move->event == EVENT_JOB_COMPLETED || move->event == EVENT_JOB_FAILED)
+        account_end(s->worker, s->delivery->msg, s->step == STEP_FINISH ? s->done.output_len : 0);
+    s->lease_epoch = reply->epoch;
+    if (s->claimed_ms && (s->step == STEP_FINISH || s->step == STEP_FAIL)) {
+        double seconds = (double)(mono_ms() - s->claimed_ms) / 1000;
+
+        beat_run(s->worker, s->delivery->kind, seconds);
+        beat_shared(s->worker, s->delivery->kind, s->others_ms / 1000);
+        watch_settled(s->worker, s->delivery->kind, s->step == STEP_FINISH, seconds - s->others_ms / 1000);
+    }
+    slot_go(s, move->next);
+}
+
+/* ---- steps ------------------------------------------------------------------ */
+
+static enum step enter_free(struct slot *s)
+{
+    lanes_charge_slot(s, mono_ms());
+    delivery_free(s->delivery);
+    s->delivery = NULL;
+    s->is_ackable = s->is_detached = s->is_second = s->is_dead = s->is_split = s->is_paused = s->is_astray = false;
+    s->claimed_ms = 0;
+    keep_end(s);
+    order_free(&s->order);
+    s->order = (struct order){0};
+    if (s->ahead.delivery)
+        return ahead_take_over(s);
+    riders_stir(s);
+    if (s->host || s->pass.aboard)
+        return s->host ? STEP_FREE : STEP_CARRY;
+    gather_end(s);
+    s->channel->idle_ms = mono_ms();
+    if (gather_takes(s))
+        return STEP_LENT;
+    consumers_slot(s);
+    worker_check_end(s->worker);
+    hands_slot_is_free(s->worker); /* and may have a message that came in the meantime */
+    return STEP_FREE;
+}
+
+/* Nothing to do here: bundle.c drives it, or simd.c. */
+static enum step stay(struct slot *s) { return s->step; }
+
+static enum step enter_lent(struct slot *s)
+{
+    gather_lent(s->worker);
+    return STEP_LENT;
+}
+
+/* The job is claimed when its executor is ready, which may have to be started first. */
+static enum step enter_await(struct slot *s)
+{
+    struct child *c = slot_child(s, s->delivery->kind);
+
+    if (!s->is_ackable)
+        return STEP_FREE; /* the broker delivers it to somebody anyway */
+    if (s->worker->phase != PHASE_SERVING)
+        return STEP_RETURN;
+    s->is_second = false;
+    if (s->host)
+        return riders_await(s);
+    if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
+        consumers_suspend(s, c); /* before the message goes back, or it would come here again */
+        return STEP_RETURN;
+    }
+    return c->state == CHILD_READY ? gather_slots(s) : STEP_AWAIT;
+}
+
+/* From the properties alone: a body that kills us must have been counted before it is looked at. */
+static enum step enter_claim(struct slot *s)
+{
+    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
+    s->is_asked = true;
+    if (!s->ahead.is_asked || s->ahead.delivery) /* else that is the claim of this one */
+        store_claim(s->worker->store, &s->lease, s->is_second, slot_on_answer, s);
+    return STEP_CLAIM;
+}
+
+static enum step enter_ask(struct slot *s)
+{
+    s->is_second = true;
+    s->again_ms = mono_ms() + ASK_MS;
+    return STEP_ASK;
+}
+
+/* From here on the message of a group's parent says how it is cut: so every worker finds the same members. */
+static void tell_cut(const struct slot *s, struct msg *m)
+{
+    struct buf params = {0};
+
+    order_params(&s->order, attempt_kind(s), &params);
+    free(m->params);
+    m->params = buf_detach(&params);
+}
+
+static enum step enter_split(struct slot *s)
+{
+    const struct order     *o = &s->order;
+    const struct kind_spec *kind = attempt_kind(s);
+    struct lease            lease = s->lease; /* with what is to be kept for a retry by a person */
+    struct msg             *kept = msg_dup(s->delivery->msg);
+    struct buf              params = {0};
+
+    tell_cut(s, kept);
+    lease.msg = kept;
+    order_member_params(o, kind, &params);
+    log_event(o->is_recut ? EVENT_JOB_RECUT : EVENT_JOB_CUT, SLOT_JOB(s), LOG_INT("members", o->member_count),
+              LOG_INT("sealed", (int64_t)s->goods.sealed_count), LOG_TEXT("params", params.data));
+    s->is_asked = true;
+    store_split(s->worker->store, &lease, o->member_count, params.data, o->layout.data, (int64_t)o->result_max,
+                kind->result_type, s->goods.sealed, s->goods.sealed_count, slot_on_answer, s);
+    buf_free(&params);
+    msg_free(kept);
+    return STEP_SPLIT;
+}
+
+static enum step enter_finish(struct slot *s)
+{
+    const struct kind_spec *kind = attempt_kind(s);
+    const struct child     *c = slot_child(s, s->delivery->kind);
+    bool                    is_blob = s->order.is_blob;
+
+    s->is_asked = true;
+    store_finish(s->worker->store, &s->lease,
+                 &(struct store_result){.bytes = is_blob ? NULL : child_output(c),
+                                        .blob = is_blob ? s->goods.result : "",
+                                        .size = (int64_t)s->done.output_len,
+                                        .content_type = s->done.media[0] ? s->done.media : kind->result_type,
+                                        .verified = s->done.verified,
+                                        .with_pull = kind->is_pulled},
+                 slot_on_answer, s);
+    ahead_claim(s);
+    return STEP_FINISH;
+}
+
+static enum step enter_fail(struct slot *s)
+{
+    s->is_asked = true;
+    store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, slot_on_answer, s);
+    return STEP_FAIL;
+}
+
+/* Why the message is buried. */
+static const char *death(const struct slot *s)
+{
+    if (s->delivery->bad.err)
+        return s->delivery->bad.detail;
+    return s->claimed_ms ? s->fault.detail : "no message-id";
+}
+
+static void log_death(const struct slot *s)
+{
+    log_event(EVENT_MESSAGE_DEAD,
+              LOG_JOB(s->delivery->msg->id, attempt_kind(s)->name, s->claimed_ms ? s->lease.attempt : 0),
+              LOG_TEXT("worker", s->worker->id), LOG_TEXT("reason", death(s)));
+}
+
+static void on_copied(void *ctx, enum broker_outcome outcome)
+{
+    struct slot *s = ctx;
+
+    s->is_asked = false;
+    if (s->worker->phase == PHASE_ENDED)
+        return;
+    if (outcome != BROKER_CONFIRMED) {
+        stall(s);
+        return;
+    }
+    if (s->step == STEP_BURY) {
+        beat_dead(s->worker);
+        log_death(s);
+    }
+    s->is_dead = false;
+    slot_go(s, STEP_ACK);
+}
+
+static enum step enter_copy(struct slot *s)
+{
+    enum broker_target later = s->is_astray ? BROKER_TO_ROOM : BROKER_TO_DELAY;
+    struct msg        *copy;
+
+    if (!s->claimed_ms && !s->is_ackable)
+        return STEP_FREE; /* not ours, and the broker delivers it again anyway */
+    copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
+    if (s->is_split)
+        tell_cut(s, copy);
+    s->is_asked = true;
+    broker_publish(s->worker->broker, copy, s->is_paused ? BROKER_TO_WORK : later, s->rung, CONFIRM_MS, on_copied, s);
+    msg_free(copy);
+    return STEP_COPY;
+}
+
+static enum step enter_bury(struct slot *s)
+{
+    s->is_asked = true;
+    broker_bury(s->worker->broker, s->delivery, death(s), CONFIRM_MS, on_copied, s);
+    return STEP_BURY;
+}
+
+static enum step enter_ack(struct slot *s)
+{
+    if (s->is_dead)
+        return STEP_BURY;
+    if (!s->ahead.delivery)
+        child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
+    if (s->claimed_ms && !s->host && !s->pass.aboard)
+        hands_want(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
+    if (s->worker->is_once && s->claimed_ms)
+        worker_stop(s->worker);
+    consumers_after(s); /* first: behind the ack the next message comes at once */
+    if (s->is_ackable)
+        broker_ack(s->worker->broker, s->delivery);
+    return STEP_FREE;
+}
+
+static enum step enter_drain(struct slot *s)
+{
+    s->is_asked = true;
+    store_drain(s->worker->store, &s->lease, false, slot_on_answer, s);
+    return STEP_DRAIN;
+}
+
+static enum step enter_pause(struct slot *s)
+{
+    s->is_asked = s->is_paused = true;
+    store_drain(s->worker->store, &s->lease, true, slot_on_answer, s);
+    return STEP_PAUSE;
+}
+
+static enum step enter_return(struct slot *s)
+{
+    if (s->is_ackable)
+        broker_nack(s->worker->broker, s->delivery, true);
+    return STEP_FREE;
+}
+
+static const struct {
+    enum step (*enter)(struct slot *s); /* returns its own step to wait, else the next */
+    enum step again;                    /* where again_ms leads */
+    bool      has_goods;                /* blobs are held on to */
+} steps[STEP_COUNT] = {
+    [STEP_FREE] = {enter_free, STEP_FREE, false},     [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
+    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},  [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
+    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true}, [STEP_RUN] = {attempt_run, STEP_RUN, true},
+    [STEP_KEEP] = {attempt_keep, STEP_KEEP, true},    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
+    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},    [STEP_LIST] = {attempt_list, STEP_LIST, true},
+    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},   [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
+    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},     [STEP_COPY] = {enter_copy, STEP_COPY, false},
+    [STEP_BURY] = {enter_bury, STEP_BURY, false},     [STEP_ACK] = {enter_ack, STEP_ACK, false},
+    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},  [STEP_RETURN] = {enter_return, STEP_RETURN, false},
+    [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},       [STEP_LENT] = {enter_lent, STEP_LENT, false},
+    [STEP_CARRY] = {stay, STEP_CARRY, false},         [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
+};
+
+void slot_go(struct slot *s, enum step step)
+{
+    enum step next = step;
+
+    if (s->delivery)
+        beat_held(s->worker, s->delivery->kind);
+    do {
+        step = next;
+        if (s->step == STEP_RUN || step == STEP_RUN)
+            riders_share_time(s);
+        s->step = step;
+        s->again_ms = 0;
+        FAULT_POINT("step", step);
+        if (!steps[step].has_goods)
+            goods_drop(&s->goods);
+        next = steps[step].enter(s);
+    } while (next != step);
+}
+
+struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_programs[s->worker->kind_ids[kind]]]; }
+
+/* ---- what happens to it ------------------------------------------------------ */
+
+/* The slot that still runs the job of this message, and has lost the channel that brought it. A rider has no channel
+ * to give for that of a slot. */
+static struct slot *find_owner(const struct worker *w, const struct delivery *d)
+{
+    const struct msg *m = d->msg;
+
+    for (struct slot *s = w->slots; s; s = s->next)
+        if (s->is_detached && !s->is_ackable && (!s->host || d->channel >= w->slot_count + w->hand_count) &&
+            strcmp(s->delivery->msg->id, m->id) == 0 && strcmp(s->delivery->msg->copy, m->copy) == 0)
+            return s;
+    return NULL;
+}
+
+/* The owner gets the message back. */
+static void rebind(struct slot *owner, struct delivery *taken)
+{
+    struct worker *w = owner->worker;
+
+    log_event(EVENT_JOB_REBOUND, SLOT_JOB(owner), LOG_TEXT("worker", w->id), LOG_INT("slot", owner->index),
+              LOG_INT("channel", taken->channel));
+    owner->delivery->tag = taken->tag;
+    owner->delivery->generation = taken->generation;
+    owner->delivery->channel = taken->channel;
+    owner->is_ackable = true;
+    owner->is_detached = false;
+    consumers_adopt(owner, taken->channel);
+    delivery_free(taken);
+    if (attempt_is_at_work(owner))
+        attempt_renew(owner, mono_ms());
+}
+
+void slot_deliver(struct slot *s, struct delivery *taken)
+{
+    struct worker *w = s->worker;
+    struct slot   *owner;
+
+    beat_held(w, lanes_kind(w, taken));
+    if (w->phase != PHASE_SERVING || s->waiting) {
+        broker_nack(w->broker, taken, true);
+        delivery_free(taken);
+        return;
+    }
+    owner = find_owner(w, taken);
+    if (owner) {
+        rebind(owner, taken);
+        return;
+    }
+    if (s->step != STEP_FREE || lanes_is_bundle(w, taken)) { /* it has what another channel brought */
+        s->waiting = taken;
+        s->waiting_ms = mono_ms();
+        hands_deal(w);
+        return;
+    }
+    consumers_taken(w, taken->channel);
+    consumers_adopt(s, taken->channel);
+    s->delivery = taken;
+    s->charged_ms = mono_ms();
+    s->is_ackable = true;
+    slot_go(s, taken->msg->id[0] ? STEP_AWAIT : STEP_BURY);
+}
+
+void slot_channel_lost(struct slot *s, int channel)
+{
+    ahead_channel_lost(s, channel);
+    if (s->waiting && s->waiting->channel == channel) {
+        delivery_free(s->waiting);
+        s->waiting = NULL;
+    }
+    if (!s->delivery || s->delivery->channel != channel)
+        return;
+    s->is_ackable = false;
+    s->is_detached = true;
+    if (s->step == STEP_AWAIT || s->step == STEP_ASK)
+        slot_go(s, STEP_FREE);
+    else if (attempt_is_at_work(s))
+        attempt_renew(s, mono_ms());
+}
+
+void slot_queue_gone(struct slot *s, int channel)
+{
+    bool is_claimed = s->claimed_ms > 0;
+
+    ahead_queue_gone(s, channel);
+    if (s->waiting && s->waiting->channel == channel && !lanes_is_bundle(s->worker, s->waiting)) {
+        successor_rescue(s->worker, s->waiting->msg, s->waiting->msg->epoch, 0);
+        delivery_free(s->waiting);
+        s->waiting = NULL;
+    }
+    if (!s->delivery || s->delivery->channel != channel || s->step == STEP_BURY || s->is_detached ||
+        (s->step == STEP_COPY && is_claimed))
+        return; /* nothing to save, or its successor is under way already */
+    s->is_detached = true;
+    /* Not the store's present epoch: it may have lost the record since, and such a message makes it anew. */
+    successor_rescue(s->worker, s->delivery->msg, is_claimed ? s->lease.claim_epoch : s->delivery->msg->epoch,
+                     is_claimed ? s->lease.attempt : 0);
+    if (attempt_is_at_work(s))
+        attempt_renew(s, mono_ms());
+}
+
+/* Executors that no message has needed for a while, nor may need at once, give their memory back. */
+static void tick_children(struct slot *s, int64_t now_ms)
+{
+    const struct child *needed = slot_child(s, s->delivery ? s->delivery->kind : s->channel->kind);
+
+    for (int program = 0; program < PROGRAM_COUNT; program++) {
+        struct child *c = &s->children[program];
+
+        if (!c->config)
+            continue;
+        child_tick(c, now_ms);
+        if (c != needed)
+            child_rest(c, now_ms);
+    }
+}
+
+void slot_tick(struct slot *s, int64_t now_ms)
+{
+    if (s->worker->phase == PHASE_SERVING || s->host)
+        tick_children(s, now_ms);
+    if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
+        slot_go(s, steps[s->step].again);
+    if (!attempt_is_at_work(s))
+        return;
+    ahead_give_back(s);
+    attempt_tick(s, now_ms);
+}
+
+void slot_wake(struct slot *s)
+{
+    if (s->again_ms > 0 && !s->is_asked && steps[s->step].again == s->step)
+        slot_go(s, s->step);
+    else if (attempt_is_at_work(s) && s->is_renewing)
+        s->renewed_ms = 0; /* what is under way may get no answer: again with the next tick */
+    else if (attempt_is_at_work(s))
+        attempt_renew(s, mono_ms()); /* the lease may be nearly over, and a new epoch not know that we are detached */
+}
+
+void slot_stop(struct slot *s, bool is_forced)
+{
+    bool is_stalled = s->again_ms > 0 && !s->is_asked;
+
+    consumers_put_back(s);
+    if (s->step == STEP_AWAIT || s->step == STEP_ASK || (s->step == STEP_CLAIM && is_stalled)) {
+        slot_go(s, STEP_RETURN);
+    } else if (is_forced && attempt_is_at_work(s)) {
+        attempt_hand_back(s);
+    } else if (is_forced && is_stalled) {
+        slot_go(s, STEP_RETURN);
+    }
+}

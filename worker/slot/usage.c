@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* usage.c - what an attempt took, and what is known of its end.
+ *
+ * An attempt shorter than a second costs one cheap system call here, and its record stays as small as it was. A longer
+ * one is looked at with each renewal of its lease, and once more before it ends. What ends without a result leaves a
+ * report: a JSON object that the store keeps with the attempt.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/clock.h"
+#include "common/sys/proctree.h"
+#include "worker/worker.h"
+
+#define SHORT_MS 1000
+#define SAID_BYTES 256 /* of the last lines that a program has printed */
+#define SAID_LINES 3
+
+int64_t usage_cpu_us(const struct child *c)
+{
+    struct timespec used;
+    clockid_t       clock;
+    int64_t         ms;
+
+    if (c->config->lists) /* its programs are processes of their own, and those that have ended count, too */
+        return family_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
+    if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
+        return 0;
+    return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
+}
+
+void usage_begin(struct slot *s, const struct child *c)
+{
+    struct usage *u = &s->usage;
+
+    buf_free(&u->report);
+    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = usage_cpu_us(c) / 1000};
+    account_begin(s, c, s->delivery->msg);
+}
+
+void usage_look(struct slot *s)
+{
+    struct usage *u = &s->usage;
+    int64_t       cpu_ms, bytes;
+
+    if (s->step == STEP_RUN)
+        account_cpu(s, s->delivery->msg);
+    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(child_pid(u->child), &cpu_ms, &bytes))
+        return;
+    s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
+    riders_share_time(s);
+    s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
+    s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
+}
+
+/* The last lines of what was printed; an unfinished one counts. */
+static size_t last_lines(const char *text, size_t len)
+{
+    size_t from = len;
+    int    lines = 0;
+
+    while (len && text[len - 1] == '\n')
+        len--;
+    for (from = len; from > 0 && len - from < SAID_BYTES; from--)
+        if (text[from - 1] == '\n' && ++lines == SAID_LINES)
+            break;
+    return from;
+}
+
+static void put_said(struct buf *out, const struct child *c)
+{
+    char   text[2 * SAID_BYTES];
+    size_t len = child_last_printed(c, sizeof text, text), from = last_lines(text, len);
+
+    while (len && text[len - 1] == '\n')
+        len--;
+    if (from >= len)
+        return;
+    for (char *zero = text; (zero = memchr(zero, 0, (size_t)(text + len - zero)));) /* it becomes part of a string */
+        *zero = ' ';
+    buf_text(out, ",\"said\":");
+    buf_json_bytes(out, text + from, len - from);
+}
+
+void usage_report(struct slot *s, int status)
+{
+    struct usage *u = &s->usage;
+
+    if (!u->child)
+        return; /* it never ran */
+    u->report.len = 0;
+    buf_printf(&u->report, "{\"status\":%d,\"cpu\":%lld,\"peak\":%lld", status, (long long)s->lease.cpu_ms,
+               (long long)s->lease.peak_bytes);
+    put_said(&u->report, u->child);
+    buf_text(&u->report, "}");
+    buf_append(&u->report, "", 1);
+    u->child = NULL;
+    s->lease.report = u->report.data;
+}
