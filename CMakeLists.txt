@@ -1,4 +1,4 @@
-# Millrace. The layout and who may link whom: docs/design.md.
+# Millrace. The layout and who may link whom: docs/internals/design.md.
 cmake_minimum_required(VERSION 3.25)
 if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
     message(FATAL_ERROR "Millrace is a set of programs and has no library to link, so FetchContent and add_subdirectory "
@@ -6,9 +6,9 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
         "  cmake -S ${CMAKE_CURRENT_SOURCE_DIR} -B millrace-build -DBUILD_TESTING=OFF\n"
         "  cmake --build millrace-build\n"
         "  cmake --install millrace-build --prefix PREFIX\n"
-        "or let ExternalProject_Add do these steps as part of your build; docs/install.md has an example.")
+        "or let ExternalProject_Add do these steps as part of your build; docs/start/install.md has an example.")
 endif()
-# The version that all programs, packages and images have: docs/releasing.md.
+# The version that all programs, packages and images have: docs/internals/releasing.md.
 project(millrace VERSION 0.3.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)

@@ -1,4 +1,4 @@
-# What systemd reads. Below the prefixes /usr and /usr/local it looks by itself; elsewhere: docs/install.md.
+# What systemd reads. Below the prefixes /usr and /usr/local it looks by itself; elsewhere: docs/start/install.md.
 # The units name the programs by their whole path, and `cmake --install --prefix` may choose another prefix than the
 # build did. So they are made when they are installed.
 install(CODE "

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Scaling by backlog: a ScaledObject for each kind (docs/scaling.md). It needs KEDA 2.17 or later.
+# Scaling by backlog: a ScaledObject for each kind (docs/operate/scaling.md). It needs KEDA 2.17 or later.
 # components/ has what replaces it: cpu-hpa where there is no KEDA, scaledjob for jobs of hours; and what adds to it:
 # tolerance, for clusters that know it, calendar, for working hours, and pause, for kinds that are paused.
 apiVersion: kustomize.config.k8s.io/v1beta1

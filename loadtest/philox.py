@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cells of random operands, computed here as any client can: Philox4x32-10 (docs/protocol.md)."""
+"""The cells of random operands, computed here as any client can: Philox4x32-10 (docs/reference/protocol.md)."""
 
 import numpy
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Who may include whom: the walls of docs/design.md, checked.
+"""Who may include whom: the walls of docs/internals/design.md, checked.
 
 Each rule names the files it is about, and what they may include from the
 project (`ours`) and from libraries (`libraries`). A library that is not named

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Releases: docs/releasing.md.
+"""Releases: docs/internals/releasing.md.
 
 release.py check            whether the tree can be released: notes, manifests, the Python client and CMakeLists.txt
                             are about the same version, and the notes are written and have their form; prints each fault

@@ -1,5 +1,5 @@
 # A version goes out: its images are built once, and what runs in staging runs in production, by digest. The environments hold
-# what differs (docs/cicd.md), and who has to approve.
+# what differs (docs/operate/cicd.md), and who has to approve.
 name: deploy
 
 on:

@@ -49,7 +49,7 @@ bool session_seal(const char *authorization, int64_t until_ms, struct buf *out);
 const struct key *session_find(const struct auth *a, const char *session, int64_t now_ms);
 
 /* Appends by what a receiver knows that body comes from a gateway, and when (s since 1970): t=SECONDS, and for each key
- * of this name ,v1= and an HMAC. docs/callbacks.md says how a receiver gets at the secret. */
+ * of this name ,v1= and an HMAC. docs/guide/callbacks.md says how a receiver gets at the secret. */
 void auth_sign(const struct auth *a, const char *name, int64_t now_s, const struct buf *body, struct buf *out);
 
 /* Ids, each a UUIDv7, whose last digits tell the name that they were made for: so nothing has to be kept of whose

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keyfile.h - the keys that a file lists, and what each may do. docs/keys.md has the form of a line. */
+/* keyfile.h - the keys that a file lists, and what each may do. docs/operate/keys.md has the form of a line. */
 #ifndef MILLRACE_KEYFILE_H
 #define MILLRACE_KEYFILE_H
 

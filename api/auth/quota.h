@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quota.h - the limits of a key: requests in a time, jobs that wait, bytes that are kept (docs/keys.md).
+/* quota.h - the limits of a key: requests in a time, jobs that wait, bytes that are kept (docs/operate/keys.md).
  *
  * Redis counts, so the limits hold over all gateways. A gateway has one question of each sort under way for a key; what
  * arrives meanwhile goes into the next one, in order. Keys without limits never come here.

@@ -12,7 +12,7 @@
 struct order;
 struct schedule;
 
-/* {"cron":..,"job":{..}} with "zone", "name", "overlap" and "missed": docs/schedules.md. The job is not looked at.
+/* {"cron":..,"job":{..}} with "zone", "name", "overlap" and "missed": docs/guide/schedules.md. The job is not looked at.
  * ERR_JSON, ERR_PARAM. */
 enum err schedule_read(const char *text, size_t len, struct schedule **out, struct fault *why) MUST_CHECK;
 void     schedule_free(struct schedule *s); /* accepts NULL */

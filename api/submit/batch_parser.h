@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* batch_parser.h - the body of a call that brings many jobs: a JSON object a line, which is one job or, with "array", one for
- * each number of a range. docs/http.md describes the members. No loop, no servers.
+ * each number of a range. docs/guide/http.md describes the members. No loop, no servers.
  *
  * Lines are read when they are asked for. So what is held is the text that came and was not asked for, and one line.
  */

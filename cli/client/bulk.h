@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.h - many jobs, some thousand in each call (docs/http.md, "Many jobs in one call").
+/* bulk.h - many jobs, some thousand in each call (docs/guide/http.md, "Many jobs in one call").
  *
  *   bulk_init   bulk_add or bulk_array, any number of times   bulk_end
  *

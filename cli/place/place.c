@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* place.c - millrace place -f batchJob.json: jobs for the nodes of a cluster that have most room for them;
- * docs/place.md.
+ * docs/guide/place.md.
  *
  * 1. The batch and the cluster are read. 2. The nodes are ranked by what the
  * batch wants most. 3. The packing is worked out. 4. It is explained, or the

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wire.c - struct msg as AMQP properties and headers (docs/protocol.md).
+/* wire.c - struct msg as AMQP properties and headers (docs/reference/protocol.md).
  *
  * We write one form only. We read what producers in other languages send:
  * integers of any width, text as bytes, missing headers. What makes no job is

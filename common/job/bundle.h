@@ -3,7 +3,7 @@
  *
  * The message of a bundle has the kind "KIND.bundles"; created_ms is when it was sent, by the store's clock. Its body
  * has for each job the length of its packed form (msg.h), a newline, and that form, without what the bundle says for
- * all: kind, content type, epoch, copy and sender. docs/protocol.md specifies it for other languages.
+ * all: kind, content type, epoch, copy and sender. docs/reference/protocol.md specifies it for other languages.
  */
 #ifndef MILLRACE_BUNDLE_H
 #define MILLRACE_BUNDLE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* msg.h - a job as it travels: one AMQP message, or one outbox entry.
  *
- * docs/protocol.md specifies both for other languages. AMQP properties:
+ * docs/reference/protocol.md specifies both for other languages. AMQP properties:
  * message-id = id, type = kind, content-type; our headers are the fields
  * below of the same name, nothing else. The packed form (outbox, kept input)
  * is one line of JSON with the same names, a newline, and the raw body.

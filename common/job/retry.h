@@ -3,7 +3,7 @@
  *
  * Pure arithmetic: the caller brings the dice. Delays are the broker's rungs
  * of 2^k seconds, one hop each; jitter is the choice of a neighbouring rung.
- * Formula: docs/delivery.md, "Backoff".
+ * Formula: docs/internals/delivery.md, "Backoff".
  */
 #ifndef MILLRACE_RETRY_H
 #define MILLRACE_RETRY_H

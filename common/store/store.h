@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* store.h - the records of all jobs, in Redis, moved by one atomic script each.
  *
- * The guards and answers are those of docs/delivery.md; each call here is one
+ * The guards and answers are those of docs/internals/delivery.md; each call here is one
  * Lua script under common/store/lua of the same name. Asynchronous on the loop
  * (hiredis; nothing else includes it); answers come in the order of the calls.
  *
@@ -406,7 +406,7 @@ struct store_mark {
 void store_lost_end(struct store *s, const struct store_mark *marks, size_t count, store_fn *fn, void *ctx);
 
 /* JSON text: {"epoch","jobs":{..totals..},"kinds":{KIND:{state:count,...,"oldest_ms"}},
- * "outbox":{"count","bytes"},"workers":[..],"histograms":{..}}; docs/protocol.md. */
+ * "outbox":{"count","bytes"},"workers":[..],"histograms":{..}}; docs/reference/protocol.md. */
 void store_stats(struct store *s, store_fn *fn, void *ctx);
 
 /* Who works: items, an entry each; id: the JSON object of store_beat, data: its slots, "" where it told none. OK, DOWN.

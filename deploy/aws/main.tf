@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A cluster for Millrace in any account and region: network.tf, cluster.tf, nodes.tf, addons.tf, identity.tf, storage.tf,
-# github.tf. docs/aws.md says what each is for and what it costs; deploy/up and deploy/down do the rest.
+# github.tf. docs/operate/aws.md says what each is for and what it costs; deploy/up and deploy/down do the rest.
 
 data "aws_partition" "here" {}
 

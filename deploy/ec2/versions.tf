@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Millrace on instances of EC2 and nothing else of AWS: no EKS, ECR, S3, EFS, load balancer, NAT gateway or parameter
-# store. docs/ec2.md has the reasons; ./up and ./down do the work. OpenTofu (1.8 or later) takes it as Terraform does.
+# store. docs/operate/ec2.md has the reasons; ./up and ./down do the work. OpenTofu (1.8 or later) takes it as Terraform does.
 terraform {
   required_version = ">= 1.7.0"
 

@@ -1,4 +1,4 @@
-# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/install.md tells what is in them.
+# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/start/install.md tells what is in them.
 set(MILLRACE_MAINTAINER "Millrace maintainers <maintainers@millrace.invalid>" CACHE STRING "Whom the package names as its maintainer")
 # A package is for the release that it was built on, whose libraries it needs. The ~ sorts it below a package of Debian's
 # own, and that of Debian 12 below that of Debian 13.

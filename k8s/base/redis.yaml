@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The store: records, results, the outbox. What it loses, docs/delivery.md says; hence the append-only file, and no
+# The store: records, results, the outbox. What it loses, docs/internals/delivery.md says; hence the append-only file, and no
 # eviction: when it is full it refuses new jobs.
 apiVersion: apps/v1
 kind: StatefulSet

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """common/broker against a real RabbitMQ, through a small driver program.
 
-What is published arrives as docs/protocol.md says; what foreign producers
+What is published arrives as docs/reference/protocol.md says; what foreign producers
 write is read or refused with a reason; and on every bad day of the broker each
 publish gets its outcome while the loop keeps answering. How soon: ./run bench reactions.
 """

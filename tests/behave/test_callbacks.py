@@ -208,7 +208,7 @@ def test_a_list_that_is_none_is_refused_at_the_start(fleet: Any) -> None:
 
 
 def test_the_receiver_can_tell_who_calls(private_servers: Any, make_fleet: Any, tmp_path: Any) -> None:
-    """As docs/callbacks.md has it."""
+    """As docs/guide/callbacks.md has it."""
     keys = tmp_path / "keys"
     keys.write_text(f"ann:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
     fleet = make_fleet(private_servers, MILLRACE_CALLBACK_HOSTS="127.0.0.1", MILLRACE_API_KEY_FILE=keys)

@@ -458,7 +458,7 @@ def test_every_exit_status_is_in_the_help_the_manual_and_the_docs():
         rows = re.findall(r'^EXIT\(\w+, +(\d+), +"(.*)"\)$', file.read(), re.MULTILINE)
     assert {int(status) for status, _ in rows} == {0, JOB, USAGE, REFUSED, AWAY, LOCAL, NOWHERE, KUBECTL, INTERRUPTED}
     manual = re.sub(r"\\f[BIR]", "", printed("man")).replace("\\-", "-")
-    with open(os.path.join(REPOSITORY, "docs", "client.md"), encoding="utf-8") as file:
+    with open(os.path.join(REPOSITORY, "docs", "start", "client.md"), encoding="utf-8") as file:
         pages = [printed("--help"), manual, file.read().replace("`", "")]
     for status, sentence in rows:
         assert all(re.search(rf"\b{status}\b.{{0,9}}{re.escape(sentence)}", page, re.DOTALL) for page in pages), sentence

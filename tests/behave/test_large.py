@@ -89,7 +89,7 @@ def assert_is_product(c, a, b):
     assert (abs(c - a @ b) <= bound).all()
 
 
-# ---- random operands: docs/protocol.md shows how a client computes them, and is taken by its word ----
+# ---- random operands: docs/reference/protocol.md shows how a client computes them, and is taken by its word ----
 
 
 def code_of(page):
@@ -104,7 +104,7 @@ def _define(name, page):
     return names[name]
 
 
-philox = _define("operand", os.path.join("docs", "protocol.md"))
+philox = _define("operand", os.path.join("docs", "reference", "protocol.md"))
 
 
 def random_operand(rows, cols, seed):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each row of the state table (docs/delivery.md), on real servers."""
+"""Each row of the state table (docs/internals/delivery.md), on real servers."""
 import hashlib
 
 import pytest

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The schedules of docs/delivery.md that concern the store, staged on its scripts."""
+"""The schedules of docs/internals/delivery.md that concern the store, staged on its scripts."""
 
 import pytest
 import redis

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Lua scripts against docs/delivery.md: each guard and each answer."""
+"""The Lua scripts against docs/internals/delivery.md: each guard and each answer."""
 
 import json
 import re

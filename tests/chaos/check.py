@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a burst: is every promised job accounted for?
 
-Each job has a verdict, empty if all is well. One that docs/delivery.md does not
+Each job has a verdict, empty if all is well. One that docs/internals/delivery.md does not
 promise is excused by the fault that destroyed something (EXCUSES), and listed.
 """
 

@@ -62,7 +62,7 @@ class Report:
                 print(burst, finding.excuse or "problem", finding.what, detail, sep="\t", file=file)
 
     def table(self):
-        """In Markdown, as docs/reliability.md has it."""
+        """In Markdown, as docs/internals/reliability.md has it."""
         print("\n| fault | times | recovery, median | longest |\n|---|---|---|---|")
         for fault, times in sorted(self._times.items()):
             known = [seconds for seconds in times if seconds is not None]

@@ -18,11 +18,11 @@ from harness import BUILD, REPOSITORY  # noqa: E402
 WHAT_TO_DO = """
 
 Other people's programs rely on this. Keep the old form beside the new one, and give a new meaning a new name.
-docs/compatibility.md has the rules."""
+docs/reference/compatibility.md has the rules."""
 
 KEY = "of-its-time"  # an admin's, in client.keys of each version
 
-# "Changed on purpose" in docs/compatibility.md has the reasons. Of a program: what it expects, and what it gets now.
+# "Changed on purpose" in docs/reference/compatibility.md has the reasons. Of a program: what it expects, and what it gets now.
 ON_PURPOSE = ["setting MILLRACE_IDLE_SECONDS: its default was 60, is 75"]
 PROGRAMS_ON_PURPOSE = {"v1/client.sh": ("'millrace: 409 wrong-state: *'", "'millrace: 409 no-result: *'")}
 

@@ -22,7 +22,7 @@ from harness import BUILD, TERMINAL, eventually  # noqa: E402
 WHAT_TO_DO = """
 
 Today's programs must read what released versions stored. Read the old form too, or convert it.
-docs/compatibility.md has the rules."""
+docs/reference/compatibility.md has the rules."""
 
 
 @pytest.fixture(scope="module", params=versions.versions(), ids=lambda version: f"v{version.name}")
@@ -54,7 +54,7 @@ def fleet(loaded, version):
 
 
 def with_what_changed(old, new):
-    """The old answers with what "Changed on purpose" in docs/compatibility.md says of them."""
+    """The old answers with what "Changed on purpose" in docs/reference/compatibility.md says of them."""
     def is_no_result(path):
         if not path.endswith("/result") or '"code":"wrong-state"' not in old[path]["body"]:
             return False

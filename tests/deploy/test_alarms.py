@@ -97,14 +97,14 @@ def test_every_alarm_has_a_case_in_which_it_rings_and_one_in_which_it_does_not()
 def test_every_alarm_says_how_bad_it_is_and_what_to_do(name):
     rule = alarms()[name]
     assert rule["labels"]["severity"] in ("warning", "critical")
-    assert rule["annotations"]["runbook"] == f"docs/monitoring.md#{name.lower()}"
-    page = (ROOT / "docs" / "monitoring.md").read_text()
+    assert rule["annotations"]["runbook"] == f"docs/operate/monitoring.md#{name.lower()}"
+    page = (ROOT / "docs" / "operate" / "monitoring.md").read_text()
     entry = re.search(rf"^### {name}\n(.*?)(?=^#|\Z)", page, re.MULTILINE | re.DOTALL)
-    assert entry, f"docs/monitoring.md has no heading {name}"
+    assert entry, f"docs/operate/monitoring.md has no heading {name}"
     for part in ("**Means.**", "**Look.**", "**Do.**"):
         assert part in entry[1], f"{name}: {part}"
 
 
 def test_the_runbook_is_about_alarms_that_there_are():
-    page = (ROOT / "docs" / "monitoring.md").read_text()
+    page = (ROOT / "docs" / "operate" / "monitoring.md").read_text()
     assert set(re.findall(r"^### (Millrace\w+)$", page, re.MULTILINE)) == set(alarms())

@@ -83,7 +83,7 @@ def test_a_package_that_was_never_used_leaves_nothing(machine, package):
 
 @pytest.fixture(scope="module")
 def fleet(machine, package):
-    """As docs/install.md says it."""
+    """As docs/start/install.md says it."""
     apt(machine, "install", package[0], "rabbitmq-server", "redis-server")
     machine.run("systemctl", "enable", "--now", *DAEMONS)
     return machine

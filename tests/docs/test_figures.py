@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Figures stand in docs/peers.md; README repeats some of its rows."""
+"""Figures stand in docs/internals/peers.md; README repeats some of its rows."""
 import pathlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -14,8 +14,8 @@ def first_table(text):
 
 def test_readme__has_figures_of_the_peers_page_and_no_others():
     readme = first_table((ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Figures\n")[2])
-    peers = first_table((ROOT / "docs" / "peers.md").read_text(encoding="utf-8"))
+    peers = first_table((ROOT / "docs" / "internals" / "peers.md").read_text(encoding="utf-8"))
     assert len(readme) > 2
     for name, cells in readme.items():
         in_peers = peers[name][:len(cells)]
-        assert cells == in_peers, f"README.md: {name!r}: docs/peers.md has {in_peers}"
+        assert cells == in_peers, f"README.md: {name!r}: docs/internals/peers.md has {in_peers}"

@@ -11,7 +11,7 @@ from harness import REPOSITORY
 from reader import REFUSED, World, why_not_here
 
 ROOT = pathlib.Path(REPOSITORY)
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted(ROOT.glob("docs/*.md")),
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted(ROOT.glob("docs/**/*.md")),
          *sorted(ROOT.glob("loadtest/*.md")), *sorted(ROOT.glob("examples/*/*.md"))]
 BLOCKS = {str(page.relative_to(ROOT)): pages.blocks(page.read_text(encoding="utf-8")) for page in PAGES}
 

@@ -157,7 +157,7 @@ def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
 
 
 def publish_bundle(servers, job):
-    """One of one job, whose input is 0, as docs/protocol.md has it. Returns its id."""
+    """One of one job, whose input is 0, as docs/reference/protocol.md has it. Returns its id."""
     store, bundle = servers.store(), str(uuid.uuid4())
     now = store.time()[0] * 1000
     packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store's half of the delivery contract: one pure function per script.
 
-Each function is one row of the table in docs/delivery.md: it takes the store
+Each function is one row of the table in docs/internals/delivery.md: it takes the store
 as it is and gives back the store as it becomes, and the answer. Nothing here
 knows workers, brokers or time; that is actors.py. What a real store has and
 the contract does not lean on (results, progress, pull) is left out. Groups are

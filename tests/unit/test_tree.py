@@ -24,7 +24,7 @@ def test_every_include_stays_inside_its_walls():
 @pytest.mark.parametrize("page", ["settings", "errors", "metrics", "events", "image"])
 def test_a_page_that_is_a_table_is_what_the_table_says(page):
     printed = subprocess.run([BUILD / "print-docs", page], capture_output=True, text=True, check=True).stdout
-    assert (ROOT / "docs" / f"{page}.md").read_text() == printed
+    assert [path.read_text() for path in ROOT.glob(f"docs/*/{page}.md")] == [printed]
 
 
 def test_every_source_says_its_licence_and_its_purpose():

@@ -185,7 +185,7 @@ def _send(url):
     script = os.path.join(PICTURES, "count.py")
     with open(script, "w", encoding="utf-8") as file:
         file.write(COUNT)
-    pages, output = os.path.join(REPOSITORY, "docs"), os.path.join(PICTURES, "words")
+    pages, output = os.path.join(REPOSITORY, "docs", "guide"), os.path.join(PICTURES, "words")
     client = [os.path.join(REPOSITORY, "build", "release", "millrace"), "map"]
     options = ["--include", "*.md", "--with", script, pages, output, "--", "python3", "count.py", "{in}", "{out}"]
     shown = [os.path.relpath(word) if os.path.isabs(word) else word for word in client + options]

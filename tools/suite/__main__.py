@@ -13,7 +13,7 @@ from suite import parts, report, runners, skips  # noqa: E402
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./run test", allow_abbrev=False,
-                                     description="Without options: the part product. See docs/testing.md.")
+                                     description="Without options: the part product. See docs/internals/testing.md.")
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--quick", action="store_true", help="only units, the model and one job of each kind")
     which.add_argument("--part", choices=parts.PARTS, help="this part")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python client of Millrace: docs/python.md."""
+"""The Python client of Millrace: docs/guide/python.md."""
 from .client import Client
 from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython
 from .executor import Executor

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client of a fleet: docs/python.md shows it, docs/http.md describes the calls behind it."""
+"""A client of a fleet: docs/guide/python.md shows it, docs/guide/http.md describes the calls behind it."""
 from __future__ import annotations
 
 import os
@@ -69,7 +69,7 @@ class Client:
                     idempotency_key: str | None = None) -> list[Job]:
         """New jobs, some thousand in each call.
 
-        jobs   dicts with the members that docs/http.md lists: kind, params, input, array ..
+        jobs   dicts with the members that docs/guide/http.md lists: kind, params, input, array ..
         group  all of them join it
 
         Refused names the first job that the gateway does not take. Those before it, and some after it, are accepted:
@@ -124,7 +124,7 @@ class Client:
 
     def call(self, method: str, path: str, data: Data | None = None, /, *, headers: Mapping[str, str] | None = None,
              is_repeatable: bool | None = None, **parameters: Any) -> Answer:
-        """Any call of docs/http.md. An answer above 399 is raised.
+        """Any call of docs/guide/http.md. An answer above 399 is raised.
 
         is_repeatable   whether it may arrive twice if a connection breaks. Without it: unless it is a POST without an
                         Idempotency-Key, or a DELETE

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An environment of the fleet in which functions of this program run (docs/programs.md)."""
+"""An environment of the fleet in which functions of this program run (docs/guide/programs.md)."""
 from __future__ import annotations
 
 import os
@@ -118,7 +118,7 @@ def choose(environments: list[Listed], name: str | None) -> str:
                           "MILLRACE_ENVIRONMENTS_FILE")
     fitting = fitting or [one for one in candidates if name is not None or "python" in one["interpreter"]]
     if not fitting:
-        raise MillraceError("the fleet has no environment with Python that this key may use: docs/programs.md tells "
+        raise MillraceError("the fleet has no environment with Python that this key may use: docs/guide/programs.md tells "
                             "how to list one")
     best: str = (max(fitting, key=_fit) if len(fitting) > 1 else fitting[0])["name"]  # the first of equal ones
     return best

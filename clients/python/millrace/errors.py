@@ -3,7 +3,7 @@
 
     MillraceError
         GatewayAway    no gateway can be reached, or each went on failing; also a ConnectionError
-        Refused        a gateway refused the request; .status, .code and .detail are those of docs/errors.md
+        Refused        a gateway refused the request; .status, .code and .detail are those of docs/reference/errors.md
         JobFailed      the job has ended without a result; .code and .detail say why
         JobCancelled   somebody cancelled the job
     WrongPython    the workers have another version of Python than this program

@@ -61,7 +61,7 @@ class Waiting(NamedTuple):
 class Executor(concurrent.futures.Executor):
     """
     url, key     of the fleet, as for Client
-    env          the environment on the workers (docs/programs.md); else the one that fits this Python best
+    env          the environment on the workers (docs/guide/programs.md); else the one that fits this Python best
     files        files and folders that the functions read or import; what this program has imported is sent anyway
     initializer  is called with initargs on the worker, before the calls of each job
     progress     shows a progress bar, with tqdm

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which files of this machine are sent with a program, and under which names.
 
-docs/sending-files.md has the rules. The C client follows them too (cli/program/pack.c), and tests/unit/test_packers.py
+docs/guide/sending-files.md has the rules. The C client follows them too (cli/program/pack.c), and tests/unit/test_packers.py
 holds both to one table. Names have forward slashes on every system; that of a folder ends with one.
 """
 from __future__ import annotations

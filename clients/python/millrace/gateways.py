@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Requests to a fleet. One that fails is repeated, at the next gateway if there are several, while that is safe.
 
-The rules are those of the program `millrace` (docs/client.md): after a lost connection or an answer 502, 503 or
+The rules are those of the program `millrace` (docs/start/client.md): after a lost connection or an answer 502, 503 or
 504, with growing pauses or as Retry-After says, until `patience` seconds after the first failure in a row.
 A 429 is no failure: the request waits for the limit of its key as long as it takes.
 """

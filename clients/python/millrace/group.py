@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A group: many jobs, followed and cancelled together (docs/groups.md)."""
+"""A group: many jobs, followed and cancelled together (docs/guide/groups.md)."""
 from __future__ import annotations
 
 import warnings

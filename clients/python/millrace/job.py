@@ -21,7 +21,7 @@ NPY = {"Accept": "application/x-npy"}
 class Job:
     """Two of them are equal if they stand for the same job, so a dict may have jobs as keys.
 
-    record   as the gateway gave it last (docs/http.md); wait() and refresh() renew it
+    record   as the gateway gave it last (docs/guide/http.md); wait() and refresh() renew it
     """
 
     def __init__(self, client: Client, record: dict[str, Any]) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many jobs, some thousand in each call: docs/http.md, "Many jobs in one call"."""
+"""Many jobs, some thousand in each call: docs/guide/http.md, "Many jobs in one call"."""
 from __future__ import annotations
 
 import json

@@ -409,7 +409,7 @@ ties = function()
 end
 
 -- needs(): keeps whatever future work refers to. It is in this file because workers of others put the scripts together
--- from a fixed list of files (docs/protocol.md).
+-- from a fixed list of files (docs/reference/protocol.md).
 --
 -- Keys
 --   blob:NAME     zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts

@@ -51,7 +51,7 @@
 --                   pulled    1: was handed out before a Redis loss, not again
 --                   forgotten 1: the record was deleted on demand, two minutes ago at most
 --                   A hash without state is no record, only such a mark.
---   in:ID           packed message (docs/protocol.md) while retrying, while it waits for others, or while failed and
+--   in:ID           packed message (docs/reference/protocol.md) while retrying, while it waits for others, or while failed and
 --                   within the bound
 --   kept            zset of ID|BYTES of the failed jobs' in:, by the time it expires; kept:bytes their sum
 --   out:ID          result bytes of a completed job, when they are more than 64

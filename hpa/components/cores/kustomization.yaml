@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A job of N cores counts N (docs/scaling.md). RabbitMQ counts messages, so kind command gets a second trigger, which asks a
+# A job of N cores counts N (docs/operate/scaling.md). RabbitMQ counts messages, so kind command gets a second trigger, which asks a
 # gateway; the larger number holds. Before pause. k8s/components/programs includes it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

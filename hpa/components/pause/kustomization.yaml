@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The backlog of a paused kind keeps no pods (docs/scaling.md#paused-kinds): while a gateway says that the kind is paused, the
+# The backlog of a paused kind keeps no pods (docs/operate/scaling.md#paused-kinds): while a gateway says that the kind is paused, the
 # jobs that still run count, and those that wait do not. Not together with calendar: the formula replaces what all triggers say.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

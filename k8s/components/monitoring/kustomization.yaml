@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # For clusters with the Prometheus Operator and Grafana in the namespace monitoring (deploy/charts/kube-prometheus-stack.yaml):
-# what to scrape, dashboards, and alarms. docs/monitoring.md shows how to look at them, and what to do when one rings.
+# what to scrape, dashboards, and alarms. docs/operate/monitoring.md shows how to look at them, and what to do when one rings.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [targets.yaml, monitors.yaml, rules.yaml]

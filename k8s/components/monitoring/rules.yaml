@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alarms: what somebody has to look at. Each names what to do (docs/monitoring.md has a heading for each). A restart of
+# Alarms: what somebody has to look at. Each names what to do (docs/operate/monitoring.md has a heading for each). A restart of
 # a pod, a lost worker or a retry is none: the fleet is made for them.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -16,7 +16,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: 'the oldest pending {{ $labels.kind }} job has waited for {{ $value | humanizeDuration }}'
-            runbook: docs/monitoring.md#millracebacklogold
+            runbook: docs/operate/monitoring.md#millracebacklogold
         - alert: MillraceDeadQueueGrows
           expr: |-
             max(increase(millrace_dead_messages_total[15m])) > 0
@@ -25,7 +25,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: messages came in that are no jobs, or that no worker could take
-            runbook: docs/monitoring.md#millracedeadqueuegrows
+            runbook: docs/operate/monitoring.md#millracedeadqueuegrows
         - alert: MillraceAuditMismatch
           expr: |-
             max(abs(millrace_books_difference)) > 0
@@ -34,13 +34,13 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: an accepted job is not accounted for
-            runbook: docs/monitoring.md#millraceauditmismatch
+            runbook: docs/operate/monitoring.md#millraceauditmismatch
         - alert: MillraceProductWrong
           expr: max(increase(millrace_unverified_products_total[1h])) > 0
           labels: {severity: critical}
           annotations:
             summary: a product did not stand its check; it was not handed out, and a node is to be looked at
-            runbook: docs/monitoring.md#millraceproductwrong
+            runbook: docs/operate/monitoring.md#millraceproductwrong
     - name: millrace-servers
       rules:
         - alert: MillraceNoGateway # what gateways tell is all that the alarms on jobs have
@@ -49,7 +49,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: no gateway has told its numbers for five minutes, and without them no alarm on jobs rings
-            runbook: docs/monitoring.md#millracenogateway
+            runbook: docs/operate/monitoring.md#millracenogateway
         - alert: MillraceServerAway
           expr: |-
             min by (pod) (millrace_broker_up) < 1
@@ -59,14 +59,14 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: '{{ $labels.pod }} has had no RabbitMQ or no Redis for two minutes'
-            runbook: docs/monitoring.md#millraceserveraway
+            runbook: docs/operate/monitoring.md#millraceserveraway
         - alert: MillraceConfirmSlow
           expr: histogram_quantile(0.99, sum by (le) (rate(millrace_confirm_seconds_bucket[5m]))) > 0.5
           for: 10m
           labels: {severity: warning}
           annotations:
             summary: 'RabbitMQ takes {{ $value | humanizeDuration }} to confirm the slowest hundredth of jobs'
-            runbook: docs/monitoring.md#millraceconfirmslow
+            runbook: docs/operate/monitoring.md#millraceconfirmslow
         - alert: MillraceNoConsumers # delay queues and the dead one want none; hashes that share a slot are taken without
           expr: |-
             max by (kind) (label_replace(
@@ -82,7 +82,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: 'no worker takes jobs of kind {{ $labels.kind }}, where {{ $value }} messages are in one queue'
-            runbook: docs/monitoring.md#millracenoconsumers
+            runbook: docs/operate/monitoring.md#millracenoconsumers
     - name: millrace-scaling
       rules:
         - alert: MillraceScalerErrors
@@ -94,7 +94,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: 'KEDA cannot scale {{ $labels.scaledObject }}: its pods stay as many as they are'
-            runbook: docs/monitoring.md#millracescalererrors
+            runbook: docs/operate/monitoring.md#millracescalererrors
         - alert: MillraceWorkersAtMaximum
           expr: |-
             kube_horizontalpodautoscaler_status_desired_replicas{namespace="millrace"}
@@ -103,7 +103,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: '{{ $labels.horizontalpodautoscaler }} has wanted its maximum of pods for five minutes'
-            runbook: docs/monitoring.md#millraceworkersatmaximum
+            runbook: docs/operate/monitoring.md#millraceworkersatmaximum
         - alert: MillraceNodesAtMaximum
           expr: |-
             sum(cluster_autoscaler_nodes_count)
@@ -112,14 +112,14 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: the cluster has had as many nodes as it may have for five minutes
-            runbook: docs/monitoring.md#millracenodesatmaximum
+            runbook: docs/operate/monitoring.md#millracenodesatmaximum
         - alert: MillracePodsPending
           expr: sum(kube_pod_status_phase{namespace="millrace", phase="Pending"}) > 0
           for: 10m
           labels: {severity: warning}
           annotations:
             summary: 'for ten minutes there have been pods that do not start, {{ $value }} at present'
-            runbook: docs/monitoring.md#millracepodspending
+            runbook: docs/operate/monitoring.md#millracepodspending
     - name: millrace-nodes
       rules:
         - alert: MillraceCpuStranded # of worker nodes; without a pod on them all of it
@@ -138,11 +138,11 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: '{{ $value | humanizePercentage }} of the CPU of worker nodes is paid for, and no pod may use it'
-            runbook: docs/monitoring.md#millracecpustranded
+            runbook: docs/operate/monitoring.md#millracecpustranded
         - alert: MillraceNodeNotReady
           expr: min by (node) (kube_node_status_condition{condition="Ready", status="true"}) < 1
           for: 5m
           labels: {severity: warning}
           annotations:
             summary: 'the node {{ $labels.node }} has not been ready for five minutes'
-            runbook: docs/monitoring.md#millracenodenotready
+            runbook: docs/operate/monitoring.md#millracenodenotready

@@ -4,7 +4,7 @@
  *   ops := op { "," op }      op := name [ ":" value ]
  *
  * No blanks, numbers in plain decimals. The rows of image_op_rows are the language: from them come the checks, what a
- * refusal says, and the table of docs/image.md. Pure: no image is touched.
+ * refusal says, and the table of docs/guide/image.md. Pure: no image is touched.
  */
 #ifndef MILLRACE_IMAGE_OPS_H
 #define MILLRACE_IMAGE_OPS_H

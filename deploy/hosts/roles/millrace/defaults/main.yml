@@ -6,10 +6,10 @@ server_address: "{{ hostvars[groups['servers'][0]].address | default(groups['ser
 gateway_address: "{{ hostvars[groups['gateways'][0]].address | default(groups['gateways'][0]) }}"
 gateway_port: 8080
 
-# Lines for the environment of the daemons, as in docs/settings.md; millrace_settings may stand at a host or a group.
+# Lines for the environment of the daemons, as in docs/reference/settings.md; millrace_settings may stand at a host or a group.
 millrace_settings: {}
 grace_seconds: 30
-# The list of docs/commands.md, a file of this machine. Its programs must be on the worker hosts.
+# The list of docs/guide/commands.md, a file of this machine. Its programs must be on the worker hosts.
 commands_file: ""
 # false: workers reach large inputs and results through the gateway. true: one directory is mounted as
 # /var/lib/millrace/blobs on all gateways and workers; the playbook does not mount it.
