@@ -12,4 +12,6 @@ struct request;
  * the browser first. */
 const struct key *session_key(const struct request *r, const struct auth *auth);
 
+extern const struct handler session_handler, session_begin_handler, session_end_handler;
+
 #endif

@@ -9,6 +9,8 @@
  * What is uploaded may come inside a form. A blob is any bytes; what they mean is looked at where they are used. It
  * never changes, so its checksum is a strong ETag.
  */
+#include "api/blobs/blobs.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +23,7 @@
 #include "api/auth/quota.h"
 #include "api/http/range.h"
 #include "api/input/spill.h"
+#include "api/jobs/jobs.h"
 #include "common/checksum.h"
 #include "common/job/job.h"
 #include "common/store/tally.h"

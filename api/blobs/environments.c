@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* environments.c - GET /environments: in what sent programs run, as the operator lists it, with the versions that the
  * workers have found. */
+#include "api/blobs/environments.h"
+
 #include <string.h>
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 #include "kinds/command/spec/list.h"
 
 /* Text of a worker, a JSON object; "{}" until one has told. */

@@ -4,6 +4,8 @@
  * A program is a tar, and a blob that is called by its SHA-256: the same program is there once, whoever sends it. One
  * file becomes a tar with this file in it. It is looked through while it arrives, so that who sends it hears of a name
  * that leads out of its folder, and not who runs it. */
+#include "api/blobs/programs.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>

@@ -9,6 +9,8 @@
  * A 429 or 503 with Retry-After pauses all callbacks of the same sender to that host. The pause is kept in Redis, so it
  * holds for every gateway. It is per sender, because a host may serve many, and one of them must not stall the others.
  */
+#include "api/callbacks/callbacks.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +19,8 @@
 #include "api/callbacks/client.h"
 #include "api/callbacks/allowlist.h"
 #include "api/callbacks/breaker.h"
+#include "api/groups/groups.h"
+#include "api/reply/record_json.h"
 #include "common/clock.h"
 #include "common/net/curl.h"
 #include "common/log.h"

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* accounts.c - what each owner has used: GET /accounts, and the same as metrics. A caller who sees only his own jobs
  * sees only his own account. */
+#include "api/fleet/accounts.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
 

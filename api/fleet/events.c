@@ -10,6 +10,8 @@
  *
  * A gateway whose followers want only snapshots (snapshots.h), as the page does, does not ask for states.
  */
+#include "api/fleet/events.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

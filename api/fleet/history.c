@@ -5,11 +5,14 @@
  * same at all of them, goes on while one lives, and counts nothing twice. Entries have counters as they stood; what
  * happened in an interval is the difference between two of them.
  */
+#include "api/fleet/history.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 #include "common/clock.h"
 
 #define LATE_MS 20    /* after the end of an interval: clocks and timers are not that exact */

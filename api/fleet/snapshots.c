@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+#include "api/fleet/history.h"
+#include "api/fleet/stats.h"
+#include "api/fleet/workers.h"
 #include "api/gateway.h"
 #include "common/clock.h"
 

@@ -4,12 +4,17 @@
  * The store counts jobs; only the broker knows how many messages are ready.
  * It is asked at every call, and its answer waited for at most 50 ms.
  */
+#include "api/fleet/stats.h"
+
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/fleet/accounts.h"
 #include "api/gateway.h"
+#include "api/jobs/jobs.h"
+#include "api/queue/capacity.h"
 #include "api/queue/lanes.h"
 #include "common/clock.h"
 #include "common/store/tally.h"

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* workers.c - GET /workers: each worker as it describes itself, and the job in each of its slots. */
+#include "api/fleet/workers.h"
+
 #include <string.h>
 
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 
 /* Both texts come from the worker and are JSON. Its jobs become the last member of its object. */
 static void put_worker(const struct store_item *worker, bool with_jobs, struct buf *out)

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* group_list.c - GET /groups?limit=&after=: the groups of all clients, or the own ones, the newest first. */
+#include "api/groups/group_list.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "api/gateway.h"
+#include "api/groups/groups.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 
 #define CHUNK 100 /* groups that one call of the store looks at: a millisecond of Redis' time */
 

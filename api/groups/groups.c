@@ -2,13 +2,19 @@
 /* groups.c - groups that clients make of their jobs:
  * POST /groups, GET /groups/ID[?wait=S], GET /groups/ID/ends, POST /groups/ID/close,
  * DELETE /groups/ID. A member comes in by any submitting call with ?group=ID. */
+#include "api/groups/groups.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/auth/caller.h"
+#include "api/callbacks/callbacks.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/reply/longpoll.h"
+#include "api/reply/record_json.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/textfile.h"

@@ -10,13 +10,18 @@
  * What is missing is named: a job whose record has expired has a line, and so has a group that has lost jobs. In a tar
  * such a line is a file ID.missing.
  */
+#include "api/groups/results.h"
+
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/groups/groups.h"
+#include "api/jobs/jobs.h"
 #include "api/results/pieces.h"
 #include "api/http/query.h"
+#include "api/results/result.h"
 #include "common/base64.h"
 #include "common/clock.h"
 #include "kinds/kind.h"

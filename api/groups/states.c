@@ -4,11 +4,15 @@
  *
  * Those of a group are read in parts, so that nobody waits long for Redis: first the jobs that are live, then those
  * that have ended. A job that ends meanwhile comes in both; what was read last is right. */
+#include "api/groups/states.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/groups/groups.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 
 #define CELLS_MAX 100000 /* of one group; 6 MB while they are sorted */
 #define CHUNK 1000       /* jobs that one call of the store looks at: a millisecond of Redis' time */

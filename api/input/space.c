@@ -4,9 +4,13 @@
 
 #include <stdlib.h>
 
+#include "api/blobs/blobs.h"
+#include "api/blobs/programs.h"
 #include "api/input/ahead.h"
 #include "api/gateway.h"
 #include "api/http/http_impl.h"
+#include "api/submit/batch.h"
+#include "api/submit/submit.h"
 #include "common/reclaim/reclaim.h"
 
 #define GROWTH 4                                       /* "1," in JSON is eight bytes in a blob */

@@ -5,6 +5,8 @@
  * leaves, the gateway dies, or it takes longer than an answer may, any gateway goes on with it; GET /acts/ID tells how
  * far it is.
  */
+#include "api/jobs/bulk.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +14,9 @@
 #include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/queue/relay.h"
+#include "api/repair/tasks.h"
 #include "common/clock.h"
 #include "common/log.h"
 

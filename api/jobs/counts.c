@@ -2,11 +2,14 @@
 /* counts.c - GET /jobs/counts?kind=&..: how many jobs fit a filter, by state and by error code.
  *
  * One call of the store counts a bounded number of jobs, the newest first; the gateway adds up. */
+#include "api/jobs/counts.h"
+
 #include <stdlib.h>
 
 #include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 #include "common/clock.h"
 
 #define COUNTING_MS 2000 /* then the answer has what was counted so far: a store may hold millions */

@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* jobs.c - one job's record: GET /jobs/ID[?wait=S], DELETE /jobs/ID, POST /jobs/ID/retry. */
+#include "api/jobs/jobs.h"
+
 #include <stdlib.h>
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
+#include "api/queue/capacity.h"
+#include "api/queue/relay.h"
+#include "api/reply/attempts.h"
+#include "api/reply/longpoll.h"
+#include "api/reply/reads.h"
+#include "api/reply/record_json.h"
 #include "common/clock.h"
 #include "common/log.h"
 

@@ -3,6 +3,8 @@
  *
  * One call of the store looks at a bounded number of jobs, so that nobody else
  * waits long; it is repeated until the page is full or nothing is left. */
+#include "api/jobs/list.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +12,8 @@
 #include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/reply/record_json.h"
 
 struct listing {
     struct request *request;

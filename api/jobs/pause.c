@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pause.c - POST /kinds/KIND/pause and /resume: whether jobs of a kind begin to run. */
+#include "api/jobs/pause.h"
+
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/queue/bundler.h"
 #include "common/clock.h"
 #include "common/log.h"
 

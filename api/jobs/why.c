@@ -2,6 +2,8 @@
 /* why.c - GET /jobs/ID/why: one sentence on what a job waits for, or how it ended, and the data behind it.
  *
  * Each reason is a function that knows whether it is the one; the first that says so is answered. */
+#include "api/jobs/why.h"
+
 #include <jansson.h>
 #include <math.h>
 #include <string.h>
@@ -9,6 +11,8 @@
 #include "api/jobs/forecast.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/queue/capacity.h"
 #include "common/clock.h"
 
 #define SPREAD_LEAST 0.15 /* of a forecast, to either side; that of a few jobs is wider */

@@ -11,6 +11,8 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/routes.h"
+#include "api/submit/submit.h"
 
 #define PATH_BYTES 64
 

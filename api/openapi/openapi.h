@@ -23,4 +23,6 @@ json_t *openapi_ref(const char *part, const char *name);
 /* All of components/schemas: of the gateway and of each kind. */
 json_t *openapi_schemas(void);
 
+extern const struct handler openapi_handler;
+
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/groups/groups.h"
 #include "api/openapi/openapi.h"
 
 static const struct {

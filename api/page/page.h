@@ -14,4 +14,6 @@ struct page_file {
 
 extern const struct page_file page_files[];
 
+extern const struct handler page_handler, page_file_handler;
+
 #endif

@@ -11,6 +11,8 @@
  * Redis is short, as these jobs have no record before their message. Then every job has a message of its own, as in
  * submit.c.
  */
+#include "api/queue/bundler.h"
+
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,6 +4,8 @@
  * Workers tell the store each second who they are. It is asked when somebody looks at a job that waits, or at /readyz,
  * and at most once a second.
  */
+#include "api/queue/capacity.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>

@@ -13,6 +13,8 @@
  * waiting room stays there until the job has ended: each time it comes back, the store looks at the job again, or makes
  * its record again after a loss of data.
  */
+#include "api/queue/delayed.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -6,12 +6,15 @@
  * that were confirmed. What was not stays in the outbox and comes again. The
  * same clock asks now and then for retrying jobs whose message was lost.
  */
+#include "api/queue/relay.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "api/gateway.h"
+#include "api/queue/delayed.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/log.h"

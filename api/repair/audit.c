@@ -9,6 +9,8 @@
  * changed. A gateway runs one audit at a time; who asks meanwhile gets the next one, which
  * begins after he has asked. The walk is shared by all gateways: audit.lua.
  */
+#include "api/repair/audit.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +18,7 @@
 #include "api/repair/audit_impl.h"
 #include "api/queue/lanes.h"
 #include "api/http/query.h"
+#include "api/repair/tasks.h"
 #include "common/broker/browse.h"
 #include "common/job/bundle.h"
 #include "common/clock.h"

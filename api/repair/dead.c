@@ -13,6 +13,8 @@
  * Of a bundle each job goes this way alone, one after the other. Those that may
  * not run any more are left out.
  */
+#include "api/repair/dead.h"
+
 #include <stdlib.h>
 #include <string.h>
 

@@ -6,6 +6,8 @@
  * One job at a time. If the gateway dies or loses the store, any gateway begins again some seconds later
  * (common/store/lua/join.lua).
  */
+#include "api/repair/join.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

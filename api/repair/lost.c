@@ -9,6 +9,8 @@
  * fails them. Every gateway looks; of a job that one has ended the others hold
  * a mark that is no longer right. tests/model/reconciler.py has the same steps.
  */
+#include "api/repair/lost.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>

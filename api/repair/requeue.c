@@ -4,9 +4,12 @@
  * The workers that read them are gone, and there are others, older, or none until somebody sees that messages wait: an
  * older ScaledObject counts the queue of single jobs alone. So a gateway takes them and sends their jobs there.
  */
+#include "api/repair/requeue.h"
+
 #include <stdlib.h>
 
 #include "api/gateway.h"
+#include "api/queue/bundler.h"
 #include "api/queue/lanes.h"
 #include "common/job/bundle.h"
 #include "common/log.h"

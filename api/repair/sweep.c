@@ -8,6 +8,8 @@
  * an answer of the store nothing is removed, nor while its epoch is younger than
  * the retention: jobs that only the broker knows may wait for their inputs.
  */
+#include "api/repair/sweep.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -5,10 +5,13 @@
  * matter which gateway makes the next step. One that has made a step makes the next one, too; the others leave that
  * work alone until it has not moved for some seconds.
  */
+#include "api/repair/tasks.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/repair/join.h"
 #include "common/clock.h"
 
 #define PERIOD_MS 5000 /* between two questions whether there is something to do */

@@ -5,6 +5,8 @@
  * and one that brought the result or was cancelled, follows from its other fields, so that a job that simply completes
  * keeps nothing for this.
  */
+#include "api/reply/attempts.h"
+
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>

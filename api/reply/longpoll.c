@@ -8,11 +8,14 @@
  * on another connection than the answer, and may overtake it: so a call is in
  * the tree before it asks, and asks again when something happened meanwhile.
  */
+#include "api/reply/longpoll.h"
+
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/jobs/jobs.h"
 #include "common/amount.h"
 #include "common/clock.h"
 

@@ -6,10 +6,13 @@
  * a result only when the job has ended. That it has failed may have been taken
  * back by a retry. All else is asked of the store, so that who was told an id
  * finds it, and who was told of an end finds the result. */
+#include "api/reply/reads.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/jobs/jobs.h"
 
 #define LATE_MS 200 /* a replica that owes an answer for so long keeps nobody else waiting */
 

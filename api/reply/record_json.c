@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* record_json.c - a record as clients see it: RFC 3339 times, what is absent is left out. */
+#include "api/reply/record_json.h"
+
 #include "api/gateway.h"
 #include "common/clock.h"
 

@@ -6,12 +6,15 @@
  * The next pieces are asked for when the last ones are sent: of a reader who does not read only those are held. When
  * there are none the question is repeated after a moment, while there may be more.
  */
+#include "api/results/output.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
 #include "api/results/output_text.h"
 #include "common/blob/blob.h"
 #include "common/clock.h"

@@ -7,6 +7,8 @@
  * others, as their blobs are the first to go. Every gateway does so: the store names a job to one of them. What goes
  * wrong is done again by whoever is named the job next. Without blobs, what is old goes.
  */
+#include "api/results/output_archive.h"
+
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pull.c - POST /pullCompleted?top=N: finished hash jobs, newest first, each handed out once. */
+#include "api/results/pull.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/jobs/jobs.h"
 
 #define TOP_MAX 1000 /* in one answer; ask again for more */
 

@@ -6,6 +6,8 @@
  * A result in the record is made at once and has a length. One in blobs is
  * made while it is sent, or sent from its file as it lies.
  */
+#include "api/results/result.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +15,9 @@
 #include <unistd.h>
 
 #include "api/gateway.h"
+#include "api/jobs/jobs.h"
+#include "api/reply/longpoll.h"
+#include "api/reply/reads.h"
 #include "api/results/pieces.h"
 #include "api/http/query.h"
 #include "api/http/range.h"

@@ -4,6 +4,8 @@
  * A job survives such a loss in its message; a schedule has no message. Of several copies the store keeps the one that
  * was changed last, and a deletion is final (common/store/lua/schedule.lua).
  */
+#include "api/schedules/backup.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>

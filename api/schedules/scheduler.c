@@ -7,6 +7,8 @@
  *
  * Both ways are one turn: begin (only with overlap=skip) -> submit in the owner's name -> done.
  */
+#include "api/schedules/scheduler.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +17,10 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/schedules/backup.h"
 #include "api/schedules/schedule.h"
+#include "api/schedules/schedules.h"
 #include "api/submit/submit.h"
 #include "common/clock.h"
 #include "common/log.h"

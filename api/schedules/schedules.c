@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* schedules.c - the calls about schedules: jobs that are made again and again. scheduler.c makes them. */
+#include "api/schedules/schedules.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +9,10 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/jobs/jobs.h"
+#include "api/schedules/backup.h"
 #include "api/schedules/schedule.h"
+#include "api/schedules/scheduler.h"
 #include "api/submit/submit.h"
 #include "common/clock.h"
 #include "common/log.h"

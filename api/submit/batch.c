@@ -10,6 +10,8 @@
  * connection broke sends the jobs again that had no answer, with the number of the first one, and gets the same ones,
  * whichever gateway has them now, and whatever Redis has lost.
  */
+#include "api/submit/batch.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

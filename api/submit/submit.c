@@ -17,11 +17,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/callbacks/callbacks.h"
 #include "api/input/ahead.h"
 #include "api/auth/auth.h"
 #include "api/input/body.h"
 #include "api/auth/caller.h"
 #include "api/gateway.h"
+#include "api/queue/bundler.h"
+#include "api/queue/capacity.h"
+#include "api/queue/delayed.h"
+#include "api/queue/relay.h"
 #include "api/submit/options.h"
 #include "api/http/query.h"
 #include "api/auth/program_auth.h"

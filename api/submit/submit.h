@@ -62,4 +62,6 @@ void submit_for(struct gateway *gw, struct request *r, const char *sender, const
 enum err submit_copy_header(const struct request *r, const char *name, char *out, size_t room,
                             struct fault *why) MUST_CHECK;
 
+extern const struct handler submit_handler;
+
 #endif
