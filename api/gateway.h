@@ -24,10 +24,10 @@ struct outputs;   /* output.c: who reads the output of jobs */
 struct keeper;    /* output_archive.c: where it goes when they have ended */
 struct history;   /* history.c: how the fleet was */
 struct followers; /* events.c: who reads /events */
-struct bundles;   /* bundler.c: small jobs that travel together */
+struct bundler;   /* bundler.c: small jobs that travel together */
 struct stranded;  /* requeue.c: messages in queues that nobody reads */
 struct lanes;     /* lanes.h: the queues of each kind */
-struct usher;     /* lane_router.h: whose jobs go to which of them */
+struct lane_router;     /* lane_router.h: whose jobs go to which of them */
 struct room;      /* delayed.c: jobs that may not start yet */
 struct sweep;     /* sweep.c: removes blobs that nobody needs */
 struct callbacks; /* callbacks.c: tells URLs that a job has ended */
@@ -51,7 +51,7 @@ struct gateway {
     struct longpolls  *longpolls;
     struct relay      *relay;
     struct depths     *depths;
-    struct served     *served;
+    struct capacity     *capacity;
     struct audits     *audits;
     struct losses     *losses;
     struct works      *works;
@@ -65,10 +65,10 @@ struct gateway {
     struct keeper     *keeper;
     struct history    *history;
     struct followers  *followers;
-    struct bundles    *bundles;
+    struct bundler    *bundler;
     struct stranded   *stranded;
     struct lanes      *lanes;
-    struct usher      *usher;
+    struct lane_router      *lane_router;
     int                queue_count; /* in each lane: of the kinds, and of their bundles */
     struct room       *room;
     int                bundle_queues[KIND_COUNT]; /* as the broker numbers them; of kinds that have bundles */

@@ -115,8 +115,8 @@ static void on_outbox(void *ctx)
 
     if (gw->relay)
         relay_kick(gw->relay);
-    if (gw->bundles)
-        bundles_look(gw->bundles);
+    if (gw->bundler)
+        bundler_look(gw->bundler);
     if (gw->works)
         works_kick(gw->works);
 }
@@ -126,7 +126,7 @@ static void on_outbox(void *ctx)
 static void on_ready(void *ctx, int channel)
 {
     if (channel == ROOM_CHANNEL)
-        room_on_idle(((struct gateway *)ctx)->room);
+        delayed_on_idle(((struct gateway *)ctx)->room);
     else
         stranded_on_ready(ctx, channel);
 }
@@ -134,7 +134,7 @@ static void on_ready(void *ctx, int channel)
 static void on_lost(void *ctx, int channel)
 {
     if (channel == ROOM_CHANNEL)
-        room_on_lost(((struct gateway *)ctx)->room);
+        delayed_on_lost(((struct gateway *)ctx)->room);
     else
         stranded_on_lost(ctx, channel);
 }
@@ -148,7 +148,7 @@ static void on_idle(void *ctx, int channel, bool by_broker)
 static void on_delivery(void *ctx, struct delivery *taken)
 {
     if (taken->channel == ROOM_CHANNEL)
-        room_on_delivery(((struct gateway *)ctx)->room, taken);
+        delayed_on_delivery(((struct gateway *)ctx)->room, taken);
     else
         stranded_on_delivery(ctx, taken);
 }
@@ -395,18 +395,18 @@ static enum err gateway_start(struct gateway *gw, struct fault *why)
     gw->longpolls = longpolls_new(gw);
     gw->outputs = outputs_new(gw);
     gw->depths = depths_new(gw);
-    gw->served = served_new(gw);
+    gw->capacity = capacity_new(gw);
     gw->stranded = stranded_new(gw);
-    gw->room = room_new(gw);
+    gw->room = delayed_new(gw);
     gw->audits = audits_new(gw);
     e = start_blobs(gw, why);
     if (!e)
         e = start_store_and_broker(gw, why);
     if (e)
         return e;
-    gw->bundles = bundles_new(gw);
+    gw->bundler = bundler_new(gw);
     gw->lanes = lanes_new(gw);
-    gw->usher = usher_new(gw);
+    gw->lane_router = lane_router_new(gw);
     gw->quotas = gw->auth ? quotas_new(gw) : NULL;
     gw->relay = relay_new(gw);
     gw->losses = losses_new(gw);
@@ -431,8 +431,8 @@ static void gateway_stop(struct gateway *gw)
     if (gw->metrics_http)
         http_refuse(gw->metrics_http);
     relay_stop(gw->relay);
-    bundles_stop(gw->bundles);
-    usher_stop(gw->usher);
+    bundler_stop(gw->bundler);
+    lane_router_stop(gw->lane_router);
     broker_stop(gw->broker); /* publishes under way are answered: a client hears that the outcome is unknown */
     longpolls_finish(gw->longpolls);
     outputs_finish(gw->outputs);
@@ -443,12 +443,12 @@ static void gateway_stop(struct gateway *gw)
     spills_stop(gw);
     store_close(gw->replica); /* what it did not answer is asked of the store */
     store_close(gw->store);   /* what it did not answer is answered as down */
-    served_free(gw->served);
+    capacity_free(gw->capacity);
     stranded_stop(gw->stranded);
     lanes_stop(gw->lanes);
-    usher_free(gw->usher);
+    lane_router_free(gw->lane_router);
     quotas_stop(gw->quotas);
-    room_free(gw->room);
+    delayed_free(gw->room);
     audits_stop(gw->audits);
     losses_stop(gw->losses);
     works_stop(gw->works);

@@ -46,8 +46,8 @@ struct task {
     struct checkpoint       reached; /* in a pass: how far it has come */
     struct keeper          *keeper;  /* borrowed: the same for what a program leaves in a folder */
     bool         is_continued; /* set by run, instead of a result: the job goes on from there in another attempt */
-    struct tape *tape;         /* what a program prints is written there; NULL: nobody wants it */
-    size_t       tape_room;
+    struct ringbuf *ringbuf;         /* what a program prints is written there; NULL: nobody wants it */
+    size_t       ringbuf_bytes;
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
 };

@@ -7,7 +7,7 @@
  * (kinds/command/spec/list.h).
  *
  *   [one page: struct frame_shared][input: inline_max rounded up to pages][output: the same + a page]
- *   [struct tape and tape_room bytes: what the program of a command prints]
+ *   [struct ringbuf and ringbuf_bytes bytes: what the program of a command prints]
  *
  * The executor maps it, jails itself, and answers FRAME_READY. Then for each
  * job: the supervisor writes the inline input, sends struct frame_job with the
@@ -57,7 +57,7 @@ struct frame_hello {
     uint32_t threads;    /* CPUs per task */
     uint64_t inline_max; /* bytes of largest input; the output may be a page more */
     uint64_t memory_max; /* data memory limit in bytes */
-    uint64_t tape_room;  /* bytes; 0: there is no tape */
+    uint64_t ringbuf_bytes;  /* bytes; 0: there is no tape */
     uint64_t lists;      /* whose descriptors follow: a bit for each enum list_of */
     uint64_t seats;      /* 1 to SEATS_MAX: the shared memory has its layout so many times */
 };
@@ -127,13 +127,13 @@ static inline uint64_t frame_room(uint64_t bytes) { return (bytes + FRAME_PAGE -
 static inline uint64_t frame_input_at(void) { return FRAME_PAGE; }
 static inline uint64_t frame_output_at(uint64_t inline_max) { return FRAME_PAGE + frame_room(inline_max); }
 static inline uint64_t frame_output_max(uint64_t inline_max) { return frame_room(inline_max) + FRAME_PAGE; }
-static inline uint64_t frame_tape_at(uint64_t inline_max)
+static inline uint64_t frame_ringbuf_at(uint64_t inline_max)
 {
     return frame_output_at(inline_max) + frame_output_max(inline_max);
 }
-static inline uint64_t frame_map_bytes(uint64_t inline_max, uint64_t tape_room)
+static inline uint64_t frame_map_bytes(uint64_t inline_max, uint64_t ringbuf_bytes)
 {
-    return frame_tape_at(inline_max) + (tape_room ? frame_room(sizeof(struct tape) + tape_room) : 0);
+    return frame_ringbuf_at(inline_max) + (ringbuf_bytes ? frame_room(sizeof(struct ringbuf) + ringbuf_bytes) : 0);
 }
 
 #endif

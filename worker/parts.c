@@ -113,7 +113,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
             .path = w->programs.path[i],
-            .variable = i == PROGRAM_command ? apart_variable(w->programs.apart) : "",
+            .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.apart) : "",
             .lists = i == PROGRAM_command ? w->list_copies : NULL,
             .has_kernel = i == PROGRAM_exec,
             .threads = cpus > w->slot_count ? cpus / w->slot_count : 1,
@@ -121,7 +121,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .memory_max = (uint64_t)settings->memory_max,
             .recycle_jobs = settings->recycle_jobs,
             .rest_ms = settings->rest_s * 1000,
-            .tape_room = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
+            .ringbuf_bytes = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
             .seats = 1,
         };
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);

@@ -6,7 +6,7 @@
 #include "api/gateway.h"
 #include "kinds/command/spec/list.h"
 
-enum err sender_check(const struct request *r, const char **name, struct fault *why)
+enum err program_auth_check(const struct request *r, const char **name, struct fault *why)
 {
     const struct gateway *gw = request_gateway(r);
 
@@ -21,7 +21,7 @@ enum err sender_check(const struct request *r, const char **name, struct fault *
                  : fault_set(why, ERR_KEY, "a program is taken only from who shows a key, also on this machine");
 }
 
-enum err sender_choose(const struct gateway *gw, struct args *args, const char *key, struct fault *why)
+enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key, struct fault *why)
 {
     const char           *name = args_text(args, kind_param_find(&run_spec, "env"));
     const struct command *environment;

@@ -287,7 +287,7 @@ static void on_timer(uv_timer_t *timer)
     if (q->is_idle || q->is_looking || !store_is_up(q->gw->store))
         return;
     q->is_looking = true;
-    store_quota_look(q->gw->store, on_looked, q);
+    store_quota_poll(q->gw->store, on_looked, q);
 }
 
 struct quotas *quotas_new(struct gateway *gw)

@@ -7,6 +7,6 @@
 
 extern const struct handler blob_put_handler, blob_get_handler, blob_delete_handler;
 extern const struct handler blob_list_handler;
-void answer_no_blob(struct request *r, const char *name);
+void                        answer_no_blob(struct request *r, const char *name);
 
 #endif

@@ -84,7 +84,7 @@ static enum err begin(struct upload *u, struct fault *why)
     int64_t         length = request_body_length(u->request);
     struct buf      head = {0};
     const char     *sender;
-    enum err        e = sender_check(u->request, &sender, why);
+    enum err        e = program_auth_check(u->request, &sender, why);
 
     if (!e && !gw->blobs)
         e = fault_set(why, ERR_NO_BLOBS, "it has no MILLRACE_BLOB_DIR, where programs are kept");

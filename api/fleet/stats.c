@@ -307,7 +307,7 @@ static void put_ready(const struct gateway *gw, const char *how, struct buf *out
     buf_printf(out, "{\"ready\":true,\"accepts_by\":\"%s\"", unconfirmed.len ? "outbox" : how);
     if (unconfirmed.len)
         buf_printf(out, ",\"unconfirmed\":[%.*s]", (int)unconfirmed.len, unconfirmed.data);
-    served_put_missing(gw->served, out);
+    capacity_put_missing(gw->capacity, out);
     put_warnings(gw, out);
     buf_text(out, "}");
     buf_free(&unconfirmed);
@@ -385,7 +385,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
         buf_text(out, "{\"health\":{\"ready\":false,\"detail\":\"Redis does not answer\"}}");
         return;
     }
-    served_note(gw->served, store);
+    capacity_note(gw->capacity, store);
     buf_text(out, "{\"health\":");
     if (broker_publisher_is_up(gw->broker))
         put_ready(gw, "broker", out);
@@ -435,7 +435,7 @@ static void readyz_end(struct request *r)
     else if (!store_is_up(gw->store))
         request_fail(r, ERR_STORE_DOWN, "Redis is not connected");
     else if (broker_publisher_is_up(gw->broker))
-        served_ask(gw->served, answer_ready_by_broker, r);
+        capacity_ask(gw->capacity, answer_ready_by_broker, r);
     else
         stats_ask(r);
 }

@@ -72,7 +72,7 @@ static bool may_become_blob(const struct request *r, int64_t length)
 
     if (!gw->blobs || !length || length > (is_result ? gw->settings.result_max : gw->settings.upload_max))
         return false;
-    if (handler == &submit_handler || handler == &many_handler)
+    if (handler == &submit_handler || handler == &batch_handler)
         return length < 0 || length > gw->settings.inline_max / GROWTH;
     return handler == &blob_put_handler || handler == &program_put_handler;
 }
@@ -86,7 +86,7 @@ bool space_announce(struct request *r)
 
         s->is_announced = true;
         s->is_watched = may_become_blob(r, length);
-        if (s->is_watched && length > 0 && r->route->handler != &many_handler) /* its lines are small jobs */
+        if (s->is_watched && length > 0 && r->route->handler != &batch_handler) /* its lines are small jobs */
             s->announced = length;
         request_gateway(r)->announced_bytes += s->announced;
         make_room(r);

@@ -34,7 +34,7 @@ struct acting {
 
 /* ---- answers ------------------------------------------------------------------------- */
 
-static void answer_act(struct request *r, const char *id, const struct store_act *act, int status)
+static void answer_act(struct request *r, const char *id, const struct store_bulk *act, int status)
 {
     struct buf body = {0};
 
@@ -88,7 +88,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
         mono_ms() < a->until_ms)
         uv_timer_start(&a->timer, on_time, (uint64_t)work_rest_ms(a->asked_ms), 0);
     else
-        store_act_get(a->gw->store, a->work + 4, on_told, a);
+        store_bulk_get(a->gw->store, a->work + 4, on_told, a);
 }
 
 static void on_time(uv_timer_t *timer)
@@ -96,7 +96,7 @@ static void on_time(uv_timer_t *timer)
     struct acting *a = timer->data;
 
     a->asked_ms = mono_ms();
-    store_work(a->gw->store, a->work, on_step, a);
+    store_task_step(a->gw->store, a->work, on_step, a);
 }
 
 static void on_begun(void *ctx, const struct store_reply *reply)
@@ -108,7 +108,7 @@ static void on_begun(void *ctx, const struct store_reply *reply)
         return;
     }
     if (reply->answer == STORE_OK) {
-        store_act_get(a->gw->store, a->work + 4, on_told, a);
+        store_bulk_get(a->gw->store, a->work + 4, on_told, a);
         return;
     }
     answer_store_trouble(a->request, reply->answer);
@@ -159,7 +159,7 @@ static void begin(struct request *r, const char *verb, const char *states)
     uv_timer_init(gw->loop, &a->timer);
     a->timer.data = a;
     gw->submits++;
-    store_act_begin(gw->store, a->work + 4, verb, filter.data, is_dry == 1, on_begun, a);
+    store_bulk_begin(gw->store, a->work + 4, verb, filter.data, is_dry == 1, on_begun, a);
 }
 
 static void retry_end(struct request *r) { begin(r, "retry", "failed"); }
@@ -193,7 +193,7 @@ static void act_get_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_act_get(request_gateway(r)->store, request_segment(r), on_got, r);
+        store_bulk_get(request_gateway(r)->store, request_segment(r), on_got, r);
 }
 
 const struct handler jobs_retry_handler = {NULL, NULL, retry_end, NULL};

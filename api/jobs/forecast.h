@@ -2,7 +2,8 @@
 /* forecast.h - when a job should start, from what the fleet has measured.
  *
  * Pure arithmetic. Jobs are taken for a fluid that runs out of the queues: each slot serves the kinds that wait in
- * turn, a job or CONSUME_TURN_MS each (worker/inbox/consume_pick.h), so that a kind gets more of it when another has run dry.
+ * turn, a job or CONSUME_TURN_MS each (worker/inbox/consume_pick.h), so that a kind gets more of it when another has
+ * run dry.
  */
 #ifndef MILLRACE_FORECAST_H
 #define MILLRACE_FORECAST_H

@@ -89,7 +89,7 @@ static void answer_waiting(void *ctx)
     struct waiting_answer *a = ctx;
 
     a->body.len -= sizeof RECORD_END - 1;
-    served_put_reason(request_gateway(a->request)->served, a->kind, &a->body);
+    capacity_put_reason(request_gateway(a->request)->capacity, a->kind, &a->body);
     buf_text(&a->body, RECORD_END);
     request_answer(a->request, 200, "application/json", &a->body);
     free(a);
@@ -109,7 +109,7 @@ static void answer_reply(struct request *r, const struct store_reply *reply)
     a->request = r;
     a->kind = kind_find(record->kind);
     job_to_json(r, record, &a->body);
-    served_ask(request_gateway(r)->served, answer_waiting, a);
+    capacity_ask(request_gateway(r)->capacity, answer_waiting, a);
 }
 
 static void ask_record(struct request *r, const char *id, bool watch, store_fn *fn, void *ctx)

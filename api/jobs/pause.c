@@ -21,7 +21,7 @@ static void on_paused(void *ctx, const struct store_reply *reply)
         return;
     }
     if (reply->position)
-        bundles_pause(request_gateway(r)->bundles, kind_find(request_segment(r)));
+        bundler_pause(request_gateway(r)->bundler, kind_find(request_segment(r)));
     log_event(reply->position ? EVENT_KIND_PAUSED : EVENT_KIND_RESUMED, LOG_TEXT("kind", request_segment(r)),
               LOG_BY(r));
     buf_printf(&body, "{\"kind\":\"%s\",\"paused\":", request_segment(r));

@@ -194,8 +194,8 @@ static bool is_too_large(struct question *q)
     const struct record *job = q->job;
     struct fault         why;
 
-    if (!served_is_too_large(json_object_get(q->fleet, "workers"), kind_find(job->kind), job->options[JOB_OPTION_cores],
-                             job->options[JOB_OPTION_memory], &why))
+    if (!capacity_is_too_large(json_object_get(q->fleet, "workers"), kind_find(job->kind),
+                               job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory], &why))
         return false;
     buf_printf(q->says, "No worker can run it now: %s", why.detail);
     return true;

@@ -43,7 +43,7 @@ struct queue { /* of jobs of one kind and lane that wait for company */
 };
 
 struct bundle { /* one message under way */
-    struct bundles *bundles;
+    struct bundler *bundles;
     int             kind, lane;
     struct msg     *msg; /* owned */
     struct rider   *riders;
@@ -53,7 +53,7 @@ struct bundle { /* one message under way */
     struct buf      body;    /* until it is published */
 };
 
-struct bundles {
+struct bundler {
     struct gateway *gw;
     uv_timer_t      timer;
     uv_timer_t      patience; /* with crowds that do not come back */
@@ -70,7 +70,7 @@ struct bundles {
 
 static void on_readers(void *ctx, const struct store_reply *reply)
 {
-    struct bundles *b = ctx;
+    struct bundler *b = ctx;
 
     if (reply->answer != STORE_OK || reply->data_len != KIND_COUNT) {
         b->heard_ms = 0;
@@ -81,7 +81,7 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     memcpy(b->letters, reply->data, KIND_COUNT);
 }
 
-void bundles_look(struct bundles *b)
+void bundler_look(struct bundler *b)
 {
     const char *names[KIND_COUNT];
 
@@ -91,15 +91,15 @@ void bundles_look(struct bundles *b)
         store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
 
-static void on_look(uv_timer_t *timer) { bundles_look(timer->data); }
+static void on_look(uv_timer_t *timer) { bundler_look(timer->data); }
 
-static bool is_known(const struct bundles *b) { return b->heard_ms && mono_ms() - b->heard_ms < KNOWN_MS; }
+static bool is_known(const struct bundler *b) { return b->heard_ms && mono_ms() - b->heard_ms < KNOWN_MS; }
 
-void bundles_pause(struct bundles *b, int kind) { b->letters[kind] = 'p'; }
+void bundler_pause(struct bundler *b, int kind) { b->letters[kind] = 'p'; }
 
-bool bundles_are_unread(const struct bundles *b, int kind) { return is_known(b) && b->letters[kind] == 'n'; }
+bool bundles_are_unread(const struct bundler *b, int kind) { return is_known(b) && b->letters[kind] == 'n'; }
 
-bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
+bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
 {
     return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->letters[kind] == 'y' &&
            !m->deadline_ms && !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs &&
@@ -110,7 +110,7 @@ bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double
 
 /* ---- one message ------------------------------------------------------------------ */
 
-static void send_due(struct bundles *b, int kind, int lane);
+static void send_due(struct bundler *b, int kind, int lane);
 
 /* letters: the store's answers, NULL when it was not asked or did not answer. */
 static void bundle_end(struct bundle *load, enum broker_outcome outcome, const char *letters)
@@ -153,7 +153,7 @@ static void accept_all(struct bundle *load)
 static void on_published(void *ctx, enum broker_outcome outcome)
 {
     struct bundle  *load = ctx;
-    struct bundles *b = load->bundles;
+    struct bundler *b = load->bundles;
     int             kind = load->kind, lane = load->lane;
 
     crowd_confirmed(&b->queues[kind][lane].crowd, load->boarded);
@@ -204,7 +204,7 @@ static void fill(struct queue *q, struct bundle *load)
 
 static void publish(struct bundle *load)
 {
-    struct bundles *b = load->bundles;
+    struct bundler *b = load->bundles;
     struct msg     *m = load->msg = msg_new();
 
     job_id_new(m->id);
@@ -262,7 +262,7 @@ static void on_recorded(void *ctx, const struct store_reply *reply)
         on_published(load, BROKER_DOWN);
 }
 
-static void send_bundle(struct bundles *b, int kind, int lane)
+static void send_bundle(struct bundler *b, int kind, int lane)
 {
     struct queue  *q = &b->queues[kind][lane];
     struct bundle *load = xcalloc(1, sizeof *load);
@@ -285,7 +285,7 @@ static void send_bundle(struct bundles *b, int kind, int lane)
         publish(load);
 }
 
-static void send_all_due(struct bundles *b)
+static void send_all_due(struct bundler *b)
 {
     for (int kind = 0; kind < KIND_COUNT; kind++)
         for (int lane = 0; lane < BROKER_LANES && kinds[kind]->work_us; lane++)
@@ -294,7 +294,7 @@ static void send_all_due(struct bundles *b)
 
 static void on_impatience(uv_timer_t *patience) { send_all_due(patience->data); }
 
-static void send_due(struct bundles *b, int kind, int lane)
+static void send_due(struct bundler *b, int kind, int lane)
 {
     struct queue *q = &b->queues[kind][lane];
 
@@ -320,7 +320,7 @@ static bool is_full(const struct queue *q)
     return q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || (q->count && q->work_us >= WORK_US_MAX);
 }
 
-void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
 {
     int           lane = m->lane;
     struct queue *q = &b->queues[kind][lane];
@@ -341,9 +341,9 @@ void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, sto
 
 /* ---- life --------------------------------------------------------------------------- */
 
-struct bundles *bundles_new(struct gateway *gw)
+struct bundler *bundler_new(struct gateway *gw)
 {
-    struct bundles *b = xcalloc(1, sizeof *b);
+    struct bundler *b = xcalloc(1, sizeof *b);
 
     b->gw = gw;
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++)
@@ -358,13 +358,13 @@ struct bundles *bundles_new(struct gateway *gw)
 
 static void on_closed(uv_handle_t *handle)
 {
-    struct bundles *b = handle->data;
+    struct bundler *b = handle->data;
 
     if (--b->open_handles == 0)
         free(b);
 }
 
-void bundles_stop(struct bundles *b)
+void bundler_stop(struct bundler *b)
 {
     if (!b)
         return;

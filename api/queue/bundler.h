@@ -6,17 +6,17 @@
 #include "api/gateway.h"
 
 /* Small jobs that travel together. */
-struct bundles *bundles_new(struct gateway *gw);
-void bundles_stop(struct bundles *b); /* those that have not left are told so; before the broker; accepts NULL */
-void bundles_look(struct bundles *b); /* asks who takes them; the timer does it each second */
-void bundles_pause(struct bundles *b, int kind);            /* from now on, not from the next look on */
-bool bundles_are_unread(const struct bundles *b, int kind); /* no living worker takes them */
+struct bundler *bundler_new(struct gateway *gw);
+void bundler_stop(struct bundler *b); /* those that have not left are told so; before the broker; accepts NULL */
+void bundler_look(struct bundler *b); /* asks who takes them; the timer does it each second */
+void bundler_pause(struct bundler *b, int kind);            /* from now on, not from the next look on */
+bool bundles_are_unread(const struct bundler *b, int kind); /* no living worker takes them */
 /* Whether this job may travel with others: by what is known of it, and of the fleet now. */
-bool bundles_take(const struct bundles *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
+bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
 /* answer, of a message that was confirmed: OK when the job is accepted, GONE, DOWN. */
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
 /* m is borrowed until fn is called. With `left` the job gets its record before the bundle is published; if it gets
  * none, `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
-void bundles_add(struct bundles *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
 
 #endif

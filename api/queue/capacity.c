@@ -19,11 +19,11 @@
 
 struct curious {
     struct curious *next;
-    served_fn      *fn;
+    capacity_fn    *fn;
     void           *ctx;
 };
 
-struct served {
+struct capacity {
     struct gateway *gw;
     int             workers; /* -1: not known */
     json_t         *each;    /* owned: them, as they describe themselves; NULL: not known yet */
@@ -34,16 +34,16 @@ struct served {
     struct curious *curious;
 };
 
-struct served *served_new(struct gateway *gw)
+struct capacity *capacity_new(struct gateway *gw)
 {
-    struct served *s = xcalloc(1, sizeof *s);
+    struct capacity *s = xcalloc(1, sizeof *s);
 
     s->gw = gw;
     s->workers = -1;
     return s;
 }
 
-void served_free(struct served *s)
+void capacity_free(struct capacity *s)
 {
     if (s)
         json_decref(s->each);
@@ -63,7 +63,7 @@ static bool takes(const json_t *worker, int kind)
     return false;
 }
 
-void served_note(struct served *s, const json_t *stats)
+void capacity_note(struct capacity *s, const json_t *stats)
 {
     const json_t *workers = json_object_get(stats, "workers"), *worker, *name;
     size_t        i, k;
@@ -95,12 +95,12 @@ void served_note(struct served *s, const json_t *stats)
 
 static void on_stats(void *ctx, const struct store_reply *reply)
 {
-    struct served  *s = ctx;
-    json_t         *stats = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
-    struct curious *each = s->curious, *next;
+    struct capacity *s = ctx;
+    json_t          *stats = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+    struct curious  *each = s->curious, *next;
 
     if (stats)
-        served_note(s, stats);
+        capacity_note(s, stats);
     else
         s->workers = -1;
     json_decref(stats);
@@ -112,7 +112,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     }
 }
 
-void served_ask(struct served *s, served_fn *fn, void *ctx)
+void capacity_ask(struct capacity *s, capacity_fn *fn, void *ctx)
 {
     struct curious *one;
 
@@ -128,9 +128,9 @@ void served_ask(struct served *s, served_fn *fn, void *ctx)
         store_stats(s->gw->store, on_stats, s);
 }
 
-static bool is_known(const struct served *s) { return s->workers >= 0 && mono_ms() - s->known_ms < STALE_MS; }
+static bool is_known(const struct capacity *s) { return s->workers >= 0 && mono_ms() - s->known_ms < STALE_MS; }
 
-bool served_is_too_large(const json_t *workers, int kind, const char *cores, const char *memory, struct fault *why)
+bool capacity_is_too_large(const json_t *workers, int kind, const char *cores, const char *memory, struct fault *why)
 {
     const json_t *worker;
     int64_t       most = 0, needed = 0;
@@ -157,14 +157,14 @@ bool served_is_too_large(const json_t *workers, int kind, const char *cores, con
     return most > 0;
 }
 
-enum err served_check(const struct served *s, int kind, const struct msg *m, struct fault *why)
+enum err capacity_check(const struct capacity *s, int kind, const struct msg *m, struct fault *why)
 {
     const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
 
-    return is_known(s) && served_is_too_large(s->each, kind, cores, memory, why) ? ERR_PARAM : ERR_OK;
+    return is_known(s) && capacity_is_too_large(s->each, kind, cores, memory, why) ? ERR_PARAM : ERR_OK;
 }
 
-void served_put_reason(const struct served *s, int kind, struct buf *out)
+void capacity_put_reason(const struct capacity *s, int kind, struct buf *out)
 {
     if (kind >= 0 && is_known(s) && s->paused_ms[kind]) {
         buf_printf(out, ",\"blocked\":{\"code\":\"paused\",\"detail\":\"the kind %s is paused\"}", kinds[kind]->name);
@@ -180,7 +180,7 @@ void served_put_reason(const struct served *s, int kind, struct buf *out)
     buf_text(out, "\"}");
 }
 
-void served_put_missing(const struct served *s, struct buf *out)
+void capacity_put_missing(const struct capacity *s, struct buf *out)
 {
     int count = 0;
 

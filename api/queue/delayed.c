@@ -54,7 +54,7 @@ static int64_t wait_of(const struct msg *m)
     return msg_starts_ms(m) - now_ms;
 }
 
-void room_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
 {
     int64_t wait_ms = wait_of(m), grace_ms = gw->settings.retention_s * 1000;
 
@@ -63,7 +63,7 @@ void room_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_
     if (wait_ms > 0)
         broker_publish(gw->broker, m, BROKER_TO_ROOM, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
     else
-        usher_send(gw->usher, m, to, done, ctx);
+        lane_router_send(gw->lane_router, m, to, done, ctx);
 }
 
 /* Ids with commas between; their letters become small ones. */
@@ -110,7 +110,7 @@ static enum err check_others(struct msg *m, struct fault *why)
     return e;
 }
 
-enum err room_check(struct msg *m, struct fault *why)
+enum err delayed_check(struct msg *m, struct fault *why)
 {
     int64_t starts_ms = msg_starts_ms(m);
 
@@ -174,7 +174,7 @@ static void send_on(struct guest *g, int64_t epoch)
     job_copy_new(m->copy);
     m->epoch = epoch;
     FAULT_POINT("room-publish", 0);
-    room_send(gw, m, BROKER_TO_WORK, on_sent, g);
+    delayed_send(gw, m, BROKER_TO_WORK, on_sent, g);
     msg_free(m);
 }
 
@@ -204,12 +204,12 @@ static void look(struct guest *g)
     else if (g->taken->bad.err)
         broker_bury(gw->broker, g->taken, g->taken->bad.detail, gw->settings.confirm_ms, on_sent, g);
     else {
-        usher_expect(gw->usher, g->taken->msg, 0);
+        lane_router_expect(gw->lane_router, g->taken->msg, 0);
         store_due(gw->store, g->taken->msg, on_looked, g);
     }
 }
 
-void room_on_delivery(struct room *room, struct delivery *taken)
+void delayed_on_delivery(struct room *room, struct delivery *taken)
 {
     struct guest *g = xcalloc(1, sizeof *g);
 
@@ -226,15 +226,15 @@ void room_on_delivery(struct room *room, struct delivery *taken)
 
 /* ---- all ---------------------------------------------------------------------------------- */
 
-void room_on_idle(struct room *room) { broker_consume(room->gw->broker, ROOM_CHANNEL, room->gw->room_queue); }
+void delayed_on_idle(struct room *room) { broker_consume(room->gw->broker, ROOM_CHANNEL, room->gw->room_queue); }
 
-void room_on_lost(struct room *room)
+void delayed_on_lost(struct room *room)
 {
     for (struct guest *g = room->guests; g; g = g->next)
         g->is_lost = true;
 }
 
-struct room *room_new(struct gateway *gw)
+struct room *delayed_new(struct gateway *gw)
 {
     struct room *room = xcalloc(1, sizeof *room);
 
@@ -242,7 +242,7 @@ struct room *room_new(struct gateway *gw)
     return room;
 }
 
-void room_free(struct room *room)
+void delayed_free(struct room *room)
 {
     if (!room)
         return;

@@ -37,7 +37,7 @@ struct parcel { /* a job on its way to the broker */
     int64_t            until_ms; /* mono */
 };
 
-struct usher {
+struct lane_router {
     struct gateway *gw;
     uv_timer_t      timer;
     bool            is_stopped;
@@ -46,10 +46,10 @@ struct usher {
 };
 
 struct ask {
-    struct usher  *usher;
-    uint64_t       whose;
-    int            kind;
-    struct parcel *parcel; /* owned: waits for the answer; NULL: none does */
+    struct lane_router *lane_router;
+    uint64_t            whose;
+    int                 kind;
+    struct parcel      *parcel; /* owned: waits for the answer; NULL: none does */
 };
 
 static const char *owner_of(const struct msg *m)
@@ -62,7 +62,7 @@ static const char *priority_of(const struct msg *m)
     return m->options[JOB_OPTION_priority] ? m->options[JOB_OPTION_priority] : "normal";
 }
 
-static const struct key *key_of(const struct usher *u, const struct msg *m)
+static const struct key *key_of(const struct lane_router *u, const struct msg *m)
 {
     return u->gw->auth ? auth_named(u->gw->auth, owner_of(m)) : NULL;
 }
@@ -76,7 +76,7 @@ static bool confirms(const struct gateway *gw, int kind, int lane, bool is_small
 
 static void on_again(uv_timer_t *timer);
 
-static void pass_on(struct usher *u, struct parcel *taken)
+static void pass_on(struct lane_router *u, struct parcel *taken)
 {
     const struct gateway *gw = u->gw;
     struct msg           *m = taken->msg;
@@ -102,8 +102,8 @@ static void pass_on(struct usher *u, struct parcel *taken)
 
 static void on_again(uv_timer_t *timer)
 {
-    struct usher  *u = timer->data;
-    struct parcel *each = u->first, *next;
+    struct lane_router *u = timer->data;
+    struct parcel      *each = u->first, *next;
 
     u->first = NULL;
     u->last = &u->first;
@@ -116,7 +116,7 @@ static void on_again(uv_timer_t *timer)
 /* ---- what the store says ----------------------------------------------------------------- */
 
 /* NULL: the job goes to lane 0 in any case. Two owners with the same number (FNV-1a) share a lane, and nothing else. */
-static struct answer *answer_for(struct usher *u, const struct msg *m, bool is_small)
+static struct answer *answer_for(struct lane_router *u, const struct msg *m, bool is_small)
 {
     const char    *owner = owner_of(m), *priority = priority_of(m);
     int            kind = u->gw->auth || *owner || strcmp(priority, "normal") != 0 ? kind_find(m->kind) : -1;
@@ -140,11 +140,11 @@ static bool is_known(const struct answer *a) { return a->heard_ms && mono_ms() -
 
 static void on_picked(void *ctx, const struct store_reply *reply)
 {
-    struct ask    *ask = ctx;
-    struct usher  *u = ask->usher;
-    struct answer *a = &u->answers[ask->whose % ANSWERS];
-    char          *word = NULL;
-    int            lane = reply->answer == STORE_OK ? (int)strtol(reply->data, &word, 10) % BROKER_LANES : 0;
+    struct ask         *ask = ctx;
+    struct lane_router *u = ask->lane_router;
+    struct answer      *a = &u->answers[ask->whose % ANSWERS];
+    char               *word = NULL;
+    int                 lane = reply->answer == STORE_OK ? (int)strtol(reply->data, &word, 10) % BROKER_LANES : 0;
 
     if (word && a->whose == ask->whose) {
         a->lane = lane;
@@ -161,7 +161,7 @@ static void on_picked(void *ctx, const struct store_reply *reply)
     free(ask);
 }
 
-static void ask_store(struct usher *u, const struct answer *a, const struct msg *m, int64_t small_us,
+static void ask_store(struct lane_router *u, const struct answer *a, const struct msg *m, int64_t small_us,
                       struct parcel *taken)
 {
     const struct key *key = key_of(u, m);
@@ -204,7 +204,7 @@ static bool is_crowd(struct answer *a, int64_t small_us)
 
 /* ---- jobs ---------------------------------------------------------------------------------- */
 
-enum err usher_check(const struct usher *u, const struct msg *m, struct fault *why)
+enum err lane_router_check(const struct lane_router *u, const struct msg *m, struct fault *why)
 {
     const char       *cores = m->options[JOB_OPTION_cores];
     const struct key *key = cores ? key_of(u, m) : NULL;
@@ -215,7 +215,7 @@ enum err usher_check(const struct usher *u, const struct msg *m, struct fault *w
                      (long long)key->slots);
 }
 
-void usher_expect(struct usher *u, const struct msg *m, int64_t small_us)
+void lane_router_expect(struct lane_router *u, const struct msg *m, int64_t small_us)
 {
     struct answer *a = answer_for(u, m, small_us > 0);
 
@@ -223,7 +223,7 @@ void usher_expect(struct usher *u, const struct msg *m, int64_t small_us)
         ask_store(u, a, m, small_us, NULL);
 }
 
-bool usher_seat_small(struct usher *u, struct msg *m, int64_t small_us)
+bool lane_router_assign_small(struct lane_router *u, struct msg *m, int64_t small_us)
 {
     struct answer *a = answer_for(u, m, true);
 
@@ -237,7 +237,7 @@ bool usher_seat_small(struct usher *u, struct msg *m, int64_t small_us)
     return is_known(a) && !a->is_limited && (!m->lane || lanes_stands(u->gw->lanes, kind_find(m->kind), m->lane));
 }
 
-void usher_send(struct usher *u, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+void lane_router_send(struct lane_router *u, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
 {
     struct answer *a = answer_for(u, m, false);
     struct parcel *p;
@@ -257,9 +257,9 @@ void usher_send(struct usher *u, struct msg *m, enum broker_target to, broker_pu
 
 /* ---- life ------------------------------------------------------------------------------ */
 
-struct usher *usher_new(struct gateway *gw)
+struct lane_router *lane_router_new(struct gateway *gw)
 {
-    struct usher *u = xcalloc(1, sizeof *u);
+    struct lane_router *u = xcalloc(1, sizeof *u);
 
     u->gw = gw;
     u->last = &u->first;
@@ -268,7 +268,7 @@ struct usher *usher_new(struct gateway *gw)
     return u;
 }
 
-void usher_stop(struct usher *u)
+void lane_router_stop(struct lane_router *u)
 {
     if (!u)
         return;
@@ -278,7 +278,7 @@ void usher_stop(struct usher *u)
 
 static void on_closed(uv_handle_t *timer) { free(timer->data); }
 
-void usher_free(struct usher *u)
+void lane_router_free(struct lane_router *u)
 {
     if (u)
         uv_close((uv_handle_t *)&u->timer, on_closed);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lane_router.h - takes each job to the lane of its owner and priority, so that nobody waits behind all jobs of another one.
+/* lane_router.h - takes each job to the lane of its owner and priority, so that nobody waits behind all jobs of another
+ * one.
  *
  * The store decides (common/store/lua/lanes.lua); here is what it said last. It matters for fairness alone: any lane
  * takes any job, and is read by every worker that the store counts. Without keys, a normal job costs no question.
@@ -12,24 +13,24 @@
 #include "common/broker/broker.h"
 
 struct gateway;
-struct usher;
+struct lane_router;
 
-struct usher *usher_new(struct gateway *gw);
-void          usher_stop(struct usher *u); /* before the broker: what waits is told BROKER_DOWN; accepts NULL */
-void          usher_free(struct usher *u); /* when the store calls nobody back any more; accepts NULL */
+struct lane_router *lane_router_new(struct gateway *gw);
+void lane_router_stop(struct lane_router *u); /* before the broker: what waits is told BROKER_DOWN; accepts NULL */
+void lane_router_free(struct lane_router *u); /* when the store calls nobody back any more; accepts NULL */
 
 /* Refuses a job that takes more slots than its sender may have: ERR_PARAM. */
-enum err usher_check(const struct usher *u, const struct msg *m, struct fault *why) MUST_CHECK;
+enum err lane_router_check(const struct lane_router *u, const struct msg *m, struct fault *why) MUST_CHECK;
 
 /* This job is about to be sent. Its lane is known when the store has answered what it is asked next.
  * small_us: what it computes, at least 1; 0: it travels alone. */
-void usher_expect(struct usher *u, const struct msg *m, int64_t small_us);
+void lane_router_expect(struct lane_router *u, const struct msg *m, int64_t small_us);
 
 /* Gives a small job the lane of its bundle. False: it cannot travel in one now, as the lane is not known or does not
  * stand, or as its sender has a limit of slots, which only claims enforce. */
-bool usher_seat_small(struct usher *u, struct msg *m, int64_t small_us);
+bool lane_router_assign_small(struct lane_router *u, struct msg *m, int64_t small_us);
 
 /* As broker_publish, to the lane of this job. If that is new, the job first waits some seconds until it stands. */
-void usher_send(struct usher *u, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
+void lane_router_send(struct lane_router *u, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
 
 #endif

@@ -87,7 +87,7 @@ void lanes_on_store(struct lanes *l)
 
     for (int i = 0; i < KIND_COUNT; i++)
         names[i] = kinds[i]->name;
-    store_lanes_look(l->gw->store, names, l->stands, l->waiting, KIND_COUNT, on_looked, l);
+    store_lanes_poll(l->gw->store, names, l->stands, l->waiting, KIND_COUNT, on_looked, l);
     if (!l->gw->auth)
         return;
     auth_put_slots(l->gw->auth, &limits);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* join.h - joins the results of many jobs in one blob: the input of a job with result_of, if a message cannot hold it. */
+/* join.h - joins the results of many jobs in one blob: the input of a job with result_of, if a message cannot hold it.
+ */
 #ifndef MILLRACE_REPAIR_JOIN_H
 #define MILLRACE_REPAIR_JOIN_H
 

@@ -179,7 +179,7 @@ static void on_moment(uv_timer_t *timer)
 {
     struct losses *l = timer->data;
 
-    store_lost_look(l->gw->store, kinds[l->kind]->name, l->since_ms, l->until_ms, on_looked, l);
+    store_lost_find(l->gw->store, kinds[l->kind]->name, l->since_ms, l->until_ms, on_looked, l);
 }
 
 static void on_probed(void *ctx, const struct browsed *queues)
@@ -226,7 +226,7 @@ static void next_kind(struct losses *l)
     while (l->kind < KIND_COUNT && (l->ready[l->kind] || now_ms < l->seen[l->kind].due_ms));
     l->asked_ms = now_ms;
     if (l->kind < KIND_COUNT)
-        store_lost_look(l->gw->store, kinds[l->kind]->name, 0, 0, on_noted, l);
+        store_lost_find(l->gw->store, kinds[l->kind]->name, 0, 0, on_noted, l);
     else
         rest(l);
 }

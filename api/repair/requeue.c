@@ -137,7 +137,7 @@ static bool is_stranded(const struct gateway *gw, int queue)
     kind = kind_of(gw, queue);
     if (queue >= gw->queue_count)
         return lanes_are_unread(gw->lanes, kind);
-    return queue >= KIND_COUNT && bundles_are_unread(gw->bundles, kind);
+    return queue >= KIND_COUNT && bundles_are_unread(gw->bundler, kind);
 }
 
 /* Asks how many wait, where nobody takes them; stops where somebody does. */

@@ -57,7 +57,7 @@ static void on_time(uv_timer_t *timer)
     w->asked_ms = mono_ms();
     w->is_asking = true;
     w->is_wanted = false;
-    store_work(w->gw->store, w->id, on_step, w);
+    store_task_step(w->gw->store, w->id, on_step, w);
 }
 
 void works_kick(struct works *w)

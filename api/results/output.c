@@ -71,7 +71,7 @@ static void ask(struct listener *l)
     uv_timer_stop(&l->timer);
     l->is_asking = true;
     l->holders++;
-    store_hear(l->set->gw->store, l->id, l->place.next, PIECES_BYTES, on_heard, l);
+    store_output_read(l->set->gw->store, l->id, l->place.next, PIECES_BYTES, on_heard, l);
 }
 
 /* The source has something to say, or an end. */

@@ -6,8 +6,8 @@
 #include "api/gateway.h"
 
 extern const struct handler output_handler;
-struct outputs *outputs_new(struct gateway *gw);
-void            outputs_finish(struct outputs *set); /* the gateway stops: all answers end */
-void            outputs_free(struct outputs *set);   /* behind the loop's last round; accepts NULL */
+struct outputs             *outputs_new(struct gateway *gw);
+void                        outputs_finish(struct outputs *set); /* the gateway stops: all answers end */
+void                        outputs_free(struct outputs *set);   /* behind the loop's last round; accepts NULL */
 
 #endif

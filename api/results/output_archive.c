@@ -60,12 +60,12 @@ static void on_noted(void *ctx, const struct store_reply *reply)
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
 {
-    struct keeper            *k = ctx;
-    const struct store_bundle bundle = {.blob = k->blob,
-                                        .bytes = (int64_t)k->text.len,
-                                        .all_max = k->gw->settings.output_kept_max,
-                                        .outputs = k->outputs,
-                                        .count = k->taken};
+    struct keeper             *k = ctx;
+    const struct store_archive bundle = {.blob = k->blob,
+                                         .bytes = (int64_t)k->text.len,
+                                         .all_max = k->gw->settings.output_kept_max,
+                                         .outputs = k->outputs,
+                                         .count = k->taken};
 
     (void)info;
     if (e && !k->is_stopped)
@@ -73,7 +73,7 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
     if (e || k->is_stopped)
         rest(k);
     else
-        store_said_keep(k->gw->store, k->is_completed, &bundle, on_noted, k);
+        store_output_archive(k->gw->store, k->is_completed, &bundle, on_noted, k);
 }
 
 static void write_blob(struct keeper *k)
@@ -129,7 +129,7 @@ static void ask(struct keeper *k)
     if (k->next == k->count || k->is_stopped || (k->taken && is_full(k)))
         write_blob(k);
     else
-        store_hear(k->gw->store, k->outputs[k->next++].id, 0, ALL, on_output, k);
+        store_output_read(k->gw->store, k->outputs[k->next++].id, 0, ALL, on_output, k);
 }
 
 static void on_output(void *ctx, const struct store_reply *reply)
@@ -158,7 +158,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     k->is_busy = true;
     k->is_completed = !k->is_completed;
-    store_said_due(k->gw->store, k->is_completed, k->gw->blobs ? JOBS_MAX : 0, on_due, k);
+    store_output_due(k->gw->store, k->is_completed, k->gw->blobs ? JOBS_MAX : 0, on_due, k);
 }
 
 struct keeper *keeper_new(struct gateway *gw)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output_text.h - the output of a job as the store has it (hear.lua), made into what clients read. No loop, no servers. */
+/* output_text.h - the output of a job as the store has it (hear.lua), made into what clients read. No loop, no servers.
+ */
 #ifndef MILLRACE_OUTPUT_TEXT_H
 #define MILLRACE_OUTPUT_TEXT_H
 

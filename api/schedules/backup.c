@@ -69,7 +69,7 @@ static void adopt(struct gateway *gw, const struct store_item *item)
     const char      *text = schedule_field(fields, "text");
     struct adoption  a = {.store = gw->store};
     struct schedule *s = NULL;
-    struct order     order;
+    struct job_spec  order;
     struct fault     why;
 
     snprintf(a.id, sizeof a.id, "%s", item->id);

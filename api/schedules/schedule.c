@@ -139,7 +139,7 @@ enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *
 
 void schedule_put_text(const struct schedule *s, struct buf *out) { verbatim_put(s->document, out); }
 
-enum err schedule_order(struct schedule *s, struct order *out, struct fault *why)
+enum err schedule_order(struct schedule *s, struct job_spec *out, struct fault *why)
 {
     struct buf text = {0};
     enum err   e;

@@ -9,11 +9,11 @@
 
 #include "common/buf.h"
 
-struct order;
+struct job_spec;
 struct schedule;
 
-/* {"cron":..,"job":{..}} with "zone", "name", "overlap" and "missed": docs/guide/schedules.md. The job is not looked at.
- * ERR_JSON, ERR_PARAM. */
+/* {"cron":..,"job":{..}} with "zone", "name", "overlap" and "missed": docs/guide/schedules.md. The job is not looked
+ * at. ERR_JSON, ERR_PARAM. */
 enum err schedule_read(const char *text, size_t len, struct schedule **out, struct fault *why) MUST_CHECK;
 void     schedule_free(struct schedule *s); /* accepts NULL */
 
@@ -25,7 +25,7 @@ enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *
 void schedule_put_text(const struct schedule *s, struct buf *out);
 
 /* Its job, without a key. out is valid until the next call or schedule_free. Errors: those of orders_next. */
-enum err schedule_order(struct schedule *s, struct order *out, struct fault *why) MUST_CHECK;
+enum err schedule_order(struct schedule *s, struct job_spec *out, struct fault *why) MUST_CHECK;
 
 /* When it is due next, behind this time (both ms since 1970); -1: never. */
 int64_t schedule_next(const struct schedule *s, int64_t after_ms);

@@ -78,7 +78,7 @@ static void on_noted(void *ctx, const struct store_reply *reply)
     struct turn *t = ctx;
 
     (void)reply;
-    submit_tell(t->request, &t->accepted);
+    submit_respond(t->request, &t->accepted);
     turn_free(t);
 }
 
@@ -89,7 +89,7 @@ static void end_requested(struct turn *t, const struct outcome *outcome)
 
     if (outcome->err) {
         store_schedule(t->gw->store, done, NULL, NULL);
-        submit_tell(t->request, outcome);
+        submit_respond(t->request, outcome);
         turn_free(t);
         return;
     }
@@ -124,7 +124,7 @@ static void turn_fail(struct turn *t, const struct fault *why)
 static void submit_turn(struct turn *t)
 {
     struct schedule *s = t->schedule;
-    struct order     order;
+    struct job_spec  order;
     struct fault     why;
 
     t->schedule = NULL; /* the turn may end before submit_for returns */

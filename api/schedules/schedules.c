@@ -184,7 +184,7 @@ static void on_checked(void *ctx, const struct outcome *outcome)
     struct post    *p = request_state(r);
 
     if (outcome->err) {
-        submit_tell(r, outcome);
+        submit_respond(r, outcome);
         return;
     }
     p->needs = xstrdup(outcome->needs);
@@ -195,14 +195,14 @@ static void on_checked(void *ctx, const struct outcome *outcome)
 static void check_new(struct request *r)
 {
     const struct post *p = request_state(r);
-    struct order       order;
+    struct job_spec    order;
     struct fault       why;
 
     if (schedule_check(p->schedule, wall_ms(), &why) || schedule_order(p->schedule, &order, &why)) {
         request_fail_why(r, &why);
     } else {
         order.is_check = true;
-        submit_order(r, &order, on_checked, r);
+        submit_spec(r, &order, on_checked, r);
     }
 }
 

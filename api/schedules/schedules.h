@@ -8,6 +8,6 @@
 extern const struct handler schedule_post_handler, schedule_list_handler, schedule_get_handler;
 extern const struct handler schedule_pause_handler, schedule_resume_handler;
 extern const struct handler schedule_run_handler, schedule_delete_handler;
-void answer_no_schedule(struct request *r, const char *id);
+void                        answer_no_schedule(struct request *r, const char *id);
 
 #endif

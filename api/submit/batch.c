@@ -160,11 +160,11 @@ static void on_told(void *ctx, const struct outcome *outcome)
 
 static void submit_next(struct many *m)
 {
-    struct answer *a = xcalloc(1, sizeof *a);
-    struct order   order;
-    struct fault   why;
-    char           key[IDEMPOTENCY_BYTES] = "";
-    enum err       e = orders_next(m->orders, &order, &why);
+    struct answer  *a = xcalloc(1, sizeof *a);
+    struct job_spec order;
+    struct fault    why;
+    char            key[IDEMPOTENCY_BYTES] = "";
+    enum err        e = orders_next(m->orders, &order, &why);
 
     *a = (struct answer){.call = m, .number = m->number++};
     *m->last = a;
@@ -180,7 +180,7 @@ static void submit_next(struct many *m)
     order.key = key;
     order.first_denial = &m->denial;
     order.group = request_segment(m->request);
-    submit_order(m->request, &order, on_told, a);
+    submit_spec(m->request, &order, on_told, a);
 }
 
 static bool has_room(const struct many *m)
@@ -273,4 +273,4 @@ static void many_gone(struct request *r)
     let_go(m);
 }
 
-const struct handler many_handler = {many_start, many_body, many_end, many_gone};
+const struct handler batch_handler = {many_start, many_body, many_end, many_gone};

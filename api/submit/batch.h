@@ -5,6 +5,6 @@
 
 #include "api/http/http.h"
 
-extern const struct handler many_handler;
+extern const struct handler batch_handler;
 
 #endif

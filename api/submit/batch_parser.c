@@ -265,7 +265,7 @@ static enum err set_param(struct orders *o, set_param_fn *set, void *job, const 
 }
 
 /* A list stands for several of a name. */
-static enum err each_param(const struct order *order, set_param_fn *set, void *job, struct fault *why)
+static enum err each_param(const struct job_spec *order, set_param_fn *set, void *job, struct fault *why)
 {
     struct orders *o = order->ctx;
     json_t        *params = json_object_get(o->line, "params");
@@ -283,7 +283,7 @@ static enum err each_param(const struct order *order, set_param_fn *set, void *j
     return e;
 }
 
-static enum err take_input(struct orders *o, struct order *out, struct fault *why)
+static enum err take_input(struct orders *o, struct job_spec *out, struct fault *why)
 {
     const json_t *input = json_object_get(o->line, "input"), *blob = json_object_get(o->line, "blob");
     const char   *base64 = json_string_value(json_object_get(o->line, "base64"));
@@ -305,7 +305,7 @@ static enum err take_input(struct orders *o, struct order *out, struct fault *wh
     return ERR_OK;
 }
 
-enum err orders_next(struct orders *o, struct order *out, struct fault *why)
+enum err orders_next(struct orders *o, struct job_spec *out, struct fault *why)
 {
     enum err e = ERR_OK;
 
@@ -319,7 +319,7 @@ enum err orders_next(struct orders *o, struct order *out, struct fault *why)
         drop_line(o);
         find_line(o);
     }
-    *out = (struct order){.each = each_param, .ctx = o};
+    *out = (struct job_spec){.each = each_param, .ctx = o};
     if (!e) {
         out->kind = json_string_value(json_object_get(o->line, "kind"));
         e = take_input(o, out, why);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch_parser.h - the body of a call that brings many jobs: a JSON object a line, which is one job or, with "array", one for
- * each number of a range. docs/guide/http.md describes the members. No loop, no servers.
+/* batch_parser.h - the body of a call that brings many jobs: a JSON object a line, which is one job or, with "array",
+ * one for each number of a range. docs/guide/http.md describes the members. No loop, no servers.
  *
  * Lines are read when they are asked for. So what is held is the text that came and was not asked for, and one line.
  */
@@ -23,6 +23,6 @@ bool orders_are_waiting(const struct orders *o);
 
 /* The next job. out is valid until the next call; its key and group are the caller's to fill in. ERR_JSON, ERR_PARAM,
  * ERR_TOO_LARGE: in its place there is a line that is none. */
-enum err orders_next(struct orders *o, struct order *out, struct fault *why) MUST_CHECK;
+enum err orders_next(struct orders *o, struct job_spec *out, struct fault *why) MUST_CHECK;
 
 #endif

@@ -64,7 +64,7 @@ struct submit {
     struct caller           caller;              /* owned: who submits it; the request may be gone before it is told */
     const char             *sender;              /* his name, or ""; borrowed */
     enum job_state          state;               /* of the job that an earlier request with this key has made */
-    const struct order     *order;               /* of one of many, borrowed while it is read; NULL: the call has one */
+    const struct job_spec     *order;               /* of one of many, borrowed while it is read; NULL: the call has one */
     bool                    is_order;            /* it is one of many, and freed when it has been told */
     bool                    is_check;            /* of its order */
     struct denial          *first_denial;        /* of its order */
@@ -116,9 +116,9 @@ static enum err settle_head(struct submit *s, const struct body_head *body, stru
     const char *callback, *shown;
 
     if (s->kind_id == KIND_ID_run && s->request)
-        e = sender_check(s->request, &shown, why);
+        e = program_auth_check(s->request, &shown, why);
     if (s->kind_id == KIND_ID_run && !e)
-        e = sender_choose(s->gw, s->args, s->sender, why);
+        e = program_auth_choose(s->gw, s->args, s->sender, why);
     if (!e)
         e = wishes_settle(&s->options, s->kind, &s->gw->limits, s->args, why);
     callback = wishes_value(&s->options, JOB_OPTION_callback);
@@ -288,9 +288,9 @@ static enum err make_message(struct submit *s, struct fault *why)
         free(m->refs);
         m->refs = buf_detach(&s->input.refs);
     }
-    e = room_check(m, why);
+    e = delayed_check(m, why);
     if (!e)
-        e = usher_check(s->gw->usher, m, why);
+        e = lane_router_check(s->gw->lane_router, m, why);
     if (!e && s->request)
         e = submit_copy_header(s->request, "traceparent", m->traceparent, sizeof m->traceparent, why);
     if (s->order)
@@ -367,7 +367,7 @@ static void tell(struct submit *s, const struct outcome *outcome);
 /* Whether it travels with others. */
 static bool is_small(const struct submit *s)
 {
-    return !spill_count(s->spill) && bundles_take(s->gw->bundles, s->kind_id, s->msg, s->work_us, s->result_bytes);
+    return !spill_count(s->spill) && bundler_accepts(s->gw->bundler, s->kind_id, s->msg, s->work_us, s->result_bytes);
 }
 
 static int64_t small_us(const struct submit *s) { return 1 + (int64_t)s->work_us; }
@@ -383,7 +383,7 @@ static void record_job(struct submit *s)
     }
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
-    usher_expect(s->gw->usher, s->msg, is_small(s) ? small_us(s) : 0);
+    lane_router_expect(s->gw->lane_router, s->msg, is_small(s) ? small_us(s) : 0);
     store_create(s->gw->store, s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
@@ -414,7 +414,7 @@ static void create(struct submit *s)
     struct msg *m = s->msg;
 
     m->epoch = store_epoch(s->gw->store);
-    if (!may_reuse(s) && is_small(s) && usher_seat_small(s->gw->usher, m, small_us(s))) {
+    if (!may_reuse(s) && is_small(s) && lane_router_assign_small(s->gw->lane_router, m, small_us(s))) {
         if (!*m->idempotency)
             m->digest[0] = 0;
         publish(s, true);
@@ -579,7 +579,7 @@ static void on_served(void *ctx)
     struct submit *s = ctx;
     struct fault   why;
 
-    if (served_check(s->gw->served, s->kind_id, s->msg, &why))
+    if (capacity_check(s->gw->capacity, s->kind_id, s->msg, &why))
         submit_fail(s, why.err, why.detail);
     else
         take_in(s);
@@ -617,7 +617,7 @@ static void submit_whole(struct submit *s)
     if (e)
         refuse_input(s, e, &why);
     else if (s->msg->options[JOB_OPTION_cores] || s->msg->options[JOB_OPTION_memory])
-        served_ask(s->gw->served, on_served, s);
+        capacity_ask(s->gw->capacity, on_served, s);
     else
         take_in(s);
 }
@@ -678,7 +678,7 @@ static void submit_answer(struct submit *s, const char *state)
     tell(s, &outcome);
 }
 
-void submit_tell(struct request *r, const struct outcome *o)
+void submit_respond(struct request *r, const struct outcome *o)
 {
     char              path[64] = "/jobs/";
     const char *const parts[] = {"{\"id\":\"",
@@ -720,7 +720,7 @@ static void answer(void *ctx, const struct outcome *o)
     const struct submit *s = ctx;
 
     if (s->request)
-        submit_tell(s->request, o);
+        submit_respond(s->request, o);
 }
 
 static void note_accepted(const struct submit *s)
@@ -823,9 +823,9 @@ static void publish(struct submit *s, bool in_bundle)
         bool lacks_record = !s->has_record && bundle_needs_record(s->msg);
 
         s->has_record = s->has_record || lacks_record;
-        bundles_add(s->gw->bundles, s->kind_id, s->msg, s->work_us, lacks_record ? on_left : NULL, on_bundled, s);
+        bundler_add(s->gw->bundler, s->kind_id, s->msg, s->work_us, lacks_record ? on_left : NULL, on_bundled, s);
     } else {
-        room_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
+        delayed_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
     }
 }
 
@@ -863,7 +863,7 @@ static void on_created(void *ctx, const struct store_reply *reply)
     switch (reply->answer) {
     case STORE_OK:
         s->msg->epoch = reply->epoch;
-        publish(s, is_small(s) && usher_seat_small(s->gw->usher, s->msg, small_us(s)));
+        publish(s, is_small(s) && lane_router_assign_small(s->gw->lane_router, s->msg, small_us(s)));
         return;
     case STORE_EXISTS:
         answer_existing(s, reply);
@@ -905,7 +905,7 @@ static void submit_gone(struct request *r)
 
 static enum err read_order(struct submit *s, struct fault *why)
 {
-    const struct order    *o = s->order;
+    const struct job_spec    *o = s->order;
     const struct body_head body = {.type = o->type, .length = (int64_t)o->len};
     enum err               e = set_kind(s, o->kind, why);
 
@@ -966,7 +966,7 @@ static void end_check(struct submit *s)
                    s);
 }
 
-static void submit_read(struct submit *s, const struct order *order)
+static void submit_read(struct submit *s, const struct job_spec *order)
 {
     struct fault why;
 
@@ -981,7 +981,7 @@ static void submit_read(struct submit *s, const struct order *order)
         submit_whole(s);
 }
 
-void submit_order(struct request *r, const struct order *order, submit_fn *fn, void *ctx)
+void submit_spec(struct request *r, const struct job_spec *order, submit_fn *fn, void *ctx)
 {
     if (request_has_lost_key(r))
         fn(ctx, &(struct outcome){.err = ERR_KEY, .detail = "the key of this call was removed or changed meanwhile"});
@@ -989,7 +989,7 @@ void submit_order(struct request *r, const struct order *order, submit_fn *fn, v
         submit_read(submit_new(request_gateway(r), r, request_caller(r), fn, ctx), order);
 }
 
-void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct order *order, submit_fn *fn,
+void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct job_spec *order, submit_fn *fn,
                 void *ctx)
 {
     struct caller caller;

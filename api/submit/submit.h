@@ -14,7 +14,7 @@
 typedef enum err set_param_fn(void *job, const char *name, const char *value, struct fault *why);
 
 /* All of it is borrowed for the call. */
-struct order {
+struct job_spec {
     const char *kind;
     const char *key; /* with the same key and content it is the same job; "": it is a new one. KEY:NUMBER: those of one
                         KEY are in the order of their numbers */
@@ -25,7 +25,7 @@ struct order {
     const char *blob; /* id of a blob that is the input; NULL */
 
     /* Calls set for each parameter, with its value as text; stops at the first error and returns it. */
-    enum err (*each)(const struct order *order, set_param_fn *set, void *job, struct fault *why);
+    enum err (*each)(const struct job_spec *order, set_param_fn *set, void *job, struct fault *why);
     void *ctx; /* for each */
 
     bool is_check; /* stop before the job is made: the outcome has no id, and limits that pass in time do not apply */
@@ -47,14 +47,14 @@ struct outcome {
 typedef void submit_fn(void *ctx, const struct outcome *outcome);
 
 /* Submits the job in the name of the request, which is borrowed for the call. fn may be called at once. */
-void submit_order(struct request *r, const struct order *order, submit_fn *fn, void *ctx);
+void submit_spec(struct request *r, const struct job_spec *order, submit_fn *fn, void *ctx);
 
 /* Answers a call for one job. */
-void submit_tell(struct request *r, const struct outcome *outcome);
+void submit_respond(struct request *r, const struct outcome *outcome);
 
-/* Like submit_order, but in the name of an earlier sender: the name of a key, or "". r: the request that asks for the
+/* Like submit_spec, but in the name of an earlier sender: the name of a key, or "". r: the request that asks for the
  * job, borrowed for the call; NULL without one. ERR_WRONG_STATE: that sender may no longer send jobs. */
-void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct order *order, submit_fn *fn,
+void submit_for(struct gateway *gw, struct request *r, const char *sender, const struct job_spec *order, submit_fn *fn,
                 void *ctx);
 
 /* Copies a header that jobs keep, which is absent or has less than room bytes of printable ASCII: ERR_REQUEST. out is

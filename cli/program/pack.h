@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* pack.h - files and folders of this machine as the tar of a program, the same one as long as they are the same.
  *
- * docs/guide/sending-files.md has the rules. The Python client follows them too (files.py), and tests/unit/test_packers.py
- * holds both to one table.
+ * docs/guide/sending-files.md has the rules. The Python client follows them too (files.py), and
+ * tests/unit/test_packers.py holds both to one table.
  */
 #ifndef MILLRACE_CLI_PACK_H
 #define MILLRACE_CLI_PACK_H

@@ -4,8 +4,8 @@
  */
 #include "common/store/internal.h"
 
-void store_act_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
-                     void *ctx)
+void store_bulk_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
+                      void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_act, fn, ctx);
 
@@ -17,7 +17,7 @@ void store_act_begin(struct store *s, const char *id, const char *verb, const ch
     call_run(c);
 }
 
-void store_act_get(struct store *s, const char *id, store_fn *fn, void *ctx)
+void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_act, fn, ctx);
 

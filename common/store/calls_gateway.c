@@ -257,7 +257,7 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
     call_run(c);
 }
 
-void store_work(struct store *s, const char *id, store_fn *fn, void *ctx)
+void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_work, fn, ctx);
 
@@ -346,7 +346,7 @@ void store_audit_check(struct store *s, const char *kind, const char *const *ids
     call_run(c);
 }
 
-void store_lost_look(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx)
+void store_lost_find(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_lost, fn, ctx);
 

@@ -25,7 +25,7 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
     call_run(c);
 }
 
-void store_lanes_look(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
+void store_lanes_poll(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, "look", fn, ctx);
@@ -46,8 +46,8 @@ void store_slot_limits(struct store *s, const char *limits)
     call_run(c);
 }
 
-void store_lanes_told(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
-                      store_fn *fn, void *ctx)
+void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
+                        store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, "told", fn, ctx);
 

@@ -46,7 +46,7 @@ void store_quota_release(struct store *s, const char *owner, const char *id)
     call_run(c);
 }
 
-void store_quota_look(struct store *s, store_fn *fn, void *ctx)
+void store_quota_poll(struct store *s, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_quota, fn, ctx);
 

@@ -3,7 +3,7 @@
  * script's top. */
 #include "common/store/internal.h"
 
-void store_say(struct store *s, const struct store_words *words, store_fn *fn, void *ctx)
+void store_output_append(struct store *s, const struct store_output_chunk *words, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_say, fn, ctx);
 
@@ -18,7 +18,7 @@ void store_say(struct store *s, const struct store_words *words, store_fn *fn, v
     call_run(c);
 }
 
-void store_hear(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx)
+void store_output_read(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_hear, fn, ctx);
 
@@ -31,7 +31,7 @@ void store_hear(struct store *s, const char *id, int64_t after, int64_t most, st
 
 static const char *class_of(bool is_completed) { return is_completed ? "completed" : "other"; }
 
-void store_said_due(struct store *s, bool is_completed, int64_t count, store_fn *fn, void *ctx)
+void store_output_due(struct store *s, bool is_completed, int64_t count, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_said, fn, ctx);
 
@@ -41,7 +41,8 @@ void store_said_due(struct store *s, bool is_completed, int64_t count, store_fn 
     call_run(c);
 }
 
-void store_said_keep(struct store *s, bool is_completed, const struct store_bundle *bundle, store_fn *fn, void *ctx)
+void store_output_archive(struct store *s, bool is_completed, const struct store_archive *bundle, store_fn *fn,
+                          void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_said, fn, ctx);
 

@@ -125,7 +125,7 @@ struct reply_parts {
     struct store_reply  reply;
     struct record       record;
     struct store_group  group;
-    struct store_act    act;
+    struct store_bulk    act;
     struct record      *records; /* owned */
     struct store_group *groups;  /* owned */
     struct store_item  *items;   /* owned */

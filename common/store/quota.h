@@ -24,6 +24,6 @@ void store_quota_rate(struct store *s, const char *owner, int64_t most, int64_t 
 void store_quota_admit(struct store *s, const struct store_quota *quota, const struct store_need *needs, size_t count,
                        store_fn *fn, void *ctx);
 void store_quota_release(struct store *s, const char *owner, const char *id);
-void store_quota_look(struct store *s, store_fn *fn, void *ctx);
+void store_quota_poll(struct store *s, store_fn *fn, void *ctx);
 
 #endif

@@ -449,7 +449,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         return reply->workers >= 0 && read_text(r, 2, reply);
     case SCRIPT_act:
         reply->act = &out->act;
-        out->act = (struct store_act){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
+        out->act = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
         return out->act.verb != NULL;
     case SCRIPT_idle_slots:

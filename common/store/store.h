@@ -67,7 +67,7 @@ struct store_reply {
     bool                      is_paused;     /* claim's LATER: only because its kind is paused */
     bool                      is_limited;    /* claim's LATER: its sender has all slots that he may have */
     int64_t                   workers;       /* beat: how many there are; in data the kinds that are paused */
-    struct store_act         *act;           /* act_begin, act_get */
+    struct store_bulk         *act;           /* act_begin, act_get */
     const struct record      *record;        /* get, result, cancel, retry, EXISTS, REFUSED; else NULL */
     const struct record      *records;       /* list; set_ends: of those that ended, an expired one has its id alone */
     size_t                    record_count;
@@ -132,7 +132,7 @@ struct store_config {
     int64_t     attempts_max; /* of records that are made here */
     int64_t     losses_max;
     int64_t     kept_max;   /* bytes of all inputs that are kept for failed jobs */
-    int64_t     inline_max; /* bytes of the largest body of a message; for store_work */
+    int64_t     inline_max; /* bytes of the largest body of a message; for store_task_step */
     int64_t     fetched_max; /* bytes of all results that are marked as fetched */
     int64_t     slot_bytes; /* memory that one slot of this worker gives */
 
@@ -290,7 +290,7 @@ void store_schedule(struct store *s, const char *const words[], store_fn *fn, vo
 /* ---- the output of jobs (calls_said.c) -------------------------------------- */
 
 /* What a program has printed. All of it is copied. */
-struct store_words {
+struct store_output_chunk {
     const char *id;
     int64_t     fence, attempt; /* of the claim */
     uint64_t    from;           /* number of the first byte, within the attempt */
@@ -302,18 +302,18 @@ struct store_words {
 /* A worker has them. What is here already is no harm, what is missing leaves a gap. OK, STALE (the claim does not hold,
  * or the output was moved to a blob), GONE (Redis has lost the claim, and the next renewal brings it back), FULL, DOWN.
  */
-void store_say(struct store *s, const struct store_words *words, store_fn *fn, void *ctx);
+void store_output_append(struct store *s, const struct store_output_chunk *words, store_fn *fn, void *ctx);
 
 /* The record, and in data about `most` bytes of the output behind the position `after`; hear.lua has their form.
  * OK, GONE, DOWN. */
-void store_hear(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx);
+void store_output_read(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx);
 
 /* Up to count jobs that have ended (completed, or otherwise) and whose output is to be moved to a blob. With a count of
  * 0 what is old goes. OK with items (id), DOWN. */
-void store_said_due(struct store *s, bool is_completed, int64_t count, store_fn *fn, void *ctx);
+void store_output_due(struct store *s, bool is_completed, int64_t count, store_fn *fn, void *ctx);
 
 /* It was moved. */
-struct store_bundle {
+struct store_archive {
     const char *blob;
     int64_t     bytes;   /* of the blob */
     int64_t     all_max; /* of all such blobs */
@@ -324,7 +324,7 @@ struct store_bundle {
     } * outputs;
     size_t count;
 };
-void store_said_keep(struct store *s, bool is_completed, const struct store_bundle *bundle, store_fn *fn, void *ctx);
+void store_output_archive(struct store *s, bool is_completed, const struct store_archive *bundle, store_fn *fn, void *ctx);
 
 /* The newest groups behind this one (0, "": from the newest). Looks at so many: fewer may come though there are more.
  * OK with groups, position, last_id, has_more; DOWN. */
@@ -349,19 +349,19 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
 
 /* Does a step of this long work over many jobs; id "": of one that no gateway goes on with, if there is any. work.lua
  * says what they are. OK with last_id and has_more, DOWN. */
-void store_work(struct store *s, const char *id, store_fn *fn, void *ctx);
+void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* calls_act.c: begins to do something with all jobs that the filter takes (JSON: find.lua), as the work `act:ID`;
  * is_dry: only counts them. How far it has come. OK with act; the second one also GONE; DOWN. */
-struct store_act {
+struct store_bulk {
     const char *verb; /* retry, cancel, forget */
     bool        is_dry, has_ended;
     int64_t     jobs, refused; /* it was done with; that could not take it */
     int64_t     begun_ms;      /* by the store's clock; act_begin alone */
 };
-void store_act_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
+void store_bulk_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
                      void *ctx);
-void store_act_get(struct store *s, const char *id, store_fn *fn, void *ctx);
+void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* No job of this kind begins to run from now on, or they do again. OK with position: since when (ms), 0: it is not
  * paused; DOWN. */
@@ -396,7 +396,7 @@ void store_audit_check(struct store *s, const char *kind, const char *const *ids
 
 /* Live jobs of this kind that may have lost their message, and whether its workers were quiet from since_ms until after
  * until_ms, by the store's clock; lost.lua says what the JSON text in data is. OK, DOWN. */
-void store_lost_look(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx);
+void store_lost_find(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx);
 
 /* No queue and no worker has a message of these jobs: they are published again, by way of the outbox, or fail. Those
  * that something happened to since they had this mark are left alone. OK with JSON text, DOWN. */
@@ -506,7 +506,7 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
 /* By kind: stands, the highest lane that the broker surely has on its disk; waiting, a bit for each lane that has
  * messages. OK with three numbers for each kind in data: the highest lane ever used, the highest that stands, and 1 if
  * a living worker serves more than lane 0. DOWN. */
-void store_lanes_look(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
+void store_lanes_poll(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx);
 
 /* limits: a JSON object with the slots of each owner who has a limit. They replace all earlier ones. */
@@ -520,7 +520,7 @@ struct store_lane {
 };
 
 /* A worker serves these. OK with a line for each lane in use in data, as lanes.lua describes it. DOWN. */
-void store_lanes_told(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
+void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                       store_fn *fn, void *ctx);
 
 /* ---- worker ----------------------------------------------------------- */

@@ -24,7 +24,7 @@ static void append_children_of(struct buf *pids, pid_t pid, const char *thread)
         fclose(list);
 }
 
-void family_children(struct buf *pids, pid_t pid)
+void proctree_children(struct buf *pids, pid_t pid)
 {
     char           path[64];
     DIR           *threads;
@@ -96,7 +96,7 @@ static void append_family(struct buf *pids, int top)
     buf_append(pids, &pid, sizeof pid);
     for (size_t at = 0; at < pids->len; at += sizeof pid) {
         memcpy(&pid, pids->data + at, sizeof pid);
-        family_children(pids, pid);
+        proctree_children(pids, pid);
     }
 }
 
@@ -123,7 +123,7 @@ static int64_t cpu_of(pid_t pid)
     return (user + system + child_user + child_system) * 1000 / sysconf(_SC_CLK_TCK);
 }
 
-bool family_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
+bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
 {
     struct buf pids = {0};
     int64_t    cpu = 0, memory = 0;
@@ -148,7 +148,7 @@ bool family_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
     return true;
 }
 
-uint64_t family_memory(pid_t top, uint64_t enough)
+uint64_t proctree_memory(pid_t top, uint64_t enough)
 {
     struct buf pids = {0};
     uint64_t   sum;

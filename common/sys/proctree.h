@@ -10,14 +10,14 @@
 #include "common/buf.h"
 
 /* Appends the children of pid, each as an int; none where it has ended. */
-void family_children(struct buf *pids, pid_t pid);
+void proctree_children(struct buf *pids, pid_t pid);
 
 /* Bytes that top and its descendants take together and no file could give back: what they share counts once. A sum that
  * is surely below `enough` may be too high; it costs much less. */
-uint64_t family_memory(pid_t top, uint64_t enough);
+uint64_t proctree_memory(pid_t top, uint64_t enough);
 
 /* CPU time in ms of top, its descendants, and those of them that have ended and were waited for; bytes (may be NULL):
  * what they have in memory beside files, each by itself. False: top is gone. */
-bool family_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes);
+bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes);
 
 #endif

@@ -4,13 +4,13 @@
 
 #include <string.h>
 
-void tape_clear(struct tape *t)
+void ringbuf_clear(struct ringbuf *t)
 {
     atomic_store(&t->begun, 0);
     atomic_store(&t->ended, 0);
 }
 
-void tape_write(struct tape *t, size_t room, const void *bytes, size_t len)
+void ringbuf_write(struct ringbuf *t, size_t room, const void *bytes, size_t len)
 {
     uint64_t    begun = atomic_load_explicit(&t->ended, memory_order_relaxed), end = begun + len;
     size_t      kept = len < room ? len : room, at = (size_t)((end - kept) % room);
@@ -24,7 +24,7 @@ void tape_write(struct tape *t, size_t room, const void *bytes, size_t len)
     atomic_store_explicit(&t->ended, end, memory_order_release);
 }
 
-size_t tape_read(const struct tape *t, size_t room, size_t most, uint64_t *from, char *out)
+size_t ringbuf_read(const struct ringbuf *t, size_t room, size_t most, uint64_t *from, char *out)
 {
     uint64_t end = atomic_load_explicit(&t->ended, memory_order_acquire), begun, oldest;
     size_t   len, at, first, spoilt;

@@ -12,18 +12,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct tape {
-    _Atomic uint64_t begun, ended; /* bytes since tape_clear: of which the writing has begun; that are there */
+struct ringbuf {
+    _Atomic uint64_t begun, ended; /* bytes since ringbuf_clear: of which the writing has begun; that are there */
     char             bytes[];      /* of a number that both sides know: room */
 };
 
 /* Only while nobody writes. */
-void tape_clear(struct tape *t);
+void ringbuf_clear(struct ringbuf *t);
 
-void tape_write(struct tape *t, size_t room, const void *bytes, size_t len);
+void ringbuf_write(struct ringbuf *t, size_t room, const void *bytes, size_t len);
 
 /* Copies what was written from *from on to out, and of that only the last `most` bytes (at most half the room: the
  * writer needs the time for the other half to spoil what is copied). *from: where that begins. Returns how many. */
-size_t tape_read(const struct tape *t, size_t room, size_t most, uint64_t *from, char *out);
+size_t ringbuf_read(const struct ringbuf *t, size_t room, size_t most, uint64_t *from, char *out);
 
 #endif

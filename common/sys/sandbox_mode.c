@@ -16,9 +16,10 @@
 
 #define VARIABLE "MILLRACE_APART"
 
-static const char *const variables[APART_WAYS] = {VARIABLE "=namespaces", VARIABLE "=landlock", VARIABLE "=not"};
+static const char *const variables[SANDBOX_MODE_COUNT] = {VARIABLE "=namespaces", VARIABLE "=landlock",
+                                                          VARIABLE "=not"};
 
-pid_t apart_fork(void)
+pid_t namespaces_fork(void)
 {
     unsigned long flags = CLONE_NEWUSER | CLONE_NEWNS | CLONE_NEWPID | CLONE_NEWIPC | SIGCHLD;
 
@@ -36,7 +37,7 @@ static bool can_mount(void)
 
 static bool has_namespaces(struct fault *why)
 {
-    pid_t pid = apart_fork();
+    pid_t pid = namespaces_fork();
     int   status = 0;
 
     if (pid == 0)
@@ -52,22 +53,22 @@ static bool has_namespaces(struct fault *why)
     return status == 0;
 }
 
-enum apart apart_find(struct fault *why)
+enum sandbox_mode sandbox_mode_find(struct fault *why)
 {
     if (has_namespaces(why))
-        return APART_NAMESPACES;
-    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0 ? APART_LANDLOCK
-                                                                                              : APART_NOT;
+        return SANDBOX_NAMESPACES;
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0 ? SANDBOX_LANDLOCK
+                                                                                              : SANDBOX_NONE;
 }
 
-const char *apart_variable(enum apart way) { return variables[way]; }
+const char *sandbox_mode_variable(enum sandbox_mode way) { return variables[way]; }
 
-enum apart apart_chosen(void)
+enum sandbox_mode sandbox_mode_chosen(void)
 {
     const char *value = getenv(VARIABLE);
 
-    for (int way = 0; value && way < APART_WAYS; way++)
+    for (int way = 0; value && way < SANDBOX_MODE_COUNT; way++)
         if (strcmp(value, strchr(variables[way], '=') + 1) == 0)
-            return (enum apart)way;
-    return APART_NAMESPACES;
+            return (enum sandbox_mode)way;
+    return SANDBOX_NAMESPACES;
 }

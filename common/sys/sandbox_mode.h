@@ -9,24 +9,24 @@
 #include "common/err.h"
 
 /* The best first. */
-enum apart {
-    APART_NAMESPACES, /* user, mount, pid and ipc */
-    APART_LANDLOCK,
-    APART_NOT,
-    APART_WAYS
+enum sandbox_mode {
+    SANDBOX_NAMESPACES, /* user, mount, pid and ipc */
+    SANDBOX_LANDLOCK,
+    SANDBOX_NONE,
+    SANDBOX_MODE_COUNT
 };
 
 /* As fork does, but into new namespaces. -1: errno. */
-pid_t apart_fork(void);
+pid_t namespaces_fork(void);
 
 /* Tries what this host allows. why: set unless it is namespaces. */
-enum apart apart_find(struct fault *why);
+enum sandbox_mode sandbox_mode_find(struct fault *why);
 
 /* The worker decides once, and passes it to its executors as this "NAME=VALUE": a failure of the moment must not
  * weaken a jail. */
-const char *apart_variable(enum apart way);
+const char *sandbox_mode_variable(enum sandbox_mode way);
 
 /* In an executor: what its worker has decided. */
-enum apart apart_chosen(void);
+enum sandbox_mode sandbox_mode_chosen(void);
 
 #endif

@@ -35,7 +35,7 @@ IS_SANITIZED = b"__asan_init" in open(EXECUTOR, "rb").read() or b"__tsan_init" i
 
 class Hello(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("threads", ctypes.c_uint32), ("inline_max", ctypes.c_uint64),
-                ("memory_max", ctypes.c_uint64), ("tape_room", ctypes.c_uint64), ("lists", ctypes.c_uint64),
+                ("memory_max", ctypes.c_uint64), ("ringbuf_bytes", ctypes.c_uint64), ("lists", ctypes.c_uint64),
                 ("seats", ctypes.c_uint64)]
 
 

@@ -21,8 +21,8 @@ static enum err note_param(void *job, const char *name, const char *value, struc
 
 static void note_job(struct orders *o, struct buf *out)
 {
-    struct order order;
-    struct fault why;
+    struct job_spec order;
+    struct fault    why;
 
     if (orders_next(o, &order, &why)) {
         buf_printf(out, "!%d", why.err);

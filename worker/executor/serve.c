@@ -119,7 +119,7 @@ void serve_greet(struct server *x, const char *program)
         serve_die(program, "protocol", "expected hello with its descriptors");
     for (int i = 0, next = 1; i < LISTS; i++)
         x->lists[i] = x->hello.lists >> i & 1 && next < fd_count ? fds[next++] : -1;
-    x->map = mmap(NULL, x->hello.seats * frame_map_bytes(x->hello.inline_max, x->hello.tape_room),
+    x->map = mmap(NULL, x->hello.seats * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes),
                   PROT_READ | PROT_WRITE, MAP_SHARED, fds[0], 0);
     if (x->map == MAP_FAILED)
         serve_die(program, "mmap", strerror(errno));
@@ -177,14 +177,14 @@ struct task serve_task(const struct server *x, const struct args *args)
                          .memory_max = x->hello.memory_max,
                          .threads = (int)x->hello.threads,
                          .crew = x->crew,
-                         .tape = x->hello.tape_room ? (void *)(x->map + frame_tape_at(x->hello.inline_max)) : NULL,
-                         .tape_room = x->hello.tape_room,
+                         .ringbuf = x->hello.ringbuf_bytes ? (void *)(x->map + frame_ringbuf_at(x->hello.inline_max)) : NULL,
+                         .ringbuf_bytes = x->hello.ringbuf_bytes,
                          .progress = &x->shared->progress};
 }
 
 struct frame_shared *serve_seat(const struct server *x, uint32_t seat)
 {
-    return (void *)(x->map + seat * frame_map_bytes(x->hello.inline_max, x->hello.tape_room));
+    return (void *)(x->map + seat * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes));
 }
 
 struct task serve_describe(const struct server *x, const struct frame_job *job, const int *fds)

@@ -322,7 +322,7 @@ void lanes_tick(struct worker *w, int64_t now_ms)
         }
     }
     w->are_lanes_asked = true;
-    store_lanes_told(w->store, w->id, w->slot_count, told, count, on_told, w);
+    store_lanes_report(w->store, w->id, w->slot_count, told, count, on_told, w);
 }
 
 /* ---- life ------------------------------------------------------------------------------ */

@@ -45,7 +45,7 @@ static const char *const passed_names[] = {
 
 static size_t seat_bytes(const struct child_config *config)
 {
-    return frame_map_bytes(config->inline_max, config->tape_room);
+    return frame_map_bytes(config->inline_max, config->ringbuf_bytes);
 }
 
 enum err child_open(struct child *c, const struct child_config *config, const struct child_events *events, void *ctx,
@@ -256,7 +256,7 @@ static bool send_hello(struct child *c)
                                 .threads = (uint32_t)c->config->threads,
                                 .inline_max = c->config->inline_max,
                                 .memory_max = c->config->memory_max,
-                                .tape_room = c->config->tape_room,
+                                .ringbuf_bytes = c->config->ringbuf_bytes,
                                 .seats = (uint64_t)c->config->seats};
     int                fds[HELLO_FDS_MAX] = {c->memfd}, count = 1;
 
@@ -439,9 +439,9 @@ static bool lend_limits(struct child *c, const struct child_job *job)
            (c->space == RLIM_INFINITY || set_limit(c, RLIMIT_AS, c->space + mapped));
 }
 
-static struct tape *tape_of(const struct child *c)
+static struct ringbuf *ringbuf_of(const struct child *c)
 {
-    return (void *)((char *)c->shared + frame_tape_at(c->config->inline_max));
+    return (void *)((char *)c->shared + frame_ringbuf_at(c->config->inline_max));
 }
 
 void *child_input(const struct child *c) { return (char *)c->shared + frame_input_at(); }
@@ -496,8 +496,8 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->is_wished, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
-    if (c->config->tape_room)
-        tape_clear(tape_of(c));
+    if (c->config->ringbuf_bytes)
+        ringbuf_clear(ringbuf_of(c));
     if (job->input_len > 0)
         memcpy(child_input(c), job->input, job->input_len);
     set_busy(c, 1, job->limit_s);
@@ -537,16 +537,16 @@ bool child_checkpoint(const struct child *c, struct checkpoint *out)
 
 size_t child_printed(const struct child *c, uint64_t *from, char *out)
 {
-    size_t room = c->config->tape_room;
+    size_t room = c->config->ringbuf_bytes;
 
-    return room ? tape_read(tape_of(c), room, room / 2, from, out) : 0;
+    return room ? ringbuf_read(ringbuf_of(c), room, room / 2, from, out) : 0;
 }
 
 size_t child_last_printed(const struct child *c, size_t most, char *out)
 {
     uint64_t from = 0;
 
-    return c->config->tape_room ? tape_read(tape_of(c), c->config->tape_room, most, &from, out) : 0;
+    return c->config->ringbuf_bytes ? ringbuf_read(ringbuf_of(c), c->config->ringbuf_bytes, most, &from, out) : 0;
 }
 
 /* ---- end ------------------------------------------------------------------ */

@@ -42,7 +42,7 @@ struct child_config {
     uint64_t    memory_max;
     int64_t     recycle_jobs;
     int64_t     rest_ms;   /* without a job for so long it may go to sleep */
-    size_t      tape_room; /* for what its programs print; 0: nothing is wanted of it */
+    size_t      ringbuf_bytes; /* for what its programs print; 0: nothing is wanted of it */
     int         seats;     /* jobs that it may have at once, 1 to SEATS_MAX */
 };
 
@@ -156,7 +156,7 @@ double      child_progress(const struct child *c); /* 0 to 1 */
 /* How far the job has come, also when the process has ended. False, and out is as it was: nothing is known of that. */
 bool child_checkpoint(const struct child *c, struct checkpoint *out);
 
-/* What the program of the last job has printed: tape_read, of half the room. 0 without a tape. Stays until the next
+/* What the program of the last job has printed: ringbuf_read, of half the room. 0 without a tape. Stays until the next
  * job, also when the process has ended. */
 size_t child_printed(const struct child *c, uint64_t *from, char *out);
 

@@ -15,8 +15,8 @@
 struct programs {
     char       path[PROGRAM_COUNT][PATH_MAX]; /* as configured, else beside this program */
     bool       is_there[PROGRAM_COUNT];       /* and may be run */
-    enum apart apart;                         /* of the programs that clients send */
-    char       sender[KEY_NAME_BYTES];        /* APART_NOT: the one key whose programs run here */
+    enum sandbox_mode apart;                         /* of the programs that clients send */
+    char       sender[KEY_NAME_BYTES];        /* SANDBOX_NONE: the one key whose programs run here */
 };
 
 void programs_find(const struct settings *settings, struct programs *out);

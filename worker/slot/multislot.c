@@ -62,7 +62,7 @@ static bool fits_here(struct slot *s, int count)
     const struct msg    *m = s->delivery->msg;
     const char          *sender = m->options[JOB_OPTION_sender], *kind = attempt_kind(s)->name;
 
-    if (w->programs.apart == APART_NOT && attempt_kind(s) == kinds[KIND_ID_run] &&
+    if (w->programs.apart == SANDBOX_NONE && attempt_kind(s) == kinds[KIND_ID_run] &&
         (!sender || strcmp(sender, w->programs.sender) != 0)) {
         log_event(EVENT_JOB_OF_OTHER_OWNER, LOG_JOB(m->id, kind, 0), LOG_TEXT("worker", w->id),
                   LOG_TEXT("sender", sender));

@@ -57,16 +57,16 @@ static void tell(struct slot *s)
     *t = (struct telling){s, said->number, from + len};
     said->is_asked = true;
     said->due_ms = mono_ms() + (int64_t)len * 1000 / SECOND_BYTES;
-    store_say(w->store,
-              &(struct store_words){.id = said->id,
-                                    .fence = said->fence,
-                                    .attempt = said->attempt,
-                                    .from = from,
-                                    .bytes = w->said_room,
-                                    .len = len,
-                                    .job_max = w->settings->output_max,
-                                    .all_max = w->settings->output_live_max},
-              on_told, t);
+    store_output_append(w->store,
+                        &(struct store_output_chunk){.id = said->id,
+                                                     .fence = said->fence,
+                                                     .attempt = said->attempt,
+                                                     .from = from,
+                                                     .bytes = w->said_room,
+                                                     .len = len,
+                                                     .job_max = w->settings->output_max,
+                                                     .all_max = w->settings->output_live_max},
+                        on_told, t);
 }
 
 void said_begin(struct slot *s, const struct child *c)
@@ -74,12 +74,12 @@ void said_begin(struct slot *s, const struct child *c)
     struct said *said = &s->said;
 
     *said = (struct said){.number = said->number + 1,
-                          .child = c->config->tape_room ? c : NULL,
+                          .child = c->config->ringbuf_bytes ? c : NULL,
                           .fence = s->lease.fence,
                           .attempt = s->lease.attempt};
     memcpy(said->id, s->delivery->msg->id, sizeof said->id);
     if (said->child && !s->worker->said_room)
-        s->worker->said_room = xmalloc(c->config->tape_room / 2);
+        s->worker->said_room = xmalloc(c->config->ringbuf_bytes / 2);
 }
 
 void said_end(struct slot *s)

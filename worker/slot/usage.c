@@ -25,7 +25,7 @@ int64_t usage_cpu_us(const struct child *c)
     int64_t         ms;
 
     if (c->config->lists) /* its programs are processes of their own, and those that have ended count, too */
-        return family_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
+        return proctree_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
     return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
@@ -47,7 +47,7 @@ void usage_look(struct slot *s)
 
     if (s->step == STEP_RUN)
         account_cpu(s, s->delivery->msg);
-    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !family_usage(child_pid(u->child), &cpu_ms, &bytes))
+    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !proctree_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
     riders_share_time(s);

@@ -97,7 +97,7 @@ static struct walls walls_of(const struct guard_order *o, const struct program *
 
     walls.keepers[WALLS_KEEPERS - 2] = o->warm ? o->warm->pid : 0;
     walls.keepers[WALLS_KEEPERS - 1] = p->guard;
-    if (o->room && o->room->apart != APART_NOT)
+    if (o->room && o->room->apart != SANDBOX_NONE)
         memset(walls.keepers, 0, sizeof walls.keepers);
     walls.has_landlock = p->landlock.ruleset >= 0;
     walls.only_target = walls.has_landlock && !p->landlock.holds_signals ? pid : 0;
@@ -407,7 +407,7 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
         e = copy_program(o, why);
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
-    if (!e && o->room && o->room->apart == APART_LANDLOCK)
+    if (!e && o->room && o->room->apart == SANDBOX_LANDLOCK)
         e = landlock_make(o->room, &p->landlock, why);
     if (!e)
         e = o->warm ? start_warm(o, ends, p, why) : start_anew(o, ends, p, why);

@@ -89,7 +89,7 @@ static bool is_listed(char *const *environment, const char *name)
     return false;
 }
 
-static bool has_landlock(const struct run *r) { return r->launch->room && r->launch->room->apart == APART_LANDLOCK; }
+static bool has_landlock(const struct run *r) { return r->launch->room && r->launch->room->apart == SANDBOX_LANDLOCK; }
 
 /* For programs that would fail at what Landlock closes: git at an /etc/gitconfig that it may not read, Java and zsh at
  * /tmp, since they ignore TMPDIR. Returns the place behind them. */
@@ -227,10 +227,10 @@ static void show(struct run *r, const char *bytes, size_t len, bool is_result)
 {
     const char *end = is_result && !r->is_binary ? memchr(bytes, '\0', len) : NULL;
 
-    if (!r->task->tape || (is_result && r->is_binary))
+    if (!r->task->ringbuf || (is_result && r->is_binary))
         return;
     r->is_binary |= end != NULL;
-    tape_write(r->task->tape, r->task->tape_room, bytes, end ? (size_t)(end - bytes) : len);
+    ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
 static enum err take_output(struct run *r, int *fd, bool is_result)
@@ -272,9 +272,9 @@ static enum err look_at_memory(struct run *r)
 
     if (now_ms < r->look_ms)
         return ERR_OK;
-    bytes = family_memory(r->guard.pid, r->memory_max);
+    bytes = proctree_memory(r->guard.pid, r->memory_max);
     if (r->warm) /* the program is a child of it */
-        bytes += family_memory(r->warm->pid, r->memory_max);
+        bytes += proctree_memory(r->warm->pid, r->memory_max);
     r->look_ms = mono_ms() + MEMORY_MS + MEMORY_SHARE * (mono_ms() - now_ms);
     if (bytes <= r->memory_max)
         return ERR_OK;
@@ -450,10 +450,11 @@ static enum err judge(struct run *r, const struct guard_report *report)
         return ERR_OK;
     r->task->status = status;
     tail_print(&r->tail, said);
-    advice = advice_for(said, (struct advice_facts){.is_sent = r->launch->room && r->launch->room->apart != APART_NOT,
-                                                    .has_network = r->command->has_network,
-                                                    .has_landlock = has_landlock(r),
-                                                    .is_assisted = r->assist.home != NULL});
+    advice =
+        advice_for(said, (struct advice_facts){.is_sent = r->launch->room && r->launch->room->apart != SANDBOX_NONE,
+                                               .has_network = r->command->has_network,
+                                               .has_landlock = has_landlock(r),
+                                               .is_assisted = r->assist.home != NULL});
     if (!WIFSIGNALED(status) && advice) /* before the output, whose end stays the end of the detail */
         return fault_set(why, e, "%.40s exited with status %d (%s): %s", r->command->name, code, advice, said);
     if (!WIFSIGNALED(status))

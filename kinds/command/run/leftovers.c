@@ -150,11 +150,11 @@ static void examine_all(struct leftovers *l, struct buf *pids, struct findings *
 {
     int pid, alive = 0;
 
-    family_children(pids, l->top);
+    proctree_children(pids, l->top);
     for (size_t at = 0; at < pids->len && alive <= LEFTOVERS_MAX; at += sizeof pid) {
         memcpy(&pid, pids->data + at, sizeof pid);
         alive += examine(l, pid, found);
-        family_children(pids, pid);
+        proctree_children(pids, pid);
     }
     found->is_crowd = alive > LEFTOVERS_MAX;
 }

@@ -397,7 +397,7 @@ pid_t room_open(const struct room *r, pid_t owner, int alive, int failed)
 {
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    pid_t pid = join_owner(owner) ? apart_fork() : -1;
+    pid_t pid = join_owner(owner) ? namespaces_fork() : -1;
     char  byte;
 
     if (pid)
@@ -421,7 +421,7 @@ pid_t room_fork(const struct room *r, int *ended, int failed)
 
     if (pipe2(told, O_CLOEXEC))
         return -1;
-    pid = apart_fork();
+    pid = namespaces_fork();
     if (pid) {
         close(told[1]);
         if (pid < 0)

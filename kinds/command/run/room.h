@@ -29,7 +29,7 @@
 #define ROOM_WORK "work" /* in it: where the program starts */
 
 struct room {
-    enum apart           apart;
+    enum sandbox_mode    apart;
     const struct folder *folder;
     const char          *program;     /* folder of its files, which are copied to ROOM_WORK; NULL: none */
     const char          *interpreter; /* absolute path; it is shown with what it was installed with */
@@ -50,7 +50,7 @@ struct room_prefixes {
 struct room_prefixes room_prefixes(const struct room *r);
 
 /* Accepts NULL: a listed command has no room. */
-static inline bool room_has_namespaces(const struct room *r) { return r && r->apart == APART_NAMESPACES; }
+static inline bool room_has_namespaces(const struct room *r) { return r && r->apart == SANDBOX_NAMESPACES; }
 
 /* For a process that is to bring programs into rooms: as fork does, but the child has a user namespace of its own, in
  * which it may join those that are made below it. It keeps that right over an exec. -1: errno; a child that cannot be

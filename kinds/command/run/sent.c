@@ -82,7 +82,7 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
 {
     struct command command =
         describe(task, environment, &j->sent, sent_says(task->args, SENT_IN), sent_says(task->args, SENT_OUT));
-    struct room   room = {.apart = apart_chosen(),
+    struct room   room = {.apart = sandbox_mode_chosen(),
                           .program = j->program.lock >= 0 ? j->program.path : NULL,
                           .interpreter = environment->argv[0],
                           .folders = environment->folders};

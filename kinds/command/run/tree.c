@@ -23,11 +23,11 @@ void tree_kill_below(pid_t parent)
     struct buf pids = {0};
     int        pid;
 
-    family_children(&pids, parent);
+    proctree_children(&pids, parent);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
         memcpy(&pid, pids.data + at, sizeof pid);
         kill(pid, SIGKILL);
-        family_children(&pids, pid);
+        proctree_children(&pids, pid);
     }
     buf_free(&pids);
 }

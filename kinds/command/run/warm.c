@@ -97,7 +97,7 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     envp[5] = "MKL_NUM_THREADS=1";
     for (size_t i = 0; i < variables; i++)
         envp[6 + i] = e->environment[i];
-    if (apart_chosen() == APART_LANDLOCK)
+    if (sandbox_mode_chosen() == SANDBOX_LANDLOCK)
         envp[6 + variables] = WARM_JOBLIB_PROCESSES "=0";
     setsid();
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != executor || chdir("/"))
@@ -133,7 +133,7 @@ static bool start(const struct command *environment, const struct language *lang
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return false;
-    kept.warm = (struct warm){apart_chosen() == APART_NAMESPACES ? room_fork_owner() : fork(), pair[0]};
+    kept.warm = (struct warm){sandbox_mode_chosen() == SANDBOX_NAMESPACES ? room_fork_owner() : fork(), pair[0]};
     if (kept.warm.pid == 0)
         become_interpreter(environment, language, pair[1], executor);
     close(pair[1]);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_crowd.c - who waits for whom, and for how long. */
+/* test_linger.c - who waits for whom, and for how long. */
 #include "api/queue/linger.h"
 #include "tests/unit/check.h"
 

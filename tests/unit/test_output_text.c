@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_said.c - the way of a program's output: the tape that it is written to, and what readers get to see. */
+/* test_output_text.c - the way of a program's output: the tape that it is written to, and what readers get to see. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,15 +13,15 @@
 #define ROOM 16
 
 union room {
-    struct tape tape;
-    char        bytes[sizeof(struct tape) + ROOM];
+    struct ringbuf ringbuf;
+    char           bytes[sizeof(struct ringbuf) + ROOM];
 };
 
 /* What a reader gets who has read up to *from. */
-static void expect_read(const struct tape *t, uint64_t *from, uint64_t at, const char *text)
+static void expect_read(const struct ringbuf *t, uint64_t *from, uint64_t at, const char *text)
 {
     char   out[ROOM + 1] = "";
-    size_t len = tape_read(t, ROOM, ROOM / 2, from, out);
+    size_t len = ringbuf_read(t, ROOM, ROOM / 2, from, out);
 
     out[len] = '\0';
     assert_string_equal(out, text);
@@ -29,41 +29,41 @@ static void expect_read(const struct tape *t, uint64_t *from, uint64_t at, const
     *from += len;
 }
 
-static void tape__a_reader_gets_the_last_and_learns_what_he_missed(void **state)
+static void ringbuf__a_reader_gets_the_last_and_learns_what_he_missed(void **state)
 {
-    union room   room = {0};
-    struct tape *t = &room.tape;
-    uint64_t     from = 0;
+    union room      room = {0};
+    struct ringbuf *t = &room.ringbuf;
+    uint64_t        from = 0;
 
     (void)state;
     expect_read(t, &from, 0, "");
-    tape_write(t, ROOM, "hello", 5);
+    ringbuf_write(t, ROOM, "hello", 5);
     expect_read(t, &from, 0, "hello");
     expect_read(t, &from, 5, "");
     for (int i = 0; i < 5; i++) /* over the end of the room, and more than is read at a time */
-        tape_write(t, ROOM, "abc", 3);
+        ringbuf_write(t, ROOM, "abc", 3);
     expect_read(t, &from, 12, "bcabcabc");
-    tape_write(t, ROOM, "0123456789abcdefghijklmnopqrstuvwxyz", 36);
+    ringbuf_write(t, ROOM, "0123456789abcdefghijklmnopqrstuvwxyz", 36);
     expect_read(t, &from, 48, "stuvwxyz");
-    tape_clear(t);
+    ringbuf_clear(t);
     from = 0;
     expect_read(t, &from, 0, "");
 }
 
-static void tape__what_is_overwritten_meanwhile_is_left_out(void **state)
+static void ringbuf__what_is_overwritten_meanwhile_is_left_out(void **state)
 {
     union room room = {0};
     uint64_t   from = 0;
 
     (void)state;
-    tape_write(&room.tape, ROOM, "01234567", 8);
-    atomic_store(&room.tape.begun, 19); /* somebody writes the bytes 8 to 18: of ours the first 3 may be gone */
-    expect_read(&room.tape, &from, 3, "34567");
+    ringbuf_write(&room.ringbuf, ROOM, "01234567", 8);
+    atomic_store(&room.ringbuf.begun, 19); /* somebody writes the bytes 8 to 18: of ours the first 3 may be gone */
+    expect_read(&room.ringbuf, &from, 3, "34567");
     from = 0;
-    atomic_store(&room.tape.begun, UINT64_MAX);
-    expect_read(&room.tape, &from, 8, "");
+    atomic_store(&room.ringbuf.begun, UINT64_MAX);
+    expect_read(&room.ringbuf, &from, 8, "");
     from = 1000; /* the writer has said less than before */
-    expect_read(&room.tape, &from, 1000, "");
+    expect_read(&room.ringbuf, &from, 1000, "");
 }
 
 static void base64__reads_what_it_writes(void **state)
@@ -151,8 +151,8 @@ static void said__what_makes_no_sense_ends_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tape__a_reader_gets_the_last_and_learns_what_he_missed),
-        cmocka_unit_test(tape__what_is_overwritten_meanwhile_is_left_out),
+        cmocka_unit_test(ringbuf__a_reader_gets_the_last_and_learns_what_he_missed),
+        cmocka_unit_test(ringbuf__what_is_overwritten_meanwhile_is_left_out),
         cmocka_unit_test(base64__reads_what_it_writes),
         cmocka_unit_test(text__a_character_that_is_cut_short_is_found),
         cmocka_unit_test(said__notes_stand_between_attempts_and_where_bytes_are_missing),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_orders.c - the lines of a call for many jobs, however they are cut on their way. */
+/* test_batch_parser.c - the lines of a call for many jobs, however they are cut on their way. */
 #include <stdio.h>
 #include <string.h>
 
@@ -20,8 +20,8 @@ static enum err note_param(void *job, const char *name, const char *value, struc
 static void note_orders(struct orders *o, struct buf *out)
 {
     while (orders_are_waiting(o)) {
-        struct order order;
-        struct fault why;
+        struct job_spec order;
+        struct fault    why;
 
         if (orders_next(o, &order, &why)) {
             buf_printf(out, "!%s;", err_code(why.err));
