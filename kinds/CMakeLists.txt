@@ -8,11 +8,11 @@ function(files_of out folder)
 endfunction()
 
 files_of(matrix_spec matrix/spec
-    spec picture intake format binary archive wire cell lookalike preamble table reader key literal exact
+    spec picture intake format npy_stream npz npy_type cell lookalike preamble table reader key literal exact
     origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill quote quote_shell quote_code sent bundle language)
+files_of(command_spec command/spec spec list entry fill quote quote_shell quote_code sent multipart language)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/warm.py)
 file(READ command/run/warm.py warm_python HEX)
@@ -28,14 +28,14 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run launch sent unpacked room landlock warm guard tree walls folder names collect state unpack media tail progress
-    advice assist copy descriptors exec leftovers process)
+files_of(command_run command/run run launch sent program_cache sandbox landlock warm guard tree walls folder filelist
+    collect state unpack media tail progress hint syscall_proxy copy descriptors exec leftovers process)
 add_library(kind_command STATIC ${command_run})
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run
     run product source philox blas blocks integer overflow probe verify deliver result)
-set(run_sources task.c crew.c hash/run/run.c hash/run/chains.c hash/run/wide.c spin/run.c ${matrix_run})
+set(run_sources task.c crew.c hash/run/run.c hash/run/chains.c hash/run/avx512.c spin/run.c ${matrix_run})
 # Loops over whole operands: worth what the compiler can do with vectors. Those of probe.c live on what is kept in
 # registers, which GCC does for these CPUs only if it thinks of one with such vectors.
 set(vector_options "$<$<CONFIG:RelWithDebInfo,Release>:-O3>")
@@ -55,7 +55,8 @@ endforeach()
 
 # Images, with a library that takes time to load: linked by a program of its own.
 files_of(image_run image/run run decode samples colours bands gamma chain encode lossless sniff prepare
-    notes/notes notes/exif notes/tiff notes/jpeg notes/png notes/webp notes/xmp notes/resources notes/pictures)
+    metadata/metadata metadata/exif metadata/tiff metadata/jpeg metadata/png metadata/webp metadata/xmp
+    metadata/resources metadata/previews)
 add_library(kind_image STATIC ${image_run})
 target_link_libraries(kind_image PUBLIC kind_raw kind_specs PRIVATE PkgConfig::vips PkgConfig::libturbojpeg
     PkgConfig::zlib m)

@@ -163,7 +163,7 @@ struct kind_spec {
      * in memory or in a file, as it comes (task.h), and its content type may be another than result_type. */
     bool is_open_ended;
     /* It runs a program of somebody. A job may say what that needs of its worker (common/job/job_options.def), and it may
-     * leave something in a folder for another attempt (kinds/keeper.h). */
+     * leave something in a folder for another attempt (kinds/checkpoint_files.h). */
     bool runs_programs;
     /* What the rows cannot say: sizes that must agree. Called at submit, by the worker, and by run.
      * result_bytes: upper bound of the raw result. */

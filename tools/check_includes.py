@@ -14,7 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
 SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language)\.h)"
 # KIND is that of the file the rule is about: no kind knows another.
-RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|keeper)\.h|kinds/KIND/.*"
+RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
 
 # First match wins: (files, project headers allowed, library headers allowed).
 RULES = [
@@ -30,18 +30,18 @@ RULES = [
     (r"common/(job/msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).
-    (r"kinds/matrix/spec/archive\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),
+    (r"kinds/matrix/spec/npz\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),
     (r"kinds/\w+/spec(?:\.c|/.*)", rf"{GROUND}|{SPECS}|kinds/KIND/(\w+\.h|spec/.*)", r"jansson\.h"),
     (r"kinds/hash/run/.*", RUNS, r"openssl/.*"),
     (r"kinds/matrix/run/blas\.c", RUNS, r"cblas\.h|blis\.h"),
-    (r"kinds/image/run/notes/png\.c", RUNS, r"zlib\.h"),
-    (r"kinds/image/run/(?:sniff\.|gamma\.|notes/).*", RUNS, r"(?!)"),
+    (r"kinds/image/run/metadata/png\.c", RUNS, r"zlib\.h"),
+    (r"kinds/image/run/(?:sniff\.|gamma\.|metadata/).*", RUNS, r"(?!)"),
     (r"kinds/image/run/lossless\.[ch]", RUNS, r"turbojpeg\.h"),
     (r"kinds/image/run/.*", RUNS, r"vips/.*"),
     (r"kinds/command/run/walls\.c", rf"{GROUND}|kinds/command/run/(walls|descriptors)\.h", r"seccomp\.h"),
-    (r"kinds/command/run/assist\.c", RUNS, r"seccomp\.h"),
+    (r"kinds/command/run/syscall_proxy\.c", RUNS, r"seccomp\.h"),
     (r"kinds/\w+/.*", RUNS, r"(?!)"),
-    (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|keeper)\.h", r"jansson\.h"),
+    (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h", r"jansson\.h"),
     (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
     (r"api/http/(certificate|tls)\.[ch]", rf"{GROUND}|api/http/(certificate|tls)\.h", r"gnutls/.*"),
     (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
@@ -51,7 +51,7 @@ RULES = [
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(query|replace)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
-    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|keeper|matrix/run/kernel|image/run/prepare|command/run/folder|command/run/tree)\.h|worker/frame\.h|worker/executor/.*",
+    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/folder|command/run/tree)\.h|worker/frame\.h|worker/executor/.*",
      r"seccomp\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),

@@ -12,7 +12,7 @@
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/run/folder.h"
 #include "kinds/command/run/media.h"
-#include "kinds/command/run/names.h"
+#include "kinds/command/run/filelist.h"
 #include "kinds/command/run/progress.h"
 #include "kinds/command/run/tail.h"
 #include "tests/unit/check.h"

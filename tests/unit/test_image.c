@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "kinds/image/run/notes/exif.h"
-#include "kinds/image/run/notes/jpeg.h"
-#include "kinds/image/run/notes/png.h"
-#include "kinds/image/run/notes/webp.h"
+#include "kinds/image/run/metadata/exif.h"
+#include "kinds/image/run/metadata/jpeg.h"
+#include "kinds/image/run/metadata/png.h"
+#include "kinds/image/run/metadata/webp.h"
 #include "kinds/image/spec/ops.h"
 #include "kinds/image/run/sniff.h"
 #include "kinds/kind.h"

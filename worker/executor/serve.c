@@ -13,7 +13,7 @@
 
 #include "common/log.h"
 #include "kinds/batch.h"
-#include "kinds/keeper.h"
+#include "kinds/checkpoint_files.h"
 #include "worker/executor/jail.h"
 
 #define PASS_PARTS 16 /* jobs of a batch that advance together */

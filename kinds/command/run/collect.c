@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "kinds/command/run/names.h"
+#include "kinds/command/run/filelist.h"
 #include "kinds/command/spec/fill.h"
 
 #define TYPE_TAR "application/x-tar"

@@ -17,7 +17,7 @@
 #include <sys/types.h>
 
 #include "kinds/command/run/folder.h"
-#include "kinds/command/run/room.h"
+#include "kinds/command/run/sandbox.h"
 #include "kinds/command/run/walls.h"
 #include "kinds/command/run/warm.h"
 #include "kinds/task.h"

@@ -3,12 +3,12 @@
  *
  * Paths stay as they are. The program may read what a room shows, and write in its private folder. /tmp, /dev/shm and
  * the processes in /proc are common to all jobs, so they are closed. walls.h closes what Landlock leaves open,
- * and assist.h gives the program back what it needs of that.
+ * and syscall_proxy.h gives the program back what it needs of that.
  */
 #ifndef MILLRACE_COMMAND_LANDLOCK_H
 #define MILLRACE_COMMAND_LANDLOCK_H
 
-#include "kinds/command/run/room.h"
+#include "kinds/command/run/sandbox.h"
 
 struct landlock {
     int  ruleset;       /* owned; -1: none */

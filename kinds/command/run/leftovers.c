@@ -17,7 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/sys/proctree.h"
-#include "kinds/command/run/names.h"
+#include "kinds/command/run/filelist.h"
 #include "kinds/command/run/process.h"
 #include "kinds/command/spec/fill.h"
 

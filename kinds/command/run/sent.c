@@ -13,7 +13,7 @@
 
 #include "common/buf.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/unpacked.h"
+#include "kinds/command/run/program_cache.h"
 
 #define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
 

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "kinds/command/run/names.h"
+#include "kinds/command/run/filelist.h"
 #include "kinds/command/run/unpack.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/raw.h"

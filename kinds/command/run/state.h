@@ -8,7 +8,7 @@
 
 #include "common/checksum.h"
 #include "kinds/command/run/folder.h"
-#include "kinds/keeper.h"
+#include "kinds/checkpoint_files.h"
 
 #define STATE_CONTINUED 85 /* exit status of a program that wants to be continued */
 

@@ -196,7 +196,7 @@ static const struct refusal {
     {CALL_FILE_SETATTR, ENOSYS, {0}},
     {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_SETFLAGS)},
     {SCMP_SYS(ioctl), EPERM, IS(1, FS_IOC_FSSETXATTR)},
-    /* leases: the executor would wait for them in the calls of assist.h, and not watch the limits meanwhile */
+    /* leases: the executor would wait for them in the calls of syscall_proxy.h, and not watch the limits meanwhile */
     {SCMP_SYS(fcntl), EPERM, IS(1, F_SETLEASE)},
     {SCMP_SYS(fcntl), EPERM, IS(1, FCNTL_SETDELEG)},
     /* names in the folders of others */
@@ -243,7 +243,7 @@ static int add_time_rules(scmp_filter_ctx filter)
                                  SCMP_A2(SCMP_CMP_EQ, 0));
 }
 
-/* What becomes of the calls of assist.h on a host where the executor cannot make them. */
+/* What becomes of the calls of syscall_proxy.h on a host where the executor cannot make them. */
 static int add_unassisted_rules(scmp_filter_ctx filter)
 {
     static const int of_modes[] = {SCMP_SYS(chmod), SCMP_SYS(fchmod), SCMP_SYS(fchmodat), CALL_FCHMODAT2};

@@ -30,7 +30,7 @@ struct walls {
     bool     has_landlock;           /* also closes what Landlock leaves open between processes of one user */
     pid_t    only_target;            /* signals go to this process alone; 0: no such rule */
     unsigned listener_flags;         /* with has_landlock: of assist_flags; 0: no call is passed to the executor */
-    int      listener_socket;        /* with those: where the listener is sent (assist.h); borrowed */
+    int      listener_socket;        /* with those: where the listener is sent (syscall_proxy.h); borrowed */
 };
 
 /* For the calling process and its children, for good. To be called just before the exec. ERR_IO. */

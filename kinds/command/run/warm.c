@@ -15,7 +15,7 @@
 
 #include "common/buf.h"
 #include "kinds/command/run/descriptors.h"
-#include "kinds/command/run/room.h"
+#include "kinds/command/run/sandbox.h"
 #include "kinds/command/spec/language.h"
 
 #define ORDERS 3        /* the descriptor of the interpreter */

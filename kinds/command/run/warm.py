@@ -3,7 +3,7 @@
 
     millrace-exec-command --fd 3--> this process --fork--> the job's program, in its room
 
-An order is JSON with descriptors. The room exists already: the program joins its namespaces (room.h), or enters its
+An order is JSON with descriptors. The room exists already: the program joins its namespaces (sandbox.h), or enters its
 ruleset (landlock.h). This process waits for it and tells how it ended. It sees nothing else of a job, not even its
 arguments.
 """
@@ -60,7 +60,7 @@ class Descriptors(NamedTuple):
     failed: int
     ended: int
     room: int = -1  # the first process of the namespaces, or the ruleset
-    assist: int = -1  # a socket that takes the listener of the filter (assist.h)
+    assist: int = -1  # a socket that takes the listener of the filter (syscall_proxy.h)
 
 
 def serve() -> None:
@@ -175,7 +175,7 @@ def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
 
 
 def settle(order: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
-    """What walls.h and room.h have for any program: limits, rules, no capabilities."""
+    """What walls.h and sandbox.h have for any program: limits, rules, no capabilities."""
     os.setsid()
     os.umask(0o022)
     streams = fds[:4]

@@ -10,7 +10,7 @@
 
 #include "common/job/blobname.h"
 #include "common/job/job.h"
-#include "kinds/command/spec/bundle.h"
+#include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/quote.h"
 #include "kinds/render.h"

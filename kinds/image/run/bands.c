@@ -3,7 +3,7 @@
  * such band for straight alpha, both when it filters and when it writes. */
 #include "kinds/image/run/pipeline.h"
 
-#include "kinds/image/run/notes/tiff.h"
+#include "kinds/image/run/metadata/tiff.h"
 
 enum { TAG_EXTRA = 338 };
 enum { EXTRA_DATA, EXTRA_MULTIPLIED, EXTRA_ALPHA };

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "kinds/image/run/gamma.h"
-#include "kinds/image/run/notes/png.h"
+#include "kinds/image/run/metadata/png.h"
 
 #define PROFILE_SPACE 16 /* where a profile names the kind of its colours, in 4 letters */
 #define OVERSHOOT 16     /* of white: how far beyond black or white a sharpened edge goes */

@@ -5,10 +5,10 @@
 #include <math.h>
 #include <string.h>
 
-#include "kinds/image/run/notes/exif.h"
-#include "kinds/image/run/notes/jpeg.h"
-#include "kinds/image/run/notes/png.h"
-#include "kinds/image/run/notes/webp.h"
+#include "kinds/image/run/metadata/exif.h"
+#include "kinds/image/run/metadata/jpeg.h"
+#include "kinds/image/run/metadata/png.h"
+#include "kinds/image/run/metadata/webp.h"
 
 #define WEBP_BYTES_PER_PIXEL 16 /* libwebp holds the whole image, its planes, and what it tries */
 #define TIFF_BYTES_FACTOR 1     /* its writer goes back and forth in the file, which is in memory therefore */

@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "kinds/image/run/notes/png.h"
+#include "kinds/image/run/metadata/png.h"
 
 #define SIGNATURE 8
 #define COLOUR_TYPE 25     /* where IHDR has it; its bit 2 stands for colours */

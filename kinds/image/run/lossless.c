@@ -6,8 +6,8 @@
 #include <string.h>
 #include <turbojpeg.h>
 
-#include "kinds/image/run/notes/exif.h"
-#include "kinds/image/run/notes/jpeg.h"
+#include "kinds/image/run/metadata/exif.h"
+#include "kinds/image/run/metadata/jpeg.h"
 #include "kinds/image/spec/image.h"
 
 #define BYTES_PER_PIXEL 12 /* coefficients of three components, as they came and as they go */

@@ -5,7 +5,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "kinds/image/run/notes/tiff.h"
+#include "kinds/image/run/metadata/tiff.h"
 
 enum { TAG_KIND = 254, TAG_BITS = 258, TAG_COMPRESSION = 259, TAG_COLOURS = 262, TAG_PER_PIXEL = 277 };
 enum { TAG_PALETTE = 320, TAG_FORMAT = 339, TAG_LUMA = 529, TAG_SUBSAMPLING = 530, TAG_RANGES = 532 };

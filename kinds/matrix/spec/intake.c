@@ -2,7 +2,7 @@
 /* intake.c - the ways in which two operands come as one body.
  *
  * JSON:  the whole document goes to the reader, whatever the encoding (encoding.h).
- * Form:  the parts A and B, each a NumPy file (binary.h) or archive (archive.h), a table (table.h), or the text of an
+ * Form:  the parts A and B, each a NumPy file (npy_stream.h) or archive (npz.h), a table (table.h), or the text of an
  *        object (origin.h). Which of them its first bytes tell.
  */
 #include "kinds/matrix/spec/intake.h"
@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "common/encoding.h"
-#include "kinds/matrix/spec/archive.h"
-#include "kinds/matrix/spec/binary.h"
+#include "kinds/matrix/spec/npz.h"
+#include "kinds/matrix/spec/npy_stream.h"
 #include "kinds/matrix/spec/format.h"
 #include "kinds/matrix/spec/gather.h"
 #include "kinds/matrix/spec/origin.h"

@@ -16,7 +16,7 @@
 
 #include "common/err.h"
 #include "kinds/matrix/spec/matrix.h"
-#include "kinds/matrix/spec/wire.h"
+#include "kinds/matrix/spec/npy_type.h"
 
 #define NPY_HEADER_BYTES 128            /* a multiple of 64, enough for any two sides below 10^19 */
 #define NPY_HEADER_MAX (12 + 64 * 1024) /* longest header that is read */
@@ -40,7 +40,7 @@ void npy_write_header_of(char out[NPY_HEADER_BYTES], struct npy *n);
  * ERR_SHAPE: no matrix, or an empty one. */
 enum err npy_read_header(const void *bytes, size_t len, struct npy *out, size_t *need, struct fault *why) MUST_CHECK;
 
-/* The same for files with numbers that are to be converted (wire.h): out->dtype is the type they are to have. */
+/* The same for files with numbers that are to be converted (npy_type.h): out->dtype is the type they are to have. */
 enum err npy_read_any_header(const void *bytes, size_t len, struct npy *out, struct wire *wire, size_t *need,
                              struct fault *why) MUST_CHECK;
 
