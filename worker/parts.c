@@ -226,7 +226,6 @@ void parts_close_slots(struct worker *w)
         order_free(&s->order);
         delivery_free(s->delivery);
         delivery_free(s->waiting);
-        delivery_free(s->ahead.delivery);
         buf_free(&s->usage.report);
     }
     bundles_free(w);

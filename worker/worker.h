@@ -14,7 +14,6 @@
  *   watch.c      probes, metrics, the pod's cost parts.c    what there is at the start
  *   memory.c     ends a job before its container is full
  *   prefetch.c      consumers of bundles      bundle.c   the way of one bundle
- *   next_claim.c      the next claim leaves with the last finish
  *   lanes.c      whose jobs are next
  *   multislot.c     jobs that take several slots
  *   simd.c     jobs that share one
@@ -142,13 +141,6 @@ struct usage {
     struct buf          report; /* owned */
 };
 
-/* next_claim.c: the next job of a slot. */
-struct ahead {
-    struct delivery *delivery; /* owned; NULL: there is none, or the slot has it by now */
-    struct lease     lease;
-    bool             is_asked, is_ackable;
-};
-
 /* simd.c: who shares the executor of a slot. */
 struct pass {
     struct slot *seats[SEATS_MAX]; /* the slot itself, then its riders: owned; NULL: not needed yet */
@@ -205,7 +197,6 @@ struct slot {
     struct said       said;
     struct usage      usage;
     struct keep       keep;
-    struct ahead      ahead;
     struct pass       pass;
     struct ride       ride;
     struct meter      meter;
@@ -468,16 +459,6 @@ void hands_on_delivery(struct worker *w, int hand, struct delivery *taken);
 int  hands_consuming(const struct worker *w, int kind);
 int  hands_count_held(const struct worker *w, int kind); /* jobs that wait for a slot, at most */
 void hands_free(struct worker *w);
-/* The message that a free slot would get, if it is a single job of this kind in its first delivery: owned. Else NULL.
- */
-struct delivery *hands_take_next(struct worker *w, int kind);
-
-/* ---- next_claim.c ---- */
-void      ahead_claim(struct slot *s);     /* right behind its finish */
-enum step ahead_take_over(struct slot *s); /* instead of becoming free */
-void      ahead_give_back(struct slot *s); /* the finish was refused, and the slot runs that job again */
-void      ahead_channel_lost(struct slot *s, int channel);
-void      ahead_queue_gone(struct slot *s, int channel);
 
 /* ---- simd.c ---- */
 void      riders_open(struct worker *w); /* before the executors */

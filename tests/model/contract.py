@@ -98,8 +98,6 @@ RULES = {
     'returned_goes_first': "the slot's own consumer is renewed then, so that a bundle comes before the next long job",
     'short_opens_one_hand': 'a short job opens one hand, not all',
     'long_opens_no_hand': 'a long one opens none',
-    'ahead_goes_back': 'a job that was claimed with a finish goes back if the slot works on',
-    'claim_goes_back_too': 'its claim is drained before that',
     # those who count messages (counts.py)
     'audit_counts_bundled_jobs': 'a ready bundle may be the message of as many jobs as one can hold',
     'audit_counts_held': 'the audit counts the jobs that a worker says it holds without a claim',

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deliveries that wait in a worker: worker/inbox/prefetch.c, worker/slot/next_claim.c, and the slot's own channel in worker/inbox/consume.c.
+"""Deliveries that wait in a worker: worker/inbox/prefetch.c, and the slot's own channel in worker/inbox/consume.c.
 
 A model of its own, as it needs what world.py leaves out: queues with an order, consumers of prefetch 1, and jobs that
 are short or long. Of the store it needs only whether a job is claimed. A worker has one slot. It is judged by
@@ -26,7 +26,7 @@ OWN, FOR_BUNDLES, FOR_SINGLES = 0, 1, (2, 3)    # the channels of a worker
 class Hands(NamedTuple):
     """A scenario."""
     messages: str                 # as they stand in their queues: LONG, SHORT or BUNDLE each
-    faults: dict[str, int] = {}   # 'crash worker'; 'hold slot up': a finish is told stale, and the job runs again
+    faults: dict[str, int] = {}   # 'crash worker'
     limit: int = 1
     workers: int = 2
 
@@ -43,8 +43,6 @@ class Worker(NamedTuple):
     is_shut: bool = False
     held: tuple[Delivery, ...] = ()     # the oldest first
     running: Delivery | None = None
-    is_held_up: bool = False
-    ahead: Delivery | None = None       # claimed with a finish that did not free the slot
 
 
 class State(NamedTuple):
@@ -69,7 +67,7 @@ def set_record(state, message, record):
 
 
 def unacked(me):
-    return [delivery for delivery in (*me.held, me.running, me.ahead) if delivery]
+    return [delivery for delivery in (*me.held, me.running) if delivery]
 
 
 # ---- a worker --------------------------------------------------------------
@@ -84,9 +82,7 @@ def leave(state, w):
     return set_worker(state, w, consumes=me.consumes - {OWN}, is_leaving=me.is_leaving or OWN in me.consumes)
 
 
-def nack(state, rules, message):
-    if state.records[message] == 'claimed' and 'claim_goes_back_too' in rules:
-        state = set_record(state, message, 'pending')
+def nack(state, message):
     return state._replace(ready=state.ready | {message},
                           returns=put(state.returns, message, state.returns[message] + 1))
 
@@ -95,7 +91,7 @@ def shut(state, rules, w):
     """hands_shut."""
     me = state.workers[w]
     for delivery in me.held:
-        state = nack(state, rules, delivery.message)
+        state = nack(state, delivery.message)
     if 'consumer_goes_first' in rules:
         state = set_worker(state, w, consumes=me.consumes & {OWN})
         if any(delivery.channel == OWN for delivery in me.held):
@@ -140,30 +136,16 @@ def want(state, rules, w, is_short):
     return reach_out(set_worker(state, w, wanted=wanted), w)
 
 
-def claim_ahead(state, scenario, w):
-    """With the finish of a single job: the next one, unless that is a bundle or was delivered before."""
-    me = state.workers[w]
-    taken = next_held(me)
-    if me.ahead or not taken or BUNDLE in (scenario.messages[taken.message], scenario.messages[me.running.message]):
-        return state
-    if state.returns[taken.message] or state.records[taken.message] == 'begun':
-        return state
-    return set_record(set_worker(state, w, ahead=taken, held=without(me, taken)), taken.message, 'claimed')
-
-
 def end(state, scenario, rules, w):
     """From the finish to the slot's next job: enter_finish, enter_ack and enter_free."""
-    state = claim_ahead(state, scenario, w)
     me = state.workers[w]
     length = scenario.messages[me.running.message]
     state = set_record(state, me.running.message, 'ended')
     if length != BUNDLE:
-        state = want(state, rules, w, length == SHORT and not me.is_held_up)
+        state = want(state, rules, w, length == SHORT)
         if me.is_shut and 'returned_goes_first' in rules:
             state = leave(state, w)
-    state = open_own(set_worker(state, w, running=None, is_held_up=False, ahead=None), w)
-    if me.ahead:
-        return begin(state, w, me.ahead)
+    state = open_own(set_worker(state, w, running=None), w)
     if 'free_slot_opens_hands' in rules:
         state = reach_out(set_worker(state, w, is_shut=False), w)
     return deal(state, w)
@@ -186,7 +168,7 @@ def deliveries(state, scenario, rules, w):
 
 
 def is_long(scenario, me):
-    return me.is_held_up or scenario.messages[me.running.message] == LONG
+    return scenario.messages[me.running.message] == LONG
 
 
 def soon(state, scenario, rules, w):
@@ -198,8 +180,6 @@ def soon(state, scenario, rules, w):
         yield 'its own consumer is cancelled', open_own(set_worker(state, w, is_leaving=False), w)
     if me.held and 'hands_give_back' in rules:
         yield 'gives back what it holds', shut(state, rules, w)
-    if me.ahead and 'ahead_goes_back' in rules:
-        yield 'gives back what it claimed ahead', nack(set_worker(state, w, ahead=None), rules, me.ahead.message)
     if me.running and not is_long(scenario, me):
         yield f'ends short message {me.running.message}', end(state, scenario, rules, w)
 
@@ -212,9 +192,6 @@ def worker_steps(state, scenario, rules, w):
         return
     if is_long(scenario, me):
         yield f'ends long message {me.running.message}', False, end(state, scenario, rules, w)
-    if can(state, scenario, 'hold slot up') and scenario.messages[me.running.message] != BUNDLE:
-        after = set_worker(claim_ahead(state, scenario, w), w, is_held_up=True)
-        yield 'finish -> stale, runs the job again', True, pay(after, 'hold slot up')
     if can(state, scenario, 'crash worker'):
         after = state._replace(ready=state.ready.union(delivery.message for delivery in unacked(me)),
                                workers=put(state.workers, w, Worker()))
@@ -239,7 +216,7 @@ def judge(state, scenario, rules):
     most = min(begun, 2 * short + 1) if scenario.workers == 1 else begun
     if sum(state.returns) - sum(bundles) > short or max(bundles, default=0) > most:
         return 'D: messages go back too often'
-    waits = state.ready or any(me.held or me.ahead for me in state.workers)
+    waits = state.ready or any(me.held for me in state.workers)
     if waits and not all(me.running for me in state.workers) and not any(
             any(soon(state, scenario, rules, w)) for w in range(scenario.workers)):
         return 'W: a message waits for the end of a long job, and a worker idles'

@@ -37,7 +37,6 @@ BUNDLE = Bundle()
 KEYED = Bundle(keyed=True)
 DEADLY = Bundle(deadly=True)
 UNREAD = Bundle(read=False)
-HELD_UP = {'hold slot up': 1}
 SINGLES = ((0,), (1,))
 TWO_IN_ONE = ((0, 1),)
 MIXED = ((0,), (1, 2), (3,))
@@ -116,7 +115,6 @@ STANDARD = {
     'hands, short and long jobs in turns': Hands('sLsLsLLb', workers=1),
     'hands, two workers': Hands('sLLLb'),
     'hands, a worker is killed': Hands('sLLb', {'crash worker': 1}),
-    'hands, a slot is held up': Hands('ssLL', HELD_UP),
     'audit, bundles and hands': Counts('audit', MIXED, {'meet delivery': 1, 'give back': 1, 'stall': 1}, 3),
     'audit, a delivery at each count': Counts('audit', MIXED, {'meet delivery': 3}, 3, are_short=True),
     'audit, an old worker and a stranger': Counts('audit', MIXED, {'meet delivery': 1, 'stall': 1}, is_old=True,
@@ -200,8 +198,6 @@ NEEDED = {
     'returned_goes_first': ('D', Hands('LLb', workers=1)),
     'short_opens_one_hand': ('D', Hands('sLLL', workers=1)),
     'long_opens_no_hand': ('D', Hands('LLL', workers=1)),
-    'ahead_goes_back': ('W', Hands('ssL', HELD_UP)),
-    'claim_goes_back_too': ('H', Hands('ssL', HELD_UP, workers=1)),
     'audit_counts_bundled_jobs': ('A', Counts('audit', ((0,), (1, 2)), {'give back': 1})),
     'audit_counts_held': ('A', Counts('audit', TWO_IN_ONE, {'meet delivery': 2, 'stall': 1}, 3)),
     'audit_counts_again': ('A', Counts('audit', SINGLES, {'meet delivery': 1})),
@@ -245,8 +241,6 @@ LIMITS = {
         'C', Scenario({**ROLLBACK, 'expire record': 1, 'cancel': 1}, 3)),
     'a bundle outlives the retention of its ended job and a restart of Redis': (
         '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
-    'a worker is killed while its slot is held up with a claim ahead': (
-        'H', Hands('ssL', {**HELD_UP, 'crash worker': 1}, 2, workers=1)),
     'each count of an audit meets another delivery, and a job waits behind a long one': (
         'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
     'a stranger keeps a delivery without a consumer through two looks': (

@@ -185,21 +185,6 @@ static void deal_waiting(struct worker *w)
     }
 }
 
-struct delivery *hands_take_next(struct worker *w, int kind)
-{
-    struct hand      *h = next_held(w, NULL);
-    struct delivery **next = h ? &h->held : NULL, *taken;
-
-    for (int i = w->slot_count - 1; i >= 0; i--)
-        if (w->slots[i].waiting)
-            next = &w->slots[i].waiting;
-    taken = next ? *next : NULL;
-    if (!taken || taken->kind != kind || taken->is_again || !taken->msg->id[0] || w->phase != PHASE_SERVING)
-        return NULL;
-    *next = NULL;
-    return taken;
-}
-
 static bool is_any_held(struct worker *w)
 {
     bool is_any = next_held(w, NULL) != NULL;

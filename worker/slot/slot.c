@@ -188,8 +188,6 @@ static enum step enter_free(struct slot *s)
     keep_end(s);
     order_free(&s->order);
     s->order = (struct order){0};
-    if (s->ahead.delivery)
-        return ahead_take_over(s);
     riders_stir(s);
     if (s->host || s->pass.aboard)
         return s->host ? STEP_FREE : STEP_CARRY;
@@ -236,8 +234,7 @@ static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
     s->is_asked = true;
-    if (!s->ahead.is_asked || s->ahead.delivery) /* else that is the claim of this one */
-        store_claim(s->worker->store, &s->lease, s->is_second, slot_on_answer, s);
+    store_claim(s->worker->store, &s->lease, s->is_second, slot_on_answer, s);
     return STEP_CLAIM;
 }
 
@@ -294,7 +291,6 @@ static enum step enter_finish(struct slot *s)
                                         .verified = s->done.verified,
                                         .with_pull = kind->is_pulled},
                  slot_on_answer, s);
-    ahead_claim(s);
     return STEP_FINISH;
 }
 
@@ -366,8 +362,7 @@ static enum step enter_ack(struct slot *s)
 {
     if (s->is_dead)
         return STEP_BURY;
-    if (!s->ahead.delivery)
-        child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
+    child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
     if (s->claimed_ms && !s->host && !s->pass.aboard)
         hands_want(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
@@ -503,7 +498,6 @@ void slot_deliver(struct slot *s, struct delivery *taken)
 
 void slot_channel_lost(struct slot *s, int channel)
 {
-    ahead_channel_lost(s, channel);
     if (s->waiting && s->waiting->channel == channel) {
         delivery_free(s->waiting);
         s->waiting = NULL;
@@ -522,7 +516,6 @@ void slot_queue_gone(struct slot *s, int channel)
 {
     bool is_claimed = s->claimed_ms > 0;
 
-    ahead_queue_gone(s, channel);
     if (s->waiting && s->waiting->channel == channel && !lanes_is_bundle(s->worker, s->waiting)) {
         successor_rescue(s->worker, s->waiting->msg, s->waiting->msg->epoch, 0);
         delivery_free(s->waiting);
@@ -563,7 +556,6 @@ void slot_tick(struct slot *s, int64_t now_ms)
         slot_go(s, steps[s->step].again);
     if (!attempt_is_at_work(s))
         return;
-    ahead_give_back(s);
     attempt_tick(s, now_ms);
 }
 
