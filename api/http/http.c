@@ -2,8 +2,8 @@
 /* http.c - libmicrohttpd in external epoll mode, inside the libuv loop.
  *
  * The daemon has no thread: its epoll descriptor is polled by the loop, and
- * MHD_run does the rest. A request may wait (suspend.c); answering it
- * wakes it and marks the daemon dirty, so that MHD_run is called once per
+ * MHD_run does the rest. A request that waits is suspended; answering it
+ * resumes it and marks the daemon dirty, so that MHD_run is called once per
  * round of the loop, however many were answered: in the check phase, behind
  * the polling, so that what requests then ask of the store and the broker
  * leaves before the loop sleeps.
@@ -305,7 +305,6 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
     struct fault    why;
 
     r->http = h;
-    standby_begin(r);
     r->connection = connection;
     r->start_us = mono_us();
     r->link = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
@@ -444,10 +443,7 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
     }
     if (r->is_early)
         return MHD_NO;
-    if (request_is_done(r))
-        return request_queue(r);
-    request_wait(r);
-    return MHD_YES;
+    return request_is_done(r) ? request_queue(r) : suspend(r);
 }
 
 static void on_completed(void *ctx, struct MHD_Connection *connection, void **state,
@@ -473,7 +469,6 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     caller_free(&r->caller);
     free(r->segment);
     free(r->prefix);
-    standby_end(r);
     free(r);
     *state = NULL;
 }
@@ -493,11 +488,15 @@ void http_mark_dirty(struct http *h)
  * that no client keeps the loop to itself. */
 static void run(struct http *h)
 {
+    MHD_UNSIGNED_LONG_LONG timeout_ms;
+
     h->is_dirty = false;
     uv_idle_stop(&h->busy);
     incoming_go_on(h);
     log_flush(); /* whoever has an answer finds its line in the log */
-    standby_run(h);
+    MHD_run(h->daemon);
+    if (MHD_get_timeout(h->daemon, &timeout_ms) == MHD_YES && !timeout_ms)
+        http_mark_dirty(h);
 }
 
 /* Also where it all happens when nothing was answered: the check phase is next. */
@@ -599,10 +598,9 @@ enum err http_start(uv_loop_t *loop, const struct http_config *config, struct ht
     uv_check_init(loop, &h->check);
     uv_idle_init(loop, &h->busy);
     uv_timer_init(loop, &h->tick);
-    uv_timer_init(loop, &h->standby);
     h->silent_fd = epoll_create1(EPOLL_CLOEXEC);
     uv_poll_init(loop, &h->voices, h->silent_fd);
-    h->poll.data = h->check.data = h->busy.data = h->tick.data = h->standby.data = h->voices.data = h;
+    h->poll.data = h->check.data = h->busy.data = h->tick.data = h->voices.data = h;
     uv_poll_start(&h->poll, UV_READABLE, on_poll);
     uv_poll_start(&h->voices, UV_READABLE, on_voices);
     uv_check_start(&h->check, on_check);
@@ -653,8 +651,7 @@ void http_stop(struct http *h)
     run(h); /* answers on their way leave */
     uv_poll_stop(&h->poll);
     MHD_stop_daemon(h->daemon);
-    h->open_handles = 6;
-    uv_close((uv_handle_t *)&h->standby, on_closed);
+    h->open_handles = 5;
     uv_close((uv_handle_t *)&h->voices, on_closed);
     uv_close((uv_handle_t *)&h->poll, on_closed);
     uv_close((uv_handle_t *)&h->check, on_closed);

@@ -12,7 +12,7 @@
  * called exactly once, last. A body that follows an answer is read and dropped;
  * where much of it is still to come the answer leaves at once, and the
  * connection closes behind them. A request that waits is not gone before its
- * answer, unless it stands by (request_stand_by).
+ * answer.
  *
  * A handler that is busy with what has come holds its request: until it is
  * released no more of the body is received (some small chunks that have been
@@ -167,10 +167,6 @@ enum err request_each_query(struct request *r,
 
 /* From body or end only: holds the request, see above. */
 void request_hold(struct request *r);
-
-/* From end only: the answer is a matter of milliseconds, and the request waits for it in a cheaper way. The price:
- * should its connection break meanwhile, gone comes before the answer. */
-void request_stand_by(struct request *r);
 
 /* From any callback of the loop; nothing happens to a request that is not held. */
 void request_release(struct request *r);

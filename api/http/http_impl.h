@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* http_impl.h - what http.c (the daemon in the loop, the life of a request),
- * incoming.c (its body), suspend.c (how it waits) and request.c (asking and answering) share; for these alone. */
+ * incoming.c (its body) and request.c (asking and answering) share; for these alone. */
 #ifndef MILLRACE_HTTP_IMPL_H
 #define MILLRACE_HTTP_IMPL_H
 
@@ -26,8 +26,6 @@ struct route_counts {
     } by_status[STATUS_SLOTS];
 };
 
-enum stance { STANCE_MOVING, STANCE_STANDING, STANCE_SUSPENDED, STANCE_COUNT }; /* of a request */
-
 struct http {
     struct MHD_Daemon  *daemon;
     struct http_config  config;
@@ -37,11 +35,6 @@ struct http {
     uv_poll_t           voices; /* of clients that were silent in their handshakes; silent_fd has their sockets */
     int                 silent_fd;
     uv_timer_t          tick;                  /* idle connections are found by running now and then */
-    uv_timer_t          standby;               /* active while requests stand by and the loop may sleep */
-    int                 stances[STANCE_COUNT]; /* requests in each */
-    int64_t             run_ms;                /* mono: when the last run of libmicrohttpd began */
-    bool                has_ended_one;         /* a request, in that run */
-    int                 busy_runs;             /* in a row that ended no request, and left some that do not wait */
     bool                is_dirty;
     bool                is_quiet; /* quiesced: each answer closes its connection */
     bool                is_refusing;
@@ -92,8 +85,7 @@ struct request {
     struct space           space;
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */
-    enum stance            stance;
-    int64_t                standby_until_ms; /* mono; 0: it is suspended whenever it waits */
+    bool                   is_suspended;
     bool                   is_stream;        /* counts in streams */
     bool                   is_queued;        /* response was handed to libmicrohttpd */
     bool                   is_early;         /* it was sent past libmicrohttpd, which may only drop the body yet */
@@ -143,20 +135,10 @@ int64_t request_wire_length(const struct request *r);
 ssize_t connection_send(struct connection *c, const void *bytes, size_t len);
 void    connection_end(struct connection *c);
 
-/* suspend.c: the first and the last that happens to a request. */
-void standby_begin(struct request *r);
-void standby_end(struct request *r);
-
-/* One run of libmicrohttpd; sees to it that the next comes in time. */
-void standby_run(struct http *h);
-
 /* Until request_wake nothing more is received for it; small chunks that have been may still be handed out. */
 void request_suspend(struct request *r);
 
-/* For its answer: stands by if it may, or is suspended. */
-void request_wait(struct request *r);
-
-/* One that waits in either way goes on. */
+/* Resumes a suspended request. */
 void request_wake(struct request *r);
 
 /* incoming.c: finds out whether the body is compressed; ERR_MEDIA: in a way that is not taken. */

@@ -160,6 +160,22 @@ void request_add_header(struct request *r, const char *name, const char *value)
     r->headers[r->header_count++].value = text.len ? buf_detach(&text) : xstrdup(value);
 }
 
+void request_suspend(struct request *r)
+{
+    if (!r->is_suspended)
+        MHD_suspend_connection(r->connection);
+    r->is_suspended = true;
+}
+
+void request_wake(struct request *r)
+{
+    if (!r->is_suspended)
+        return;
+    r->is_suspended = false;
+    MHD_resume_connection(r->connection);
+    http_mark_dirty(r->http);
+}
+
 void request_hold(struct request *r)
 {
     if (!r->is_held)

@@ -630,8 +630,6 @@ static void submit_end(struct request *r)
         return;
     s->gw->submits++;
     s->is_under_way = true;
-    if (!spill_count(s->spill))
-        request_stand_by(r);
     submit_whole(s);
 }
 

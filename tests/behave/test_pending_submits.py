@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Submits that wait for the broker without being suspended: whatever their clients and others do meanwhile."""
+"""Submits that wait for the broker's confirm, while their clients disconnect or send more requests."""
 
 import socket
 import struct
@@ -44,7 +44,7 @@ def statuses(client, count):
 def test_a_job_whose_client_is_reset_goes_its_way_and_holds_up_no_stop(servers, fleet):
     for i in range(60):
         with send(fleet, SUBMIT) as client:
-            time.sleep(i % 6 / 1000)  # the reset comes before it is read, and while it stands by
+            time.sleep(i % 6 / 1000)  # the reset comes before it is read, and while it waits
             client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     servers.rabbitmq.sigcont()
 
