@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bulk.c - POST /jobs/retry, DELETE /jobs, POST /jobs/forget: the same done with all jobs that a filter takes.
  *
- * It is a long work of the store (common/store/lua/work.lua), whose steps the call makes itself. When its client
+ * It is a long work of the store (common/store/lua/repair/tasks.lua), whose steps the call makes itself. When its client
  * leaves, the gateway dies, or it takes longer than an answer may, any gateway goes on with it; GET /acts/ID tells how
  * far it is.
  */

@@ -10,7 +10,7 @@
 
 struct request;
 
-/* Appends the conditions among the request's parameters as JSON, which common/store/lua/find.lua reads, and that the
+/* Appends the conditions among the request's parameters as JSON, which common/store/lua/lib/find.lua reads, and that the
  * jobs are the caller's where he sees no others. *count: how many parameters there are. One without a value stands for
  * any where may_be_empty is set, else it is refused: a shell's variable may have been unset. ERR_PARAM,
  * ERR_NOT_ALLOWED. */

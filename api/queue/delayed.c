@@ -9,7 +9,7 @@
  * one, so a gateway that dies loses nothing; what it had sent on already is a duplicate, which the claims of workers
  * sort out. All gateways read the queue.
  *
- * A job that comes after others is published anew when they have ended (common/store/lua/work.lua). Its message in the
+ * A job that comes after others is published anew when they have ended (common/store/lua/repair/tasks.lua). Its message in the
  * waiting room stays there until the job has ended: each time it comes back, the store looks at the job again, or makes
  * its record again after a loss of data.
  */

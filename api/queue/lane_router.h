@@ -2,7 +2,7 @@
 /* lane_router.h - takes each job to the lane of its owner and priority, so that nobody waits behind all jobs of another
  * one.
  *
- * The store decides (common/store/lua/lanes.lua); here is what it said last. It matters for fairness alone: any lane
+ * The store decides (common/store/lua/fleet/lanes.lua); here is what it said last. It matters for fairness alone: any lane
  * takes any job, and is read by every worker that the store counts. Without keys, a normal job costs no question.
  */
 #ifndef MILLRACE_LANE_ROUTER_H

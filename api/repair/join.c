@@ -4,7 +4,7 @@
  *   take a job -> read some results -> copy them, a piece in each turn of the loop -> .. -> seal -> done
  *
  * One job at a time. If the gateway dies or loses the store, any gateway begins again some seconds later
- * (common/store/lua/join.lua).
+ * (common/store/lua/repair/join.lua).
  */
 #include "api/repair/join.h"
 

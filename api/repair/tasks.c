@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tasks.c - goes on with long works over many jobs.
  *
- * Each is a row of short scripts, and the store knows how far it has come (common/store/lua/work.lua). So it does not
+ * Each is a row of short scripts, and the store knows how far it has come (common/store/lua/repair/tasks.lua). So it does not
  * matter which gateway makes the next step. One that has made a step makes the next one, too; the others leave that
  * work alone until it has not moved for some seconds.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* attempts.c - each run of a job, and how it ended.
  *
- * The record has what ended without a result (`tries`, common/store/lua/lib.lua), the last one first. The present run,
+ * The record has what ended without a result (`tries`, common/store/lua/lib/lib.lua), the last one first. The present run,
  * and one that brought the result or was cancelled, follows from its other fields, so that a job that simply completes
  * keeps nothing for this.
  */

@@ -2,7 +2,7 @@
 /* backup.c - this gateway's copy of all schedules, which it writes back when Redis may have lost data.
  *
  * A job survives such a loss in its message; a schedule has no message. Of several copies the store keeps the one that
- * was changed last, and a deletion is final (common/store/lua/schedule.lua).
+ * was changed last, and a deletion is final (common/store/lua/job/schedule.lua).
  */
 #include "api/schedules/backup.h"
 

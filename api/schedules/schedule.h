@@ -40,7 +40,7 @@ bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, in
 /* One of the fields that the store has of a schedule; "" if it is absent. Borrowed. */
 const char *schedule_field(const json_t *fields, const char *name);
 
-/* Appends what clients see of it. fields: as the store has them (common/store/lua/schedule.lua). */
+/* Appends what clients see of it. fields: as the store has them (common/store/lua/job/schedule.lua). */
 void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out);
 
 #endif

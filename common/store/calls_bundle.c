@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* calls_bundle.c - what is asked of the store about all jobs of one message at once: bundle.lua,
- * bundle_create.lua, readers.lua, buried.lua. */
+ * bundle_create.lua, readers.lua, count_dead.lua. */
 #include "common/job/bundle.h"
 #include "common/store/internal.h"
 
@@ -120,7 +120,7 @@ void store_begin(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(c);
 }
 
-void store_buried(struct store *s) { call_run(call_new(s, SCRIPT_buried, NULL, NULL)); }
+void store_buried(struct store *s) { call_run(call_new(s, SCRIPT_count_dead, NULL, NULL)); }
 
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx)
 {

@@ -259,7 +259,7 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
 
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_work, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_tasks, fn, ctx);
 
     call_int(c, s->config.retention_ms);
     call_int(c, s->config.kept_max);
@@ -376,7 +376,7 @@ void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new
 
 void store_history_note(struct store *s, bool wants_text, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_history_note, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_history_append, fn, ctx);
 
     call_int(c, wants_text);
     call_run(c);

@@ -19,7 +19,7 @@ static struct call *call_about(struct store *s, enum script script, const char *
 void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
                       store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_set_make, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_make, id, fn, ctx);
 
     call_text(c, name);
     call_int(c, s->config.retention_ms);
@@ -30,7 +30,7 @@ void store_group_make(struct store *s, const char *id, const char *name, const c
 
 void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_set_get, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_get, id, fn, ctx);
 
     call_int(c, s->config.retention_ms);
     call_int(c, watch);
@@ -40,7 +40,7 @@ void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, 
 void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
                       void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_set_ends, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_ends, id, fn, ctx);
 
     call_int(c, s->config.retention_ms);
     call_int(c, after);
@@ -62,7 +62,7 @@ void store_group_order(struct store *s, const char *id, const char *cursor, int6
 
 static void close_group(struct store *s, const char *id, int cancel_count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_set_close, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_close, id, fn, ctx);
 
     call_int(c, s->config.retention_ms);
     call_int(c, cancel_count);
@@ -78,7 +78,7 @@ void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx
 
 void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_set_list, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_group_list, fn, ctx);
 
     call_int(c, count);
     call_int(c, after);
@@ -89,7 +89,7 @@ void store_group_list(struct store *s, int64_t count, int64_t after, const char 
 void store_group_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
                         store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_set_states, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_states, id, fn, ctx);
 
     call_text(c, part == STORE_LIVE ? "live" : "ends");
     call_text(c, cursor);

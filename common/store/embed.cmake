@@ -1,21 +1,39 @@
-# Puts the Lua scripts into the program: cmake -DOUT=BASE -DLUA=FOLDER -DSCRIPTS=a,b -P embed.cmake
+# Puts the Lua scripts into the program: cmake -DOUT=BASE -DLUA=FOLDER -P embed.cmake
 # makes BASE.h (enum script) and BASE.c (texts and SHA-1 sums, as EVALSHA wants them).
-# Each text is the script's shebang line, lib.lua, rare.lua, group.lua, set.lua, find.lua, fetched.lua, the rest of
+# Each text is the script's shebang line, lib.lua, rare.lua, tiles.lua, groups.lua, find.lua, fetched.lua, the rest of
 # the script; boot stands alone.
 # A script that uses none of the latter five goes without them: all scripts lie in the memory of Redis' Lua, whose
 # collector walks through it now and then, and every job pays for that.
-string(REPLACE "," ";" names "${SCRIPTS}")
-file(READ ${LUA}/lib.lua lib)
-foreach(name IN ITEMS rare group set)
-    file(READ ${LUA}/${name}.lua text)
+file(GLOB paths ${LUA}/*/*.lua)
+list(FILTER paths EXCLUDE REGEX "/lib/[^/]*$")
+
+# The log field `script` keeps the names that these scripts had in released versions.
+set(logged_bulk act)
+set(logged_count_dead buried)
+set(logged_history_append history_note)
+set(logged_output_append say)
+set(logged_output_archive said)
+set(logged_output_read hear)
+set(logged_tasks work)
+foreach(verb IN ITEMS close ends get list make states)
+    set(logged_group_${verb} set_${verb})
+endforeach()
+
+file(READ ${LUA}/lib/lib.lua lib)
+foreach(name IN ITEMS rare tiles groups)
+    file(READ ${LUA}/lib/${name}.lua text)
     string(APPEND more "${text}")
 endforeach()
-file(READ ${LUA}/find.lua find)
-file(READ ${LUA}/fetched.lua fetched)
+file(READ ${LUA}/lib/find.lua find)
+file(READ ${LUA}/lib/fetched.lua fetched)
 set(enum "")
 set(rows "")
-foreach(name IN LISTS names)
-    file(READ ${LUA}/${name}.lua text)
+foreach(path IN LISTS paths)
+    cmake_path(GET path STEM name)
+    if(NOT DEFINED logged_${name})
+        set(logged_${name} ${name})
+    endif()
+    file(READ ${path} text)
     if(NOT name STREQUAL "boot")
         string(FIND "${text}" "\n" end)
         math(EXPR end "${end} + 1")
@@ -40,7 +58,7 @@ foreach(name IN LISTS names)
     string(REGEX REPLACE "(0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,0x..,)" "\\1\n" hex "${hex}")
     string(APPEND enum "    SCRIPT_${name},\n")
     string(APPEND texts "static const char text_${name}[] = {\n${hex}0};\n")
-    string(APPEND rows "    {\"${name}\", \"${sha}\", text_${name}, ${length}},\n")
+    string(APPEND rows "    {\"${logged_${name}}\", \"${sha}\", text_${name}, ${length}},\n")
 endforeach()
 file(WRITE ${OUT}.h "/* made by embed.cmake */\nenum script {\n${enum}    SCRIPT_COUNT\n};\n")
 file(WRITE ${OUT}.c "/* made by embed.cmake */\n#include \"common/store/internal.h\"\n\n${texts}

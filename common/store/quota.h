@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quota.h - the calls of lua/quota.lua, which counts what keys with limits use. That file describes the answers, which
+/* quota.h - the calls of lua/fleet/quota.lua, which counts what keys with limits use. That file describes the answers, which
  * are text in reply->data. Each call answers OK or DOWN. */
 #ifndef MILLRACE_STORE_QUOTA_H
 #define MILLRACE_STORE_QUOTA_H

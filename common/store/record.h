@@ -28,7 +28,7 @@ struct record {
     double         progress;           /* 0 to 1 */
     const char    *worker;             /* owner of the last claim */
     const char    *error_code, *error_detail;
-    const char    *tries;        /* earlier runs, as lua/lib.lua has them */
+    const char    *tries;        /* earlier runs, as lua/lib/lib.lua has them */
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */
     const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */
@@ -37,7 +37,7 @@ struct record {
     const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
-    const char    *said;  /* where its output is kept: said.lua; "" when it is not in a blob */
+    const char    *said;  /* where its output is kept: output_archive.lua; "" when it is not in a blob */
     char           parent[JOB_ID_BYTES];        /* of a tile, else "" */
     int64_t        member;                      /* its number */
     int64_t        members_total, members_done; /* of a job in tiles, else 0 */

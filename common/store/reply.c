@@ -254,7 +254,7 @@ static int64_t count_at(const redisReply *r, size_t i)
     return text ? strtoll(text, NULL, 10) : integer_at(r, i);
 }
 
-/* As set.lua's view lists it. */
+/* As groups.lua's view lists it. */
 static bool read_view(const redisReply *r, struct store_group *group)
 {
     static const enum job_state states[] = {JOB_PENDING,   JOB_IN_PROGRESS, JOB_RETRYING,
@@ -422,7 +422,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_reuse:
     case SCRIPT_lanes:
         return read_text(r, 1, reply);
-    case SCRIPT_history_note:
+    case SCRIPT_history_append:
         reply->wait_ms = integer_at(r, 1);
         return reply->wait_ms > 0 && read_text(r, 2, reply);
     case SCRIPT_history:
@@ -447,7 +447,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_beat:
         reply->workers = integer_at(r, 1);
         return reply->workers >= 0 && read_text(r, 2, reply);
-    case SCRIPT_act:
+    case SCRIPT_bulk:
         reply->act = &out->act;
         out->act = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
@@ -456,22 +456,22 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_pause:
         reply->position = integer_at(r, 1);
         return reply->position >= 0;
-    case SCRIPT_hear:
+    case SCRIPT_output_read:
         reply->is_mute = integer_at(r, 3) == 1;
         return read_job(c->subject, r, out);
     case SCRIPT_blobs_needed:
     case SCRIPT_spent:
-    case SCRIPT_said:
+    case SCRIPT_output_archive:
         return read_names(r, 1, out);
-    case SCRIPT_set_make:
-    case SCRIPT_set_get:
-    case SCRIPT_set_close:
+    case SCRIPT_group_make:
+    case SCRIPT_group_get:
+    case SCRIPT_group_close:
         return read_group(r, out);
-    case SCRIPT_set_ends:
+    case SCRIPT_group_ends:
         return read_ends(r, out);
-    case SCRIPT_set_list:
+    case SCRIPT_group_list:
         return read_group_list(r, out);
-    case SCRIPT_set_states:
+    case SCRIPT_group_states:
         return read_group_states(r, out);
     case SCRIPT_tile_states:
         return read_job(c->subject, r, out) && read_names(r, 3, out);
@@ -482,7 +482,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->position = count_at(r, 2);
         reply->last_id = text_at(r, 3);
         return reply->last_id && read_text(r, 4, reply);
-    case SCRIPT_work:
+    case SCRIPT_tasks:
         reply->last_id = text_at(r, 2);
         reply->has_more = integer_at(r, 1) == 1;
         return reply->last_id != NULL;

@@ -208,7 +208,7 @@ static void add_group_close(struct store *s, const struct call *c)
 /* It must not touch what was accepted since. */
 static void add_act(struct store *s, const struct call *c, int64_t begun_ms)
 {
-    struct call *replay = call_again(s, SCRIPT_act, c);
+    struct call *replay = call_again(s, SCRIPT_bulk, c);
 
     call_int(replay, begun_ms);
     add(s, replay, KNOWN_NONE);
@@ -238,7 +238,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
     switch (c->script) {
     case SCRIPT_accept:
     case SCRIPT_outbox:
-    case SCRIPT_set_make:
+    case SCRIPT_group_make:
     case SCRIPT_pause:
         if (reply->answer == STORE_OK)
             add(s, c, KNOWN_NONE);
@@ -283,11 +283,11 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
         if (reply->answer == STORE_OK)
             add_replay(s, c, reply->fence);
         break;
-    case SCRIPT_set_close:
+    case SCRIPT_group_close:
         if (reply->answer == STORE_OK)
             add_group_close(s, c);
         break;
-    case SCRIPT_act:
+    case SCRIPT_bulk:
         if (reply->answer == STORE_OK && reply->act->begun_ms > 0 && !reply->act->is_dry)
             add_act(s, c, reply->act->begun_ms);
         break;

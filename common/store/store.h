@@ -245,13 +245,13 @@ void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, 
 
 #define STORE_CURSOR_BYTES 96 /* with the NUL, of the next two calls */
 
-/* Up to count ended members in the order of their submits; lua/group_order.lua explains cursor and follow. OK with
+/* Up to count ended members in the order of their submits; lua/group/group_order.lua explains cursor and follow. OK with
  * items: how it goes on and the next cursor, then the members; GONE, REFUSED (the cursor is no member), DOWN.
  * Members whose records have expired are among them. */
 void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
                        void *ctx);
 
-/* words: a verb of lua/join.lua and its arguments, NULL after the last. OK with items, GONE, DOWN. */
+/* words: a verb of lua/repair/join.lua and its arguments, NULL after the last. OK with items, GONE, DOWN. */
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
 /* Up to count members that ended behind this position (0: the beginning), in the order in which they did. watch: where
@@ -267,7 +267,7 @@ void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx)
  * cancelled when a worker meets them. OK with the group, GONE, DOWN. */
 void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* ---- gateway: URLs that want to know of an end (calls_callback.c) ------------ */
+/* ---- gateway: URLs that want to know of an end (calls_tasks.c) ------------ */
 
 /* Up to count records whose end is to be told now, for this gateway alone. OK with items: the record's key ("job:ID",
  * "set:ID"), and as text the mark of this end, the number of this try, and when the first one was; DOWN. */
@@ -281,13 +281,13 @@ void store_callback_done(struct store *s, const char *key, const char *mark, int
  * DOWN. */
 void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx);
 
-/* ---- gateway: schedules (calls_verbs.c) -------------------------------------- */
+/* ---- gateway: schedules (calls_tasks.c) -------------------------------------- */
 
 /* words: a verb of schedule.lua and its arguments, up to NULL. OK with items: of each schedule its id, and a JSON
  * object of its fields; GONE, FULL, DOWN. */
 void store_schedule(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
-/* ---- the output of jobs (calls_said.c) -------------------------------------- */
+/* ---- the output of jobs (calls_output.c) -------------------------------------- */
 
 /* What a program has printed. All of it is copied. */
 struct store_output_chunk {
@@ -304,7 +304,7 @@ struct store_output_chunk {
  */
 void store_output_append(struct store *s, const struct store_output_chunk *words, store_fn *fn, void *ctx);
 
-/* The record, and in data about `most` bytes of the output behind the position `after`; hear.lua has their form.
+/* The record, and in data about `most` bytes of the output behind the position `after`; output_read.lua has their form.
  * OK, GONE, DOWN. */
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx);
 
@@ -347,11 +347,11 @@ void store_group_states(struct store *s, const char *id, enum store_members part
  * the store is nearly full. OK, has_more. */
 void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx);
 
-/* Does a step of this long work over many jobs; id "": of one that no gateway goes on with, if there is any. work.lua
+/* Does a step of this long work over many jobs; id "": of one that no gateway goes on with, if there is any. tasks.lua
  * says what they are. OK with last_id and has_more, DOWN. */
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* calls_act.c: begins to do something with all jobs that the filter takes (JSON: find.lua), as the work `act:ID`;
+/* calls_tasks.c: begins to do something with all jobs that the filter takes (JSON: find.lua), as the work `act:ID`;
  * is_dry: only counts them. How far it has come. OK with act; the second one also GONE; DOWN. */
 struct store_bulk {
     const char *verb; /* retry, cancel, forget */
@@ -440,7 +440,7 @@ void store_counts(struct store *s, const char *filter, int64_t after, const char
 void store_job_events(struct store *s, const char *after, int count, store_fn *fn, void *ctx);
 
 /* What was written down in intervals of step_s (10 or 60) in the last ms. OK with data, a line for each interval as
- * history_note.lua describes it, and in position the time by Redis' clock; DOWN. */
+ * history_append.lua describes it, and in position the time by Redis' clock; DOWN. */
 void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *ctx);
 
 /* ---- both: jobs that travel in one message (calls_bundle.c) ------------- */
@@ -489,7 +489,7 @@ void store_buried(struct store *s);
  * and in position the time by the store's clock; FULL, DOWN. */
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx);
 
-/* ---- lanes: the queues of a kind, and whose jobs travel where (lua/lanes.lua) ------ */
+/* ---- lanes: the queues of a kind, and whose jobs travel where (lua/fleet/lanes.lua) ------ */
 
 struct store_pick {
     const char *kind, *owner, *priority;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tally.h - the accounts of owners (lua/accounts.lua).
+/* tally.h - the accounts of owners (lua/fleet/accounts.lua).
  *
  * A process sums up in memory and adds to Redis with one call a second, so a job costs Redis nothing. Sums that got no
  * answer are sent again and count once. A process that is killed loses its last second.

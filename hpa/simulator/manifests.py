@@ -172,7 +172,7 @@ def _bundles():
              if ".work_us =" in path.read_text(encoding="utf-8")}
     return Bundles(tuple(sorted(kinds)), work=_defined("api/queue/bundler.c", "WORK_US_MAX") / 1e6,
                    jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
-                   read_for=_number("common/store/lua/beat.lua", "'readers:' .*'PX',") / 1000,
+                   read_for=_number("common/store/lua/fleet/beat.lua", "'readers:' .*'PX',") / 1000,
                    look=_defined("api/repair/requeue.c", "LOOK_MS") / 1000)
 
 

@@ -23,17 +23,17 @@ LEASE = 15_000
 KEPT_MAX = 1 << 20
 LIVE = ("pending", "in-progress", "retrying")
 STATES = LIVE + ("completed", "failed", "cancelled")
-PRELUDES = ("lib", "rare", "group", "set", "find", "fetched")
+PRELUDES = ("lib", "rare", "tiles", "groups", "find", "fetched")
 CHECK = '{"method":"freivalds","probes":2,"bound":%s}'
 
 
 def script_text(name):
-    text = (LUA / f"{name}.lua").read_text()
+    text = next(LUA.glob(f"*/{name}.lua")).read_text()
     if name == "boot":
         return text
     shebang, rest = text.split("\n", 1)
     preludes = PRELUDES[:-2] + ("find",) * ("finder(" in rest) + ("fetched",) * ("fetched(" in rest)
-    return shebang + "\n" + "".join((LUA / f"{name}.lua").read_text() for name in preludes) + rest
+    return shebang + "\n" + "".join((LUA / "lib" / f"{name}.lua").read_text() for name in preludes) + rest
 
 
 def decoded(reply):
@@ -109,7 +109,7 @@ class Store:
     def __init__(self, client):
         self.r = client
         self.shas = {path.stem: client.script_load(script_text(path.stem))
-                     for path in LUA.glob("*.lua") if path.stem not in PRELUDES}
+                     for path in LUA.glob("*/*.lua") if path.stem not in PRELUDES}
         self.run_id = "first-run"
         self.boot()
 
@@ -273,7 +273,7 @@ class Store:
 
     def make_set(self, name="", id=None):
         id = id or new_set_id(self)
-        assert self.call("set_make", id, name, DAY)[0] == "ok"
+        assert self.call("group_make", id, name, DAY)[0] == "ok"
         return id
 
     @staticmethod
@@ -285,14 +285,14 @@ class Store:
                 for name, value in zip(names, answer[1:])} if answer[0] == "ok" else answer
 
     def view(self, name, watch=0):
-        return self._view(self.call("set_get", name, DAY, watch))
+        return self._view(self.call("group_get", name, DAY, watch))
 
     def close_set(self, name, count=0, *made):
-        return self._view(self.call("set_close", name, DAY, count, *made))
+        return self._view(self.call("group_close", name, DAY, count, *made))
 
     def ends(self, name, after=0, limit=100, watch=0):
         """State, next position, ids."""
-        word, state, position, *rest = self.call("set_ends", name, DAY, after, limit, watch)
+        word, state, position, *rest = self.call("group_ends", name, DAY, after, limit, watch)
         assert word == "ok"
         return state, int(position), rest[::2]
 

@@ -134,7 +134,7 @@ def test_they_go_before_redis_refuses(adam, call):
 def test_a_redis_user_with_the_keys_of_version_2_can_mark(adam, make_fleet):
     """Its rights are the prefixes that programs check when they connect."""
     redis = adam.fleet.servers.store()
-    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/boot.lua"), encoding="utf-8") as file:
+    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/fleet/boot.lua"), encoding="utf-8") as file:
         listed = file.read().split("KEYS_USED =")[1].split("local COMMANDS")[0].replace("'", " ").replace("..", " ")
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in listed.split()]
     redis.execute_command("ACL", "SETUSER", "narrow", "reset", "on", ">pw", "&*", "+@all", *patterns)

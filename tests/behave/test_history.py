@@ -38,12 +38,12 @@ def test_entry__is_written_once_whoever_calls(store):
     make_pending(store), store.finish(store.leased(make_pending(store))), store.leased(make_pending(store))
     before = store.now() // 10_000
     for _ in range(5):
-        word, wait, _ = store.call("history_note")
+        word, wait, _ = store.call("history_append")
         assert word == "ok" and 0 < wait <= 10_000
     if store.now() // 10_000 == before:
         assert entries(store) == entries(store, 60) == [f"2 6 3;{KIND} 1 1 0 3 1 0"]
     make_due(store)
-    store.call("history_note")
+    store.call("history_append")
     assert len(entries(store)) >= 2
     store.call("leave", "odd")
 
@@ -52,7 +52,7 @@ def test_failed_job_that_is_retried__did_fail(store):
     job = make_pending(store)
     store.fail(store.leased(job), "permanent")
     assert store.call("retry", job.id)[0] == "ok"
-    store.call("history_note")
+    store.call("history_append")
     assert entries(store)[0] == f"0 0 0;{KIND} 1 0 0 1 0 1"
 
 
@@ -63,13 +63,13 @@ def test_history__is_bounded(store):
             for back in range(count, 0, -1):
                 pipe.xadd(f"history:{step}", {"fleet": "0 0 0"}, id=f"{now - back * step * 1000}-0")
             pipe.execute()
-    store.call("history_note")
+    store.call("history_append")
     assert store.r.xlen("history:10") < 600 and store.r.xlen("history:60") < 1700
 
 
 def test_clock_that_was_set_back__does_not_stop_the_history(store):
     store.r.xadd("history:10", {"fleet": "9 9 9"}, id=f"{store.now() + 3_600_000}-0")
-    store.call("history_note")
+    store.call("history_append")
     assert entries(store) == ["0 0 0"]
 
 

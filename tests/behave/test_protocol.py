@@ -22,8 +22,8 @@ class StrangersWorker:
         self.epoch = self._eval("boot", run_id, alone=True)
 
     def _eval(self, script, *arguments, alone=False):
-        first, rest = (LUA / f"{script}.lua").read_text().split("\n", 1)
-        prelude = [] if alone else [(LUA / name).read_text() for name in ("lib.lua", "rare.lua", "group.lua", "set.lua", "find.lua")]
+        first, rest = next(LUA.glob(f"*/{script}.lua")).read_text().split("\n", 1)
+        prelude = [] if alone else [(LUA / "lib" / name).read_text() for name in ("lib.lua", "rare.lua", "tiles.lua", "groups.lua", "find.lua")]
         return self.redis.eval("\n".join((first, *prelude, rest)), 0, *arguments)
 
     def call(self, script, *arguments):

@@ -8,13 +8,13 @@ from store_scripts import DAY, KIND, Job, make_pending, server, store  # noqa: F
 
 
 def begin(store, act, *replay):
-    return store.call("act", act, DAY, "cancel", json.dumps({"kind": KIND}), 0, *replay)
+    return store.call("bulk", act, DAY, "cancel", json.dumps({"kind": KIND}), 0, *replay)
 
 
 def finish(store, act):
-    while store.call("work", DAY, 0, f"act:{act}")[1]:
+    while store.call("tasks", DAY, 0, f"act:{act}")[1]:
         pass
-    return store.call("act", act, DAY)
+    return store.call("bulk", act, DAY)
 
 
 def state(store, job):
@@ -39,5 +39,5 @@ def test_one_that_is_known_is_not_begun_again(store):
     assert finish(store, act)[:3] == ["ok", 1, 1] and state(store, old) == "cancelled"
     job = make_pending(store)
     assert begin(store, act, begun)[:3] == ["ok", 1, 1]
-    assert store.call("work", DAY, 0, f"act:{act}") == ["ok", 0, f"act:{act}"]
+    assert store.call("tasks", DAY, 0, f"act:{act}") == ["ok", 0, f"act:{act}"]
     assert state(store, job) == "pending"

@@ -197,7 +197,7 @@ def work(store, name=None):
     """All steps of a work; returns its name."""
     has_more = 1
     while has_more:
-        word, has_more, name = store.call("work", DAY, 0, *([name] if name else []))
+        word, has_more, name = store.call("tasks", DAY, 0, *([name] if name else []))
         assert word == "ok"
     return name
 
@@ -217,11 +217,11 @@ def test_the_index_is_made_in_steps_and_not_believed_meanwhile(store):
     old_jobs(store, 1500, is_there=True)
     failed = everything(store, state="failed", limit=1000, chunk=1000)
     undo_index(store)
-    assert store.call("work", DAY, 0) == ["ok", 1, "list"]
-    assert store.call("work", DAY, 0) == ["ok", 0, ""], "another gateway leaves it alone"
+    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"]
+    assert store.call("tasks", DAY, 0) == ["ok", 0, ""], "another gateway leaves it alone"
     assert everything(store, state="failed", limit=1000, chunk=1000) == failed and len(failed) == 1500
     store.r.zadd("works", {"list": 1})
-    assert store.call("work", DAY, 0) == ["ok", 1, "list"], "and goes on when the first one has died"
+    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"], "and goes on when the first one has died"
     assert work(store, "list") == "list" and not store.r.exists("work:list", "works")
 
 
@@ -229,7 +229,7 @@ def test_what_an_old_program_ends_while_the_index_is_made_is_found_in_the_next_r
     late = make_pending(store)
     old_jobs(store, 1000, is_there=True)
     undo_index(store)
-    assert store.call("work", DAY, 0) == ["ok", 1, "list"]
+    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"]
     job = Job(store)
     job.created = 1
     store.create(job), store.accept(job), store.cancel(job)
@@ -304,7 +304,7 @@ def test_jobs_fail_after_their_deadline_though_no_worker_meets_them(store):
     for job in (retrying, running, done):
         store.r.hset(f"job:{job.id}", "deadline", 1)
         store.r.zadd("deadlines", {job.id: 1})
-    assert store.call("work", DAY, 0) == ["ok", 1, "expire"] and work(store, "expire") == "expire"
+    assert store.call("tasks", DAY, 0) == ["ok", 1, "expire"] and work(store, "expire") == "expire"
     for job in (young, retrying, *late):
         record = store.record(job)
         assert (record["state"], record["code"], record["input"]) == ("failed", "expired", "0")

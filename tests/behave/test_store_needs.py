@@ -39,7 +39,7 @@ def reducing(store, *sources):
 
 
 def work(store):
-    while store.call("work", DAY, KEPT_MAX)[2]:
+    while store.call("tasks", DAY, KEPT_MAX)[2]:
         pass
 
 
@@ -51,10 +51,10 @@ def input_of(store, job):
 
 def forget_completed(store):
     act = str(uuid.uuid4())
-    store.call("act", act, DAY, "forget", '{"state":"completed"}', 0)
-    while store.call("work", DAY, KEPT_MAX, f"act:{act}")[1]:
+    store.call("bulk", act, DAY, "forget", '{"state":"completed"}', 0)
+    while store.call("tasks", DAY, KEPT_MAX, f"act:{act}")[1]:
         pass
-    return store.call("act", act, DAY)[2:4]
+    return store.call("bulk", act, DAY)[2:4]
 
 
 def outlive_retention(store, *keys):
@@ -279,7 +279,7 @@ def test_expired_members_keep_their_places_among_many(store):
 
     ids = [job.id for job in members]
     assert read("") == ids and read(ids[5]) == ids[6:]
-    cells = store.call("set_states", group, "ends", 0, 2000)[4]
+    cells = store.call("group_states", group, "ends", 0, 2000)[4]
     assert [cell[13:49] for cell in sorted(cells[at:at + 50] for at in range(0, len(cells), 50))] == ids
 
 

@@ -26,7 +26,7 @@ def test_boot_never_goes_back_when_the_clock_does(store):
     assert store.boot() == "9000000000000000"
 
 
-@pytest.mark.parametrize("name", sorted(p.stem for p in LUA.glob("*.lua") if p.stem not in ("boot", *PRELUDES)))
+@pytest.mark.parametrize("name", sorted(p.stem for p in LUA.glob("*/*.lua") if p.stem not in ("boot", *PRELUDES)))
 def test_every_script_refuses_another_epoch_and_one_without_meta(store, name):
     assert store.call(name, *["1"] * 12, epoch="1") == "epoch"
     epoch = store.epoch
@@ -72,7 +72,7 @@ def test_a_user_with_only_the_keys_of_release_0_2_0_still_has_enough(store):
 
 
 def test_boot_tries_whatever_the_scripts_do(store):
-    texts = {path.stem: path.read_text() for path in LUA.glob("*.lua")}
+    texts = {path.stem: path.read_text() for path in LUA.glob("*/*.lua")}
     used = re.findall(r"\bp?call\('([A-Z]+)'(?:, *'([a-z_:-]+))?", "".join(texts.values()))
     tried = " ".join(re.findall(r"'([^'\n]*)'", texts["boot"].split("local function")[0])).split()
     assert {command for command, _ in used} <= {*tried, "PUBLISH"}

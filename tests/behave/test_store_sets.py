@@ -191,7 +191,7 @@ def test_ends_name_an_expired_record_and_show_the_others(store, name):
     for job in jobs:
         store.finish(store.leased(job))
     store.r.delete(f"job:{jobs[0].id}")
-    *_, first, nothing, second, record = store.call("set_ends", name, DAY, 0, 10, 0)
+    *_, first, nothing, second, record = store.call("group_ends", name, DAY, 0, 10, 0)
     assert (first, nothing, second) == (jobs[0].id, None, jobs[1].id)
     assert dict(zip(record[::2], record[1::2]))["state"] == "completed"
 
@@ -307,7 +307,7 @@ def test_a_submit_keeps_the_set_that_it_is_on_its_way_to(store, name):
 def test_a_member_makes_its_set_again(store, name):
     job = make_pending(store, group=name)
     store.lose_all()
-    assert store.call("set_get", name, DAY, 0) == "gone"
+    assert store.call("group_get", name, DAY, 0) == "gone"
     lease = store.leased(job)
     view = store.view(name)
     assert (view["state"], view["accepted"], view["in-progress"]) == ("open", 1, 1)
@@ -432,7 +432,7 @@ def test_of_a_member_that_has_expired_a_mark_is_no_record(store, name):
     store.r.delete(f"job:{job.id}")
     store.new_epoch()
     assert store.call("pulled", KIND, DAY, job.id) == "ok"
-    assert store.call("set_ends", name, DAY, 0, 10, 0)[3:] == [job.id, None]
+    assert store.call("group_ends", name, DAY, 0, 10, 0)[3:] == [job.id, None]
     store.r.delete(f"job:{job.id}")
 
 
@@ -453,13 +453,13 @@ def test_errors_are_those_of_members_that_are_failed_now(store, name):
 
 def test_a_set_is_stopped_once_by_its_failed_members(store):
     name = new_set_id(store)
-    store.call("set_make", name, "", DAY, "", 2)
+    store.call("group_make", name, "", DAY, "", 2)
     jobs = [make_pending(store, group=name) for _ in range(4)]
     fail_for_good(store, jobs[0])
     assert store.view(name)["stopped"] == 0 and store.view(name)["state"] == "open"
     fail_for_good(store, jobs[1])
     assert store.view(name)["stopped"] == 1 and store.view(name)["state"] == "closed"
-    assert store.call("work", DAY, 0)[:2] == ["ok", 0]
+    assert store.call("tasks", DAY, 0)[:2] == ["ok", 0]
     assert counts(store, name) == {"failed": 2, "cancelled": 2} and store.view(name)["state"] == "ended"
     assert store.call("retry", jobs[0].id)[0] == "ok"  # a person may have it run all the same
     fail_for_good(store, jobs[0])
@@ -470,7 +470,7 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
 def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(store, is_deleted):
     """More of them than a step looks at, before and after those that have to go."""
     name = new_set_id(store)
-    store.call("set_make", name, "", DAY, "", 110)
+    store.call("group_make", name, "", DAY, "", 110)
     jobs = [make_pending(store, group=name) for _ in range(115)]
     for job in jobs[:110]:
         fail_for_good(store, job)
@@ -479,7 +479,7 @@ def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(st
     store.r.zadd(f"set-live:{name}", {jobs[-1].id: store.now() + 1000})
     if is_deleted:  # by a gateway that dies after its first step
         store.close_set(name, 1)
-    assert [store.call("work", DAY, 0, f"cancel:{name}")[1] for _ in range(2)] == [1, 0]
+    assert [store.call("tasks", DAY, 0, f"cancel:{name}")[1] for _ in range(2)] == [1, 0]
     assert counts(store, name) == ({"cancelled": 115} if is_deleted else {"pending": 110, "cancelled": 5})
     assert not store.r.exists(f"work:cancel:{name}")
 

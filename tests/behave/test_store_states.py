@@ -13,7 +13,7 @@ def listed(store, limit=100):
     """Ids of all sets, the newest first, read in pages of so many."""
     found, score, last, has_more = [], 0, "", 1
     while has_more:
-        word, has_more, score, last, *rest = store.call("set_list", limit, score, last)
+        word, has_more, score, last, *rest = store.call("group_list", limit, score, last)
         assert word == "ok"
         found += rest[::2]
     return found
@@ -30,7 +30,7 @@ def test_sets__are_listed_the_newest_first(store):
     right = [name for _, name in sorted(((store.view(name)["created"], name) for name in made), reverse=True)]
     for limit in (1, 2, 3, 7, 100):
         assert listed(store, limit) == right
-    _, has_more, _, _, name, view = store.call("set_list", 1, 0, "")
+    _, has_more, _, _, name, view = store.call("group_list", 1, 0, "")
     assert has_more == 1 and store._view(view) == store.view(name)
 
 
@@ -80,7 +80,7 @@ def states(store, name, count=1000):
     for part in ("live", "ends"):
         cursor = "0"
         while cursor:
-            word, _, accepted, cursor, text = store.call("set_states", name, part, cursor, count)
+            word, _, accepted, cursor, text = store.call("group_states", name, part, cursor, count)
             assert word == "ok" and len(text) % 50 == 0
             letters.update({text[at + 13:at + 49]: text[at + 49] for at in range(0, len(text), 50)})
     assert int(accepted) == len(letters)
@@ -120,7 +120,7 @@ def test_letters__of_many_come_in_parts(store):
 
 
 def test_letters__of_no_set(store):
-    assert store.call("set_states", str(uuid.uuid4()), "live", "0", 10) == "gone"
+    assert store.call("group_states", str(uuid.uuid4()), "live", "0", 10) == "gone"
 
 
 def tiles(store, parent, first=0, last=0):

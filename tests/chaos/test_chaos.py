@@ -38,7 +38,7 @@ BUGS = {
           "    s->is_ackable = false;\n    if (w->phase"),)),
     "fence-ignored": Bug(
         "worker-frozen,worker-stopped,link-cut", "spin", r"completed twice\tspin",
-        (("common/store/lua/lib.lua", "if r[2] == fence then", "if r[2] == fence or state then"),)),
+        (("common/store/lua/lib/lib.lua", "if r[2] == fence then", "if r[2] == fence or state then"),)),
     "confirm-ignored": Bug(
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
         (("api/submit/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
@@ -48,10 +48,10 @@ BUGS = {
         (("api/queue/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),
     "tile-counted-twice": Bug(  # one that was lost and ran again: its product completes without another one
         "worker-killed-at-step", "tiles,spin", r"result: \d+\tmatrix",
-        (("common/store/lua/group.lua", "local is_new = t.seal(parent, number, fence) == 1",
+        (("common/store/lua/lib/tiles.lua", "local is_new = t.seal(parent, number, fence) == 1",
           "local is_new = t.seal(parent, number, fence) == 1\n        call('HINCRBY', 'group:' .. parent, 'seen', "
           "call('HGET', 'job:' .. id, 'attempt') == '1' and 1 or 2)"),
-         ("common/store/lua/group.lua", "call('HLEN', 'sealed:' .. parent), tonumber(g[1])",
+         ("common/store/lua/lib/tiles.lua", "call('HLEN', 'sealed:' .. parent), tonumber(g[1])",
           "math.min(tonumber(g[1]), tonumber(call('HGET', 'group:' .. parent, 'seen') or 0)), tonumber(g[1])"))),
 }
 

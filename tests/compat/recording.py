@@ -22,7 +22,7 @@ import redis
 
 from harness import eventually  # type: ignore
 
-# Times in records, messages and scores are ms since 1970. Scores of ix: add 1 or 2 x 10^13 (common/store/lua/lib.lua).
+# Times in records, messages and scores are ms since 1970. Scores of ix: add 1 or 2 x 10^13 (common/store/lua/lib/lib.lua).
 # The time in a worker's name, after a dash, is not one of them.
 TIME = re.compile(r"(?<![0-9a-f.-])[12]?[0-9]{13}(?![0-9a-f.])")
 ADDED = 10 ** 13

@@ -28,7 +28,7 @@ def test_a_page_that_is_a_table_is_what_the_table_says(page):
 
 
 def test_every_source_says_its_licence_and_its_purpose():
-    for path in [*ROOT.glob("*/**/*.[ch]"), *ROOT.glob("*/**/*.py"), *ROOT.glob("common/store/lua/*.lua")]:
+    for path in [*ROOT.glob("*/**/*.[ch]"), *ROOT.glob("*/**/*.py"), *ROOT.glob("common/store/lua/*/*.lua")]:
         if "build" in path.relative_to(ROOT).parts:
             continue
         head = path.read_text().splitlines()[:6]

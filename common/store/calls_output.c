@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_said.c - what is said of the output of jobs: each a script, its arguments in the order of the comment at the
+/* calls_output.c - what is said of the output of jobs: each a script, its arguments in the order of the comment at the
  * script's top. */
 #include "common/store/internal.h"
 
 void store_output_append(struct store *s, const struct store_output_chunk *words, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_say, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_output_append, fn, ctx);
 
     snprintf(c->subject, sizeof c->subject, "%s", words->id);
     call_text(c, words->id);
@@ -20,7 +20,7 @@ void store_output_append(struct store *s, const struct store_output_chunk *words
 
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t most, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_hear, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_output_read, fn, ctx);
 
     snprintf(c->subject, sizeof c->subject, "%s", id);
     call_text(c, id);
@@ -33,7 +33,7 @@ static const char *class_of(bool is_completed) { return is_completed ? "complete
 
 void store_output_due(struct store *s, bool is_completed, int64_t count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_said, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_output_archive, fn, ctx);
 
     call_text(c, "due");
     call_text(c, class_of(is_completed));
@@ -44,7 +44,7 @@ void store_output_due(struct store *s, bool is_completed, int64_t count, store_f
 void store_output_archive(struct store *s, bool is_completed, const struct store_archive *bundle, store_fn *fn,
                           void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_said, fn, ctx);
+    struct call *c = call_new(s, SCRIPT_output_archive, fn, ctx);
 
     call_text(c, "keep");
     call_text(c, class_of(is_completed));
