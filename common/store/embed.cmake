@@ -1,9 +1,10 @@
 # Puts the Lua scripts into the program: cmake -DOUT=BASE -DLUA=FOLDER -P embed.cmake
 # makes BASE.h (enum script) and BASE.c (texts and SHA-1 sums, as EVALSHA wants them).
-# Each text is the script's shebang line, lib.lua, rare.lua, tiles.lua, groups.lua, find.lua, fetched.lua, the rest of
-# the script; boot stands alone.
-# A script that uses none of the latter five goes without them: all scripts lie in the memory of Redis' Lua, whose
-# collector walks through it now and then, and every job pays for that.
+# The text of a script is its shebang line, lib.lua, the libraries that its line `-- uses:` names and those that they
+# name (sorted, each once), and the rest of the script. boot.lua has no libraries.
+# A script gets only what it declares: all scripts stay in the memory of Redis' Lua, whose garbage collector walks
+# through them, and every job pays for that.
+cmake_minimum_required(VERSION 3.25)
 file(GLOB paths ${LUA}/*/*.lua)
 list(FILTER paths EXCLUDE REGEX "/lib/[^/]*$")
 
@@ -19,13 +20,20 @@ foreach(verb IN ITEMS close ends get list make states)
     set(logged_group_${verb} set_${verb})
 endforeach()
 
-file(READ ${LUA}/lib/lib.lua lib)
-foreach(name IN ITEMS rare tiles groups)
-    file(READ ${LUA}/lib/${name}.lua text)
-    string(APPEND more "${text}")
-endforeach()
-file(READ ${LUA}/lib/find.lua find)
-file(READ ${LUA}/lib/fetched.lua fetched)
+# Adds the libraries that a file declares, directly or not, to the list `used`.
+function(add_used path)
+    file(STRINGS ${path} line REGEX "^-- uses: " LIMIT_COUNT 1)
+    string(REPLACE "-- uses: " "" line "${line}")
+    string(REPLACE " " ";" names "${line}")
+    foreach(name IN LISTS names)
+        if(NOT name IN_LIST used)
+            list(APPEND used ${name})
+            add_used(${LUA}/lib/${name}.lua)
+        endif()
+    endforeach()
+    set(used ${used} PARENT_SCOPE)
+endfunction()
+
 set(enum "")
 set(rows "")
 foreach(path IN LISTS paths)
@@ -39,17 +47,15 @@ foreach(path IN LISTS paths)
         math(EXPR end "${end} + 1")
         string(SUBSTRING "${text}" 0 ${end} shebang)
         string(SUBSTRING "${text}" ${end} -1 body)
-        set(prelude "${lib}")
-        if(body MATCHES "(rare|ties|groups|needs|finder|fetched|count_in|place|close|hold)\\(")
-            string(APPEND prelude "${more}")
-        endif()
-        if(body MATCHES "finder\\(")
-            string(APPEND prelude "${find}")
-        endif()
-        if(body MATCHES "fetched\\(")
-            string(APPEND prelude "${fetched}")
-        endif()
-        set(text "${shebang}${prelude}${body}")
+        set(used "")
+        add_used(${path})
+        list(SORT used)
+        set(text "${shebang}")
+        foreach(library IN ITEMS lib ${used})
+            file(READ ${LUA}/lib/${library}.lua part)
+            string(APPEND text "${part}")
+        endforeach()
+        string(APPEND text "${body}")
     endif()
     string(SHA1 sha "${text}")
     string(LENGTH "${text}" length)

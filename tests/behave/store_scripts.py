@@ -6,8 +6,10 @@ After every test the books must balance: accepted = the sum of all states. A
 test file imports the fixtures server, store, pending and group from here.
 """
 
+import functools
 import json
 import pathlib
+import re
 import socket
 import subprocess
 import time
@@ -23,17 +25,25 @@ LEASE = 15_000
 KEPT_MAX = 1 << 20
 LIVE = ("pending", "in-progress", "retrying")
 STATES = LIVE + ("completed", "failed", "cancelled")
-PRELUDES = ("lib", "rare", "tiles", "groups", "find", "fetched")
+SCRIPTS = {path.stem: path for path in LUA.glob("*/*.lua") if path.parent.name != "lib"}
 CHECK = '{"method":"freivalds","probes":2,"bound":%s}'
 
 
+def declared(path):
+    """The libraries that the file names in its line `-- uses:`."""
+    return "".join(re.findall(r"^-- uses: (.*)", path.read_text(), re.MULTILINE)).split()
+
+
+@functools.cache
 def script_text(name):
-    text = next(LUA.glob(f"*/{name}.lua")).read_text()
+    text = SCRIPTS[name].read_text()
     if name == "boot":
         return text
-    shebang, rest = text.split("\n", 1)
-    preludes = PRELUDES[:-2] + ("find",) * ("finder(" in rest) + ("fetched",) * ("fetched(" in rest)
-    return shebang + "\n" + "".join((LUA / "lib" / f"{name}.lua").read_text() for name in preludes) + rest
+    used = declared(SCRIPTS[name])
+    for library in used:  # grows
+        used += [other for other in declared(LUA / "lib" / f"{library}.lua") if other not in used]
+    libraries = "".join((LUA / "lib" / f"{library}.lua").read_text() for library in ("lib", *sorted(used)))
+    return text.replace("\n", "\n" + libraries, 1)
 
 
 def decoded(reply):
@@ -108,8 +118,7 @@ class Store:
 
     def __init__(self, client):
         self.r = client
-        self.shas = {path.stem: client.script_load(script_text(path.stem))
-                     for path in LUA.glob("*/*.lua") if path.stem not in PRELUDES}
+        self.shas = {name: client.script_load(script_text(name)) for name in SCRIPTS}
         self.run_id = "first-run"
         self.boot()
 

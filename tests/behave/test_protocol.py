@@ -9,6 +9,13 @@ import uuid
 LUA = pathlib.Path(__file__).resolve().parents[2] / "common" / "store" / "lua"
 
 
+def add_libraries(text, libraries):
+    for name in "".join(re.findall(r"^-- uses: (.*)", text, re.MULTILINE)).split():
+        if name not in libraries:
+            libraries[name] = (LUA / "lib" / f"{name}.lua").read_text()
+            add_libraries(libraries[name], libraries)
+
+
 class StrangersWorker:
     """Takes hash jobs, one at a time."""
 
@@ -19,12 +26,13 @@ class StrangersWorker:
         self.channel.basic_qos(prefetch_count=1)
         self.channel.confirm_delivery()
         run_id = self.redis.info("server")["run_id"]
-        self.epoch = self._eval("boot", run_id, alone=True)
+        self.epoch = self._eval("boot", run_id)
 
-    def _eval(self, script, *arguments, alone=False):
+    def _eval(self, script, *arguments):
         first, rest = next(LUA.glob(f"*/{script}.lua")).read_text().split("\n", 1)
-        prelude = [] if alone else [(LUA / "lib" / name).read_text() for name in ("lib.lua", "rare.lua", "tiles.lua", "groups.lua", "find.lua")]
-        return self.redis.eval("\n".join((first, *prelude, rest)), 0, *arguments)
+        libraries = {} if script == "boot" else {"lib": (LUA / "lib" / "lib.lua").read_text()}
+        add_libraries(rest, libraries)
+        return self.redis.eval("\n".join((first, *libraries.values(), rest)), 0, *arguments)
 
     def call(self, script, *arguments):
         return self._eval(script, self.epoch, *arguments)

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- set_close(epoch, group, retention, count[, made]): no more members. count: cancels up to so
 -- many of those that are live, 0: none; to be called again while some are. If nobody does, `work` goes on
 -- with it; a job that is claimed or renewed before that is cancelled, too. A replay says in which

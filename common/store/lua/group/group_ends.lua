@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- set_ends(epoch, group, retention, after, limit, watch): ok, the state of the group, the position
 -- of the last end given (else `after`), then id and record (nil: expired) of up to so
 -- many members that ended behind that position, in order. watch: where there is none yet,

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- set_get(epoch, group, retention, await): ok and what set.lua's view lists. await: publish on
 -- millrace:group when it has ended.
 local key = 'set:' .. ARGV[2]

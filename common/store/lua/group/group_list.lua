@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- set_list(epoch, limit, score, id): the newest groups behind the one with this score in `groups` and
 -- this id (0 and empty: from the newest). Looks at `limit` of them: some may have expired. Answers ok,
 -- whether there may be more (1 or 0), score and id of the last one that was looked at, then id and view

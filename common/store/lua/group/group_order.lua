@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- group_order(epoch, group, cursor, limit, follow): up to so many ended members, in the order in which they were submitted;
 -- also those whose records have expired.
 -- cursor: '' at first, the id of a member to begin after, or that of the last answer. follow 1: no member is left out;

@@ -1,5 +1,6 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups
 -- set_states(epoch, group, part, cursor, count): which state the members of a group are in, about so many at a time:
 -- part live with a cursor of ZSCAN ('0' at first), then part ends with the position of the last end that was looked
 -- at. Answers ok, the group's state, how many members it has counted, the next cursor ('' behind the last), and a

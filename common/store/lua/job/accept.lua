@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare tiles transition
 -- accept(epoch, id, msg_epoch[, born]): the broker has confirmed the message; counts the
 -- job. A claim may have been faster. A record lost with an older epoch is made again: a worker may
 -- have run the job and be lost, too, and then no message comes any more.
@@ -18,9 +19,9 @@ if not r[1] then
 end
 if r[1] == 'unconfirmed' then
     call('HSET', key, 'state', 'pending')
-    count_in(id, r[2], r[3], r[4], r[5])
-    place(id, r[2], r[3], r[5])
+    transition.count_in(id, r[2], r[3], r[4], r[5])
+    transition.place(id, r[2], r[3], r[5])
 elseif r[5] and ARGV[4] then
-    ties().fill_in(id, ARGV[4])
+    tiles().fill_in(id, ARGV[4])
 end
 return 'ok'

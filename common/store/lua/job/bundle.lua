@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups rare tiles transition
 -- What concerns all jobs that travel in one message (common/job/bundle.h). sent: when that was, by the clock of Redis.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): the broker has confirmed it; counts its
@@ -83,8 +84,8 @@ end
 local function accept_recorded(key, id, created, idem, tied, group)
     call('HSET', key, 'state', 'pending')
     if tied and tied ~= GROUP_ONLY then
-        count_in(id, kind, created, idem, tied)
-        place(id, kind, created, tied)
+        transition.count_in(id, kind, created, idem, tied)
+        transition.place(id, kind, created, tied)
         return
     end
     local members = group and members_of(group)
@@ -168,21 +169,21 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
     if not state or state == 'failed' then
         local b = read_born(created, max, born)
         b.attempt, b.errors, b.started, b.owner, b.copy = 1, 0, tonumber(started), owner, ''
-        r = hold(id, fence, '', cjson.encode(b), wins)
+        r = transition.hold(id, fence, '', cjson.encode(b), wins)
         if not r then
             return 'g'
         end
         state = r[1]
     end
-    if r[7] and ties().is_over(id) then -- its group was cancelled
-        ties().cancel(id, retention)
+    if r[7] and tiles().is_over(id) then -- its group was cancelled
+        tiles().cancel(id, retention)
         return 'g'
     end
     if state == 'retrying' then
         rare().input_drop(id)
     end
     complete(key, id, math.max(1, tonumber(call('HGET', key, 'attempt')) or 1), result, verified)
-    close(id, kind, state, 'completed', retention, r[4], r[5], r[7])
+    transition.close(id, kind, state, 'completed', retention, r[4], r[5], r[7])
     if with_pull and not r[6] then
         add(pulled, finished, id)
     end
@@ -292,7 +293,7 @@ for group, members in pairs(by_group) do
 end
 if #told > 0 and call('EXISTS', 'listeners') == 1 then
     for _, id in ipairs(told) do
-        tell(id, kind, what == 'accept' and 'pending' or 'completed')
+        transition.tell(id, kind, what == 'accept' and 'pending' or 'completed')
     end
 end
 return {'ok', table.concat(letters), tonumber(fence)}

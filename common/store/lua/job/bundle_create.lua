@@ -1,5 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups rare
 -- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): what `create` does, for the jobs
 -- of a bundle that is about to be published. Only for the common case: a new id, a new key, an open group. Answers ok and
 -- a letter for each: a its unconfirmed record is made; g nothing was done, `create` has to decide.

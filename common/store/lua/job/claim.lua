@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, dice, lease_ms, second, born[, packed]):
 -- a worker holds this copy of the message; may it run the job? Counts the job if
 -- the gateway has not done so yet. `born` also has losses_max, retention and kept_max
@@ -43,10 +44,10 @@ if is_tied then
     local group = call('HMGET', key, 'parent', 'total', 'partial')
     parent, is_split = group[1], group[2] and state == 'in-progress'
     if group[3] then
-        ties().fill_in(id, ARGV[9])
+        tiles().fill_in(id, ARGV[9])
     end
-    if ties().is_over(id) then
-        ties().cancel(id, cjson.decode(ARGV[9]).retention)
+    if tiles().is_over(id) then
+        tiles().cancel(id, cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
 end
@@ -63,9 +64,9 @@ local function fail(losses, code, detail, input)
     end
     call('HSET', key, 'state', 'failed', 'fence', fence, 'finished', now, 'losses', losses, 'code', code,
          'detail', detail, 'input', input)
-    close(id, kind, state, 'failed', b.retention, more[1], more[2], is_tied)
+    transition.close(id, kind, state, 'failed', b.retention, more[1], more[2], is_tied)
     if parent then
-        ties().member_failed(id, code, detail, b.retention, b.kept_max)
+        tiles().member_failed(id, code, detail, b.retention, b.kept_max)
     end
     return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(more[3]) or 0, code, detail}
 end
@@ -157,7 +158,7 @@ if r[7] == '1' then
 end
 if state == 'unconfirmed' then
     local more = call('HMGET', key, 'created', 'idem')
-    count_in(id, kind, more[1], more[2], is_tied)
+    transition.count_in(id, kind, more[1], more[2], is_tied)
 end
-place(id, kind, RUNNING + now, is_tied)
+transition.place(id, kind, RUNNING + now, is_tied)
 return given('run', fence, now, lost)

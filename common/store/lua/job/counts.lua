@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: find rare
 -- counts(epoch, chunk, filter, score, id): goes through jobs as list.lua does, and counts those that the filter takes.
 -- Answers ok, whether there may be more (1 or 0), score and id of the last job that was looked at, and JSON of this step:
 -- {"states": {STATE: jobs}, "codes": {CODE: failed jobs}}.
@@ -35,7 +36,7 @@ if is_by_kind_alone() then -- then only the records of failed jobs are read, for
         end
     end
 end
-local page = finder()(filter, chunk, chunk, last == '' and 1e13 or score, last)
+local page = find(filter, chunk, chunk, last == '' and 1e13 or score, last)
 for _, id in ipairs(page.ids) do
     local r = call('HMGET', 'job:' .. id, 'state', 'code')
     add(states, r[1], 1)

@@ -1,5 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups links rare
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): the unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
 -- group is closed or there is none: `closed`, `no-group`; where it is to come after what is not there,
@@ -34,7 +35,7 @@ if no then
 end
 local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
 local others = options and options.after
-no = others and rare().refuses_after(others)
+no = others and groups().refuses_after(others)
 if no then
     return no
 end
@@ -57,7 +58,7 @@ if idem then
     call('SET', 'idem:' .. idem, id, 'PX', 60000)
 end
 if ARGV[10] and ARGV[10] ~= '' then
-    ties().tie_blobs(id, ARGV[10], clock() + 60000)
+    links().tie_blobs(id, ARGV[10], clock() + 60000)
 end
 if ARGV[12] and ARGV[12] ~= '' and (not others or ARGV[10] ~= '') then
     call('HSET', key, 'message', ARGV[12])
@@ -74,7 +75,7 @@ if options then
     rare().keep_options(key, options)
 end
 if others then
-    ties().tie_others(id, clock() + 60000)
+    links().tie_others(id, clock() + 60000)
 end
 if group then
     call('HSET', key, 'group', group)

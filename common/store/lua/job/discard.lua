@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: fetched
 -- discard(epoch, id[, fetched_max]): the client has the result of this completed job, so it goes; the record stays.
 -- With fetched_max it is only marked as fetched, and stays while all such results have no more bytes than that
 -- (fetched.lua). Again is the same. A tile's result is part of its parent's: refused, as it is while the job is not

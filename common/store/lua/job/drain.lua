@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare transition
 -- drain(epoch, id, fence, claimed, born[, why]): handed back, the attempt not spent. why: `paused`, by the job itself,
 -- to go on from its checkpoint; it has begun in time, so its deadline is no more. The
 -- fence stays, so that what this owner still says is known for its own. Not
@@ -7,7 +8,7 @@
 -- takes it over.
 local id = ARGV[2]
 local key = 'job:' .. id
-local r, no = hold(id, ARGV[3], ARGV[4], ARGV[5])
+local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
 if not r then
     return no
 end
@@ -26,6 +27,6 @@ call('HDEL', key, 'owner', 'lease', 'started')
 if ARGV[6] then
     call('HDEL', key, 'deadline')
 end
-place(id, r[3], now, r[7])
+transition.place(id, r[3], now, r[7])
 call('ZADD', 'listed:' .. r[3], call('ZSCORE', 'jobs', id) or 0, id)
 return 'ok'

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- due(epoch, id, msg_epoch, born[, packed]): a message has come back from the waiting room. ok: its job has not ended. A
 -- record that was lost with an older epoch is made again. terminal, gone: the message is not needed any more. packed: the
 -- message, of a job that comes after others: it is looked at again, should a notice have been lost.

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare tiles transition
 -- fail(epoch, id, fence, claimed, born, retention, class, code, detail, wait_ms,
 -- losses_max, kept_max, packed[, answer]): the attempt failed. class: permanent,
 -- transient, loss. kept_max: bytes of the inputs kept for failed jobs; while
@@ -9,7 +10,7 @@
 -- A loss behind a new checkpoint does not count.
 local id, retention, class = ARGV[2], ARGV[6], ARGV[7]
 local key = 'job:' .. id
-local r, no = hold(id, ARGV[3], ARGV[4], ARGV[5])
+local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
 if not r then
     return no
 end
@@ -44,14 +45,14 @@ if is_over then
     else
         call('HSET', key, 'finished', now, 'input', rare().input_keep(id, ARGV[13], now, retention, ARGV[12]))
     end
-    close(id, kind, state, 'failed', retention, r[4], r[5], r[7])
+    transition.close(id, kind, state, 'failed', retention, r[4], r[5], r[7])
     if r[7] then
-        ties().member_failed(id, code, ARGV[9], retention, ARGV[12])
+        tiles().member_failed(id, code, ARGV[9], retention, ARGV[12])
     end
     return 'failed'
 end
 call('SET', 'in:' .. id, ARGV[13])
 call('HSET', key, 'next', now + ARGV[10], 'input', 1)
-place(id, kind, WAITING + now + ARGV[10], r[7])
+transition.place(id, kind, WAITING + now + ARGV[10], r[7])
 call('HINCRBY', 'hist', 'retries:' .. kind .. '|count', 1)
 return 'retrying'

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- get(epoch, id, watch, want_result): ok, the record, and the result if wanted: its bytes,
 -- none when it is a blob, of a group the fences of the members' results in order.
 local key = 'job:' .. ARGV[2]
@@ -13,7 +14,7 @@ if not is_end(state) then
         call('HSET', key, 'watch', 1)
     end
 elseif state == 'completed' and ARGV[4] == '1' and not r[3] then
-    return {'ok', call('HGETALL', key), r[2] and ties().fences(ARGV[2]) or call('HGET', key, 'out') or
+    return {'ok', call('HGETALL', key), r[2] and rare().tile_fences(ARGV[2]) or call('HGET', key, 'out') or
         call('GET', 'out:' .. ARGV[2])}
 end
 return {'ok', call('HGETALL', key)}

@@ -1,5 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare tiles transition
 -- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new']): accepts without a confirm
 -- and keeps the message for the relay. A record that is counted already was
 -- counted by this very script or by a claim or confirm of its message: there is
@@ -12,7 +13,7 @@ if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
     return 'gone'
 end
 if state and state ~= 'unconfirmed' then
-    ties().fill_in(id, ARGV[4])
+    tiles().fill_in(id, ARGV[4])
     return 'ok'
 end
 if (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then
@@ -23,8 +24,8 @@ if not state then
     rare().recreate(id, b, 'pending', b.created)
 else
     call('HSET', key, 'state', 'pending')
-    count_in(id, r[2], r[3], r[4], r[5])
-    place(id, r[2], r[3], r[5])
+    transition.count_in(id, r[2], r[3], r[4], r[5])
+    transition.place(id, r[2], r[3], r[5])
 end
 call('SET', 'ob:' .. id, packed)
 rare().outbox_add(id, (clock()))

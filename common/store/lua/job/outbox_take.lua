@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- outbox_take(epoch, count): ok, reserved until, then id and packed message of up
 -- to count entries, reserved for 10 s. Those of ended jobs are dropped.
 local now = clock()

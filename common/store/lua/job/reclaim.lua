@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: fetched
 -- reclaim(epoch, place, ..): gives up fetched results (fetched.lua) for a caller that lacks room. Answers ok and 1 if
 -- anything was given up, so that another call may give more; else ok and 0.
 --

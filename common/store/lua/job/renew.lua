@@ -1,18 +1,19 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: tiles transition
 -- renew(epoch, id, fence, claimed, born, lease_ms, progress, away, retention[, cpu, peak[, marked, mark]]): the owner
 -- is alive. A member that nobody waits for is cancelled. The progress of a group is that
 -- of its members. cpu, peak: ms and bytes that the attempt has used. marked, mark: its last checkpoint; again is the same.
 local id = ARGV[2]
-local r, no = hold(id, ARGV[3], ARGV[4], ARGV[5])
+local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
 if not r then
     return no
 end
 if r[1] ~= 'in-progress' then
     return 'stale'
 end
-if r[7] and ties().is_over(id) then
-    ties().cancel(id, ARGV[9])
+if r[7] and tiles().is_over(id) then
+    tiles().cancel(id, ARGV[9])
     return 'cancelled'
 end
 call('HSET', 'job:' .. id, 'lease', clock() + ARGV[6], 'away', ARGV[8])

@@ -1,5 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- replay(epoch, id, packed[, fence]): a message out of the dead queue is to be published
 -- again; may its job run? `exists`: it has not ended, a claim will sort it out. `gone`: there
 -- is no record; publish it as a foreign one. A failed job is pending again, as by `retry`, with

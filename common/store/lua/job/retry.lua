@@ -1,5 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- retry(epoch, id[, fence]): a failed job again, through the outbox, with nothing
 -- of the failed attempt but its number and its fence. A replay names the fence of
 -- the failure it had answered. Of a group the parent is what can be retried: a new

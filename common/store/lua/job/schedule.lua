@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups needs
 -- schedule(epoch, verb, id, ..): what the gateways make jobs of again and again (api/schedules/schedules.c). Answers ok, then of each
 -- schedule that the verb concerns its id and a JSON object of its fields, all of them text; gone where there is none.
 --
@@ -134,7 +135,7 @@ local function restore(text)
     note_change(id)
 end
 
-local function find(idem, text, sender)
+local function find_repeat(idem, text, sender)
     for _, each in ipairs(idem ~= '' and call('ZRANGE', 'schedules', 0, -1) or {}) do
         local other = call('HMGET', 'schedule:' .. each, 'idem', 'sender')
         if other[1] == idem and other[2] == sender then
@@ -199,9 +200,9 @@ local function done(key, was, due, job, note, turn)
 end
 
 if verb == 'check' then
-    return ARGV[3] ~= '' and groups().refuses(ARGV[3]) or rare().refuses_after(ARGV[4]) or 'ok'
+    return ARGV[3] ~= '' and groups().refuses(ARGV[3]) or groups().refuses_after(ARGV[4]) or 'ok'
 elseif verb == 'find' then
-    return find(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
+    return find_repeat(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
 elseif verb == 'changes' then
     add_changes(id)
     return answer
@@ -223,7 +224,7 @@ end
 
 local key = 'schedule:' .. id
 if verb == 'make' then
-    local repeated = find(ARGV[7] or '', ARGV[4], ARGV[5])
+    local repeated = find_repeat(ARGV[7] or '', ARGV[4], ARGV[5])
     if repeated or not has_room(ARGV[4], ARGV[5]) then
         return repeated or 'full'
     end

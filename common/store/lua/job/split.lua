@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: tiles transition
 -- split(epoch, id, fence, claimed, born, retention, kept_max, total, layout, bytes, type,
 -- packed, form[, number, fence, ..]): the job is done by so many members; a visit
 -- to their parent. packed: its own message, for a retry. form: the members' packed
@@ -16,7 +17,7 @@
 local LOST_MS = 600000
 local id, retention, kept_max, total = ARGV[2], ARGV[6], ARGV[7], tonumber(ARGV[8])
 local key, group = 'job:' .. id, 'group:' .. id
-local r, no = hold(id, ARGV[3], ARGV[4], ARGV[5])
+local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
 if not r then
     return no
 end
@@ -26,7 +27,7 @@ end
 if r[1] ~= 'in-progress' then
     return 'stale'
 end
-local t = ties()
+local t = tiles()
 local slots = 0
 for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     local is_json, worker = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')

@@ -1,5 +1,6 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: tiles
 -- tile_states(epoch, id, from, to): ok, the record of a job, the states of its tiles, a letter each in the order
 -- of their numbers (none of a job without tiles), and the ids of the tiles from number `from` up to `to`.
 local LETTERS = {
@@ -23,13 +24,13 @@ if r[1] ~= 'completed' then
     end
     for number = 0, math.min(let_go, total) - 1 do
         if letters[number + 1] ~= 'c' then
-            local state = call('HGET', 'job:' .. ties().id_of(id, round, number), 'state')
+            local state = call('HGET', 'job:' .. tiles().id_of(id, round, number), 'state')
             letters[number + 1] = LETTERS[state or ''] or letters[number + 1]
         end
     end
 end
 local answer = {'ok', call('HGETALL', 'job:' .. id), table.concat(letters)}
 for number = from, math.min(to, total) - 1 do
-    answer[#answer + 1] = ties().id_of(id, round, number)
+    answer[#answer + 1] = tiles().id_of(id, round, number)
 end
 return answer

@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: needs rare
 -- fetched.lua: follows set.lua in the scripts that remove results. fetched() makes the functions on demand.
 --
 --   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
@@ -68,7 +69,7 @@ fetched = function()
     local function blobs_of(id)
         local r = call('HMGET', 'job:' .. id, 'blob', 'ties')
         local names = {r[1] or nil}
-        for i, fence in ipairs(r[2] and ties().fences(id) or {}) do
+        for i, fence in ipairs(r[2] and rare().tile_fences(id) or {}) do
             names[#names + 1] = id .. '-' .. (i - 1) .. '-' .. fence
         end
         return names

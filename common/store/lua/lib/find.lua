@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- find.lua: put behind set.lua where a script looks for jobs by a filter: lists, and works over many jobs.
 -- finder() makes the function when it is asked for.
 --
@@ -15,10 +16,9 @@
 -- job behind the cursor on. Where one was not read to its end, what it has further on is older than
 -- `floor`: so the call ends there, and the next one goes on behind it. A group, and states without
 -- an order of their own, are read whole if they are small. Else all jobs are gone through.
-finder = function()
+find = function(filter, limit, chunk, score, last)
     local FEW = 2000
-    local filter, limit, chunk, score, last -- of the call
-    local found, floor -- jobs as {score, id}
+    local found, floor = {}, nil -- jobs as {score, id}
 
     local function is_newer(a, b)
         return a[1] > b[1] or a[1] == b[1] and a[2] > b[2]
@@ -180,42 +180,32 @@ finder = function()
         end
     end
 
-    local function find(what, ...)
-        filter = what
-        limit, chunk, score, last = ...
-        found, floor = {}, nil
-        local since, is_right, page = filter.since or 0, judge(), {ids = {}, has_more = false, score = score, last = last}
-        if filter.before and filter.before < score then
-            score, last = filter.before, ''
-        end
-        local ids = few_of_group()
-        if ids then
-            add_unsorted(ids)
-        elseif not add_by_index() then
-            add(read_set('jobs', 0, chunk))
-        end
-        table.sort(found, is_newer)
-        for i, job in ipairs(found) do
-            if floor and is_newer(floor, job) or job[1] < since then
-                break
-            end
-            page.score, page.last = job[1], job[2]
-            if (i == 1 or found[i - 1][2] ~= job[2]) and is_right(job[2]) then -- a job may have come from two sets
-                page.ids[#page.ids + 1] = job[2]
-            end
-            if #page.ids == limit then
-                page.has_more = floor ~= nil or i < #found
-                return page
-            end
-        end
-        if floor then
-            page.score, page.last, page.has_more = floor[1], floor[2], floor[1] >= since
-        end
-        return page
+    local since, is_right, page = filter.since or 0, judge(), {ids = {}, has_more = false, score = score, last = last}
+    if filter.before and filter.before < score then
+        score, last = filter.before, ''
     end
-
-    finder = function()
-        return find
+    local ids = few_of_group()
+    if ids then
+        add_unsorted(ids)
+    elseif not add_by_index() then
+        add(read_set('jobs', 0, chunk))
     end
-    return find
+    table.sort(found, is_newer)
+    for i, job in ipairs(found) do
+        if floor and is_newer(floor, job) or job[1] < since then
+            break
+        end
+        page.score, page.last = job[1], job[2]
+        if (i == 1 or found[i - 1][2] ~= job[2]) and is_right(job[2]) then -- a job may have come from two sets
+            page.ids[#page.ids + 1] = job[2]
+        end
+        if #page.ids == limit then
+            page.has_more = floor ~= nil or i < #found
+            return page
+        end
+    end
+    if floor then
+        page.score, page.last, page.has_more = floor[1], floor[2], floor[1] >= since
+    end
+    return page
 end

@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: needs rare tiles
 -- set.lua: put after group.lua wherever that is. The groups that clients make of jobs of any kind, their members.
 -- A job in tiles may be a member, a tile is not. Keys and file names have 'set' for a group: released programs and
 -- workers of others rely on these names.
@@ -455,7 +456,7 @@ groups = function()
     -- gateway die that was asked to cancel the group, another goes on.
     function t.cancel(group, count, retention)
         for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, count - 1)) do
-            ties().cancel(id, retention)
+            tiles().cancel(id, retention)
         end
         return call('ZCARD', 'set-live:' .. group) > 0
     end
@@ -470,7 +471,7 @@ groups = function()
             if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
                 call('HSET', work, 'score', members[i + 1], 'id', members[i])
             else
-                ties().cancel(members[i], retention)
+                tiles().cancel(members[i], retention)
             end
         end
         return #members == 2 * count
@@ -498,6 +499,35 @@ groups = function()
             answer[#answer + 1] = value
         end
         return answer
+    end
+
+    -- ---- a job or a group ----
+
+    -- Why no job may come after these jobs and groups; nil: it may. An open group could get a job that waits for this one,
+    -- and then none of them would ever start.
+    function t.refuses_after(ids)
+        for id in string.gmatch(ids, '[^,]+') do
+            local state = call('HGET', 'job:' .. id, 'state')
+            local set = (not state or state == 'unconfirmed') and (t.state(id) or 'none')
+            if set == 'none' or set == 'open' then
+                return set == 'none' and 'no-other' or 'open-other'
+            end
+        end
+    end
+
+    -- Which end of this record its URL is to be told of; nil where there is none, and then whether there may be one of
+    -- which no script hears: the last submit into a closed set came to nothing.
+    function t.end_mark(key)
+        local r = call('HMGET', key, 'callback', 'state', 'finished', 'closed', 'last')
+        local set = string.match(key, '^set:(.*)')
+        if not r[1] then
+            return nil
+        elseif not set then
+            return is_end(r[2]) and r[3] or nil
+        elseif t.state(set) == 'ended' then
+            return r[5] or '0'
+        end
+        return nil, r[4] and call('ZCARD', 'set-live:' .. set) == 0
     end
 
     return t

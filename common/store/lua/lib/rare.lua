@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: links tiles transition
 -- rare.lua: put behind lib.lua where a script uses it. What most calls do not need: inputs
 -- kept for another run, the outbox, records that were lost, what those are told who wait
 -- for an end, jobs that may not start yet. rare() makes the functions when they are asked for.
@@ -226,18 +227,6 @@ rare = function()
 
     -- ---- the waiting room ---------------------------------------------------------------
 
-    -- Why no job may come after these jobs and groups; nil: it may. An open group could get a job that waits for this one,
-    -- and then none of them would ever start.
-    function t.refuses_after(ids)
-        for id in string.gmatch(ids, '[^,]+') do
-            local state = call('HGET', 'job:' .. id, 'state')
-            local set = (not state or state == 'unconfirmed') and (groups().state(id) or 'none')
-            if set == 'none' or set == 'open' then
-                return set == 'none' and 'no-other' or 'open-other'
-            end
-        end
-    end
-
     -- The result of a job as the input of another: bytes, and blob or text. nil and why: there is none.
     function t.result_of(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out', 'withheld')
@@ -254,6 +243,25 @@ rare = function()
             return nil, 'has no result any more: Redis has lost or evicted it'
         end
         return {bytes = r[5], blob = blob, text = text}
+    end
+
+    -- Fences of the results of all tiles, in order; nil when they are not all known.
+    function t.tile_fences(parent)
+        local total = tonumber(call('HGET', 'job:' .. parent, 'total'))
+        local fences = {}
+        if not total or call('HLEN', 'sealed:' .. parent) < total then
+            return nil
+        end
+        for first = 0, total - 1, 1000 do
+            local numbers = {}
+            for number = first, math.min(first + 999, total - 1) do
+                numbers[#numbers + 1] = number
+            end
+            for _, fence in ipairs(call('HMGET', 'sealed:' .. parent, unpack(numbers))) do
+                fences[#fences + 1] = fence
+            end
+        end
+        return fences
     end
 
     -- A gateway shall look at this at once.
@@ -288,21 +296,6 @@ rare = function()
     -- Its URL is to be told that this record (job:ID or set:ID) has ended.
     function t.call_back(key)
         call('ZADD', 'callbacks', (clock()), key)
-    end
-
-    -- Which end of this record its URL is to be told of; nil where there is none, and then whether there may be one of
-    -- which no script hears: the last submit into a closed set came to nothing.
-    function t.end_mark(key)
-        local r = call('HMGET', key, 'callback', 'state', 'finished', 'closed', 'last')
-        local set = string.match(key, '^set:(.*)')
-        if not r[1] then
-            return nil
-        elseif not set then
-            return is_end(r[2]) and r[3] or nil
-        elseif groups().state(set) == 'ended' then
-            return r[5] or '0'
-        end
-        return nil, r[4] and call('ZCARD', 'set-live:' .. set) == 0
     end
 
     -- ---- jobs ------------------------------------------------------------------------
@@ -347,11 +340,11 @@ rare = function()
         call('PERSIST', key)
         call('HINCRBY', 'count', 'accepted:' .. b.kind, 1)
         call('ZADD', 'jobs', math.min(b.created, (clock())), id) -- anybody may have written it
-        local is_tied = (b.parent or b.refs or b.group) and ties().tie_again(id, b) or has_ties
+        local is_tied = (b.parent or b.refs or b.group) and tiles().tie_again(id, b) or has_ties
         if has_ties then
-            ties().tie_others(id, '+inf')
+            links().tie_others(id, '+inf')
         end
-        place(id, b.kind, score, is_tied)
+        transition.place(id, b.kind, score, is_tied)
         return is_tied
     end
 
@@ -395,9 +388,9 @@ rare = function()
         call('HINCRBY', 'count', 'failed:' .. kind, -1)
         call('ZADD', 'listed:' .. kind, call('ZSCORE', 'jobs', id) or 0, id)
         call('HINCRBY', 'hist', 'again:' .. kind .. '|count', 1)
-        place(id, kind, now, is_tied)
+        transition.place(id, kind, now, is_tied)
         if is_tied then
-            ties().next_round(id)
+            tiles().next_round(id)
         end
     end
 

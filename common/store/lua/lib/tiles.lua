@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups links rare transition
 -- group.lua: put behind rare.lua wherever that is. What some jobs are tied to: the
 -- blobs that are their input, tiles they fell into, the parent whose tile
 -- they are. ties() makes the functions when they are asked for: most jobs have
@@ -30,68 +31,15 @@
 -- A tile's id is that of its parent's time, round and number: whoever makes it
 -- again makes the same. sealed: and group: have a TTL while there is no live
 -- parent that has been split.
-ties = function()
-    local WRITTEN_MS = 60000
+tiles = function()
     local t = {}
-    ties = function()
+    tiles = function()
         return t
-    end
-
-    -- ---- blobs ----------------------------------------------------------------
-
-    -- The names in a message's refs, nil without. Anybody may have written them.
-    local function blob_names(refs)
-        local is_json, value = pcall(cjson.decode, refs)
-        local names = {}
-        if is_json and type(value) == 'table' and type(value.blobs) == 'table' then
-            for _, name in ipairs(value.blobs) do
-                if type(name) == 'string' and string.match(name, '^[0-9a-z-]+$') then
-                    names[#names + 1] = name
-                end
-            end
-        end
-        return #names > 0 and table.concat(names, ' ') or nil
-    end
-
-    -- The job needs its blobs until then (ms); nil: no longer.
-    function t.need_blobs(id, till)
-        needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
-    end
-
-    -- Adds these names to what the job needs. Returns its `ties`.
-    local function tie(id, names, till)
-        local all = call('HGET', 'job:' .. id, 'blobs') or ''
-        for name in string.gmatch(names, '%S+') do
-            if not string.find(' ' .. all .. ' ', ' ' .. name .. ' ', 1, true) then
-                all = all == '' and name or all .. ' ' .. name
-            end
-        end
-        call('HSET', 'job:' .. id, 'ties', 1, 'blobs', all)
-        t.need_blobs(id, till)
-        return '1'
-    end
-
-    -- The job needs the ends of those that it comes after, and the results that are its input. Again does nothing.
-    function t.tie_others(id, till)
-        local r = call('HMGET', 'job:' .. id, 'after', 'result_of', 'blobs')
-        local names = {}
-        for other in string.gmatch(r[1] or '', '[%x-]+') do
-            names[#names + 1] = (string.find(r[2] or '', other, 1, true) and 'result-' or 'end-') .. other
-        end
-        if names[1] and not string.find(r[3] or '', names[1], 1, true) then
-            tie(id, table.concat(names, ' '), till)
-        end
-    end
-
-    -- Notes what the job's message says of blobs, beside those of another message of it. Returns its `ties`.
-    function t.tie_blobs(id, refs, till)
-        local names = blob_names(refs)
-        return names and tie(id, names, till)
     end
 
     -- The same for a record made again from what its message says. born.is_replay: by a replayed finish.
     function t.tie_again(id, born)
-        local is_tied = born.refs and t.tie_blobs(id, born.refs, '+inf')
+        local is_tied = born.refs and links().tie_blobs(id, born.refs, '+inf')
         if born.parent then
             call('HSET', 'job:' .. id, 'ties', 1, 'parent', born.parent, 'member', born.member, 'remade', 1)
             is_tied = '1'
@@ -100,38 +48,6 @@ ties = function()
             end
         end
         return born.group and groups().count_again(id, born.group) or is_tied
-    end
-
-    -- What an end means for ties; a failed job needs its blobs while its message is kept for a retry. Blobs of its own
-    -- are spent then, but not before Redis has surely written down that it ended: else it may have to run again.
-    function t.close(id, from, state, retention)
-        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited')
-        local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
-        t.need_blobs(id, till)
-        for name in string.gmatch(r[4] or '', '%S+') do
-            call('ZADD', 'spent', till or clock() + WRITTEN_MS, name)
-        end
-        if state ~= 'failed' then
-            call('HDEL', 'job:' .. id, 'message')
-        end
-        if r[2] then
-            call('DEL', 'open:' .. id)
-            call('PEXPIRE', 'group:' .. id, retention)
-            call('PEXPIRE', 'sealed:' .. id, retention)
-            if state ~= 'failed' then
-                rare().input_drop(id)
-            end
-        end
-        if r[3] then
-            groups().ended(r[3], id, from, state, retention)
-        end
-        if r[5] then
-            rare().call_back('job:' .. id)
-        end
-        if r[6] then
-            needs().keep_job(id)
-            rare().want_look('after:' .. id)
-        end
     end
 
     -- ---- tiles ---------------------------------------------------------------
@@ -172,7 +88,7 @@ ties = function()
         local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'idem', 'watch')
         call('HSET', 'job:' .. id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
         rare().input_drop(id)
-        close(id, r[2], r[1], 'cancelled', retention, r[3], r[4], true)
+        transition.close(id, r[2], r[1], 'cancelled', retention, r[3], r[4], true)
     end
 
     -- Puts a message of this tile into the outbox.
@@ -212,9 +128,9 @@ ties = function()
         if p[4] then
             call('HSET', key, 'sender', p[4])
         end
-        place(id, kind, now, false)
+        transition.place(id, kind, now, false)
         if not is_pending then
-            count_in(id, kind, now, nil, true)
+            transition.count_in(id, kind, now, nil, true)
         end
         t.send(parent, number, now)
     end
@@ -277,8 +193,8 @@ ties = function()
         local p = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
         if p[1] == 'unconfirmed' then -- rolled back to before the confirm; the tile proves that the message arrived
             call('HSET', key, 'state', 'pending')
-            count_in(id, p[2], p[3], p[4], p[5])
-            place(id, p[2], p[3], p[5])
+            transition.count_in(id, p[2], p[3], p[4], p[5])
+            transition.place(id, p[2], p[3], p[5])
         elseif call('EXISTS', key) == 0 then
             rare().recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1, deadline = 0,
                                  idem = '', sender = tile.sender, refs = tile.refs, options = tile.options},
@@ -320,7 +236,7 @@ ties = function()
             call('HSET', key, 'verified', g[4])
         end
         call('HDEL', key, 'owner', 'lease')
-        close(parent, p[2], p[1], 'completed', retention, p[3], p[4], true)
+        transition.close(parent, p[2], p[1], 'completed', retention, p[3], p[4], true)
         return true
     end
 
@@ -336,7 +252,7 @@ ties = function()
              'member ' .. number .. ' failed: ' .. detail, 'input',
              packed and rare().input_keep(parent, packed, now, retention, kept_max) or 0)
         call('HDEL', key, 'owner', 'lease')
-        close(parent, p[2], p[1], 'failed', retention, p[3], p[4], true)
+        transition.close(parent, p[2], p[1], 'failed', retention, p[3], p[4], true)
     end
 
     -- A job has completed by its own finish. A tile counts in its parent, and the next one is let go; of a
@@ -376,151 +292,13 @@ ties = function()
 
     -- A person has retried the parent: what has a result keeps it.
     function t.next_round(id)
-        t.need_blobs(id, '+inf')
+        links().need_blobs(id, '+inf')
         groups().revive(id, true)
         if call('HEXISTS', 'group:' .. id, 'total') == 1 then
             call('PERSIST', 'group:' .. id)
             call('PERSIST', 'sealed:' .. id)
             call('HINCRBY', 'group:' .. id, 'round', 1)
             call('HSET', 'group:' .. id, 'next', 0)
-        end
-    end
-
-    -- Fences of the results of all tiles, in order; nil when they are not all known.
-    function t.fences(parent)
-        local total = tonumber(call('HGET', 'job:' .. parent, 'total'))
-        local fences = {}
-        if not total or call('HLEN', 'sealed:' .. parent) < total then
-            return nil
-        end
-        for first = 0, total - 1, 1000 do
-            local numbers = {}
-            for number = first, math.min(first + 999, total - 1) do
-                numbers[#numbers + 1] = number
-            end
-            for _, fence in ipairs(call('HMGET', 'sealed:' .. parent, unpack(numbers))) do
-                fences[#fences + 1] = fence
-            end
-        end
-        return fences
-    end
-
-    return t
-end
-
--- needs(): keeps whatever future work refers to. It is in this file because workers of others put the scripts together
--- from a fixed list of files (docs/reference/protocol.md).
---
--- Keys
---   blob:NAME     zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts
---                 as long as its last entry. A holder is the id of a job, or schedule:ID. NAME is one of:
---                   the name of a blob or a program
---                   end-ID      the record of a completed job, or a group: others come after it
---                   result-ID   the same with the job's result, or with those of the group's members
---   work:needed   zset of the IDs in such names, by when work.lua is to renew or end their keeping;
---                 work:needed:ID, a hash: how far it has come with the members of a group
---   job:ID, set:ID   also expires: when the record would expire, while it is kept for longer
---   set:ID        also members-kept: 1: some members may be kept for longer
---   job:ID        also withheld: the result was removed for clients, but its bytes are needed. Its blob, or ''
---
--- Records are not made persistent but get a long TTL, which is renewed: no key stays for ever if the fleet goes back
--- to a version that does not know these names.
-needs = function()
-    local LEASE_MS = 30 * 86400000
-    local now = clock()
-    local t = {}
-    needs = function()
-        return t
-    end
-
-    -- Until when this name is needed: ms or math.huge; 0: it is not.
-    function t.till(name)
-        local last = call('ZRANGE', 'blob:' .. name, -1, -1, 'WITHSCORES')[2]
-        return last == 'inf' and math.huge or tonumber(last) or 0
-    end
-
-    -- The same of a job's result.
-    function t.result_till(id)
-        local group = call('HGET', 'job:' .. id, 'group')
-        return math.max(t.till('result-' .. id), group and t.till('result-' .. group) or 0)
-    end
-
-    -- The same of the record of a job or group.
-    function t.record_till(id)
-        return math.max(t.result_till(id), t.till('end-' .. id))
-    end
-
-    local function leased(till)
-        return math.min(till, now + LEASE_MS)
-    end
-
-    -- Lets the record `key` and these other keys expire at `till`, or at their own time if that is later.
-    local function expire_at(till, key, ...)
-        local ttl, noted = call('PTTL', key), call('HGET', key, 'expires')
-        local own = tonumber(noted) or now + ttl
-        local at = math.max(own, leased(till))
-        if ttl < 0 or at == own and not noted then
-            return
-        elseif at == own then
-            call('HDEL', key, 'expires')
-        else
-            call('HSET', key, 'expires', own)
-        end
-        for _, each in ipairs({key, ...}) do
-            call('PEXPIREAT', each, at)
-        end
-    end
-
-    -- Keeps a completed job for as long as it is needed now, and no longer.
-    function t.keep_job(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'withheld')
-        if r[1] ~= 'completed' then
-            return
-        elseif r[2] then
-            t.set(id, r[2], math.max(now + 1, leased(t.result_till(id))))
-        end
-        expire_at(t.record_till(id), 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
-    end
-
-    -- The same of a group, without its members: work.lua goes through those in steps.
-    function t.keep_group(id)
-        expire_at(t.record_till(id), 'set:' .. id, 'set-ends:' .. id)
-    end
-
-    local function review(id, is_needed)
-        if is_needed then
-            t.keep_job(id)
-            t.keep_group(id)
-            if call('EXISTS', 'set:' .. id, 'blob:result-' .. id) == 2 then
-                call('HSET', 'set:' .. id, 'members-kept', 1)
-            end
-        end
-        if call('ZADD', 'work:needed', 'LT', 'CH', now, id) == 1 then
-            publish('millrace:outbox', '')
-        end
-    end
-
-    -- The holder needs these names (blanks between) until then: ms or '+inf'. nil: no longer.
-    function t.set(holder, names, till)
-        for name in string.gmatch(names, '%S+') do
-            local key = 'blob:' .. name
-            local other = string.match(name, '^result%-(.+)') or string.match(name, '^end%-(.+)')
-            local before = other and t.till(name)
-            if till then
-                call('ZREMRANGEBYSCORE', key, '-inf', now) -- a blob in use may outlive many
-                call('ZADD', key, till, holder)
-            else
-                call('ZREM', key, holder)
-            end
-            local last = t.till(name)
-            if last == math.huge then
-                call('PERSIST', key)
-            elseif last > 0 then
-                call('PEXPIREAT', key, last)
-            end
-            if other and last ~= before then
-                review(other, last > before)
-            end
         end
     end
 

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- audit(epoch, what, ..): looks at a bounded part of the books and changes nothing in them. Answers ok and JSON. `found`
 -- has of each entry that is not as it should be its id, kind, state, why, mark (the same as long as nothing happens to
 -- it) and since (ms), bare (no owner and not in the outbox: a message should be there for it), final (all that it says was
@@ -22,7 +23,7 @@ local LONG_MS = 60000 -- a lease that ended so long ago should have been taken o
 local now = clock()
 local found, seen_sets, outboxed, owned = {}, {}, 0, 0
 
-local function find(id, state, mark, since, why, is_bare, is_final)
+local function report(id, state, mark, since, why, is_bare, is_final)
     found[#found + 1] = cjson.encode({id = id, kind = kind, state = state or '', mark = mark, since = since,
                                       why = why, bare = is_bare or nil, final = is_final or nil})
 end
@@ -43,7 +44,7 @@ local function look_at_set(set)
         sum = sum + (tonumber(s[i]) or 0)
     end
     if accepted ~= sum then
-        find(set, '', '', 0, 'this group has accepted ' .. accepted .. ' jobs, and its states have ' .. sum, nil, true)
+        report(set, '', '', 0, 'this group has accepted ' .. accepted .. ' jobs, and its states have ' .. sum, nil, true)
     end
 end
 
@@ -54,37 +55,37 @@ local function look_at(id, score, all)
     local state, set = r[1], r[6]
     local mark = string.format('%.0f %s %s %s', score, state or '', r[3] or '', r[5] or '')
     if not state then
-        return find(id, state, mark, 0, 'the index names it, and it has no record')
+        return report(id, state, mark, 0, 'the index names it, and it has no record')
     end
     if state ~= state_of_score(score) or r[2] ~= kind then
-        return find(id, state, mark, 0, 'the index has it as ' .. state_of_score(score) .. ' of the kind ' .. kind ..
+        return report(id, state, mark, 0, 'the index has it as ' .. state_of_score(score) .. ' of the kind ' .. kind ..
             ', its record as ' .. state .. ' of ' .. (r[2] or 'none'))
     end
     if call('PTTL', key) >= 0 then
-        return find(id, state, mark, 0, 'it has not ended, and its record expires')
+        return report(id, state, mark, 0, 'it has not ended, and its record expires')
     end
     if state == 'retrying' and call('EXISTS', 'in:' .. id) == 0 then
-        return find(id, state, mark, 0, 'it is to run again, and its input is not kept')
+        return report(id, state, mark, 0, 'it is to run again, and its input is not kept')
     end
     if set then
         look_at_set(set)
         if not call('ZSCORE', 'set-live:' .. set, id) then
-            find(id, state, mark, 0, 'its group ' .. set .. ' does not list it')
+            report(id, state, mark, 0, 'its group ' .. set .. ' does not list it')
         end
     end
     if call('ZSCORE', 'outbox', id) then
         outboxed = outboxed + 1
     elseif state ~= 'in-progress' then
         if all then
-            find(id, state, mark, score < RUNNING and score or score - WAITING, '', true)
+            report(id, state, mark, score < RUNNING and score or score - WAITING, '', true)
         end
     elseif r[4] and (tonumber(r[3]) or 0) > now - LONG_MS then
         owned = owned + 1
     elseif r[4] then
         local lease = tonumber(r[3]) or 0
-        find(id, state, mark, lease, 'its lease ended ' .. math.floor((now - lease) / 1000) .. ' s ago', true)
+        report(id, state, mark, lease, 'its lease ended ' .. math.floor((now - lease) / 1000) .. ' s ago', true)
     else
-        find(id, state, mark, score - RUNNING, 'it has no owner between two visits', true)
+        report(id, state, mark, score - RUNNING, 'it has no owner between two visits', true)
     end
 end
 
@@ -121,7 +122,7 @@ local key = 'work:audit'
 local function look_at_message(id)
     local bytes = call('STRLEN', 'ob:' .. id)
     if bytes == 0 then
-        find(id, call('HGET', 'job:' .. id, 'state'), '', 0, 'the outbox names it, and has no message of it', nil, true)
+        report(id, call('HGET', 'job:' .. id, 'state'), '', 0, 'the outbox names it, and has no message of it', nil, true)
     end
     return bytes
 end
@@ -130,7 +131,7 @@ end
 local function look_at_input(entry, score)
     local id, bytes = string.match(entry, '^(.*)|(%d+)$')
     if score > now + 1000 and call('STRLEN', 'in:' .. (id or '')) ~= (tonumber(bytes) or 0) then
-        find(id or entry, 'failed', '', 0, 'its input is said to be kept, and is not there as it was', nil, true)
+        report(id or entry, 'failed', '', 0, 'its input is said to be kept, and is not there as it was', nil, true)
     end
     return tonumber(bytes) or 0
 end
@@ -162,7 +163,7 @@ local function is_sum_open(set, bytes)
         call('HSET', key, 'moving:' .. set, 1)
     else
         local why = string.format('it says %.0f, and the entries have %.0f', sum, bytes)
-        find(set .. ':bytes', '', '', 0, why, nil, true)
+        report(set .. ':bytes', '', '', 0, why, nil, true)
     end
     return false
 end

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: groups links rare
 -- join(epoch, verb, ..): results that are too many or too large for a message are joined in a blob, by a gateway
 -- (api/repair/join.c), as the input of a job with result_of. work.lua asks for that, and lets the job start afterwards.
 --
@@ -77,7 +78,7 @@ if verb == 'read' then
     return read(ARGV[4])
 elseif verb == 'done' then
     local refs = '{"blobs":["' .. ARGV[4] .. '"],"size":' .. ARGV[5] .. '}'
-    ties().tie_blobs(id, refs, '+inf')
+    links().tie_blobs(id, refs, '+inf')
     call('HSET', key, 'own', ARGV[4])
     conclude('joined', refs)
 elseif verb == 'fail' then

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare tiles transition
 -- lost(epoch, 'look', kind, since, until): looks for live jobs of this kind whose message may be
 -- lost: for a while they have been pending, or in-progress without a lease, and no outbox entry.
 -- Answers ok and JSON:
@@ -78,7 +79,7 @@ local function make_member(id, parent, number)
     end
     call('HSET', 'job:' .. id, 'state', 'pending')
     call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
-    ties().make(parent, number)
+    tiles().make(parent, number)
     return true
 end
 
@@ -86,7 +87,7 @@ local function give_up(id, kind)
     local r = call('HMGET', 'job:' .. id, 'state', 'idem', 'watch', 'ties')
     call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'input', 0, 'code', 'message-lost', 'detail',
          'no queue and no worker has its message any more, and its input was only there; submit the job again')
-    close(id, kind, r[1], 'failed', ARGV[3], r[2], r[3], r[4])
+    transition.close(id, kind, r[1], 'failed', ARGV[3], r[2], r[3], r[4])
 end
 
 local again, failed = {}, {}
@@ -94,8 +95,8 @@ local again, failed = {}, {}
 -- Returns the list where this is to be told, nil where there is nothing to tell.
 local function end_lost(id, kind)
     local r = call('HMGET', 'job:' .. id, 'ties', 'parent', 'member', 'message')
-    if r[1] and ties().is_over(id) then
-        return ties().cancel(id, ARGV[3])
+    if r[1] and tiles().is_over(id) then
+        return tiles().cancel(id, ARGV[3])
     elseif r[2] then
         return make_member(id, r[2], r[3]) and again
     end

@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: fetched rare
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): the leader puts retrying jobs that are more
 -- than 60 s late, whose rung message was thus lost, into the outbox: again each
 -- 60 s while they stay so. It also forgets what expired

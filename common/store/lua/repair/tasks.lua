@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: fetched find groups links needs rare transition
 -- work(epoch, retention, kept_max[, id[, inline_max]]): a step of a long work over many jobs. An id of '' means no id.
 -- inline_max: the largest body, in bytes, that workers accept in a message. Redis serves nobody else during a
 -- script, so such a work is done in steps of a millisecond or two. Redis also has how far it has come, so that any
@@ -107,7 +108,7 @@ function verbs.cancel(id, r, is_dry)
     elseif not is_dry then
         call('HSET', 'job:' .. id, 'state', 'cancelled', 'finished', now, 'input', 0)
         rare().input_drop(id)
-        close(id, r[2], r[1], 'cancelled', ARGV[2], r[3], r[4], r[5])
+        transition.close(id, r[2], r[1], 'cancelled', ARGV[2], r[3], r[4], r[5])
     end
     return true
 end
@@ -116,7 +117,7 @@ end
 local function spend_blobs(id, r)
     local more = call('HMGET', 'job:' .. id, 'blob', 'own')
     local names = (more[1] or '') .. ' ' .. (more[2] or '')
-    for i, fence in ipairs(r[5] and ties().fences(id) or {}) do
+    for i, fence in ipairs(r[5] and rare().tile_fences(id) or {}) do
         names = names .. ' ' .. id .. '-' .. (i - 1) .. '-' .. fence
     end
     for name in string.gmatch(names, '%S+') do
@@ -139,7 +140,7 @@ function verbs.forget(id, r, is_dry)
         spend_blobs(id, r)
     end
     if r[5] then
-        ties().need_blobs(id, nil)
+        links().need_blobs(id, nil)
     end
     if r[3] and call('GET', 'idem:' .. r[3]) == id then
         call('DEL', 'idem:' .. r[3])
@@ -162,7 +163,7 @@ function steps.act(_, whose)
     if not a[1] then
         return false -- it has expired
     end
-    local page = finder()(cjson.decode(a[2]), ACT_STEP, ACT_LOOK, tonumber(a[4]), a[5])
+    local page = find(cjson.decode(a[2]), ACT_STEP, ACT_LOOK, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'idem', 'watch', 'ties', 'parent')
@@ -190,7 +191,7 @@ local function expire(id)
     rare().input_drop(id)
     call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'code', 'expired', 'detail',
          'the deadline passed before the job ran', 'input', 0)
-    close(id, r[3], r[1], 'failed', ARGV[2], r[4], r[5], r[6])
+    transition.close(id, r[3], r[1], 'failed', ARGV[2], r[4], r[5], r[6])
 end
 
 function steps.expire()
@@ -299,7 +300,7 @@ local function fail_after(id, other, what)
     call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'code', 'after-failed', 'detail',
          'it was to come after ' .. other .. ', which ' .. what, 'input',
          packed and rare().input_keep(id, packed, now, ARGV[2], ARGV[3]) or 0)
-    close(id, r[1], 'pending', 'failed', ARGV[2], r[2], r[3], '1')
+    transition.close(id, r[1], 'pending', 'failed', ARGV[2], r[2], r[3], '1')
 end
 
 -- The jobs of a group in the order in which they were submitted; of more than can be joined only some.
@@ -375,7 +376,7 @@ local function with_results(id, packed, ids)
         bytes = bytes + result.bytes
         if result.blob and #jobs == 1 then
             blob = result.blob
-            ties().tie_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
+            links().tie_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
         elseif result.blob or bytes > JOINED_BYTES or #jobs > JOINED_JOBS then
             return nil
         end
@@ -416,7 +417,7 @@ local function let_go(id)
     call('HDEL', key, 'waits')
     call('HSET', key, 'queued', now)
     rare().outbox_add(id, now)
-    place(id, call('HGET', key, 'kind'), now, '1')
+    transition.place(id, call('HGET', key, 'kind'), now, '1')
     publish('millrace:outbox', '')
 end
 
@@ -427,7 +428,7 @@ local function look_at(id)
     if r[1] ~= 'pending' or not r[2] then
         return
     end
-    ties().tie_others(id, '+inf') -- a program of version 2 may have made the record
+    links().tie_others(id, '+inf') -- a program of version 2 may have made the record
     for other in string.gmatch(r[2], '[^,]+') do
         local how, key = state_of(other)
         if how == 'live' then

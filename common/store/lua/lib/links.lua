@@ -1,0 +1,94 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: groups needs rare
+-- links.lua: what a job is linked to: input blobs, jobs that it comes after, a group, tiles, a callback.
+links = function()
+    local WRITTEN_MS = 60000
+    local t = {}
+    links = function()
+        return t
+    end
+
+    -- The names in a message's refs, nil without. Anybody may have written them.
+    local function blob_names(refs)
+        local is_json, value = pcall(cjson.decode, refs)
+        local names = {}
+        if is_json and type(value) == 'table' and type(value.blobs) == 'table' then
+            for _, name in ipairs(value.blobs) do
+                if type(name) == 'string' and string.match(name, '^[0-9a-z-]+$') then
+                    names[#names + 1] = name
+                end
+            end
+        end
+        return #names > 0 and table.concat(names, ' ') or nil
+    end
+
+    -- The job needs its blobs until then (ms); nil: no longer.
+    function t.need_blobs(id, till)
+        needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
+    end
+
+    -- Adds these names to what the job needs. Returns its `ties`.
+    local function tie(id, names, till)
+        local all = call('HGET', 'job:' .. id, 'blobs') or ''
+        for name in string.gmatch(names, '%S+') do
+            if not string.find(' ' .. all .. ' ', ' ' .. name .. ' ', 1, true) then
+                all = all == '' and name or all .. ' ' .. name
+            end
+        end
+        call('HSET', 'job:' .. id, 'ties', 1, 'blobs', all)
+        t.need_blobs(id, till)
+        return '1'
+    end
+
+    -- The job needs the ends of those that it comes after, and the results that are its input. Again does nothing.
+    function t.tie_others(id, till)
+        local r = call('HMGET', 'job:' .. id, 'after', 'result_of', 'blobs')
+        local names = {}
+        for other in string.gmatch(r[1] or '', '[%x-]+') do
+            names[#names + 1] = (string.find(r[2] or '', other, 1, true) and 'result-' or 'end-') .. other
+        end
+        if names[1] and not string.find(r[3] or '', names[1], 1, true) then
+            tie(id, table.concat(names, ' '), till)
+        end
+    end
+
+    -- Notes what the job's message says of blobs, beside those of another message of it. Returns its `ties`.
+    function t.tie_blobs(id, refs, till)
+        local names = blob_names(refs)
+        return names and tie(id, names, till)
+    end
+
+    -- What an end means for ties; a failed job needs its blobs while its message is kept for a retry. Blobs of its own
+    -- are spent then, but not before Redis has surely written down that it ended: else it may have to run again.
+    function t.close(id, from, state, retention)
+        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited')
+        local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
+        t.need_blobs(id, till)
+        for name in string.gmatch(r[4] or '', '%S+') do
+            call('ZADD', 'spent', till or clock() + WRITTEN_MS, name)
+        end
+        if state ~= 'failed' then
+            call('HDEL', 'job:' .. id, 'message')
+        end
+        if r[2] then
+            call('DEL', 'open:' .. id)
+            call('PEXPIRE', 'group:' .. id, retention)
+            call('PEXPIRE', 'sealed:' .. id, retention)
+            if state ~= 'failed' then
+                rare().input_drop(id)
+            end
+        end
+        if r[3] then
+            groups().ended(r[3], id, from, state, retention)
+        end
+        if r[5] then
+            rare().call_back('job:' .. id)
+        end
+        if r[6] then
+            needs().keep_job(id)
+            rare().want_look('after:' .. id)
+        end
+    end
+
+    return t
+end

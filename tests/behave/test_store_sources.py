@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for the source text of the Lua scripts."""
+
+import re
+
+import pytest
+from store_scripts import LUA, declared
+
+FILES = sorted(LUA.glob("*/*.lua"))
+LIBRARIES = {path.stem for path in LUA.glob("lib/*.lua")} - {"lib"}
+
+
+def code_of(path):
+    return re.sub(r"--( .*)?$", "", path.read_text(), flags=re.MULTILINE)
+
+
+def test_file_names_are_unique_across_folders():
+    assert len({path.stem for path in FILES}) == len(FILES)
+
+
+@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
+def test_a_file_declares_exactly_the_libraries_that_it_calls(path):
+    """A missing library is nil, but only when its branch runs. A needless one costs Redis memory and CPU."""
+    called = set(re.findall(r"(?<![\w.])(\w+)[(.]", code_of(path))) & LIBRARIES
+    assert declared(path) == sorted(called - {path.stem})
