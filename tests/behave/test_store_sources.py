@@ -23,3 +23,9 @@ def test_a_file_declares_exactly_the_libraries_that_it_calls(path):
     """A missing library is nil, but only when its branch runs. A needless one costs Redis memory and CPU."""
     called = set(re.findall(r"(?<![\w.])(\w+)[(.]", code_of(path))) & LIBRARIES
     assert declared(path) == sorted(called - {path.stem})
+
+
+@pytest.mark.parametrize("path", [path for path in FILES if path.stem != "transition"], ids=lambda path: path.stem)
+def test_only_transition_writes_the_state_of_a_job(path):
+    without_reads = re.sub(r"call\('H(GET|MGET|EXISTS)',[^)]*\)", "", code_of(path))
+    assert "'state'" not in without_reads or "HSET" not in without_reads

@@ -38,7 +38,8 @@ BUGS = {
           "    s->is_ackable = false;\n    if (w->phase"),)),
     "fence-ignored": Bug(
         "worker-frozen,worker-stopped,link-cut", "spin", r"completed twice\tspin",
-        (("common/store/lua/lib/transition.lua", "if r[2] == fence then", "if r[2] == fence or state then"),)),
+        (("common/store/lua/lib/transition.lua", "if job.fence == fence then",
+          "if job.fence == fence or state then"),)),
     "confirm-ignored": Bug(
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
         (("api/submit/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",

@@ -37,30 +37,11 @@ end
 
 local is_lost = ARGV[3] ~= ARGV[1] -- what Redis knew of them may be lost
 local is_young = now - ARGV[4] < YOUNG_MS
-local keys, letters = {}, {} -- of all jobs; of those that are done with
-local jobs, ended, listed, pulled, told = {}, {}, {}, {}, {}
-local by_group = {} -- id -> what is to be written for its members
+local keys, letters = {}, {}
 local sent_by = sender and {'sender', sender} or {}
+local batch
 
-local function add(list, score, id)
-    local n = #list
-    list[n + 1], list[n + 2] = score, id
-end
-
-local function members_of(group)
-    by_group[group] = by_group[group] or {counted = {}, placed = {}, ended = {}, is_cancelled = groups().is_cancelled(group)}
-    return by_group[group]
-end
-
--- The job counts from now on. members: of its group, if any.
-local function count(id, created, members)
-    add(jobs, created, id)
-    if members then
-        members.counted[#members.counted + 1] = id
-    end
-end
-
--- What a lost record is made of again.
+-- The decoded `born`, from which a lost record is rebuilt.
 local function read_born(created, max, born)
     local b = {kind = kind, created = tonumber(created), max = max, attempt = 0, deadline = 0, idem = '', digest = '',
                sender = sender}
@@ -70,79 +51,50 @@ local function read_born(created, max, born)
     return b
 end
 
--- ---- accept ----------------------------------------------------------------------
+-- ---- accept ----
 
 local function accept_new(key, id, created, max)
-    -- No new field: the job is in this bundle twice.
-    if call('HSET', key, 'state', 'pending', 'kind', kind, 'created', created, 'max', max, unpack(sent_by)) > 0 then
-        count(id, created)
-        told[#told + 1] = id
-    end
+    batch.accept_new(key, id, created, max, unpack(sent_by))
     return 'a'
-end
-
-local function accept_recorded(key, id, created, idem, tied, group)
-    call('HSET', key, 'state', 'pending')
-    if tied and tied ~= GROUP_ONLY then
-        transition.count_in(id, kind, created, idem, tied)
-        transition.place(id, kind, created, tied)
-        return
-    end
-    local members = group and members_of(group)
-    call('PERSIST', key)
-    if idem then
-        call('PERSIST', 'idem:' .. idem)
-    end
-    count(id, created, members)
-    if members then
-        add(members.placed, created, id)
-    end
-    told[#told + 1] = id
 end
 
 local function accept(key, id, created, max, born)
     local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'group')
-    if r[1] == 'unconfirmed' then
-        accept_recorded(key, id, r[2], r[3], r[4], r[5])
+    if r[1] == 'unconfirmed' and r[4] and r[4] ~= GROUP_ONLY then
+        transition.accept(id, kind, r[2], r[3], r[4])
+    elseif r[1] == 'unconfirmed' then
+        batch.accept(key, id, r[2], r[3], r[5])
     elseif r[1] then
-        if sender then -- it may have been finished first, by a worker that knows of no senders
+        if sender then -- an older worker may have finished the job first, without recording the sender
             call('HSETNX', key, 'sender', sender)
         end
-    elseif call('EXISTS', key) == 0 then -- else a mark says that it has ended
+    elseif call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
         if not is_lost then
             return born == '' and is_young and accept_new(key, id, created, max) or 'g'
         end
-        rare().recreate(id, read_born(created, max, born), 'pending', created)
+        transition.recreate(id, read_born(created, max, born))
     end
     return 'a'
 end
 
--- ---- finish ----------------------------------------------------------------------
+-- ---- finish ----
 
-local retention, owner, started, media, with_pull
+local retention, owner, started, media
 local fence, finished = string.format('%d', us - us % 16), string.format('%d', now)
-local listed_at = {} -- created -> score in listed:
+local pullable, is_cancelled = {}, {} -- entries for done:KIND; by group
 
--- ..: further fields.
-local function write_result(key, id, attempt, result, ...)
-    local where, value = 'out', result
-    if #result > 64 then
-        call('SET', 'out:' .. id, result, 'PX', retention)
-        where, value = 'kind', kind -- nothing more
-    end
-    call('HSET', key, 'state', 'completed', 'finished', finished, 'started', started, 'attempt', attempt, 'fence', fence,
-         'owner', owner, 'turn', turn, 'type', media, 'bytes', string.format('%d', #result), where, value, ...)
+-- The result, its check and the record's fields, as a transition to `completed` takes them.
+local function outcome(result, verified, attempt, ...)
+    return result, verified, 'started', started, 'attempt', attempt, 'fence', fence, 'owner', owner, 'turn', turn,
+           'type', media, 'bytes', string.format('%d', #result), ...
 end
 
-local function complete(key, id, attempt, result, verified, ...)
-    if verified == '' then
-        write_result(key, id, attempt, result, ...)
-    else
-        write_result(key, id, attempt, result, 'verified', verified, ...)
-    end
+local function add_pullable(id)
+    local n = #pullable
+    pullable[n + 1], pullable[n + 2] = finished, id
 end
 
--- Of a completed job. If it is in the bundle twice, only its first place has completed it.
+-- Whether this call completed the job before. If the job is in the bundle twice, only its first entry did.
 local function is_own(key)
     local r = call('HMGET', key, 'owner', 'turn')
     if turn == '' then
@@ -156,11 +108,11 @@ local function is_own(key)
     return r[1] == owner and r[2] == turn
 end
 
--- Any job, in any state.
+-- Handles any job, in any state.
 local function finish_alone(key, id, created, max, born, result, verified, wins)
-    local r = call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'forgotten')
-    local state = r[1]
-    if not state and (r[8] or not is_lost) then
+    local job = transition.read(id)
+    local state = job.state
+    if not state and (not is_lost or call('HEXISTS', key, 'forgotten') == 1) then
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then
@@ -169,78 +121,48 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
     if not state or state == 'failed' then
         local b = read_born(created, max, born)
         b.attempt, b.errors, b.started, b.owner, b.copy = 1, 0, tonumber(started), owner, ''
-        r = transition.hold(id, fence, '', cjson.encode(b), wins)
-        if not r then
+        job = transition.hold(id, fence, '', cjson.encode(b), wins)
+        if not job then
             return 'g'
         end
-        state = r[1]
     end
-    if r[7] and tiles().is_over(id) then -- its group was cancelled
-        tiles().cancel(id, retention)
+    if job.ties and tiles().is_over(id) then -- its group was cancelled
+        transition.cancel(job, retention)
         return 'g'
     end
-    if state == 'retrying' then
+    if job.state == 'retrying' then
         rare().input_drop(id)
     end
-    complete(key, id, math.max(1, tonumber(call('HGET', key, 'attempt')) or 1), result, verified)
-    transition.close(id, kind, state, 'completed', retention, r[4], r[5], r[7])
-    if with_pull and not r[6] then
-        add(pulled, finished, id)
+    local attempt = math.max(1, tonumber(call('HGET', key, 'attempt')) or 1)
+    transition.complete(job, finished, retention, outcome(result, verified, attempt))
+    if not job.pulled then
+        add_pullable(id)
     end
     return 'a'
 end
 
--- What `close` does for one job.
-local function close_with_others(key, id, created)
-    call('PEXPIRE', key, retention)
-    listed_at[created] = listed_at[created] or string.format('%d', LISTED.completed + created)
-    add(listed, listed_at[created], id)
-    told[#told + 1] = id
-    if with_pull then
-        add(pulled, finished, id)
-    end
-    return 'a'
-end
-
-local function finish_new(key, id, created, max, result, verified)
-    count(id, created)
-    complete(key, id, '1', result, verified, 'kind', kind, 'created', created, 'max', max, unpack(sent_by))
-    return close_with_others(key, id, created)
-end
-
--- Returns nil, and has done nothing, for a job that is not one of the common ones.
+-- Handles a job that the batch can complete. For any other it does nothing and returns nil.
 local function finish_common(key, id, created, max, born, result, verified)
     local r = born == '' and call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem') or
         call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem', 'group', 'fence')
-    local state, idem, members = r[1], r[5], r[4] == GROUP_ONLY and r[6] and members_of(r[6])
-    if not state then
-        return born == '' and is_young and call('EXISTS', key) == 0 and finish_new(key, id, created, max, result, verified)
+    local state, group = r[1], r[4] == GROUP_ONLY and r[6]
+    if group and is_cancelled[group] == nil then
+        is_cancelled[group] = groups().is_cancelled(group)
     end
-    if state ~= 'pending' and state ~= 'unconfirmed' or r[3] or r[7] or r[4] and (not members or members.is_cancelled) then
+    if not state and born == '' and is_young and call('EXISTS', key) == 0 then
+        batch.complete(key, id, state, created, nil, nil,
+                       outcome(result, verified, '1', 'kind', kind, 'created', created, 'max', max, unpack(sent_by)))
+    elseif (state == 'pending' or state == 'unconfirmed') and not r[3] and not r[7] and
+        (not r[4] or group and not is_cancelled[group]) then
+        batch.complete(key, id, state, r[2], r[5], group, outcome(result, verified, '1'))
+    else
         return nil
     end
-    if state == 'pending' then
-        ended[#ended + 1] = id
-    else
-        count(id, r[2], members)
-    end
-    if members then
-        members.ended[#members.ended + 1] = id
-    end
-    if idem and call('GET', 'idem:' .. idem) == id then
-        call('PEXPIRE', 'idem:' .. idem, retention)
-    end
-    complete(key, id, '1', result, verified)
-    return close_with_others(key, id, r[2])
+    add_pullable(id)
+    return 'a'
 end
 
--- ---- all -------------------------------------------------------------------------
-
-local function write(command, key, list)
-    if #list > 0 then
-        call(command, key, unpack(list))
-    end
-end
+-- ---- all jobs ----
 
 local first, width = what == 'accept' and 7 or 12, what == 'accept' and 4 or 6
 local known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
@@ -252,9 +174,10 @@ for i = first, #ARGV - width + 1, width do
 end
 local are_new = what == 'accept' and is_young and not is_lost and #keys > 0 and call('EXISTS', unpack(keys)) == 0
 if what == 'finish' then
-    retention, owner, media, with_pull = ARGV[7], ARGV[8], ARGV[10], ARGV[11] == '1'
+    retention, owner, media = ARGV[7], ARGV[8], ARGV[10]
     started = string.format('%d', now - ARGV[9])
 end
+batch = transition.batch(kind, retention, started, finished)
 for n = 1, #keys do
     local key, i = keys[n], first + (n - 1) * width
     local id, created, max, born = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
@@ -267,33 +190,8 @@ for n = 1, #keys do
             finish_alone(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5], known)
     end
 end
-write('ZADD', 'jobs', jobs)
-if what == 'accept' then
-    write('ZADD', 'ix:' .. kind, jobs)
-end
-write('ZREM', 'ix:' .. kind, ended)
-write('ZADD', 'listed:' .. kind, listed)
-write('ZADD', 'done:' .. kind, pulled)
-if #jobs > 0 then
-    call('HINCRBY', 'count', 'accepted:' .. kind, #jobs / 2)
-end
-if #listed > 0 then
-    call('HINCRBY', 'count', 'completed:' .. kind, #listed / 2)
-end
-for group, members in pairs(by_group) do
-    if #members.counted > 0 then
-        groups().count_all(group, members.counted)
-    end
-    if #members.placed > 0 then
-        groups().place_all(group, members.placed)
-    end
-    if #members.ended > 0 then
-        groups().end_all(group, members.ended, 'completed', retention, started, finished)
-    end
-end
-if #told > 0 and call('EXISTS', 'listeners') == 1 then
-    for _, id in ipairs(told) do
-        transition.tell(id, kind, what == 'accept' and 'pending' or 'completed')
-    end
+batch.flush()
+if pullable[1] and ARGV[11] == '1' then
+    call('ZADD', 'done:' .. kind, unpack(pullable))
 end
 return {'ok', table.concat(letters), tonumber(fence)}

@@ -1,13 +1,12 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups rare
+-- uses: groups rare transition
 -- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): what `create` does, for the jobs
 -- of a bundle that is about to be published. Only for the common case: a new id, a new key, an open group. Answers ok and
 -- a letter for each: a its unconfirmed record is made; g nothing was done, `create` has to decide.
 local UNCONFIRMED_MS = '60000'
 local FIRST, WIDTH = 4, 7
-local fields = {'state', 'unconfirmed', 'kind', ARGV[2], 'created', '', 'max', '', 'sender', ARGV[3]}
-local common = ARGV[3] ~= '' and 10 or 8
+local fields, common = {'sender', ARGV[3]}, ARGV[3] ~= '' and 2 or 0
 local coming = {} -- group -> ids, and `created` of the first; false where it takes none
 local keys, letters = {}, {}
 
@@ -28,9 +27,7 @@ local function create(key, id, created, max, idem, digest, group, options)
         end
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'idem', idem, 'digest', digest, n + 4
     end
-    fields[6], fields[8] = created, max
-    call('HSET', key, unpack(fields, 1, n))
-    call('PEXPIRE', key, UNCONFIRMED_MS)
+    transition.create(key, ARGV[2], created, max, unpack(fields, 1, n))
     if options ~= '' then
         rare().keep_options(key, cjson.decode(options))
     end

@@ -34,7 +34,7 @@ if not state then
         return 'gone'
     end
     local b = cjson.decode(ARGV[9])
-    is_tied = rare().recreate(id, b, 'pending', b.created)
+    is_tied = transition.recreate(id, b)
     state, kind, attempt, deadline = 'pending', b.kind, b.attempt, b.deadline > 0 and b.deadline
     sender = b.sender
 end
@@ -47,28 +47,20 @@ if is_tied then
         tiles().fill_in(id, ARGV[9])
     end
     if tiles().is_over(id) then
-        tiles().cancel(id, cjson.decode(ARGV[9]).retention)
+        transition.cancel(transition.read(id), cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
 end
 
 local fence = math.max(old + 1, us - us % 16 + ARGV[6])
-local function fail(losses, code, detail, input)
+local function fail(losses, started, code, detail, packed)
     local b = cjson.decode(ARGV[9])
-    local more = call('HMGET', key, 'idem', 'watch', 'started')
-    if input == 1 and not parent then
-        input = rare().input_keep(id, ARGV[10], now, b.retention, b.kept_max)
-    else
-        input = 0
-        rare().input_drop(id)
-    end
-    call('HSET', key, 'state', 'failed', 'fence', fence, 'finished', now, 'losses', losses, 'code', code,
-         'detail', detail, 'input', input)
-    transition.close(id, kind, state, 'failed', b.retention, more[1], more[2], is_tied)
+    transition.fail(transition.read(id), now, b.retention, code, detail, not parent and packed, b.kept_max,
+                    'fence', fence, 'losses', losses)
     if parent then
         tiles().member_failed(id, code, detail, b.retention, b.kept_max)
     end
-    return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(more[3]) or 0, code, detail}
+    return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, code, detail}
 end
 -- What an owner is told. started: when the attempt was.
 local function given(word, with, started, losses, is_visit)
@@ -121,13 +113,14 @@ if held and held[2] then -- without an owner it is a parent between two visits
     call('HINCRBY', 'hist', 'losses:' .. kind .. '|count', 1)
     rare().note_try(id, now, 'lost', '')
     if is_last then
-        return fail(losses, 'lost', 'its worker was lost ' .. losses .. ' times', 1)
+        return fail(losses, held[6], 'lost', 'its worker was lost ' .. losses .. ' times', ARGV[10])
     end
     call('HSET', key, 'losses', losses)
     lost = losses
 elseif not held then
     if deadline and now >= tonumber(deadline) then
-        return fail(tonumber(call('HGET', key, 'losses')) or 0, 'expired', 'the deadline passed before the job ran', 0)
+        local before = call('HMGET', key, 'losses', 'started')
+        return fail(tonumber(before[1]) or 0, before[2], 'expired', 'the deadline passed before the job ran')
     end
     if state == 'retrying' then
         local left = call('HGET', key, 'next') - now
@@ -148,17 +141,12 @@ if is_split then
     return given('run', fence, held[6], lost, true)
 end
 attempt = (tonumber(attempt) or 0) + 1
-call('HSET', key, 'state', 'in-progress', 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7],
-     'started', now, 'attempt', attempt)
+transition.claim(id, kind, state, is_tied, now, 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7],
+                 'attempt', attempt)
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
 end
 if r[7] == '1' then
     rare().input_drop(id)
 end
-if state == 'unconfirmed' then
-    local more = call('HMGET', key, 'created', 'idem')
-    transition.count_in(id, kind, more[1], more[2], is_tied)
-end
-transition.place(id, kind, RUNNING + now, is_tied)
 return given('run', fence, now, lost)

@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links rare
+-- uses: groups links rare transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): the unconfirmed record, uncounted and short-lived. Refuses when memory is full, or where the
 -- group is closed or there is none: `closed`, `no-group`; where it is to come after what is not there,
@@ -41,7 +41,7 @@ if no then
 end
 -- A member that is sent again keeps its place in the order of its group: later ones may count already.
 local created = state and group and call('HGET', key, 'created') or ARGV[4]
-call('HSET', key, 'state', 'unconfirmed', 'kind', ARGV[3], 'created', created, 'max', ARGV[6])
+transition.create(key, ARGV[3], created, ARGV[6])
 for i = 15, state and 0 or #ARGV do -- once: the pieces of two requests would not fit together
     call('HSET', key, 'params' .. (i - 15), ARGV[i])
 end
@@ -52,7 +52,6 @@ if ARGV[5] ~= '0' then
     call('HSET', key, 'deadline', ARGV[5])
     call('ZADD', 'deadlines', ARGV[5], id)
 end
-call('PEXPIRE', key, 60000)
 if idem then
     call('HSET', key, 'idem', idem, 'digest', ARGV[9])
     call('SET', 'idem:' .. idem, id, 'PX', 60000)

@@ -8,25 +8,21 @@
 -- takes it over.
 local id = ARGV[2]
 local key = 'job:' .. id
-local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
-if not r then
-    return no
+local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
+if not job then
+    return refusal
 end
-if r[1] ~= 'in-progress' then
-    return r[1] == 'pending' and 'ok' or 'stale'
+if job.state ~= 'in-progress' then
+    return job.state == 'pending' and 'ok' or 'stale'
 end
-if r[7] and call('HEXISTS', key, 'total') == 1 then
+if job.ties and call('HEXISTS', key, 'total') == 1 then
     call('HDEL', key, 'owner', 'lease') -- a visit that was not made; the group goes on
     return 'ok'
 end
 local now = clock()
 rare().note_try(id, now, ARGV[6] or 'drained', '', ARGV[5])
-local attempt = tonumber(call('HGET', key, 'attempt')) or 0
-call('HSET', key, 'state', 'pending', 'attempt', math.max(0, attempt - 1), 'queued', now, 'progress', 0, 'away', 0)
-call('HDEL', key, 'owner', 'lease', 'started')
 if ARGV[6] then
     call('HDEL', key, 'deadline')
 end
-transition.place(id, r[3], now, r[7])
-call('ZADD', 'listed:' .. r[3], call('ZSCORE', 'jobs', id) or 0, id)
+transition.hand_back(job, now)
 return 'ok'

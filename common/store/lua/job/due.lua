@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
+-- uses: rare transition
 -- due(epoch, id, msg_epoch, born[, packed]): a message has come back from the waiting room. ok: its job has not ended. A
 -- record that was lost with an older epoch is made again. terminal, gone: the message is not needed any more. packed: the
 -- message, of a job that comes after others: it is looked at again, should a notice have been lost.
@@ -12,8 +12,7 @@ if is_end(state) then
 elseif not state and ARGV[3] == ARGV[1] then
     return 'gone'
 elseif not state then
-    local b = cjson.decode(ARGV[4])
-    rare().recreate(id, b, 'pending', b.created)
+    transition.recreate(id, cjson.decode(ARGV[4]))
     waits = ARGV[5]
 end
 if ARGV[5] and waits and state ~= 'unconfirmed' then

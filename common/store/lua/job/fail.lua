@@ -10,11 +10,11 @@
 -- A loss behind a new checkpoint does not count.
 local id, retention, class = ARGV[2], ARGV[6], ARGV[7]
 local key = 'job:' .. id
-local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
-if not r then
-    return no
+local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
+if not job then
+    return refusal
 end
-local state, kind = r[1], r[3]
+local state, kind = job.state, job.kind
 if state == 'failed' or state == 'retrying' then
     return state
 end
@@ -36,23 +36,15 @@ elseif class == 'loss' then
 end
 local now = clock()
 rare().note_try(id, now, code, ARGV[9], ARGV[5])
-call('HSET', key, 'state', is_over and 'failed' or 'retrying', 'errors', errors, 'losses', losses,
-     'code', code, 'detail', ARGV[9])
-if is_over then
-    if r[7] and call('HEXISTS', key, 'parent') == 1 then
-        rare().input_drop(id) -- what one can retry is the parent
-        call('HSET', key, 'finished', now, 'input', 0)
-    else
-        call('HSET', key, 'finished', now, 'input', rare().input_keep(id, ARGV[13], now, retention, ARGV[12]))
-    end
-    transition.close(id, kind, state, 'failed', retention, r[4], r[5], r[7])
-    if r[7] then
-        tiles().member_failed(id, code, ARGV[9], retention, ARGV[12])
-    end
-    return 'failed'
+if not is_over then
+    transition.back_off(job, now + ARGV[10], ARGV[13], 'errors', errors, 'losses', losses, 'code', code,
+                        'detail', ARGV[9])
+    return 'retrying'
 end
-call('SET', 'in:' .. id, ARGV[13])
-call('HSET', key, 'next', now + ARGV[10], 'input', 1)
-transition.place(id, kind, WAITING + now + ARGV[10], r[7])
-call('HINCRBY', 'hist', 'retries:' .. kind .. '|count', 1)
-return 'retrying'
+local is_tile = job.ties and call('HEXISTS', key, 'parent') == 1 -- only its parent can be retried
+transition.fail(job, now, retention, code, ARGV[9], not is_tile and ARGV[13], ARGV[12], 'errors', errors,
+                'losses', losses)
+if is_tile then
+    tiles().member_failed(id, code, ARGV[9], retention, ARGV[12])
+end
+return 'failed'

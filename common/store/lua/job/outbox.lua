@@ -20,12 +20,9 @@ if (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) th
     return 'full'
 end
 if not state then
-    local b = cjson.decode(ARGV[4])
-    rare().recreate(id, b, 'pending', b.created)
+    transition.recreate(id, cjson.decode(ARGV[4]))
 else
-    call('HSET', key, 'state', 'pending')
-    transition.count_in(id, r[2], r[3], r[4], r[5])
-    transition.place(id, r[2], r[3], r[5])
+    transition.accept(id, r[2], r[3], r[4], r[5])
 end
 call('SET', 'ob:' .. id, packed)
 rare().outbox_add(id, (clock()))

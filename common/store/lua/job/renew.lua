@@ -5,15 +5,15 @@
 -- is alive. A member that nobody waits for is cancelled. The progress of a group is that
 -- of its members. cpu, peak: ms and bytes that the attempt has used. marked, mark: its last checkpoint; again is the same.
 local id = ARGV[2]
-local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
-if not r then
-    return no
+local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
+if not job then
+    return refusal
 end
-if r[1] ~= 'in-progress' then
+if job.state ~= 'in-progress' then
     return 'stale'
 end
-if r[7] and tiles().is_over(id) then
-    tiles().cancel(id, ARGV[9])
+if job.ties and tiles().is_over(id) then
+    transition.cancel(job, ARGV[9])
     return 'cancelled'
 end
 call('HSET', 'job:' .. id, 'lease', clock() + ARGV[6], 'away', ARGV[8])
@@ -23,7 +23,7 @@ end
 if ARGV[12] and call('HGET', 'job:' .. id, 'marked') ~= ARGV[12] then
     call('HSET', 'job:' .. id, 'marked', ARGV[12], 'mark', ARGV[13], 'marker', ARGV[3], 'marked_at', (clock()))
 end
-if not r[7] or call('HEXISTS', 'job:' .. id, 'total') == 0 then
+if not job.ties or call('HEXISTS', 'job:' .. id, 'total') == 0 then
     call('HSET', 'job:' .. id, 'progress', ARGV[7])
 end
 return 'ok'

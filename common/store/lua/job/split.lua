@@ -17,14 +17,14 @@
 local LOST_MS = 600000
 local id, retention, kept_max, total = ARGV[2], ARGV[6], ARGV[7], tonumber(ARGV[8])
 local key, group = 'job:' .. id, 'group:' .. id
-local r, no = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
-if not r then
-    return no
+local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
+if not job then
+    return refusal
 end
-if r[1] == 'completed' or r[1] == 'failed' then
+if job.state == 'completed' or job.state == 'failed' then
     return 'ok'
 end
-if r[1] ~= 'in-progress' then
+if job.state ~= 'in-progress' then
     return 'stale'
 end
 local t = tiles()

@@ -66,7 +66,7 @@ fetched = function()
 
     -- ---- one result ---------------------------------------------------------------
 
-    local function blobs_of(id)
+    function t.blobs_of(id)
         local r = call('HMGET', 'job:' .. id, 'blob', 'ties')
         local names = {r[1] or nil}
         for i, fence in ipairs(r[2] and rare().tile_fences(id) or {}) do
@@ -107,7 +107,7 @@ fetched = function()
             end
             return needs().keep_job(id)
         end
-        spend(blobs_of(id), at or now + SUBMIT_MS)
+        spend(t.blobs_of(id), at or now + SUBMIT_MS)
         call('HDEL', key, 'blob', 'layout')
         if not call('ZSCORE', 'done:' .. r[1], id) then
             call('HDEL', key, 'out')
@@ -179,7 +179,7 @@ fetched = function()
         if max == 0 or tonumber(r[1]) > max then
             return t.discard(id)
         end
-        local names = blobs_of(id)
+        local names = t.blobs_of(id)
         local place = names[1] and 'disk' or 'redis'
         t.unmark(id) -- of an earlier record with this id
         call('ZADD', INDEX[place], r[3] or now + call('PTTL', key), id)

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs rare tiles
+-- uses: needs rare
 -- set.lua: put after group.lua wherever that is. The groups that clients make of jobs of any kind, their members.
 -- A job in tiles may be a member, a tile is not. Keys and file names have 'set' for a group: released programs and
 -- workers of others rely on these names.
@@ -450,31 +450,6 @@ groups = function()
         end
         tell(group, s[1], s[2], is_empty(group))
         return true
-    end
-
-    -- Cancels up to count of its live members. While there are more, the work `cancel:ID` stands for them: should the
-    -- gateway die that was asked to cancel the group, another goes on.
-    function t.cancel(group, count, retention)
-        for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, count - 1)) do
-            tiles().cancel(id, retention)
-        end
-        return call('ZCARD', 'set-live:' .. group) > 0
-    end
-
-    -- The same for a group that has stopped by itself, where those go on that a person has retried since. The hash `work`
-    -- has the place of the last of these.
-    function t.cancel_stopped(group, count, retention, work)
-        local live, at = 'set-live:' .. group, call('HMGET', work, 'score', 'id')
-        local rank = rare().rank_after(live, at[1], at[2])
-        local members = call('ZRANGE', live, rank, rank + count - 1, 'WITHSCORES')
-        for i = 1, #members, 2 do
-            if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
-                call('HSET', work, 'score', members[i + 1], 'id', members[i])
-            else
-                tiles().cancel(members[i], retention)
-            end
-        end
-        return #members == 2 * count
     end
 
     -- What clients see of it: state, name, created, accepted, pending, in-progress, retrying, completed, failed,

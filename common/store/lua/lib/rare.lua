@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: links tiles transition
 -- rare.lua: put behind lib.lua where a script uses it. What most calls do not need: inputs
 -- kept for another run, the outbox, records that were lost, what those are told who wait
 -- for an end, jobs that may not start yet. rare() makes the functions when they are asked for.
@@ -70,7 +69,6 @@ rare = function()
     -- Keeps the message of a failed job for a retry by a person, if all that is kept
     -- stays within bound. Returns 1 when it is kept, else 0: what `input` says.
     function t.input_keep(id, packed, now, retention, bound)
-        t.input_drop(id)
         t.kept_trim(now, 100)
         if (tonumber(call('GET', 'kept:bytes')) or 0) + #packed > tonumber(bound) then
             return 0
@@ -322,32 +320,6 @@ rare = function()
         end
     end
 
-    -- Makes a lost record again, counted, in this state, with its score in ix:. A mark (pulled) survives.
-    -- Returns its `ties`.
-    function t.recreate(id, b, state, score)
-        local key = 'job:' .. id
-        call('HSET', key, 'state', state, 'kind', b.kind, 'created', b.created, 'max', b.max,
-             'attempt', b.attempt, 'errors', b.errors or 0)
-        if b.deadline > 0 then
-            call('HSET', key, 'deadline', b.deadline)
-            call('ZADD', 'deadlines', b.deadline, id)
-        end
-        t.restore_key(id, b)
-        if b.sender then
-            call('HSET', key, 'sender', b.sender)
-        end
-        local has_ties = b.options and not b.parent and t.keep_options(key, b.options)
-        call('PERSIST', key)
-        call('HINCRBY', 'count', 'accepted:' .. b.kind, 1)
-        call('ZADD', 'jobs', math.min(b.created, (clock())), id) -- anybody may have written it
-        local is_tied = (b.parent or b.refs or b.group) and tiles().tie_again(id, b) or has_ties
-        if has_ties then
-            links().tie_others(id, '+inf')
-        end
-        transition.place(id, b.kind, score, is_tied)
-        return is_tied
-    end
-
     -- Puts a packed message into the outbox; the caller has written ob:ID.
     function t.outbox_add(id, now)
         call('ZADD', 'outbox', now, id)
@@ -362,35 +334,6 @@ rare = function()
             call('DEL', 'outbox:bytes')
         else
             call('DECRBY', 'outbox:bytes', bytes)
-        end
-    end
-
-    -- A failed job is pending again, with this packed message in the outbox, to be taken from `at` on;
-    -- of the failed attempt its number and its fence are left. A person wants it to run: the deadline is forgotten.
-    function t.run_again(id, kind, idem, is_tied, packed, now, at)
-        local key = 'job:' .. id
-        t.outbox_drop(id)
-        call('SET', 'ob:' .. id, packed)
-        t.input_drop(id)
-        t.outbox_add(id, at)
-        call('HSET', key, 'state', 'pending', 'errors', 0, 'losses', 0, 'queued', now, 'input', 0)
-        local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
-        if others then -- it has not run: it waits for them again
-            call('SET', 'in:' .. id, packed)
-            call('HSET', key, 'waits', others, 'input', 1)
-        end
-        call('HDEL', key, 'finished', 'owner', 'lease', 'started', 'away', 'progress', 'code', 'detail', 'next',
-             'deadline', 'cpu-before')
-        call('PERSIST', key)
-        if idem and call('GET', 'idem:' .. idem) == id then
-            call('PERSIST', 'idem:' .. idem)
-        end
-        call('HINCRBY', 'count', 'failed:' .. kind, -1)
-        call('ZADD', 'listed:' .. kind, call('ZSCORE', 'jobs', id) or 0, id)
-        call('HINCRBY', 'hist', 'again:' .. kind .. '|count', 1)
-        transition.place(id, kind, now, is_tied)
-        if is_tied then
-            tiles().next_round(id)
         end
     end
 

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links rare transition
+-- uses: groups rare transition
 -- group.lua: put behind rare.lua wherever that is. What some jobs are tied to: the
 -- blobs that are their input, tiles they fell into, the parent whose tile
 -- they are. ties() makes the functions when they are asked for: most jobs have
@@ -37,19 +37,6 @@ tiles = function()
         return t
     end
 
-    -- The same for a record made again from what its message says. born.is_replay: by a replayed finish.
-    function t.tie_again(id, born)
-        local is_tied = born.refs and links().tie_blobs(id, born.refs, '+inf')
-        if born.parent then
-            call('HSET', 'job:' .. id, 'ties', 1, 'parent', born.parent, 'member', born.member, 'remade', 1)
-            is_tied = '1'
-            if not born.is_replay then -- that tile may have completed the parent, whose message is then gone
-                t.restore_parent(born)
-            end
-        end
-        return born.group and groups().count_again(id, born.group) or is_tied
-    end
-
     -- ---- tiles ---------------------------------------------------------------
 
     local function id_of(parent, round, number)
@@ -83,14 +70,6 @@ tiles = function()
         return tonumber(number) >= 0 and tonumber(number) < total
     end
 
-    -- Ends a tile or member that is over.
-    function t.cancel(id, retention)
-        local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'idem', 'watch')
-        call('HSET', 'job:' .. id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
-        rare().input_drop(id)
-        transition.close(id, r[2], r[1], 'cancelled', retention, r[3], r[4], true)
-    end
-
     -- Puts a message of this tile into the outbox.
     function t.send(parent, number, now)
         local g = call('HMGET', 'group:' .. parent, 'round', 'front', 'back')
@@ -107,31 +86,12 @@ tiles = function()
     -- that is pending only the message is made again.
     function t.make(parent, number)
         local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender')
-        local id, kind, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), p[1], (clock())
-        local key = 'job:' .. id
-        local old = call('HMGET', key, 'state', 'fence')
-        local is_pending = old[1] == 'pending'
-        if old[1] and not is_pending then
-            call('DEL', key)
-            call('HINCRBY', 'count', old[1] .. ':' .. kind, -1)
-            call('HINCRBY', 'count', 'accepted:' .. kind, -1)
-            call('ZREM', 'listed:' .. kind, id)
+        local id, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), (clock())
+        local fields = {'max', p[2], 'parent', parent, 'member', number}
+        for name, value in pairs({blobs = p[3] or nil, sender = p[4] or nil}) do
+            fields[#fields + 1], fields[#fields + 2] = name, value
         end
-        call('HSET', key, 'state', 'pending', 'kind', kind, 'created', now, 'max', p[2], 'ties', 1, 'parent', parent,
-             'member', number)
-        if old[2] then
-            call('HSET', key, 'fence', old[2])
-        end
-        if p[3] then
-            call('HSET', key, 'blobs', p[3])
-        end
-        if p[4] then
-            call('HSET', key, 'sender', p[4])
-        end
-        transition.place(id, kind, now, false)
-        if not is_pending then
-            transition.count_in(id, kind, now, nil, true)
-        end
+        transition.create_tile(id, p[1], now, unpack(fields))
         t.send(parent, number, now)
     end
 
@@ -188,19 +148,26 @@ tiles = function()
 
     -- Makes the lost parent of a restored tile visible to clients: its own message may stay in a delay queue for half a
     -- minute, and then behind a backlog. tile: the tile's `born`, which has the parent's kind, blobs and options.
-    function t.restore_parent(tile)
+    local function restore_parent(tile)
         local id, key, now = tile.parent, 'job:' .. tile.parent, (clock())
         local p = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
         if p[1] == 'unconfirmed' then -- rolled back to before the confirm; the tile proves that the message arrived
-            call('HSET', key, 'state', 'pending')
-            transition.count_in(id, p[2], p[3], p[4], p[5])
-            transition.place(id, p[2], p[3], p[5])
+            transition.accept(id, p[2], p[3], p[4], p[5])
         elseif call('EXISTS', key) == 0 then
-            rare().recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1, deadline = 0,
-                                 idem = '', sender = tile.sender, refs = tile.refs, options = tile.options},
-                            'in-progress', RUNNING + now)
+            transition.recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1, deadline = 0,
+                                     idem = '', sender = tile.sender, refs = tile.refs, options = tile.options},
+                                RUNNING + now)
             call('HSET', key, 'ties', 1, 'partial', 1, 'started', now)
         end
+    end
+
+    -- Marks a recreated record as a tile. Returns its `ties`.
+    function t.restore_tile(id, born)
+        call('HSET', 'job:' .. id, 'ties', 1, 'parent', born.parent, 'member', born.member, 'remade', 1)
+        if not born.is_replay then -- a replayed finish may have completed the parent, whose message is then gone
+            restore_parent(born)
+        end
+        return '1'
     end
 
     -- Adds to a partial record what only the parent's own message has. born: JSON. The deadline is left out, because
@@ -225,34 +192,27 @@ tiles = function()
     -- Returns whether it has.
     function t.progress(parent, retention)
         local g = call('HMGET', 'group:' .. parent, 'total', 'type', 'bytes', 'verified')
-        local p = call('HMGET', 'job:' .. parent, 'state', 'kind', 'idem', 'watch')
+        local job = transition.read(parent)
         local key, done, total = 'job:' .. parent, call('HLEN', 'sealed:' .. parent), tonumber(g[1])
         call('HSET', key, 'done', done, 'progress', string.format('%.4g', done / total))
-        if done < total or p[1] ~= 'in-progress' then
+        if done < total or job.state ~= 'in-progress' then
             return false
         end
-        call('HSET', key, 'state', 'completed', 'finished', (clock()), 'type', g[2], 'bytes', g[3], 'input', 0)
-        if g[4] then
-            call('HSET', key, 'verified', g[4])
-        end
         call('HDEL', key, 'owner', 'lease')
-        transition.close(parent, p[2], p[1], 'completed', retention, p[3], p[4], true)
+        job.ties = '1'
+        transition.complete(job, (clock()), retention, nil, g[4] or '', 'type', g[2], 'bytes', g[3], 'input', 0)
         return true
     end
 
     -- Fails it by one of its tiles, unless it has ended.
     function t.fail(parent, number, code, detail, retention, kept_max)
-        local key, now = 'job:' .. parent, (clock())
-        local p = call('HMGET', key, 'state', 'kind', 'idem', 'watch')
-        local packed = call('GET', 'in:' .. parent)
-        if not p[1] or is_end(p[1]) then
-            return
+        local job = transition.read(parent)
+        if job.state and not is_end(job.state) then
+            call('HDEL', 'job:' .. parent, 'owner', 'lease')
+            job.ties = '1'
+            transition.fail(job, (clock()), retention, code, 'member ' .. number .. ' failed: ' .. detail,
+                            call('GET', 'in:' .. parent), kept_max)
         end
-        call('HSET', key, 'state', 'failed', 'finished', now, 'code', code, 'detail',
-             'member ' .. number .. ' failed: ' .. detail, 'input',
-             packed and rare().input_keep(parent, packed, now, retention, kept_max) or 0)
-        call('HDEL', key, 'owner', 'lease')
-        transition.close(parent, p[2], p[1], 'failed', retention, p[3], p[4], true)
     end
 
     -- A job has completed by its own finish. A tile counts in its parent, and the next one is let go; of a
@@ -292,8 +252,6 @@ tiles = function()
 
     -- A person has retried the parent: what has a result keeps it.
     function t.next_round(id)
-        links().need_blobs(id, '+inf')
-        groups().revive(id, true)
         if call('HEXISTS', 'group:' .. id, 'total') == 1 then
             call('PERSIST', 'group:' .. id)
             call('PERSIST', 'sealed:' .. id)

@@ -1,114 +1,407 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups links rare tiles
--- transition.lua: what a change of state does to counters and indexes.
--- Tells those who follow the fleet (events.lua), if there are any, which state a job is in now.
-local function tell(id, kind, state)
-    if call('EXISTS', 'listeners') == 1 then
-        local r = call('HMGET', 'job:' .. id, 'group', 'parent', 'sender')
-        call('XADD', 'events', 'MAXLEN', '~', 10000, '*', 'job',
-             id .. ' ' .. kind .. ' ' .. state .. ' ' .. (r[1] or '-') .. ' ' .. (r[2] or '-') ..
-                 (r[3] and ' ' .. r[3] or ''))
+-- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
+-- The calling script decides whether a transition is allowed.
+--
+--   create -> unconfirmed -accept-> pending -claim-> in-progress -complete-> completed
+--                                    ^  ^              | |  ^    -fail-----> failed
+--                                    |  '--hand_back---' |  |    -cancel---> cancelled
+--                   failed --retry---'          back_off v  | claim
+--                                                      retrying
+--
+-- `job` is a table from read() or hold(). `...` are more fields and values for the record. `retention` is in ms.
+-- `ties` is the record's field of that name: without it, links.lua and groups.lua are skipped.
+do
+    local function read(id)
+        local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
+        return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6], ties = r[7]}
     end
-end
 
--- An unconfirmed record counts from now on, and lives until its job has ended.
-local function count_in(id, kind, created, idem, is_tied)
-    call('PERSIST', 'job:' .. id)
-    call('ZADD', 'jobs', created, id)
-    call('HINCRBY', 'count', 'accepted:' .. kind, 1)
-    if idem then
-        call('PERSIST', 'idem:' .. idem)
-    end
-    if is_tied then
-        links().need_blobs(id, '+inf')
-        groups().count_in(id)
-    end
-end
+    -- ---- counters and indexes ----
 
--- Gives a live job its place in ix: and in what it is tied to.
-local function place(id, kind, score, is_tied)
-    score = tonumber(score)
-    if is_tied and score < RUNNING then
-        score = rare().wait_for_start(id, kind, score)
+    -- Appends the new state to the stream that events.lua reads, if that has listeners.
+    local function emit(id, kind, state)
+        if call('EXISTS', 'listeners') == 1 then
+            local r = call('HMGET', 'job:' .. id, 'group', 'parent', 'sender')
+            call('XADD', 'events', 'MAXLEN', '~', 10000, '*', 'job',
+                 id .. ' ' .. kind .. ' ' .. state .. ' ' .. (r[1] or '-') .. ' ' .. (r[2] or '-') ..
+                     (r[3] and ' ' .. r[3] or ''))
+        end
     end
-    call('ZADD', 'ix:' .. kind, score, id)
-    if is_tied then
-        groups().place(id, score)
-    end
-    tell(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
-end
 
--- The marks of an end; the caller has written state, finished and input. retention: ms.
-local function close(id, kind, from, state, retention, idem, watch, is_tied)
-    if from == 'unconfirmed' then
-        call('HINCRBY', 'count', 'accepted:' .. kind, 1)
-        call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
-    else
-        call('ZREM', 'ix:' .. kind, id)
+    -- Counts the job as accepted. Its record no longer expires.
+    local function count(id, kind, created, idem, ties)
+        call('PERSIST', 'job:' .. id)
+        call('ZADD', 'jobs', created, id)
+        call('HINCRBY', 'count', 'accepted:' .. kind, '1')
+        if idem then
+            call('PERSIST', 'idem:' .. idem)
+        end
+        if ties then
+            links().need_blobs(id, '+inf')
+            groups().count_in(id)
+        end
     end
-    call('HINCRBY', 'count', state .. ':' .. kind, 1)
-    call('ZADD', 'listed:' .. kind, LISTED[state] + (call('ZSCORE', 'jobs', id) or 0), id)
-    call('PEXPIRE', 'job:' .. id, retention)
-    if idem and call('GET', 'idem:' .. idem) == id then
-        call('PEXPIRE', 'idem:' .. idem, retention)
-    end
-    if watch then
-        -- Ties may go on changing the record.
-        publish('millrace:ended', is_tied and id or rare().notice(id, state))
-    end
-    if is_tied then
-        links().close(id, from, state, retention)
-    end
-    tell(id, kind, state)
-end
 
--- Whether the claim with this fence, made in the epoch `claimed`, still holds
--- the record. Returns state, fence, kind, idem, watch, pulled and ties as a list, or nil and
--- the answer. After a Redis loss the claim itself may be what was lost: then the
--- record is missing or older than the claim (its fence is lower), and is brought
--- to where the claim had left it. wins: also when a newer claim holds the record,
--- or an older one has failed it.
-local function hold(id, fence, claimed, born, wins)
-    local key = 'job:' .. id
-    local r = call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
-    local state = r[1]
-    if state == 'cancelled' then
-        return nil, 'cancelled'
+    -- Sets the score of a live job in ix: and in its group.
+    local function index(id, kind, score, ties)
+        score = tonumber(score)
+        if ties and score < RUNNING then
+            score = rare().wait_for_start(id, kind, score)
+        end
+        call('ZADD', 'ix:' .. kind, score, id)
+        if ties then
+            groups().place(id, score)
+        end
+        emit(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
     end
-    if r[2] == fence then
-        return r
+
+    -- Counts, lists and announces an end that the record already has. job.state is the state before.
+    local function count_end(job, state, retention)
+        local id, kind = job.id, job.kind
+        if job.state == 'unconfirmed' then
+            call('HINCRBY', 'count', 'accepted:' .. kind, '1')
+            call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
+        else
+            call('ZREM', 'ix:' .. kind, id)
+        end
+        call('HINCRBY', 'count', state .. ':' .. kind, '1')
+        call('ZADD', 'listed:' .. kind, LISTED[state] + (call('ZSCORE', 'jobs', id) or 0), id)
+        call('PEXPIRE', 'job:' .. id, retention)
+        if job.idem and call('GET', 'idem:' .. job.idem) == id then
+            call('PEXPIRE', 'idem:' .. job.idem, retention)
+        end
+        if job.watch then -- with ties the record may still change below, so only the id is published
+            publish('millrace:ended', job.ties and id or rare().notice(id, state))
+        end
+        if job.ties then
+            links().close(id, job.state, state, retention)
+        end
+        emit(id, kind, state)
     end
-    local is_newer = (tonumber(r[2]) or 0) > tonumber(fence)
-    if state == 'completed' or state == 'failed' and (is_newer or not wins) then
-        return nil, 'stale'
+
+    -- result: its bytes, or nil if it is in blobs. verified: JSON, or ''.
+    local function write_completed(key, id, now, retention, result, verified, ...)
+        if verified ~= '' then
+            write_completed(key, id, now, retention, result, '', 'verified', verified, ...)
+        elseif result and #result <= 64 then -- a longer value would cost the hash its compact encoding
+            call('HSET', key, 'state', 'completed', 'finished', now, 'out', result, ...)
+        else
+            if result then
+                call('SET', 'out:' .. id, result, 'PX', retention)
+            end
+            call('HSET', key, 'state', 'completed', 'finished', now, ...)
+        end
     end
-    if claimed == ARGV[1] then
-        return nil, state and 'stale' or 'gone'
+
+    -- ---- the transitions that every job makes ----
+
+    -- The record is not counted, and expires unless the job is accepted within a minute.
+    local function create(key, kind, created, max, ...)
+        call('HSET', key, 'state', 'unconfirmed', 'kind', kind, 'created', created, 'max', max, ...)
+        call('PEXPIRE', key, '60000')
     end
-    if is_newer and not wins then
-        return nil, 'stale'
+
+    local function accept(id, kind, created, idem, ties)
+        call('HSET', 'job:' .. id, 'state', 'pending')
+        count(id, kind, created, idem, ties)
+        index(id, kind, created, ties)
     end
-    local b = cjson.decode(born)
-    if not state then
-        b.is_replay = wins
-        rare().recreate(id, b, 'in-progress', RUNNING + b.started)
-    else
-        tiles().fill_in(id, born)
-        if state == 'unconfirmed' then
-            count_in(id, r[3], call('HGET', key, 'created'), r[4], r[7])
-        elseif state == 'failed' then
-            call('HINCRBY', 'count', 'failed:' .. r[3], -1)
-            call('ZREM', 'listed:' .. r[3], id)
-            if r[7] then
-                groups().revive(id)
+
+    -- from: the state before. A claim may arrive before the gateway's accept.
+    local function claim(id, kind, from, ties, now, ...)
+        call('HSET', 'job:' .. id, 'state', 'in-progress', 'started', now, ...)
+        if from == 'unconfirmed' then
+            local r = call('HMGET', 'job:' .. id, 'created', 'idem')
+            count(id, kind, r[1], r[2], ties)
+        end
+        index(id, kind, RUNNING + now, ties)
+    end
+
+    local function complete(job, now, retention, result, verified, ...)
+        write_completed('job:' .. job.id, job.id, now, retention, result, verified, ...)
+        count_end(job, 'completed', retention)
+    end
+
+    -- Returns the job if the claim with this fence still holds it; otherwise nil and the script's answer.
+    -- claimed: the epoch of the claim. If that is an older epoch, Redis may have lost the claim, which is then restored.
+    -- wins: restore it even if a newer claim holds the job, or an older one has failed it.
+    local function hold(id, fence, claimed, born, wins)
+        local job = read(id)
+        local state = job.state
+        if state == 'cancelled' then
+            return nil, 'cancelled'
+        elseif job.fence == fence then
+            return job
+        end
+        local is_newer = (tonumber(job.fence) or 0) > tonumber(fence)
+        if state == 'completed' or state == 'failed' and (is_newer or not wins) then
+            return nil, 'stale'
+        elseif claimed == ARGV[1] then
+            return nil, state and 'stale' or 'gone'
+        elseif is_newer and not wins then
+            return nil, 'stale'
+        end
+        transition.restore_claim(job, fence, born, wins)
+        return read(id)
+    end
+
+    -- Each closure costs time in every call of a script, so the remaining functions are defined on first use.
+    local function define_rest(t, name)
+        setmetatable(t, nil)
+        t.index = index
+
+        -- ---- ends without a result ----
+
+        -- packed: the message, to be kept for a retry if it fits within kept_max bytes; nil keeps none.
+        function t.fail(job, now, retention, code, detail, packed, kept_max, ...)
+            rare().input_drop(job.id)
+            call('HSET', 'job:' .. job.id, 'state', 'failed', 'finished', now, 'code', code, 'detail', detail, 'input',
+                 packed and rare().input_keep(job.id, packed, now, retention, kept_max) or 0, ...)
+            count_end(job, 'failed', retention)
+        end
+
+        function t.cancel(job, retention)
+            rare().input_drop(job.id)
+            call('HSET', 'job:' .. job.id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
+            count_end(job, 'cancelled', retention)
+        end
+
+        -- Cancels up to `limit` live members of a group. Returns whether more are left.
+        function t.cancel_members(group, limit, retention)
+            for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, limit - 1)) do
+                t.cancel(read(id), retention)
+            end
+            return call('ZCARD', 'set-live:' .. group) > 0
+        end
+
+        -- ---- running again ----
+
+        -- The attempt has failed, and the next one is due at `due`.
+        function t.back_off(job, due, packed, ...)
+            call('SET', 'in:' .. job.id, packed)
+            call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
+            index(job.id, job.kind, WAITING + due, job.ties)
+            call('HINCRBY', 'hist', 'retries:' .. job.kind .. '|count', 1)
+        end
+
+        local function requeue(job, now, ...)
+            local id = job.id
+            call('HSET', 'job:' .. id, 'state', 'pending', 'queued', now, ...)
+            call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
+            call('ZADD', 'listed:' .. job.kind, call('ZSCORE', 'jobs', id) or 0, id)
+            index(id, job.kind, now, job.ties)
+        end
+
+        -- The owner returns the job unfinished; the attempt is not counted.
+        function t.hand_back(job, now)
+            local attempt = tonumber(call('HGET', 'job:' .. job.id, 'attempt')) or 0
+            requeue(job, now, 'attempt', math.max(0, attempt - 1), 'progress', 0, 'away', 0)
+        end
+
+        -- A client retries a failed job. Its message enters the outbox, to be published from `at` on. The attempt
+        -- number and the fence stay; the deadline is dropped.
+        function t.retry(job, packed, now, at)
+            local id, key = job.id, 'job:' .. job.id
+            rare().outbox_drop(id)
+            call('SET', 'ob:' .. id, packed)
+            rare().input_drop(id)
+            rare().outbox_add(id, at)
+            local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
+            if others then -- the job never ran, and waits for them again
+                call('SET', 'in:' .. id, packed)
+                call('HSET', key, 'waits', others)
+            end
+            call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before')
+            call('PERSIST', key)
+            if job.idem and call('GET', 'idem:' .. job.idem) == id then
+                call('PERSIST', 'idem:' .. job.idem)
+            end
+            call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
+            call('HINCRBY', 'hist', 'again:' .. job.kind .. '|count', 1)
+            requeue(job, now, 'errors', 0, 'losses', 0, 'input', others and 1 or 0)
+            if job.ties then
+                links().need_blobs(id, '+inf')
+                groups().revive(id, true)
+                tiles().next_round(id)
             end
         end
-        rare().input_drop(id)
-        call('HSET', key, 'state', 'in-progress', 'attempt', b.attempt, 'input', 0)
-        place(id, r[3], RUNNING + b.started, r[7])
-    end
-    call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
-    return call('HMGET', key, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
-end
 
-transition = {tell = tell, count_in = count_in, place = place, close = close, hold = hold}
+        -- Makes a tile pending. A tile that has ended starts anew, with only its fence; a live one stays counted.
+        function t.create_tile(id, kind, now, ...)
+            local key, old = 'job:' .. id, read(id)
+            local is_live = old.state and not is_end(old.state)
+            if is_live then
+                call('HDEL', key, 'owner', 'lease', 'started')
+            elseif old.state then
+                call('DEL', key)
+                call('HINCRBY', 'count', old.state .. ':' .. kind, -1)
+                call('HINCRBY', 'count', 'accepted:' .. kind, -1)
+                call('ZREM', 'listed:' .. kind, id)
+            end
+            call('HSET', key, 'state', 'pending', 'kind', kind, 'created', now, 'ties', 1, ...)
+            if old.fence then
+                call('HSET', key, 'fence', old.fence)
+            end
+            index(id, kind, now, false)
+            if not is_live then
+                count(id, kind, now, nil, true)
+            end
+        end
+
+        -- ---- after Redis has lost data ----
+
+        -- Rebuilds and counts a lost record from `b`, the decoded `born`. The job is pending, or in-progress if
+        -- a score in ix: is given. The mark `pulled` survives. Returns the record's `ties`.
+        function t.recreate(id, b, score)
+            local key = 'job:' .. id
+            call('HSET', key, 'state', score and 'in-progress' or 'pending', 'kind', b.kind, 'created', b.created,
+                 'max', b.max, 'attempt', b.attempt, 'errors', b.errors or 0)
+            if b.deadline > 0 then
+                call('HSET', key, 'deadline', b.deadline)
+                call('ZADD', 'deadlines', b.deadline, id)
+            end
+            rare().restore_key(id, b)
+            if b.sender then
+                call('HSET', key, 'sender', b.sender)
+            end
+            local option_ties = b.options and not b.parent and rare().keep_options(key, b.options)
+            count(id, b.kind, math.min(b.created, (clock()))) -- a foreign producer may claim any time
+            local ties = b.refs and links().tie_blobs(id, b.refs, '+inf') or option_ties
+            ties = b.parent and tiles().restore_tile(id, b) or ties
+            ties = b.group and groups().count_again(id, b.group) or ties
+            if option_ties then
+                links().tie_others(id, '+inf')
+            end
+            index(id, b.kind, score or b.created, ties)
+            return ties
+        end
+
+        -- Brings the record to where the lost claim had left it.
+        function t.restore_claim(job, fence, born, wins)
+            local id, key, b = job.id, 'job:' .. job.id, cjson.decode(born)
+            if not job.state then
+                b.is_replay = wins
+                t.recreate(id, b, RUNNING + b.started)
+            else
+                tiles().fill_in(id, born)
+                if job.state == 'failed' then
+                    call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
+                    call('ZREM', 'listed:' .. job.kind, id)
+                    if job.ties then
+                        groups().revive(id)
+                    end
+                end
+                rare().input_drop(id)
+                claim(id, job.kind, job.state, job.ties, b.started, 'attempt', b.attempt, 'input', 0)
+            end
+            call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
+        end
+
+        -- ---- many jobs of one kind ----
+
+        -- Accepts or completes jobs that were never claimed and are linked to nothing but a group. Each job's own keys
+        -- are written at once; flush() writes the indexes, counters and groups with one command each.
+        function t.batch(kind, retention, started, now)
+            local batch, moved, counted, unindexed, listed, by_group = {}, {}, {}, {}, {}, {}
+            local listed_scores = {} -- by `created`, as text
+
+            local function add(entries, score, id)
+                local n = #entries
+                entries[n + 1], entries[n + 2] = score, id
+            end
+
+            local function members_of(group)
+                by_group[group] = by_group[group] or {counted = {}, placed = {}, ended = {}}
+                return by_group[group]
+            end
+
+            -- For a job without a record. No field is new if the job is in the batch twice.
+            function batch.accept_new(key, id, created, max, ...)
+                if call('HSET', key, 'state', 'pending', 'kind', kind, 'created', created, 'max', max, ...) > 0 then
+                    add(counted, created, id)
+                    moved[#moved + 1] = id
+                end
+            end
+
+            function batch.accept(key, id, created, idem, group)
+                call('HSET', key, 'state', 'pending')
+                call('PERSIST', key)
+                if idem then
+                    call('PERSIST', 'idem:' .. idem)
+                end
+                add(counted, created, id)
+                if group then
+                    table.insert(members_of(group).counted, id)
+                    add(by_group[group].placed, created, id)
+                end
+                moved[#moved + 1] = id
+            end
+
+            -- from: pending, unconfirmed, or false without a record.
+            function batch.complete(key, id, from, created, idem, group, result, verified, ...)
+                local members = group and members_of(group)
+                if from == 'pending' then
+                    unindexed[#unindexed + 1] = id
+                else
+                    add(counted, created, id)
+                    if members then
+                        members.counted[#members.counted + 1] = id
+                    end
+                end
+                if members then
+                    members.ended[#members.ended + 1] = id
+                end
+                if idem and call('GET', 'idem:' .. idem) == id then
+                    call('PEXPIRE', 'idem:' .. idem, retention)
+                end
+                write_completed(key, id, now, retention, result, verified, ...)
+                call('PEXPIRE', key, retention)
+                listed_scores[created] = listed_scores[created] or string.format('%d', LISTED.completed + created)
+                add(listed, listed_scores[created], id)
+                moved[#moved + 1] = id
+            end
+
+            -- A batch holds jobs of one transition: accept or complete.
+            function batch.flush()
+                local state = listed[1] and 'completed' or 'pending'
+                if counted[1] then
+                    call('ZADD', 'jobs', unpack(counted))
+                    call('HINCRBY', 'count', 'accepted:' .. kind, #counted / 2)
+                end
+                if listed[1] then
+                    call('ZADD', 'listed:' .. kind, unpack(listed))
+                    call('HINCRBY', 'count', 'completed:' .. kind, #listed / 2)
+                elseif counted[1] then
+                    call('ZADD', 'ix:' .. kind, unpack(counted))
+                end
+                if unindexed[1] then
+                    call('ZREM', 'ix:' .. kind, unpack(unindexed))
+                end
+                for group, members in pairs(by_group) do
+                    if members.counted[1] then
+                        groups().count_all(group, members.counted)
+                    end
+                    if members.placed[1] then
+                        groups().place_all(group, members.placed)
+                    end
+                    if members.ended[1] then
+                        groups().end_all(group, members.ended, state, retention, started, now)
+                    end
+                end
+                if moved[1] and call('EXISTS', 'listeners') == 1 then
+                    for _, id in ipairs(moved) do
+                        emit(id, kind, state)
+                    end
+                end
+            end
+
+            return batch
+        end
+
+        return t[name]
+    end
+
+    transition = setmetatable({read = read, create = create, accept = accept, claim = claim, complete = complete,
+                               hold = hold}, {__index = define_rest})
+end

@@ -73,32 +73,23 @@ end
 -- ---- end -------------------------------------------------------------------------
 
 -- A member is made by its parent. Without one that knows how, it waits for the parent's next visit.
-local function make_member(id, parent, number)
+local function make_member(parent, number)
     if call('HEXISTS', 'group:' .. parent, 'front') == 0 then
         return false
     end
-    call('HSET', 'job:' .. id, 'state', 'pending')
-    call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
     tiles().make(parent, number)
     return true
-end
-
-local function give_up(id, kind)
-    local r = call('HMGET', 'job:' .. id, 'state', 'idem', 'watch', 'ties')
-    call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'input', 0, 'code', 'message-lost', 'detail',
-         'no queue and no worker has its message any more, and its input was only there; submit the job again')
-    transition.close(id, kind, r[1], 'failed', ARGV[3], r[2], r[3], r[4])
 end
 
 local again, failed = {}, {}
 
 -- Returns the list where this is to be told, nil where there is nothing to tell.
-local function end_lost(id, kind)
+local function end_lost(id)
     local r = call('HMGET', 'job:' .. id, 'ties', 'parent', 'member', 'message')
     if r[1] and tiles().is_over(id) then
-        return tiles().cancel(id, ARGV[3])
+        return transition.cancel(transition.read(id), ARGV[3])
     elseif r[2] then
-        return make_member(id, r[2], r[3]) and again
+        return make_member(r[2], r[3]) and again
     end
     local packed = call('GET', 'in:' .. id) or r[4]
     if packed then
@@ -106,14 +97,15 @@ local function end_lost(id, kind)
         rare().outbox_add(id, now)
         return again
     end
-    give_up(id, kind)
+    transition.fail(transition.read(id), now, ARGV[3], 'message-lost',
+                    'no queue and no worker has its message any more, and its input was only there; submit the job again')
     return failed
 end
 
 for i = 4, #ARGV, 2 do
     local id = ARGV[i]
     local kind = call('HGET', 'job:' .. id, 'kind')
-    local list = kind and mark_of(id, kind) == ARGV[i + 1] and end_lost(id, kind)
+    local list = kind and mark_of(id, kind) == ARGV[i + 1] and end_lost(id)
     if list == again then
         call('HINCRBY', 'job:' .. id, 'sent', 1)
     end

@@ -73,12 +73,27 @@ end
 
 -- ---- cancel --------------------------------------------------------------------------------------
 
+-- A group that has stopped by itself spares the members that a client has retried since. `key` holds the cursor.
+local function cancel_stopped(key, group)
+    local live, at = 'set-live:' .. group, call('HMGET', key, 'score', 'id')
+    local rank = rare().rank_after(live, at[1], at[2])
+    local members = call('ZRANGE', live, rank, rank + CANCEL_STEP - 1, 'WITHSCORES')
+    for i = 1, #members, 2 do
+        if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
+            call('HSET', key, 'score', members[i + 1], 'id', members[i])
+        else
+            transition.cancel(transition.read(members[i]), ARGV[2])
+        end
+    end
+    return #members == 2 * CANCEL_STEP
+end
+
 function steps.cancel(key, group)
     local s = call('HMGET', 'set:' .. group, 'stopped', 'deleted')
     if s[1] and not s[2] then
-        return groups().cancel_stopped(group, CANCEL_STEP, ARGV[2], key)
+        return cancel_stopped(key, group)
     end
-    return groups().cancel(group, CANCEL_STEP, ARGV[2])
+    return transition.cancel_members(group, CANCEL_STEP, ARGV[2])
 end
 
 -- ---- act ----------------------------------------------------------------------------------------
@@ -89,64 +104,58 @@ local FORGOTTEN_MS = 120000
 local verbs = {}
 
 -- As retry.lua does it.
-function verbs.retry(id, r, is_dry)
-    if r[1] ~= 'failed' or r[6] then
+function verbs.retry(job, parent, is_dry)
+    if job.state ~= 'failed' or parent then
         return nil
-    elseif call('EXISTS', 'in:' .. id) == 0 then
+    elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
     elseif not is_dry then
-        rare().run_again(id, r[2], r[3], r[5], call('GET', 'in:' .. id), now, now)
+        transition.retry(job, call('GET', 'in:' .. job.id), now, now)
         publish('millrace:outbox', '')
     end
     return true
 end
 
 -- As cancel.lua does it.
-function verbs.cancel(id, r, is_dry)
-    if is_end(r[1]) or r[6] then
+function verbs.cancel(job, parent, is_dry)
+    if is_end(job.state) or parent then
         return nil
     elseif not is_dry then
-        call('HSET', 'job:' .. id, 'state', 'cancelled', 'finished', now, 'input', 0)
-        rare().input_drop(id)
-        transition.close(id, r[2], r[1], 'cancelled', ARGV[2], r[3], r[4], r[5])
+        transition.cancel(job, ARGV[2])
     end
     return true
 end
 
 -- Blobs that were for this job alone go by way of `spent`. Those of a tile's result belong to its parent.
-local function spend_blobs(id, r)
-    local more = call('HMGET', 'job:' .. id, 'blob', 'own')
-    local names = (more[1] or '') .. ' ' .. (more[2] or '')
-    for i, fence in ipairs(r[5] and rare().tile_fences(id) or {}) do
-        names = names .. ' ' .. id .. '-' .. (i - 1) .. '-' .. fence
-    end
+local function spend_blobs(id)
+    local names = table.concat(fetched().blobs_of(id), ' ') .. ' ' .. (call('HGET', 'job:' .. id, 'own') or '')
     for name in string.gmatch(names, '%S+') do
         call('ZADD', 'spent', now, name)
     end
 end
 
 -- An ended job, with its result, unless others need it. A tile goes when its product can need it no more.
-function verbs.forget(id, r, is_dry)
-    local parent = r[6] and call('HGET', 'job:' .. r[6], 'state')
-    if not is_end(r[1]) or parent and parent ~= 'completed' and parent ~= 'cancelled' then
+function verbs.forget(job, parent, is_dry)
+    local id, parent_state = job.id, parent and call('HGET', 'job:' .. parent, 'state')
+    if not is_end(job.state) or parent_state and parent_state ~= 'completed' and parent_state ~= 'cancelled' then
         return nil
-    elseif r[1] == 'completed' and needs().record_till(id) > 0 then
+    elseif job.state == 'completed' and needs().record_till(id) > 0 then
         return false
     elseif is_dry then
         return true
     end
     fetched().release(id)
-    if not r[6] then
-        spend_blobs(id, r)
+    if not parent then
+        spend_blobs(id)
     end
-    if r[5] then
+    if job.ties then
         links().need_blobs(id, nil)
     end
-    if r[3] and call('GET', 'idem:' .. r[3]) == id then
-        call('DEL', 'idem:' .. r[3])
+    if job.idem and call('GET', 'idem:' .. job.idem) == id then
+        call('DEL', 'idem:' .. job.idem)
     end
     rare().input_drop(id)
-    call('ZREM', 'done:' .. r[2], id)
+    call('ZREM', 'done:' .. job.kind, id)
     call('ZREM', 'fetched', id)
     fetched().unmark(id)
     call('ZADD', 'quota:kept:' .. (call('HGET', 'job:' .. id, 'sender') or ''), 'XX', 0, id)
@@ -166,8 +175,8 @@ function steps.act(_, whose)
     local page = find(cjson.decode(a[2]), ACT_STEP, ACT_LOOK, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
-        local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'idem', 'watch', 'ties', 'parent')
-        local done = verbs[a[1]](id, r, a[3] == '1')
+        local job = transition.read(id)
+        local done = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1')
         if done ~= nil then
             counts[done] = counts[done] + 1
         end
@@ -184,14 +193,10 @@ end
 -- ---- expire --------------------------------------------------------------------------------------
 
 local function expire(id)
-    local r = call('HMGET', 'job:' .. id, 'state', 'deadline', 'kind', 'idem', 'watch', 'ties', 'parent')
-    if r[1] ~= 'pending' and r[1] ~= 'retrying' or not r[2] or tonumber(r[2]) > now or r[7] then
-        return
+    local r = call('HMGET', 'job:' .. id, 'state', 'deadline', 'parent')
+    if (r[1] == 'pending' or r[1] == 'retrying') and r[2] and tonumber(r[2]) <= now and not r[3] then
+        transition.fail(transition.read(id), now, ARGV[2], 'expired', 'the deadline passed before the job ran')
     end
-    rare().input_drop(id)
-    call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'code', 'expired', 'detail',
-         'the deadline passed before the job ran', 'input', 0)
-    transition.close(id, r[3], r[1], 'failed', ARGV[2], r[4], r[5], r[6])
 end
 
 function steps.expire()
@@ -295,12 +300,11 @@ local function await(other, key, id)
 end
 
 local function fail_after(id, other, what)
-    local r, packed = call('HMGET', 'job:' .. id, 'kind', 'idem', 'watch'), call('GET', 'in:' .. id)
+    local job = transition.read(id)
+    job.ties = '1'
     call('HDEL', 'job:' .. id, 'waits')
-    call('HSET', 'job:' .. id, 'state', 'failed', 'finished', now, 'code', 'after-failed', 'detail',
-         'it was to come after ' .. other .. ', which ' .. what, 'input',
-         packed and rare().input_keep(id, packed, now, ARGV[2], ARGV[3]) or 0)
-    transition.close(id, r[1], 'pending', 'failed', ARGV[2], r[2], r[3], '1')
+    transition.fail(job, now, ARGV[2], 'after-failed', 'it was to come after ' .. other .. ', which ' .. what,
+                    call('GET', 'in:' .. id), ARGV[3])
 end
 
 -- The jobs of a group in the order in which they were submitted; of more than can be joined only some.
@@ -417,7 +421,7 @@ local function let_go(id)
     call('HDEL', key, 'waits')
     call('HSET', key, 'queued', now)
     rare().outbox_add(id, now)
-    transition.place(id, call('HGET', key, 'kind'), now, '1')
+    transition.index(id, call('HGET', key, 'kind'), now, '1')
     publish('millrace:outbox', '')
 end
 
