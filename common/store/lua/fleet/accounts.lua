@@ -1,25 +1,25 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- What each owner has used. A period is a day (2027-01-31), a month (2027-01) or `all`. Sums are a JSON array, in the order
--- of enum use (tally.h).
+-- accounts - each sender's usage in a period: a day (2027-01-31), a month (2027-01) or `all`. Sums are a JSON array in
+-- the order of enum use (tally.h).
 --
--- accounts(epoch, 'add', id, day, json): adds {OWNER: sums, ..} to the day, its month and `all`. Again under this id adds nothing.
--- accounts(epoch, 'get', period, owner): answers JSON, {"owners": {OWNER: sums}, "days": {DAY: sums}}. owner '': of all,
--- and then without days, which only a month has.
+-- accounts(epoch, 'add', id, day, json): adds {SENDER: sums, ..} to the day, its month and `all`, once for each id.
+-- accounts(epoch, 'get', period, sender): returns ok and JSON {"owners": {SENDER: sums}, "days": {DAY: sums}}. The
+-- sender '' means all. `days` is filled only for one sender and a month.
 --
--- account:PERIOD    hash OWNER -> sums
--- account:added:ID  this was added, 10 min
+--   account:PERIOD    hash SENDER -> sums
+--   account:added:ID  this id was added, 10 min
 local DAY_MS = 86400000
 local DAYS_KEPT_MS, MONTHS_KEPT_MS, ADDED_MS = 100 * DAY_MS, 1100 * DAY_MS, 600000
 
 local function add(period, uses, kept_ms)
     local key = 'account:' .. period
-    for owner, more in pairs(uses) do
-        local sums = cjson.decode(call('HGET', key, owner) or '[]')
+    for sender, more in pairs(uses) do
+        local sums = cjson.decode(call('HGET', key, sender) or '[]')
         for i = 1, #more do
-            sums[i] = string.format('%.0f', (sums[i] or 0) + more[i]) -- cjson would write 14 digits
+            sums[i] = string.format('%.0f', (sums[i] or 0) + more[i]) -- cjson keeps only 14 digits
         end
-        call('HSET', key, owner, '[' .. table.concat(sums, ',') .. ']')
+        call('HSET', key, sender, '[' .. table.concat(sums, ',') .. ']')
     end
     if kept_ms then
         call('PEXPIRE', key, kept_ms)
@@ -36,23 +36,23 @@ if ARGV[2] == 'add' then
     return 'ok'
 end
 
-local period, owner = ARGV[3], ARGV[4]
-local owners, days = {}, {}
+local period, sender = ARGV[3], ARGV[4]
+local senders, days = {}, {}
 
 local function put(members, name, sums)
     members[#members + 1] = sums and cjson.encode(name) .. ':' .. sums or nil
 end
 
-if owner == '' then
+if sender == '' then
     local fields = call('HGETALL', 'account:' .. period)
     for i = 1, #fields, 2 do
-        put(owners, fields[i], fields[i + 1])
+        put(senders, fields[i], fields[i + 1])
     end
 else
-    put(owners, owner, call('HGET', 'account:' .. period, owner))
+    put(senders, sender, call('HGET', 'account:' .. period, sender))
     for number = 1, #period == 7 and 31 or 0 do
         local day = string.format('%s-%02d', period, number)
-        put(days, day, call('HGET', 'account:' .. day, owner))
+        put(days, day, call('HGET', 'account:' .. day, sender))
     end
 end
-return {'ok', '{"owners":{' .. table.concat(owners, ',') .. '},"days":{' .. table.concat(days, ',') .. '}}'}
+return {'ok', '{"owners":{' .. table.concat(senders, ',') .. '},"days":{' .. table.concat(days, ',') .. '}}'}

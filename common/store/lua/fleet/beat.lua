@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- beat(epoch, name, json, samples[, slots[, bundles]]): a worker is there; samples [[name,bucket,n],..];
--- slots: JSON, the jobs that it runs; bundles: the kinds whose bundles it takes, with blanks between. Answers how many
--- workers there are, and the kinds that are paused, with blanks between.
+-- beat(epoch, name, json, samples[, slots[, bundles]]): a worker's heartbeat. samples: JSON [[name, bucket, n], ..].
+-- slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
+-- Returns ok, the number of workers, and the paused kinds, space-separated.
 local now = clock()
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
 call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', 5000)
@@ -15,9 +15,9 @@ end
 call('ZADD', 'workers', now, ARGV[2])
 call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
 
--- How long runs of each kind take now, for why.lua: of about the last PACE_MAX, as both sums are halved then.
+-- Tracks the run time of about the last PACE_MAX jobs of a kind, for why.lua: both sums are halved at that count.
 local PACE_MAX = 200
-local function note_pace(kind, bucket, n)
+local function update_pace(kind, bucket, n)
     call('HINCRBYFLOAT', 'pace', kind .. (bucket == 'sum' and '|seconds' or '|jobs'), n)
     if bucket == 'sum' and tonumber(call('HGET', 'pace', kind .. '|jobs') or 0) > PACE_MAX then
         for _, field in ipairs({'|jobs', '|seconds'}) do
@@ -27,14 +27,14 @@ local function note_pace(kind, bucket, n)
 end
 
 for _, s in ipairs(samples) do
-    if s[2] == 'shared' then -- [kind, 'shared', seconds]: of the runs that follow, so much took no slot of its own
+    if s[2] == 'shared' then -- [kind, 'shared', seconds]: the part of the next samples that used no slot of its own
         call('HINCRBYFLOAT', 'pace', s[1] .. '|seconds', -s[3])
     else
         call('HINCRBYFLOAT', 'hist', s[1] .. '|' .. s[2], s[3])
     end
     local kind = string.match(s[1], '^run:(.*)$')
     if kind then
-        note_pace(kind, s[2], s[3])
+        update_pace(kind, s[2], s[3])
     end
 end
 return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' ')}

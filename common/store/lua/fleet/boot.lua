@@ -1,23 +1,22 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- boot(run_id): the epoch of this data set as served by this process. Every
--- client runs it before anything else on a connection. A new process may have
--- lost the last seconds, empty memory has lost everything: both are a new epoch.
--- It stands alone: lib.lua checks what is made here.
+-- boot(run_id): returns the epoch of this data set in this Redis process. Every client calls it first on a connection.
+-- A new process may have lost the last seconds of data, and an empty one has lost everything: both start a new epoch.
+-- This script runs without lib.lua, which checks the epoch.
 --
--- Redis undoes nothing of a script that a missing right ends half way. So who may not
--- do all that the scripts do is refused here, with the rules that he lacks.
-local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events fetched group: groups hist history: idem: in: ix: job: ' ..
-    'jobs jobs:round joins kept kept:bytes lane-readers: lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: said schedule: schedules ' ..
-    'said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling slot-limits slots: spent unlisted work: ' ..
-    'account: account:added: quota: quota:kept: quota:owners work:audit work:cancel: work:found work:list worker: workers works ' ..
-    'blob:result- work:needed work:needed:'
+-- Redis does not roll back a script that fails on a missing permission. So a user that lacks any permission of the
+-- scripts is refused here, with the ACL rules to add.
+local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events ' ..
+    'fetched group: groups hist history: idem: in: ix: job: jobs jobs:round joins kept kept:bytes lane-readers: ' ..
+    'lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: ' ..
+    'said schedule: schedules said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling ' ..
+    'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
+    'work:cancel: work:found work:list worker: workers works blob:result- work:needed work:needed:'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..
     'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
     'ZREMRANGEBYSCORE ZREVRANGE ZREVRANK ZSCAN ZSCORE'
--- For every client to come back and repeat what it had done: it may notice after 4 s that its connection is dead, and try
--- again after 2 s (store.c).
+-- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).
 local SETTLING_MS = 7000
 local CHANNELS = 'millrace:ended millrace:group millrace:outbox'
 
@@ -39,7 +38,7 @@ local function may_use(command)
     return false
 end
 
--- Rules for ACL SETUSER, '' when there is nothing to add.
+-- Returns the missing rules for ACL SETUSER, or ''.
 local function lacking()
     for key in string.gmatch(KEYS_USED, '%S+') do
         if not may('INCRBY', key, 1) then

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- environments(epoch[, name, versions]..): notes what a worker found of its environments, a JSON object each, in
--- place of what another one has found before. Answers ok, and name and versions of all that are known.
+-- environments(epoch[, name, versions]..): stores the versions (a JSON object) that a worker found in each of its
+-- environments, replacing earlier ones. Returns ok, then name and versions of all known environments.
 for i = 2, #ARGV, 2 do
     call('HSET', 'environments', ARGV[i], ARGV[i + 1])
 end

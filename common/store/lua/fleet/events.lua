@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- events(epoch, after, count): what happened to jobs behind the event of this id; empty: from now on. Whoever calls is a
--- listener for a minute: without any, nothing is written down. Answers ok, the id of the last event, 1 where some may be
--- missing, else 0, and a line for each: its id, the job, kind, state, group and parent, '-' for none, and its sender, if it has one.
+-- events(epoch, after, count): the jobs' state changes after the event `after` ('': from now on). Events are recorded
+-- only for a minute after a call. Returns ok, the id of the last event, 1 if events may be missing (else 0), and a line
+-- for each event: ID JOB KIND STATE GROUP PARENT [SENDER], with '-' for no group or parent.
 local KEPT_MS = 600000
 local after, count, now, lines = ARGV[2], tonumber(ARGV[3]), clock(), {}
 call('SET', 'listeners', now, 'NX')
@@ -23,6 +23,6 @@ end
 local began = tonumber(call('GET', 'listeners'))
 local last = entries[1] and entries[1][1] or after
 if not entries[1] and since < began and began < now then
-    last = string.format('%.0f-0', began) -- after the gap, so that it is reported once and not until the next event
+    last = string.format('%.0f-0', began) -- skips the gap, so that it is reported only once
 end
 return {'ok', last, (#entries == count or since < began) and 1 or 0, table.concat(lines)}

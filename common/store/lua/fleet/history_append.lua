@@ -1,16 +1,16 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- history_note(epoch[, want]): writes down how the fleet is, unless somebody has done it in this interval. All gateways
--- call it, and the first one after the end of an interval does it. Answers ok, how long it is to the next end (ms), and
--- the text of now, if want is 1 or it was written down, else an empty one.
+-- history_append(epoch[, want]): records the fleet's state once per interval; all gateways call it, and the first one
+-- writes. Returns ok, the ms until the interval ends, and the current text if it was written or `want` is 1, else ''.
 --
--- history:STEP is a stream, STEP in seconds. An entry's id is the end of its interval (ms), its text
--- `workers slots busy`, then of each kind `;KIND pending in-progress retrying accepted completed failed`: the last
--- three since the counters began, so that a missing entry costs no job. pending: without those that may not start yet.
-local SERIES = {{10, 400}, {60, 1500}} -- seconds of an interval, intervals that are kept: an hour and a day
+-- history:STEP is a stream, STEP in seconds. An entry's id is the end of its interval. Its text is `workers slots
+-- busy`, then for each kind `;KIND pending in-progress retrying accepted completed failed`. The last three are running
+-- totals, so a missing entry loses no job. `pending` excludes jobs that may not start yet.
+local SERIES = {{10, 400}, {60, 1500}} -- seconds per interval, intervals kept: an hour and a day
 local now = clock()
 
--- When the interval that is over ended, if it has no entry yet. One of the future is of a clock that was set back.
+-- Returns the id for the last finished interval if it has no entry. An entry in the future means that the clock was set
+-- back, and clears the stream.
 local function due(key, step)
     local moment = math.floor(now / step) * step
     local top = call('XREVRANGE', key, '+', '-', 'COUNT', 1)[1]
@@ -34,7 +34,7 @@ local function workers()
     return string.format('%.0f %.0f %.0f', count, slots, busy)
 end
 
--- A failed job that runs again is no longer counted as failed: but it did fail.
+-- A retry removes a job from the counter `failed`, so retries are added back.
 local function kind_text(kind)
     local index = 'ix:' .. kind
     local c = call('HMGET', 'count', 'accepted:' .. kind, 'completed:' .. kind, 'failed:' .. kind)

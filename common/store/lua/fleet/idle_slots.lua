@@ -1,7 +1,7 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- idle_slots(epoch, kind): ok, and how many idle slots for this kind there are for each busy worker, rounded up. Of a
--- large fleet it looks at those workers that have reported last.
+-- idle_slots(epoch, kind): returns ok and the idle slots for this kind per busy worker, rounded up. In a large fleet it
+-- samples the workers that reported last.
 local SAMPLE = 32
 local idle, busy_workers = 0, 0
 for _, name in ipairs(call('ZRANGE', 'workers', -SAMPLE, -1)) do

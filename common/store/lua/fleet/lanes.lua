@@ -1,40 +1,42 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- Which of a kind's queues the jobs of an owner travel in, and how much of the slots each of them has had. It decides what
--- is fair, never what is right: all of it may be lost at any time.
+-- lanes - assigns each sender's jobs to one of a kind's queues, and tracks the slot time that each lane has used. This
+-- affects only fairness, never correctness: the data may be lost at any time.
 --
--- A lane has the jobs of one owner and one priority. The lanes of an owner make one share; each lane of an admin is a share
--- of its own, so that his priorities count against everybody. Next is the share that has spent the least, and in it the lane
--- that has.
+-- A lane holds the jobs of one sender and one priority. A sender's lanes form one share. Each lane of an admin is a
+-- share of its own, so that an admin's priorities count against all senders. Workers serve the share that has spent the
+-- least, and within it the lane that has.
 --
--- lanes(epoch, 'pick', kind, owner, priority, weight, is_admin, small_us, coming, mute): the lane for the next jobs of this
--- owner, and a word: own, guest (of lane 0, as few jobs wait), limited (he has `slots=`). small_us: what one of them computes;
--- 0: they are not small. coming: those that are not counted yet. mute: the sum of 2^lane of the lanes that confirm nothing.
--- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a living worker serves these lanes of these kinds, and
--- gave them so much of its slots since it last told. waiting: messages that it has seen there, -1: it did not look. Answers
--- a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED OWNER. share: the first lane of it. cost:
--- what a ms adds. allowed: slots of this worker that the owner may have, -1: all.
--- lanes(epoch, 'look', kind, stands, waiting, ..): for each kind `top`, `stands`, and 1 if a living worker serves more than
--- lane 0. waiting: the sum of 2^lane of those that have messages: one may come late, or back from a delay, to a lane that
--- nobody uses any more, and workers look at no such lane.
--- lanes(epoch, 'limits', json): the slots of all owners who have a limit, by name.
+-- lanes(epoch, 'pick', kind, sender, priority, weight, is_admin, small_us, coming, unconfirmed): returns the lane for
+-- the sender's next jobs, and `own`, `guest` (in lane 0, because few jobs wait) or `limited` (the sender has `slots=`).
+-- small_us: run time of one job, 0 if the jobs are not small. coming: jobs that are not counted yet. unconfirmed: bit
+-- mask of the lanes for which the broker sends no confirms.
+-- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a worker reports the lanes that it serves, and
+-- their slot time since its last report. waiting: messages seen there, -1 if it did not check. Returns a line for each
+-- lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE: the share's first lane. COST: what
+-- one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
+-- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if a worker serves
+-- more than lane 0. waiting: bit mask of the lanes with messages; a late or delayed message may reach an unused lane,
+-- which workers do not poll.
+-- lanes(epoch, 'limits', json): sets the slot limits of all senders, by name.
 --
--- lanes:KIND      top      the highest lane ever used; stands: the highest that the broker surely has on its disk
---                 slots    of all workers that serve lanes
---                 owner:L  who has the lane; priority:L, weight:L, admin:L as he picked it; until:L since when it is free
---                 spent:L  ms of slots that its share has had, by weight; inner:L those of the lane, by priority. Only the
---                          differences count
+--   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
+--   lanes:KIND   top      the highest lane ever used; stands: the highest that the broker surely has on disk
+--                slots    of all workers that serve lanes
+--                owner:L  the lane's sender; priority:L, weight:L, admin:L: as picked; until:L: when it becomes free
+--                spent:L  slot ms of the lane's share, scaled by weight; inner:L: of the lane, scaled by priority.
+--                         Only differences matter
 local LANES = 32
-local HELD_MS = 3000 -- a lane is its owner's for so long after he has sent a job, or a worker has seen one wait
-local YOUNG_MS = 5000 -- and so much longer while gateways wait until it stands
+local HELD_MS = 3000 -- a lane stays its sender's for so long after a submit, or after a worker saw a message in it
+local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to be durable
 local BEAT_MS = 5000
-local LIMITS_MS = 86400000 -- they outlast gateways that are away, but not a key file that is given up
-local SOON_MS = 100 -- small jobs that begin within this time need no lane: they travel together, whosever they are
--- cost: of a ms. start: where it begins beside a normal one, so that the higher of two has the first five seconds.
+local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
+local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
+-- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
 local PRIORITIES = {high = {cost = 0.1, start = -500}, normal = {cost = 1, start = 0}, low = {cost = 10, start = 5000}}
 local what, now = ARGV[2], (clock())
 
--- ---- the lanes of a kind -----------------------------------------------------------
+-- ---- the lanes of a kind ----
 
 local function read(kind)
     local lanes, fields = {kind = kind}, call('HGETALL', 'lanes:' .. kind)
@@ -68,7 +70,7 @@ local function count_pending(kind)
     return call('ZCOUNT', 'ix:' .. kind, 0, now + 1000)
 end
 
--- share: a name. spent, inner: the priority by which each of the two is counted.
+-- share: a name. spent, inner: the priority that scales each of the two counters.
 local function describe(lanes, lane)
     local owner, priority = lanes['owner:' .. lane] or '', lanes['priority:' .. lane] or 'normal'
     local is_admin = lanes['admin:' .. lane] == '1'
@@ -77,7 +79,7 @@ local function describe(lanes, lane)
             inner = PRIORITIES[priority], cost = PRIORITIES[across].cost / (tonumber(lanes['weight:' .. lane]) or 1)}
 end
 
--- The lanes in use, and the same by share.
+-- Returns the lanes in use, as a list and by share.
 local function list_held(lanes)
     local all, shares = {}, {}
     for lane = 0, lanes.highest do
@@ -91,20 +93,20 @@ local function list_held(lanes)
     return all, shares
 end
 
--- ---- nobody saves up a claim -------------------------------------------------------
+-- ---- idle lanes earn no credit ----
 
--- Where a normal lane begins beside these: level with the one that has had the least of those that want slots, or, if none
--- does, with the one that has had the most. Low ones count only if they are alone, or newcomers would pass them for ever.
+-- Returns the counter at which a normal lane starts: the lowest among the lanes that want slots, or the highest if none
+-- does. Low-priority lanes count only if they are alone, or new lanes would overtake them for ever.
 local function level_of(lanes, list, count)
     local least, least_low, most
     for _, each in ipairs(list) do
-        local had = number(lanes, count .. ':' .. each.lane) - each[count].start
-        if each.is_content then
-            most = math.max(had, most or had)
+        local used = number(lanes, count .. ':' .. each.lane) - each[count].start
+        if each.is_satisfied then
+            most = math.max(used, most or used)
         elseif each[count] == PRIORITIES.low then
-            least_low = math.min(had, least_low or had)
+            least_low = math.min(used, least_low or used)
         else
-            least = math.min(had, least or had)
+            least = math.min(used, least or used)
         end
     end
     return least or least_low or most or 0
@@ -117,18 +119,18 @@ local function raise(lanes, each, count, level)
     end
 end
 
--- Who wants no more slots than he has keeps up with those who do.
+-- Raises the counters of lanes that want no more slots, so that an idle lane saves up no credit.
 local function keep_level(lanes, all, shares)
     local level = level_of(lanes, all, 'spent')
     for _, share in pairs(shares) do
-        local inner, is_content = level_of(lanes, share, 'inner'), true
+        local inner, is_satisfied = level_of(lanes, share, 'inner'), true
         for _, each in ipairs(share) do
-            is_content = is_content and each.is_content
+            is_satisfied = is_satisfied and each.is_satisfied
             if each.is_empty then
                 raise(lanes, each, 'inner', inner)
             end
         end
-        for _, each in ipairs(is_content and share or {}) do
+        for _, each in ipairs(is_satisfied and share or {}) do
             raise(lanes, each, 'spent', level)
         end
     end
@@ -145,15 +147,15 @@ local function use(lanes, lane)
     write(lanes, 'until:' .. lane, now + HELD_MS + (lane > number(lanes, 'stands') and YOUNG_MS or 0))
 end
 
--- ---- pick ------------------------------------------------------------------------
+-- ---- pick ----
 
-local function is_his(lanes, lane, who)
-    return lanes['owner:' .. lane] == who.owner and (lanes['priority:' .. lane] or 'normal') == who.priority
+local function is_own(lanes, lane, request)
+    return lanes['owner:' .. lane] == request.owner and (lanes['priority:' .. lane] or 'normal') == request.priority
 end
 
-local function take(lanes, lane, who)
+local function take(lanes, lane, request)
     for _, field in ipairs({'owner', 'priority', 'weight', 'admin'}) do
-        write(lanes, field .. ':' .. lane, who[field])
+        write(lanes, field .. ':' .. lane, request[field])
     end
     use(lanes, lane)
     if lane > lanes.highest then
@@ -162,77 +164,78 @@ local function take(lanes, lane, who)
     return lane
 end
 
--- Jobs of others than its owner pile up in lane 0. It is nobody's until they are gone, or his next ones would wait for all.
+-- Takes lane 0 from its sender while other senders' jobs pile up there; otherwise its next jobs would wait for them.
 local function disown_first(lanes)
     write(lanes, 'owner:0', '')
     write(lanes, 'weight:0', '1')
     return 0
 end
 
-local function is_quiet(lanes, who)
-    local pending, slots = count_pending(lanes.kind) + who.coming, number(lanes, 'slots')
-    if pending < slots or not who.is_small then
+local function is_quiet(lanes, request)
+    local pending, slots = count_pending(lanes.kind) + request.coming, number(lanes, 'slots')
+    if pending < slots or not request.is_small then
         return pending < slots
     end
     local pace = call('HMGET', 'pace', lanes.kind .. '|jobs', lanes.kind .. '|seconds')
-    -- The pace is that of earlier jobs, and his may take a thousand times as long.
-    return pace[2] and pending * math.max(pace[2] / pace[1] * 1000, who.small_us / 1000) / slots < SOON_MS
+    -- The pace is that of earlier jobs, and this sender's may take a thousand times as long.
+    return pace[2] and pending * math.max(pace[2] / pace[1] * 1000, request.small_us / 1000) / slots < SOON_MS
 end
 
--- Behind the first: the lane that he had last, and the first that is free.
-local function search(lanes, who)
-    local his, free
+-- Returns the sender's last lane and the first free lane, both above 0.
+local function search(lanes, request)
+    local own, free
     for lane = LANES - 1, 1, -1 do
-        if not has_bit(who.mute, lane) then
-            his = is_his(lanes, lane, who) and not (his and is_held(lanes, his)) and lane or his
+        if not has_bit(request.unconfirmed, lane) then
+            own = is_own(lanes, lane, request) and not (own and is_held(lanes, own)) and lane or own
             free = not is_held(lanes, lane) and lane or free
         end
     end
-    return his, free
+    return own, free
 end
 
--- All are taken: he shares one, always the same; if possible none that is slow on purpose.
-local function choose_shared(lanes, who)
-    local first = tonumber(string.sub(redis.sha1hex(who.owner), 1, 6), 16)
+-- Picks a lane to share when all are taken: the same for each call, and if possible not a low or limited one.
+local function choose_shared(lanes, request)
+    local first = tonumber(string.sub(redis.sha1hex(request.owner), 1, 6), 16)
     for step = 0, LANES - 2 do
         local lane = 1 + (first + step) % (LANES - 1)
-        if lanes['priority:' .. lane] ~= 'low' and call('HEXISTS', 'slot-limits', lanes['owner:' .. lane] or '') == 0 then
+        if lanes['priority:' .. lane] ~= 'low' and
+            call('HEXISTS', 'slot-limits', lanes['owner:' .. lane] or '') == 0 then
             return lane
         end
     end
     return disown_first(lanes)
 end
 
--- Lane 0 gets whatever has no other place, so it is never one that is low or that workers leave alone at a limit.
-local function pick(lanes, who)
-    local is_plain = who.priority == 'normal' and not who.is_limited
+-- Lane 0 is the fallback for all jobs, so it is never given to a low priority or a sender with a slot limit.
+local function pick(lanes, request)
+    local is_plain = request.priority == 'normal' and not request.is_limited
     if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
-        local is_alone = is_plain and (is_his(lanes, 0, who) or count_pending(lanes.kind) == 0)
-        return is_alone and take(lanes, 0, who) or disown_first(lanes)
+        local is_alone = is_plain and (is_own(lanes, 0, request) or count_pending(lanes.kind) == 0)
+        return is_alone and take(lanes, 0, request) or disown_first(lanes)
     end
-    if is_plain and is_his(lanes, 0, who) then
-        return take(lanes, 0, who)
+    if is_plain and is_own(lanes, 0, request) then
+        return take(lanes, 0, request)
     end
-    local his, free = search(lanes, who)
-    local may_join = who.priority ~= 'low' and not who.is_limited and is_quiet(lanes, who)
-    local stays = his and is_held(lanes, his) and not may_join and not who.is_small -- behind his earlier jobs
+    local own, free = search(lanes, request)
+    local may_join = request.priority ~= 'low' and not request.is_limited and is_quiet(lanes, request)
+    local stays = own and is_held(lanes, own) and not may_join and not request.is_small -- keeps the order of its jobs
     if is_plain and not is_held(lanes, 0) and not stays then
-        return take(lanes, 0, who)
+        return take(lanes, 0, request)
     elseif may_join then
         return 0, 'guest'
     end
-    return (his or free) and take(lanes, his or free, who) or choose_shared(lanes, who)
+    return (own or free) and take(lanes, own or free, request) or choose_shared(lanes, request)
 end
 
 if what == 'pick' then
-    local who = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] ~= '0',
-                 small_us = ARGV[8], coming = ARGV[9], mute = ARGV[10],
+    local request = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] ~= '0',
+                 small_us = ARGV[8], coming = ARGV[9], unconfirmed = ARGV[10],
                  is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
-    local lane, word = pick(read(ARGV[3]), who)
-    return {'ok', lane .. ' ' .. (who.is_limited and 'limited' or word or 'own')}
+    local lane, word = pick(read(ARGV[3]), request)
+    return {'ok', lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
 end
 
--- ---- told ------------------------------------------------------------------------
+-- ---- told ----
 
 local function count_worker(kind)
     local readers = 'lane-readers:' .. kind
@@ -242,7 +245,7 @@ local function count_worker(kind)
     call('HSET', 'lanes:' .. kind, 'slots', call('ZCARD', readers) * ARGV[4])
 end
 
--- Slots of this worker that the owner of a lane may have, and whether no other job of his can start.
+-- Returns the slots of this worker that the lane's sender may use, and whether the sender is at its limit.
 local function count_allowed(each)
     local limit = each.lane > 0 and tonumber(call('HGET', 'slot-limits', each.owner) or nil)
     if not limit then
@@ -272,7 +275,7 @@ local function note(lanes, seen, lines)
     for _, each in ipairs(all) do
         local row, allowed, is_full = seen[each.lane], count_allowed(each)
         each.allowed, each.is_empty = allowed, row and row.waiting == 0
-        each.is_content = each.is_empty or is_full
+        each.is_satisfied = each.is_empty or is_full
         if row and row.ms > 0 then
             charge(lanes, each, shares[each.share], row.ms)
         end
@@ -290,8 +293,9 @@ if what == 'told' then
     for i = 5, #ARGV, 4 do
         local kind, waiting = ARGV[i], tonumber(ARGV[i + 3])
         kinds[kind] = kinds[kind] or {}
-        -- One that did not look serves lane 0 alone, so that is where all wait.
-        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting < 0 and count_pending(kind) or waiting}
+        -- A worker that did not check serves only lane 0, so all pending jobs wait there.
+        waiting = waiting < 0 and count_pending(kind) or waiting
+        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting}
     end
     for kind, seen in pairs(kinds) do
         count_worker(kind)
@@ -300,7 +304,7 @@ if what == 'told' then
     return {'ok', table.concat(lines)}
 end
 
--- ---- limits, look ------------------------------------------------------------------
+-- ---- limits, look ----
 
 if what == 'limits' then
     local sum = redis.sha1hex(ARGV[3])
@@ -316,11 +320,11 @@ end
 
 local answer = {}
 for i = 3, #ARGV, 3 do
-    local lanes, stands = read(ARGV[i]), tonumber(ARGV[i + 1])
-    if stands > number(lanes, 'stands') then
-        lanes.highest = math.max(lanes.highest, stands)
+    local lanes, durable = read(ARGV[i]), tonumber(ARGV[i + 1])
+    if durable > number(lanes, 'stands') then
+        lanes.highest = math.max(lanes.highest, durable)
         write(lanes, 'top', lanes.highest)
-        write(lanes, 'stands', stands)
+        write(lanes, 'stands', durable)
     end
     for lane = 0, lanes.highest do
         if has_bit(ARGV[i + 2], lane) then

@@ -1,13 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- leave(epoch, name): a worker says goodbye.
+-- leave(epoch, name): removes a worker that is shutting down.
 call('ZREM', 'workers', ARGV[2])
 call('DEL', 'worker:' .. ARGV[2], 'slots:' .. ARGV[2])
-if call('ZCARD', 'workers') == 0 then -- or gateways would send bundles for some seconds more
+if call('ZCARD', 'workers') == 0 then -- otherwise gateways would send bundles for some more seconds
     for _, kind in ipairs(rare().kinds()) do
         call('DEL', 'readers:' .. kind, 'lane-readers:' .. kind)
     end
-    publish('millrace:outbox', '') -- they look again
+    publish('millrace:outbox', '') -- makes the gateways check again
 end
 return 'ok'

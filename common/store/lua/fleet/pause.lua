@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- pause(epoch, kind, on): from now on no job of this kind begins to run (1), or they do again (0). Again is the same.
--- Answers ok and since when it is paused, 0 where it is not. Claims see to it; workers hear of it with their next beat.
+-- pause(epoch, kind, on): pauses a kind (1) or resumes it (0); idempotent. Returns ok and since when the kind is
+-- paused, or 0. claim.lua enforces the pause, and workers learn of it from their next beat.
 if ARGV[3] == '1' then
     call('HSETNX', 'paused', ARGV[2], (clock()))
 else

@@ -1,32 +1,33 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- How much of their limits the owners of keys have used. Only keys with a limit come here.
+-- quota - counts what senders use of their limits. It is called only for keys that have a limit.
 --
--- quota(epoch, 'rate', owner, most, window_ms, count): counts requests. Answers ALLOWED LEFT WAIT_MS: the first so many
--- may be made, then so many more, and another one after this time.
--- quota(epoch, 'admit', owner, waiting_max, bytes_max, upload_ms, what, id, idem, bytes, ..): reserves room; a limit of 0 is
--- none. what: `job`, `upload` (counts for upload_ms), or `repeat`: a job that passes only if it is there already.
--- Answers WAITING BYTES LETTERS, a letter for each: a admitted; refused for w the jobs that wait, b the bytes, r as no repeat.
--- quota(epoch, 'release', owner, id): the upload is gone, or the job may not have been made.
--- quota(epoch, 'look'): brings the numbers of the next owner up to date. Answers how many owners have any.
+-- quota(epoch, 'rate', sender, max, window_ms, count): counts requests. Returns ALLOWED LEFT WAIT_MS: how many of them
+-- are allowed, how many more would be, and the time until the next one after those.
+-- quota(epoch, 'admit', sender, waiting_max, bytes_max, upload_ms, what, id, idem, bytes, ..): reserves quota; a limit
+-- of 0 is none. what: `job`, `upload` (counted for upload_ms), or `repeat` (a job that passes only if it exists).
+-- Returns WAITING BYTES CODES, with a status code for each item: a admitted, w too many waiting jobs, b too many bytes,
+-- r not a repeat.
+-- quota(epoch, 'release', sender, id): the upload is gone, or the job may not have been created.
+-- quota(epoch, 'look'): updates the next sender's numbers. Returns how many senders have any.
 --
--- The scripts that move jobs know nothing of this, so other keys pay nothing and workers of any version will do. Instead the
--- records of admitted jobs are read here, a bounded number in each call.
+-- Transitions do not update quotas, so other senders pay nothing, and workers of any release will do. This script reads
+-- the records of admitted jobs instead, a bounded number in each call.
 --
--- quota:owners         zset of those with entries, by the last look
--- quota:rate:OWNER     microseconds: when he has all requests of a window again
--- quota:waiting:OWNER  zset of jobs that were not seen to begin, by their admission
--- quota:running:OWNER  the same of those not seen to end, where bytes are limited
--- quota:kept:OWNER     zset of uploads and ended jobs by when they expire; 0: removed (also by discard.lua and work.lua)
--- quota:bytes:OWNER    hash ID -> bytes; `sum` of these; `waiting`, `running`: the rank where the next look goes on
-local UNCONFIRMED_MS = 60000 -- a job without a record may still get one for so long
+--   quota:owners          zset of the senders with entries, by last check
+--   quota:rate:SENDER     when the sender has a full window of requests again, in microseconds
+--   quota:waiting:SENDER  zset of the jobs not yet seen to start, by admission
+--   quota:running:SENDER  the same of jobs not yet seen to end, if bytes are limited
+--   quota:kept:SENDER     zset of uploads and ended jobs by expiry; 0: check again (also set by fetched.lua, tasks.lua)
+--   quota:bytes:SENDER    hash ID -> bytes; `sum` of these; `waiting`, `running`: the rank of the next check
+local UNCONFIRMED_MS = 60000 -- a job without a record may still get one within this time
 local NEEDED_MS = 10000 -- until an expired upload that a job needs is checked again
 local FEW, MANY = 8, 512 -- records in one step
-local verb, owner = ARGV[2], ARGV[3]
+local verb, sender = ARGV[2], ARGV[3]
 local now, now_us = clock()
 
 if verb == 'rate' then
-    local key, window = 'quota:rate:' .. owner, ARGV[5] * 1000
+    local key, window = 'quota:rate:' .. sender, ARGV[5] * 1000
     local each = window / ARGV[4]
     local debt = math.min(window, math.max(0, (tonumber(call('GET', key)) or 0) - now_us))
     local free = math.floor((window - debt + 0.5) / each) -- the stored time is rounded
@@ -38,12 +39,12 @@ if verb == 'rate' then
     return {'ok', string.format('%d %d %d', allowed, free - allowed, math.max(0, debt + each - window) / 1000)}
 end
 
-owner = owner or call('ZRANGE', 'quota:owners', 0, 0)[1]
-if not owner then
+sender = sender or call('ZRANGE', 'quota:owners', 0, 0)[1]
+if not sender then
     return {'ok', '0'}
 end
-local lists = {waiting = 'quota:waiting:' .. owner, running = 'quota:running:' .. owner}
-local kept, sizes = 'quota:kept:' .. owner, 'quota:bytes:' .. owner
+local lists = {waiting = 'quota:waiting:' .. sender, running = 'quota:running:' .. sender}
+local kept, sizes = 'quota:kept:' .. sender, 'quota:bytes:' .. sender
 
 if verb == 'release' then
     call('ZADD', lists.waiting, 'XX', 0, ARGV[4])
@@ -51,11 +52,11 @@ if verb == 'release' then
     return 'ok'
 end
 
--- ---- what has become of them ---------------------------------------------------------
+-- ---- updating the counts ----
 
 local sum = tonumber(call('HGET', sizes, 'sum')) or 0
 
--- bytes nil: it no longer counts.
+-- Sets the bytes that an item counts for; nil removes it.
 local function resize(id, bytes)
     sum = sum + (bytes or 0) - (call('HGET', sizes, id) or 0)
     if bytes then
@@ -82,7 +83,8 @@ local function follow(list, id, since)
     local r = call('HMGET', 'job:' .. id, 'state', 'forgotten')
     local state = r[1] ~= 'unconfirmed' and r[1]
     local is_live = state and not is_end(state)
-    if is_live and (list == 'running' or state == 'pending') or not state and not r[2] and now - since < UNCONFIRMED_MS then
+    if is_live and (list == 'running' or state == 'pending') or
+        not state and not r[2] and now - since < UNCONFIRMED_MS then
         return false
     end
     call('ZREM', lists[list], id)
@@ -105,8 +107,8 @@ local function step(list, from, count)
     return left, #entries / 2
 end
 
--- Most jobs begin and end in order, so the oldest are read, as long as that finds any.
-local function look_at_oldest()
+-- Most jobs start and end in order, so this reads the oldest ones for as long as some have moved on.
+local function check_oldest()
     for _, list in ipairs({'waiting', 'running'}) do
         local count = FEW
         while count <= MANY and step(list, 0, count) > 0 do
@@ -116,7 +118,7 @@ local function look_at_oldest()
     for _, id in ipairs(call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, 2 * MANY)) do
         local state = call('HGET', 'job:' .. id, 'state')
         local is_needed = call('EXISTS', 'blob:' .. id, 'schedule:' .. id) > 0 -- a schedule is admitted as an upload
-        if is_needed or state and not is_end(state) then -- or retried by a person
+        if is_needed or state and not is_end(state) then -- or a client has retried the job
             call('ZADD', kept, now + NEEDED_MS, id)
         else
             call('ZREM', kept, id)
@@ -125,8 +127,8 @@ local function look_at_oldest()
     end
 end
 
--- Some do not (a delay, another kind), so all are read in turn.
-local function look_further()
+-- Some jobs are out of order (a delay, another kind), so all are read in turn.
+local function check_further()
     for _, list in ipairs({'waiting', 'running'}) do
         local from = tonumber(call('HGET', sizes, list)) or 0
         local left, read = step(list, from, MANY)
@@ -137,24 +139,24 @@ end
 local function save()
     if call('EXISTS', lists.waiting, lists.running, kept) == 0 then
         call('DEL', sizes)
-        call('ZREM', 'quota:owners', owner)
+        call('ZREM', 'quota:owners', sender)
     else
         call('HSET', sizes, 'sum', sum)
-        call('ZADD', 'quota:owners', verb == 'look' and 'XX' or 'NX', now, owner)
+        call('ZADD', 'quota:owners', verb == 'look' and 'XX' or 'NX', now, sender)
     end
 end
 
-look_at_oldest()
+check_oldest()
 if verb == 'look' then
-    look_further()
+    check_further()
     save()
     return {'ok', tostring(call('ZCARD', 'quota:owners'))}
 end
 
--- ---- admit ---------------------------------------------------------------------------
+-- ---- admit ----
 
 local waiting_max, bytes_max = tonumber(ARGV[4]), tonumber(ARGV[5])
-local has_looked, refusal = false, nil
+local has_checked, refusal = false, nil
 
 local function exceeded(what, bytes)
     return what == 'job' and waiting_max > 0 and call('ZCARD', lists.waiting) >= waiting_max and 'w' or
@@ -172,15 +174,15 @@ local function admit(what, id, idem, bytes)
     elseif what == 'repeat' then
         return 'r'
     end
-    local no = what == 'job' and refusal or exceeded(what, bytes) -- no job overtakes one that was refused
-    if no and not has_looked then
-        has_looked = true
-        look_further()
-        no = exceeded(what, bytes)
+    local code = what == 'job' and refusal or exceeded(what, bytes) -- no job overtakes one that was refused
+    if code and not has_checked then
+        has_checked = true
+        check_further()
+        code = exceeded(what, bytes)
     end
-    if no then
-        refusal = what == 'job' and no or refusal
-        return no
+    if code then
+        refusal = what == 'job' and code or refusal
+        return code
     end
     call('ZADD', what == 'job' and lists.waiting or kept, what == 'job' and now or now + ARGV[6], id)
     if bytes_max > 0 then
@@ -189,9 +191,9 @@ local function admit(what, id, idem, bytes)
     return 'a'
 end
 
-local letters = {}
+local codes = {}
 for i = 7, #ARGV, 4 do
-    letters[#letters + 1] = admit(ARGV[i], ARGV[i + 1], ARGV[i + 2], tonumber(ARGV[i + 3]))
+    codes[#codes + 1] = admit(ARGV[i], ARGV[i + 1], ARGV[i + 2], tonumber(ARGV[i + 3]))
 end
 save()
-return {'ok', string.format('%d %.0f %s', call('ZCARD', lists.waiting), sum, table.concat(letters))}
+return {'ok', string.format('%d %.0f %s', call('ZCARD', lists.waiting), sum, table.concat(codes))}

@@ -1,11 +1,11 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- readers(epoch, kind, ..): a letter for each kind: y when a living worker takes its bundles, else n; p while the kind is
--- paused: a single job is not claimed then. And the time.
--- Refuses when memory is full: then each job needs a record before its message, which `create` refuses.
-local letters = {}
+-- readers(epoch, kind, ..): returns ok, a status code for each kind, and the time. y: a worker consumes the kind's
+-- bundles; n: none does; p: the kind is paused, which only claim.lua enforces. Refused when memory is full, so that
+-- each job then needs create.lua, which refuses it.
+local codes = {}
 for i = 2, #ARGV do
-    letters[#letters + 1] = call('HEXISTS', 'paused', ARGV[i]) == 1 and 'p' or
+    codes[#codes + 1] = call('HEXISTS', 'paused', ARGV[i]) == 1 and 'p' or
         call('EXISTS', 'readers:' .. ARGV[i]) == 1 and 'y' or 'n'
 end
-return {'ok', table.concat(letters), (clock())}
+return {'ok', table.concat(codes), (clock())}

@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- stats(epoch): ok and one JSON text, all of one moment.
+-- stats(epoch): returns ok and a consistent snapshot of the fleet as JSON.
 local now = clock()
 local states = {'accepted', 'pending', 'in-progress', 'retrying', 'completed', 'failed', 'cancelled'}
-local kinds, jobs, hist, workers, beats = {}, {}, {}, {}, {} -- beats: worker -> when it last spoke
+local kinds, jobs, hist, workers, beats = {}, {}, {}, {}, {} -- beats: worker -> time of its last beat
 local counts = call('HGETALL', 'count')
 for i = 1, #counts, 2 do
     local state, kind = string.match(counts[i], '^([^:]*):(.*)$')
@@ -11,7 +11,7 @@ for i = 1, #counts, 2 do
     kinds[kind][state] = tonumber(counts[i + 1])
 end
 for _, kind in ipairs(call('HKEYS', 'paused')) do
-    kinds[kind] = kinds[kind] or {} -- there may have been no job of it yet
+    kinds[kind] = kinds[kind] or {} -- a paused kind may have had no job yet
 end
 for _, state in ipairs(states) do
     jobs[state] = 0
@@ -19,7 +19,7 @@ end
 for kind, k in pairs(kinds) do
     local index = 'ix:' .. kind
     k.pending = call('ZCOUNT', index, 0, '(' .. RUNNING)
-    k.delayed = call('ZCOUNT', index, now + SOON_MS, '(' .. RUNNING) -- of those: they may not start yet
+    k.delayed = call('ZCOUNT', index, now + SOON_MS, '(' .. RUNNING) -- pending jobs that may not start yet
     k['in-progress'] = call('ZCOUNT', index, RUNNING, '(' .. WAITING)
     k.retrying = call('ZCOUNT', index, WAITING, '+inf')
     for _, state in ipairs(states) do
@@ -36,14 +36,14 @@ for i = 1, #fields, 2 do
     hist[name] = hist[name] or {}
     hist[name][bucket] = tonumber(fields[i + 1])
 end
-local spoken = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
-for i = 1, #spoken, 2 do
-    workers[#workers + 1] = call('GET', 'worker:' .. spoken[i]) or nil
-    beats[spoken[i]] = tonumber(spoken[i + 1])
+local reported = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
+for i = 1, #reported, 2 do
+    workers[#workers + 1] = call('GET', 'worker:' .. reported[i]) or nil
+    beats[reported[i]] = tonumber(reported[i + 1])
 end
 
--- Slots that the jobs between two scores take, as job_options_slots counts them. Of more than SAMPLE jobs the first
--- stand for all: so no job pays for this number.
+-- Estimates the slots that the jobs between two scores need, as job_options_slots counts them. It extrapolates from the
+-- first SAMPLE jobs, so that transitions need not keep a sum.
 local SAMPLE = 128
 local function slots_of(kind, from, to, slot_bytes)
     local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. kind, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
@@ -54,7 +54,7 @@ local function slots_of(kind, from, to, slot_bytes)
     return math.ceil(sum * call('ZCOUNT', 'ix:' .. kind, from, '(' .. to) / math.max(#ids, 1))
 end
 
--- The memory of a slot of some worker of this kind; 0: there is none.
+-- Returns the slot memory of some worker of this kind, or 0.
 local function slot_bytes_of(kind)
     for _, text in ipairs(workers) do
         local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}

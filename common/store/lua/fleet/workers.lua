@@ -1,7 +1,7 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- workers(epoch): ok, then of each living worker the two JSON texts of its last beat: who it is,
--- and what its slots run ('' where an older one does not say).
+-- workers(epoch): returns ok, then two JSON texts from each live worker's last beat: its description, and its running
+-- jobs ('' from older releases).
 local answer = {'ok'}
 for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     local worker = call('GET', 'worker:' .. name)

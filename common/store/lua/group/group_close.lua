@@ -1,12 +1,11 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups transition
--- set_close(epoch, group, retention, count[, made]): no more members. count: cancels up to so
--- many of those that are live, 0: none; to be called again while some are. If nobody does, `work` goes on
--- with it; a job that is claimed or renewed before that is cancelled, too. A replay says in which
--- epoch it was confirmed: when the group was lost since, it is made again, closed. Answers ok
--- and what set.lua's view lists.
-local HELD_MS = 5000 -- as in work.lua
+-- group_close(epoch, group, retention, count[, made]): closes the group to new members. count > 0 also cancels it, and
+-- up to `count` live members; call again while some are left. Otherwise tasks.lua continues, and claims and renewals
+-- cancel members, too. A replay passes the epoch of the first call as `made`: a group that was lost since is recreated,
+-- closed. Returns ok and groups().view, or gone.
+local HELD_MS = 5000 -- as in tasks.lua
 local group, retention, count = ARGV[2], ARGV[3], tonumber(ARGV[4])
 if not groups().close(group, count > 0, retention, ARGV[5] and ARGV[5] ~= ARGV[1]) then
     return 'gone'

@@ -1,10 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- set_ends(epoch, group, retention, after, limit, watch): ok, the state of the group, the position
--- of the last end given (else `after`), then id and record (nil: expired) of up to so
--- many members that ended behind that position, in order. watch: where there is none yet,
--- publish on millrace:group when there is, or when the group has ended.
+-- group_ends(epoch, group, retention, after, limit, watch): up to `limit` members that ended after the position
+-- `after`, in order. Returns ok, the group's state, the last position, then id and record (nil if expired) of each.
+-- watch 1: if there is none yet, publish the next end, or the group's, on millrace:group.
 local key = 'set:' .. ARGV[2]
 if call('HEXISTS', key, 'created') == 0 then
     return 'gone'
@@ -16,7 +15,7 @@ for _, entry in ipairs(call('XRANGE', 'set-ends:' .. ARGV[2], '(' .. position ..
     local id = entry[2][2]
     local record = call('HGETALL', 'job:' .. id)
     answer[#answer + 1] = id
-    answer[#answer + 1] = #record > 2 and record -- a mark is one field
+    answer[#answer + 1] = #record > 2 and record -- a hash with one field is only a mark
     answer[3] = string.match(entry[1], '^%d+')
 end
 if #answer == 3 and state ~= 'ended' and ARGV[6] == '1' then

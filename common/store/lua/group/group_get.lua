@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- set_get(epoch, group, retention, await): ok and what set.lua's view lists. await: publish on
--- millrace:group when it has ended.
+-- group_get(epoch, group, retention, await): returns ok and groups().view, or gone. await 1: publish the group's end on
+-- millrace:group.
 local key = 'set:' .. ARGV[2]
 if call('HEXISTS', key, 'created') == 0 then
     return 'gone'

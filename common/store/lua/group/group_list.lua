@@ -1,10 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- set_list(epoch, limit, score, id): the newest groups behind the one with this score in `groups` and
--- this id (0 and empty: from the newest). Looks at `limit` of them: some may have expired. Answers ok,
--- whether there may be more (1 or 0), score and id of the last one that was looked at, then id and view
--- (set.lua) of each that is there. Nobody came for these groups: they are not kept longer for it.
+-- group_list(epoch, limit, score, id): examines the `limit` newest groups after this score in `groups` and id (0 and ''
+-- at first). Returns ok, 1 if there may be more (else 0), score and id of the last group examined, then id and
+-- groups().view of each that has not expired. Listing does not extend a group's TTL.
 local limit, score, last = tonumber(ARGV[2]), ARGV[3], ARGV[4]
 local rank = 0
 if last ~= '' then

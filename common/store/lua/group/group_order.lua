@@ -1,15 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- group_order(epoch, group, cursor, limit, follow): up to so many ended members, in the order in which they were submitted;
--- also those whose records have expired.
--- cursor: '' at first, the id of a member to begin after, or that of the last answer. follow 1: no member is left out;
--- so nothing is given while the group can get more, and nothing after one that is live.
--- Answers ok; `more`, `wait` (ask again later) or `over`; the next cursor; then of each member its id and ''.
--- gone: there is no such group. refused: there is no such member. A cursor that is still an id was not found yet.
+-- group_order(epoch, group, cursor, limit, follow): up to `limit` ended members in the order of their submits,
+-- including those whose records have expired. cursor: '' at first, the id of a member to start after, or that of the
+-- last answer. follow 1: skip no member; so nothing is returned while the group can grow, or after a live member.
+-- Returns ok; `more`, `wait` (call again later) or `over`; the next cursor, which is still an id until that is found;
+-- then id and '' of each member. gone: no such group. refused: no such member.
 --
--- Only the group's ends know an expired member, so they are sorted first, a step in each call. In the sorted set the
--- entry `position` has the last end that was added, negated so that it stands before all members.
+-- Only the stream of ends has the expired members, so it is first copied to a sorted set, one step in each call. The
+-- entry `position` there has the last end copied, negated so that it sorts before all members.
 local SORT_STEP, ORDER_MS = 1000, 600000
 local group, cursor, limit, is_following = ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
 local order = 'set-ends:' .. group .. ':order'
@@ -59,6 +58,6 @@ answer[3], is_over = groups().walk(group, cursor, function(id, state)
 end, order)
 if is_over then
     answer[2] = 'over'
-    call('DEL', order) -- another reader makes it again
+    call('DEL', order) -- another reader will rebuild it
 end
 return answer

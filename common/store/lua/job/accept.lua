@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: tiles transition
--- accept(epoch, id, msg_epoch[, born]): the broker has confirmed the message; counts the
--- job. A claim may have been faster. A record lost with an older epoch is made again: a worker may
--- have run the job and be lost, too, and then no message comes any more.
+-- accept(epoch, id, msg_epoch[, born]): counts a job whose message the broker has confirmed, unless a claim was first.
+-- A record that was lost with an older epoch is recreated: a worker may have run the job and acked its message, and
+-- then nothing else would restore it.
 local id = ARGV[2]
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
@@ -11,7 +11,7 @@ if not r[1] then
     if ARGV[3] == ARGV[1] then
         return 'gone'
     end
-    if ARGV[4] and call('EXISTS', key) == 0 then -- else a mark says that it has ended
+    if ARGV[4] and call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
         transition.recreate(id, cjson.decode(ARGV[4]))
     end
     return 'ok'

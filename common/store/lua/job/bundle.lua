@@ -1,29 +1,27 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups rare tiles transition
--- What concerns all jobs that travel in one message (common/job/bundle.h). sent: when that was, by the clock of Redis.
+-- bundle - accepts or completes all jobs of one bundle (common/job/bundle.h). sent: its publish time, by Redis' clock.
 --
--- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): the broker has confirmed it; counts its
--- jobs. Answers a letter for each: a accepted (it may have ended since), g gone.
--- bundle(epoch, 'finish', msg_epoch, sent, kind, sender, retention, owner, run_ms, type, with_pull, id, created, max, born,
--- result, verified, ..): these were computed, without a claim. Those that have ended meanwhile stay as they are. All
--- others are completed now, also where somebody else runs them by another message. Answers a letter for each:
--- a completed; completed before, o by this owner, b by another one; g not completed.
--- 'finish TURN' in place of 'finish': o only if it was by this turn of this owner, whose answer was lost. A job may be in
--- two bundles of one owner, and so he knows which of them has to tell of it.
--- bundle(epoch, 'begin', id): a worker is about to compute a bundle that was delivered before. `refused` when that was said
--- before: then its jobs go on alone, as one of them may end whoever computes it.
+-- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): counts the jobs after the
+-- broker's confirm. Status codes: a accepted (and possibly ended since), g gone.
+-- bundle(epoch, 'finish', msg_epoch, sent, kind, sender, retention, owner, run_ms, type, with_pull, id, created, max,
+-- born, result, verified, ..): completes jobs that were computed without a claim, even if another worker has claimed
+-- them. Jobs that have ended stay as they are. Status codes: a completed now, o completed before by this owner, b by
+-- another one, g not completed. With 'finish TURN', o also requires the same turn, whose answer was lost: a job may be
+-- in two bundles of one owner, and only one of them must report it.
+-- Both return ok, a status code for each job, and a fence. A replay appends those codes and that fence to the jobs:
+-- refused jobs are skipped, and a later failure stays.
 --
--- Both also answer a fence. A replay has the letters and the fence of the first time behind the jobs: what was refused
--- then is not said again, and a failure that came later stays.
+-- bundle(epoch, 'begin', id): a worker is about to compute a redelivered bundle. The second call returns `refused`; the
+-- jobs must then be sent on one by one, because one of them may be crashing workers.
 --
--- born: '' of a job that has no record before it is accepted or finished; of one that has, JSON with idem, digest, group
--- and options, as far as it has them. A job without a record that should have none is new, or its record has
--- expired since: no record is kept for less than two minutes, and no message is accepted so late.
+-- born: '' for a job that has no record before this script; otherwise JSON with its idem, digest, group and options.
+-- Such a job without a record is new if the bundle is young, and has expired otherwise: records last at least two
+-- minutes, and no message is accepted that late.
 --
--- Every tiny job passes here twice. So the common ones (never claimed, tied to nothing but a group) get only their own keys
--- written one by one; indexes, counts and groups are written once for all. Numbers are passed as text, because Redis
--- formats a number anew for each command.
+-- Every tiny job passes here twice, so the common cases use transition.batch. Numbers are passed as text, because Redis
+-- would format them anew for each command.
 local ARGV, unpack = ARGV, unpack
 local YOUNG_MS = 60000
 local BEGUN_MS = 300000
@@ -35,9 +33,9 @@ if what == 'begin' then
     return call('SET', 'begun:' .. ARGV[3], 1, 'NX', 'PX', BEGUN_MS) and 'ok' or 'refused'
 end
 
-local is_lost = ARGV[3] ~= ARGV[1] -- what Redis knew of them may be lost
+local is_lost = ARGV[3] ~= ARGV[1] -- Redis may have lost the jobs' records
 local is_young = now - ARGV[4] < YOUNG_MS
-local keys, letters = {}, {}
+local keys, codes = {}, {}
 local sent_by = sender and {'sender', sender} or {}
 local batch
 
@@ -81,7 +79,7 @@ end
 
 local retention, owner, started, media
 local fence, finished = string.format('%d', us - us % 16), string.format('%d', now)
-local pullable, is_cancelled = {}, {} -- entries for done:KIND; by group
+local pullable, is_cancelled = {}, {} -- pullable: entries for done:KIND. is_cancelled: by group
 
 -- The result, its check and the record's fields, as a transition to `completed` takes them.
 local function outcome(result, verified, attempt, ...)
@@ -94,13 +92,13 @@ local function add_pullable(id)
     pullable[n + 1], pullable[n + 2] = finished, id
 end
 
--- Whether this call completed the job before. If the job is in the bundle twice, only its first entry did.
+-- Returns whether this owner and turn completed the job. If the job is in the bundle twice, only its first entry did.
 local function is_own(key)
     local r = call('HMGET', key, 'owner', 'turn')
     if turn == '' then
         return r[1] == owner
     end
-    for n = 1, #letters do
+    for n = 1, #codes do
         if keys[n] == key then
             return false
         end
@@ -126,7 +124,7 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
             return 'g'
         end
     end
-    if job.ties and tiles().is_over(id) then -- its group was cancelled
+    if job.ties and tiles().is_abandoned(id) then -- its group was cancelled
         transition.cancel(job, retention)
         return 'g'
     end
@@ -182,11 +180,11 @@ for n = 1, #keys do
     local key, i = keys[n], first + (n - 1) * width
     local id, created, max, born = ARGV[i], ARGV[i + 1], ARGV[i + 2], ARGV[i + 3]
     if known and string.sub(known, n, n) == 'g' then
-        letters[n] = 'g'
+        codes[n] = 'g'
     elseif what == 'accept' then
-        letters[n] = (are_new and born == '' and accept_new or accept)(key, id, created, max, born)
+        codes[n] = (are_new and born == '' and accept_new or accept)(key, id, created, max, born)
     else
-        letters[n] = not is_lost and finish_common(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5]) or
+        codes[n] = not is_lost and finish_common(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5]) or
             finish_alone(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5], known)
     end
 end
@@ -194,4 +192,4 @@ batch.flush()
 if pullable[1] and ARGV[11] == '1' then
     call('ZADD', 'done:' .. kind, unpack(pullable))
 end
-return {'ok', table.concat(letters), tonumber(fence)}
+return {'ok', table.concat(codes), tonumber(fence)}

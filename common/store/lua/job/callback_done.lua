@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- callback_done(epoch, key, mark, wait_ms, called): what came of telling this end of a record. called: JSON, for those who
--- look at the record. wait_ms: until it is to be told again; 0: no more. If the record has ended once more by now, that
--- end is still to be told.
+-- callback_done(epoch, key, mark, wait_ms, called): stores the outcome of a callback. called: JSON for clients.
+-- wait_ms: until the next try, 0 for none. If the record has ended again since `mark`, that end stays queued.
 local key = ARGV[2]
 if groups().end_mark(key) == ARGV[3] then
     call('HSET', key, 'called', ARGV[5])

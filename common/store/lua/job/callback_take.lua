@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- callback_take(epoch, count): up to count records (job:ID or set:ID) whose end a URL is to be told of now, for this
--- gateway to do so. Answers ok, then of each its key, and as one text with blanks between: which end it is, the number of
--- this try, and when the first one was. Should the gateway die, another one gets them again after HELD_MS.
+-- callback_take(epoch, count): reserves up to `count` due callbacks for HELD_MS, after which another gateway may take
+-- them. Returns ok, then for each its key (job:ID or set:ID) and a text: MARK TRY FIRST_TRY_TIME.
 local HELD_MS = 60000
 local now = (clock())
 local answer = {'ok'}
@@ -19,7 +18,7 @@ for _, key in ipairs(call('ZRANGEBYSCORE', 'callbacks', '-inf', now, 'LIMIT', 0,
     end
     if mark or may_end then
         call('ZADD', 'callbacks', now + HELD_MS, key)
-    else -- it has expired, or lives again
+    else -- the record has expired, or is live again
         call('ZREM', 'callbacks', key)
     end
 end

@@ -1,10 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: tiles transition
--- cancel(epoch, id, retention[, seen, kind]): ends a job that has not ended; not a
--- member alone, its group would never end. A replay says in which epoch it was
--- confirmed: when the record was lost since, a cancelled one takes its place, so
--- that its message does not run.
+-- cancel(epoch, id, retention[, seen, kind]): cancels a live job. A single tile is refused, because its parent would
+-- never end. A replay passes the epoch of the first call as `seen`: if the record was lost since, a cancelled one is
+-- created, so that the job's message does not run. Returns ok or refused with the record, or gone.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job = transition.read(id)
@@ -15,7 +14,7 @@ elseif not job.state or job.state == 'unconfirmed' then
     return 'gone'
 end
 if is_end(job.state) or job.ties and not ARGV[4] and call('HEXISTS', key, 'parent') == 1 and
-    not tiles().is_over(id) then
+    not tiles().is_abandoned(id) then
     return {'refused', call('HGETALL', key)}
 end
 transition.cancel(job, ARGV[3])

@@ -1,30 +1,21 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare tiles transition
--- claim(epoch, id, copy, owner, msg_epoch, dice, lease_ms, second, born[, packed]):
--- a worker holds this copy of the message; may it run the job? Counts the job if
--- the gateway has not done so yet. `born` also has losses_max, retention and kept_max
--- (bytes of the inputs kept for failed jobs).
--- `pack`: ask again with the packed message, it has to be kept. `terminal` as an
--- array (fence, attempt, errors, started, code, detail): this very claim ended the
--- job; after a Redis loss it is said again as `fail` by this fence. With the code
--- cancelled it was a member that nobody waits for (of a parent, or of a set that was
--- cancelled): said again as `cancel`.
--- A group's parent that has its members is run again at each visit, with a new
--- fence: no attempt is spent, nor a loss where the last visit gave it back.
--- `run` and `mine` as arrays (fence, attempt, errors, started, lost, is_visit[, marked, mark]): lost: so many lost owners
--- count by now, when the last one was found lost by this claim, else -1; is_visit: 1, it is such a visit; marked, mark:
--- the checkpoint with which the job goes on. An owner that had made a new one does not count as lost.
--- dice: 0 to 15, low bits of the fence; Redis starts its own dice anew in each script.
--- `later` as an array (ms, 1): the kind is paused; the message may as well stay in its queue.
--- `later` as an array (ms, 2): its sender has all slots that he may have. `born` has `slots` if the job takes several.
-local PAUSED_MS = 8000 -- for a worker that does not know that
+-- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
+-- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
+-- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
+-- docs/reference/protocol.md lists the answers and how to replay them. Details:
+--   run, mine   fence, attempt, errors, started, lost, is_visit[, marked, mark]. lost: the job's losses if this claim
+--               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_visit: 1 for a
+--               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
+--   later       ms, then 1 if the kind is paused, or 2 if the sender is at its slot limit
+local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
 local LIMITED_MS = 1000
 local id, copy, owner = ARGV[2], ARGV[3], ARGV[4]
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
-local is_tied, sender = r[8], r[9]
+local ties, sender = r[8], r[9]
 if is_end(state) then
     return 'terminal'
 end
@@ -34,19 +25,19 @@ if not state then
         return 'gone'
     end
     local b = cjson.decode(ARGV[9])
-    is_tied = transition.recreate(id, b)
+    ties = transition.recreate(id, b)
     state, kind, attempt, deadline = 'pending', b.kind, b.attempt, b.deadline > 0 and b.deadline
     sender = b.sender
 end
 
 local parent, is_split
-if is_tied then
+if ties then
     local group = call('HMGET', key, 'parent', 'total', 'partial')
     parent, is_split = group[1], group[2] and state == 'in-progress'
     if group[3] then
         tiles().fill_in(id, ARGV[9])
     end
-    if tiles().is_over(id) then
+    if tiles().is_abandoned(id) then
         transition.cancel(transition.read(id), cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
@@ -58,12 +49,12 @@ local function fail(losses, started, code, detail, packed)
     transition.fail(transition.read(id), now, b.retention, code, detail, not parent and packed, b.kept_max,
                     'fence', fence, 'losses', losses)
     if parent then
-        tiles().member_failed(id, code, detail, b.retention, b.kept_max)
+        tiles().on_failed(id, code, detail, b.retention, b.kept_max)
     end
     return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, code, detail}
 end
--- What an owner is told. started: when the attempt was.
-local function given(word, with, started, losses, is_visit)
+-- Builds the answer `run` or `mine`.
+local function grant(word, with, started, losses, is_visit)
     local from = old > 0 and call('HMGET', key, 'marked', 'mark', 'marked_at') or {}
     if from[1] then
         call('HSET', key, 'resumed', from[3])
@@ -71,7 +62,7 @@ local function given(word, with, started, losses, is_visit)
     return {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
             is_visit and 1 or 0, tonumber(from[1]), from[2] or nil}
 end
--- A job that takes more slots than the limit runs alone: else it would wait for ever.
+-- A job that needs more slots than the limit runs alone; otherwise it would wait for ever.
 local limit = sender and not is_split and call('HGET', 'slot-limits', sender)
 local function take_slots()
     local running, taken, slots = 'running:' .. sender, slots_taken(sender, now), cjson.decode(ARGV[9]).slots or 1
@@ -85,11 +76,12 @@ local function take_slots()
     return fits
 end
 local lost = -1
-local held = state == 'in-progress' and call('HMGET', key, 'copy', 'owner', 'lease', 'away', 'losses', 'started', 'marker')
-if held and held[2] then -- without an owner it is a parent between two visits
+local held = state == 'in-progress' and
+    call('HMGET', key, 'copy', 'owner', 'lease', 'away', 'losses', 'started', 'marker')
+if held and held[2] then -- a parent has no owner between two visits
     local is_same = copy == held[1]
     if is_same and owner == held[2] then
-        return given('mine', old, held[6], lost, is_split)
+        return grant('mine', old, held[6], lost, is_split)
     end
     local left = held[3] - now
     if left > 0 then
@@ -104,14 +96,14 @@ if held and held[2] then -- without an owner it is a parent between two visits
     if limit and not take_slots() then
         return {'later', LIMITED_MS, 2}
     end
-    local losses, is_further = tonumber(held[5]) or 0, held[7] == r[3]
-    losses = is_further and losses or losses + 1
-    local is_last = not is_further and losses > cjson.decode(ARGV[9]).losses_max
+    local losses, has_advanced = tonumber(held[5]) or 0, held[7] == r[3]
+    losses = has_advanced and losses or losses + 1
+    local is_last = not has_advanced and losses > cjson.decode(ARGV[9]).losses_max
     if is_last and not ARGV[10] and not parent then
         return 'pack'
     end
     call('HINCRBY', 'hist', 'losses:' .. kind .. '|count', 1)
-    rare().note_try(id, now, 'lost', '')
+    rare().record_try(id, now, 'lost', '')
     if is_last then
         return fail(losses, held[6], 'lost', 'its worker was lost ' .. losses .. ' times', ARGV[10])
     end
@@ -138,10 +130,10 @@ end
 
 if is_split then
     call('HSET', key, 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7], 'away', 0)
-    return given('run', fence, held[6], lost, true)
+    return grant('run', fence, held[6], lost, true)
 end
 attempt = (tonumber(attempt) or 0) + 1
-transition.claim(id, kind, state, is_tied, now, 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7],
+transition.claim(id, kind, state, ties, now, 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7],
                  'attempt', attempt)
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
@@ -149,4 +141,4 @@ end
 if r[7] == '1' then
     rare().input_drop(id)
 end
-return given('run', fence, now, lost)
+return grant('run', fence, now, lost)

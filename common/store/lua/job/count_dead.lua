@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- buried(epoch): a gateway has moved a message to the dead queue. Workers tell of theirs in `beat`.
+-- count_dead(epoch): counts a message that a gateway has moved to the dead queue. Workers report theirs in beat.lua.
 call('HINCRBY', 'hist', 'dead|count', 1)
 return 'ok'

@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: find rare
--- counts(epoch, chunk, filter, score, id): goes through jobs as list.lua does, and counts those that the filter takes.
--- Answers ok, whether there may be more (1 or 0), score and id of the last job that was looked at, and JSON of this step:
--- {"states": {STATE: jobs}, "codes": {CODE: failed jobs}}.
+-- counts(epoch, chunk, filter, score, id): one step of counting the jobs that list.lua would return. Returns ok, 1 if
+-- there may be more (else 0), the next score and id, and JSON: {"states": {STATE: jobs}, "codes": {CODE: failed jobs}}.
 local chunk, filter, score, last = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
 local states, codes = {}, {}
 
@@ -20,7 +19,7 @@ local function is_by_kind_alone()
     return true
 end
 
--- All states but `failed`: each is a range of an index.
+-- Counts all states but `failed`: each is a range of an index.
 local function add_ranges(kind)
     for state, from in pairs({pending = 0, ['in-progress'] = RUNNING, retrying = WAITING, completed = LISTED.completed,
                               cancelled = LISTED.cancelled}) do
@@ -28,7 +27,7 @@ local function add_ranges(kind)
     end
 end
 
-if is_by_kind_alone() then -- then only the records of failed jobs are read, for their codes
+if is_by_kind_alone() then -- only failed jobs' records are read, for their codes
     filter.state = 'failed'
     if last == '' then
         for _, kind in ipairs(filter.kind and {filter.kind} or rare().kinds()) do

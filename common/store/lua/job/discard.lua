@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: fetched
--- discard(epoch, id[, fetched_max]): the client has the result of this completed job, so it goes; the record stays.
--- With fetched_max it is only marked as fetched, and stays while all such results have no more bytes than that
--- (fetched.lua). Again is the same. A tile's result is part of its parent's: refused, as it is while the job is not
--- completed. Not replayed after a Redis loss: then a result lasts as long as its record, at worst.
+-- discard(epoch, id[, fetched_max]): removes a completed job's result and keeps its record; idempotent. With
+-- fetched_max the result is only marked as fetched, and stays while all such results fit in that many bytes
+-- (fetched.lua). Refused for a tile, and for a job that is not completed. Not replayed: at worst a result lasts as long
+-- as its record.
 local id, fetched_max = ARGV[2], tonumber(ARGV[3] or nil)
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'parent', 'fetched', 'spare')

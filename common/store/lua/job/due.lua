@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare transition
--- due(epoch, id, msg_epoch, born[, packed]): a message has come back from the waiting room. ok: its job has not ended. A
--- record that was lost with an older epoch is made again. terminal, gone: the message is not needed any more. packed: the
--- message, of a job that comes after others: it is looked at again, should a notice have been lost.
+-- due(epoch, id, msg_epoch, born[, packed]): a gateway has a message back from a delay queue. Returns ok if the job is
+-- live, and terminal or gone if the message can be dropped. A record that was lost with an older epoch is recreated.
+-- packed: the message of a job that waits for others; the job is checked again, in case a notification was lost.
 local id = ARGV[2]
 local r = call('HMGET', 'job:' .. id, 'state', 'waits')
 local state, waits = r[1], r[2]
@@ -18,6 +18,6 @@ end
 if ARGV[5] and waits and state ~= 'unconfirmed' then
     call('SET', 'in:' .. id, ARGV[5])
     call('HSET', 'job:' .. id, 'input', 1)
-    rare().want_look(id)
+    rare().request_check(id)
 end
 return 'ok'

@@ -1,11 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: tiles transition
--- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified,
--- blob, bytes[, answer]]): completed. verified: JSON. blob: the name of the blob that is
--- the result, of so many bytes; empty: it is in `result`. A replay names the answer that
--- it got: its result was accepted already, so whoever was given the job since then has
--- to stop.
+-- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified, blob, bytes[, answer]]):
+-- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. A replay passes its
+-- first answer: the result was already accepted, so it wins over a newer claim.
 local id, retention, result = ARGV[2], ARGV[6], ARGV[9]
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5], ARGV[13])
 if not job then
@@ -25,6 +23,6 @@ if ARGV[8] == '1' and not job.pulled then
     call('ZADD', 'done:' .. job.kind, now, id)
 end
 if job.ties then
-    tiles().completed(id, ARGV[3], verified, retention)
+    tiles().on_completed(id, ARGV[3], verified, retention)
 end
 return 'ok'

@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- get(epoch, id, watch, want_result): ok, the record, and the result if wanted: its bytes,
--- none when it is a blob, of a group the fences of the members' results in order.
+-- get(epoch, id, watch, want_result): returns ok, the record, and the result if wanted: its bytes, nil for a blob, or
+-- the fences of the tiles' results in order. watch 1: publish the end of a live job on millrace:ended.
 local key = 'job:' .. ARGV[2]
 local r = call('HMGET', key, 'state', 'ties', 'fetched')
 local state = r[1]

@@ -1,10 +1,9 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare tiles transition
--- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new']): accepts without a confirm
--- and keeps the message for the relay. A record that is counted already was
--- counted by this very script or by a claim or confirm of its message: there is
--- nothing to keep. new: there was no record to be made before. Refuses when memory is full.
+-- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new']): accepts a job without the broker's confirm, and keeps its
+-- message for the relay. If the job is already counted, its message is in the outbox or has reached the broker. 'new':
+-- the job had no record to create. Returns full above `bound` bytes. Refused when memory is full.
 local id, packed = ARGV[2], ARGV[6]
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')

@@ -1,8 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- outbox_done(epoch, id, until): the entry that was taken with this reservation
--- has been published. Another reservation is another entry: it stays.
+-- outbox_done(epoch, id, until): removes a published entry. An entry with another reservation is newer, and stays.
 if call('ZSCORE', 'outbox', ARGV[2]) == ARGV[3] then
     rare().outbox_drop(ARGV[2])
 end

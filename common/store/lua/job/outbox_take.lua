@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- outbox_take(epoch, count): ok, reserved until, then id and packed message of up
--- to count entries, reserved for 10 s. Those of ended jobs are dropped.
+-- outbox_take(epoch, count): reserves up to `count` entries for 10 s, and drops those of ended jobs. Returns ok, the
+-- end of the reservation, then id and packed message of each.
 local now = clock()
 local answer = {'ok', now + 10000}
 for _, id in ipairs(call('ZRANGEBYSCORE', 'outbox', '-inf', now, 'LIMIT', 0, ARGV[2])) do

@@ -1,15 +1,13 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- say(epoch, id, fence, attempt, from, bytes, max, room): what the program of this attempt has
--- printed since its byte `from`. The last `max` bytes of the job are kept, and `room` of all jobs;
--- full: there is none for these. What is here already is left out, so a call can be repeated.
+-- output_append(epoch, id, fence, attempt, from, bytes, max, all_max): appends what the attempt has printed from its
+-- byte `from` on. Known bytes are skipped, so a call can be repeated. Keeps the job's last `max` bytes. Returns full if
+-- the output of all jobs would exceed all_max.
 --
---   said:ID        stream, an entry for each piece. Its id is the position behind the piece: how much
---                  the job had printed by then, over all attempts. attempt, fence; end: the same
---                  position within the attempt; bytes
---   said           zset of these ids, by when said.lua looks at them again
---   said:bytes     hash ID -> bytes, all: their sum; kept: of the blobs of said.lua
---   job:ID         said: where the output lies once the job has ended, of said.lua
+--   said:ID     stream of pieces. An entry's id is the position after the piece, counted over all attempts.
+--               Fields: attempt, fence, end (the same position within the attempt), bytes
+--   said        zset of these jobs, by when output_archive.lua checks them next
+--   said:bytes  hash ID -> bytes; `all`: their sum; `kept`: bytes in archives
 local PIECE, PIECES_MAX = 16384, 2000
 local id, fence, attempt, bytes = ARGV[2], ARGV[3], ARGV[4], ARGV[6]
 local from, max = tonumber(ARGV[5]), tonumber(ARGV[7])
@@ -21,7 +19,7 @@ end
 
 local job = call('HMGET', 'job:' .. id, 'fence', 'state', 'said')
 if not job[2] or (tonumber(job[1]) or 0) < tonumber(fence) then
-    return 'gone' -- Redis has lost the claim; the next renewal brings it back
+    return 'gone' -- Redis has lost the claim; the next renewal restores it
 end
 if job[1] ~= fence or job[3] and is_end(job[2]) then
     return 'stale'
@@ -31,7 +29,7 @@ local total, known = 0, 0
 if last then
     total = tonumber(string.match(last[1], '%d+'))
     known = last[2][4] == fence and tonumber(last[2][6]) or 0
-elseif job[3] then -- retried by a person: the positions go on
+elseif job[3] then -- a client has retried the job: positions continue after the archived output
     total = tonumber(string.match(job[3], '%d+$'))
 end
 if from < known then
@@ -41,9 +39,9 @@ end
 if bytes == '' then
     return 'ok'
 end
-total = total + from - known -- what is missing counts
-local had = tonumber(call('HGET', 'said:bytes', id)) or 0
-local more = math.min(had + #bytes, max) - had
+total = total + from - known -- a gap counts, too
+local stored = tonumber(call('HGET', 'said:bytes', id)) or 0
+local more = math.min(stored + #bytes, max) - stored
 if more > 0 and (tonumber(call('HGET', 'said:bytes', 'all')) or 0) + more > tonumber(ARGV[8]) then
     return 'full'
 end
@@ -51,14 +49,14 @@ for at = 1, #bytes, PIECE do
     local piece = string.sub(bytes, at, at + PIECE - 1)
     total, from = total + #piece, from + #piece
     local oldest = total - max
-    if call('XLEN', key) >= PIECES_MAX then -- of a few bytes each
+    if call('XLEN', key) >= PIECES_MAX then -- many tiny pieces
         local first = call('XRANGE', key, '-', '+', 'COUNT', 1)[1][1]
         oldest = math.max(oldest, string.match(first, '%d+') + 1)
     end
     call('XADD', key, 'MINID', '=', text(math.max(0, oldest)), text(total) .. '-0', 'attempt', attempt, 'fence', fence,
          'end', text(from), 'bytes', piece)
 end
-call('HSET', 'said:bytes', id, had + more)
+call('HSET', 'said:bytes', id, stored + more)
 call('HINCRBY', 'said:bytes', 'all', more)
 if not last then
     call('ZADD', 'said', (clock()), id)

@@ -1,17 +1,17 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- What jobs that have ended had printed (say.lua) moves to blobs, many jobs in one.
+-- output_archive - moves the output of ended jobs from Redis to archive blobs, many jobs in each.
 --
--- said(epoch, 'due', class, count): ok and up to count jobs whose output is still here. class: completed, or
--- other for those that ended otherwise. They are named again a while later. What nobody has taken for
--- an hour goes. With a count of 0 nothing else happens.
--- said(epoch, 'keep', class, name, bytes, max, retention, (id, end, offset, length) ..): it lies in the blob of this name
--- now, of each job up to the position `end`. All such blobs have `max` bytes at most: the oldest of completed
--- jobs go first, then the others.
+-- output_archive(epoch, 'due', class, count): returns ok and up to `count` jobs to archive, which are offered again
+-- after AGAIN_MS. class: `completed`, or `other` for the other final states. Output that is not archived within an hour
+-- is deleted; a count of 0 does only that.
+-- output_archive(epoch, 'keep', class, name, bytes, max, retention, id, end, offset, length, ..): the blob `name` now
+-- has these jobs' output, each up to the position `end`. Above `max` bytes in all, the oldest archives are deleted,
+-- first those of completed jobs.
 --
---   said-kept:CLASS  zset of NAME|BYTES by when they were made
---   job:ID           said: NAME OFFSET LENGTH END
-local LOOK, LOOK_MS, AGAIN_MS, HOUR_MS = 200, 2000, 20000, 3600000
+--   said-kept:CLASS  zset of the archives' NAME|BYTES, by creation
+--   job:ID           also said: NAME OFFSET LENGTH END
+local SCAN_MAX, RECHECK_MS, AGAIN_MS, HOUR_MS = 200, 2000, 20000, 3600000
 local now = clock()
 
 local function forget(id)
@@ -26,18 +26,18 @@ end
 
 local function due(class, count)
     local answer = {'ok'}
-    for _, id in ipairs(call('ZRANGEBYSCORE', 'said', '-inf', now, 'LIMIT', 0, LOOK)) do
+    for _, id in ipairs(call('ZRANGEBYSCORE', 'said', '-inf', now, 'LIMIT', 0, SCAN_MAX)) do
         local r = call('HMGET', 'job:' .. id, 'state', 'finished')
         if not r[1] then
             forget(id)
         elseif is_end(r[1]) and (tonumber(r[2]) or now) + HOUR_MS < now then
             local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
-            if last then -- no blob has this name
+            if last then -- '-' names no blob
                 call('HSET', 'job:' .. id, 'said', '- 0 0 ' .. string.match(last[1], '%d+'))
             end
             forget(id)
         elseif not is_end(r[1]) then
-            call('ZADD', 'said', now + LOOK_MS, id)
+            call('ZADD', 'said', now + RECHECK_MS, id)
         elseif (r[1] == 'completed') == (class == 'completed') and #answer <= count then
             call('ZADD', 'said', now + AGAIN_MS, id)
             answer[#answer + 1] = id
@@ -46,7 +46,7 @@ local function due(class, count)
     return answer
 end
 
--- Removes the first of them, if there is one and it is older than `till`; by way of `spent`, as other blobs.
+-- Moves the oldest archive of the class to `spent`, if it was made by `till`. Returns whether it did.
 local function drop(class, till)
     local key = 'said-kept:' .. class
     local first = call('ZRANGEBYSCORE', key, '-inf', till, 'LIMIT', 0, 1)[1]
@@ -61,7 +61,7 @@ local function drop(class, till)
     return true
 end
 
-local function keep(class, name, bytes, max, retention)
+local function archive(class, name, bytes, max, retention)
     call('ZADD', 'said-kept:' .. class, now, name .. '|' .. bytes)
     call('HINCRBY', 'said:bytes', 'kept', bytes)
     call('ZADD', 'blob:' .. name, now + retention, 'said')
@@ -69,7 +69,7 @@ local function keep(class, name, bytes, max, retention)
     for i = 8, #ARGV, 4 do
         local id, key = ARGV[i], 'job:' .. ARGV[i]
         local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
-        -- Else there is more by now, or somebody has the job run again: later.
+        -- A job that has printed more, or was retried, is archived later.
         if last and last[1] == ARGV[i + 1] .. '-0' and is_end(call('HGET', key, 'state')) then
             call('HSET', key, 'said', table.concat({name, ARGV[i + 2], ARGV[i + 3], ARGV[i + 1]}, ' '))
             forget(id)
@@ -85,4 +85,4 @@ end
 if ARGV[2] == 'due' then
     return due(ARGV[3], tonumber(ARGV[4]))
 end
-return keep(ARGV[3], ARGV[4], ARGV[5], tonumber(ARGV[6]), tonumber(ARGV[7]))
+return archive(ARGV[3], ARGV[4], ARGV[5], tonumber(ARGV[6]), tonumber(ARGV[7]))

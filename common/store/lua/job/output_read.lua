@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- hear(epoch, id, after, most): ok, the record, and what the job has printed behind the position
--- `after`, about `most` bytes at most; 1 if its worker is of a release that tells nothing of it.
--- Each piece: "ATTEMPT FENCE POSITION LENGTH\n" and its bytes.
-local STEP = 32 -- entries of say.lua
-local id, after, most = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
+-- output_read(epoch, id, after, max_bytes): returns ok, the record, about max_bytes of the job's output after the
+-- position `after`, and 1 if its worker's release reports no output (else 0). Each piece of the output is "ATTEMPT
+-- FENCE POSITION LENGTH\n" and its bytes.
+local STEP = 32 -- stream entries in one read
+local id, after, max_bytes = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
 local job, key = 'job:' .. id, 'said:' .. id
 local r = call('HMGET', job, 'state', 'owner', 'kind')
 if not r[1] or r[1] == 'unconfirmed' then
@@ -12,7 +12,7 @@ if not r[1] or r[1] == 'unconfirmed' then
 end
 
 local out, size = {}, 0
-local run -- entries that follow each other
+local run -- consecutive entries of one attempt
 local function put_run()
     if run then
         local bytes = table.concat(run.parts)
@@ -33,16 +33,16 @@ repeat
         end
         run.parts[#run.parts + 1] = bytes
         run.last, after, size = last, last, size + #bytes
-        if size >= most then
+        if size >= max_bytes then
             break
         end
     end
-until #entries < STEP or size >= most
+until #entries < STEP or size >= max_bytes
 put_run()
 
-local is_mute = false
+local is_unsupported = false
 if r[1] == 'in-progress' and r[2] and r[3] == 'command' and call('EXISTS', key) == 0 then
     local worker = call('GET', 'worker:' .. string.gsub(r[2], '%-%d+$', ''))
-    is_mute = worker and not string.find(worker, '"output":true', 1, true)
+    is_unsupported = worker and not string.find(worker, '"output":true', 1, true)
 end
-return {'ok', call('HGETALL', job), table.concat(out), is_mute and 1 or 0}
+return {'ok', call('HGETALL', job), table.concat(out), is_unsupported and 1 or 0}

@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- pull(epoch, kind, top, idem): ok, then id and result of up to top jobs, newest
--- first, which leave the done index. Under a key the same batch is repeated. `later`: Redis has come back,
--- and other gateways may not have said yet what they had handed out before.
+-- pull(epoch, kind, top, idem): returns ok, then id and result of up to `top` completed jobs, newest first, and removes
+-- them from done:KIND. The same Idempotency-Key gets the same batch. Returns later and ms just after a Redis restart,
+-- while other gateways may still be replaying their pulls.
 local kind, idem = ARGV[2], ARGV[4]
 if idem ~= '' then
     local batch = call('GET', 'batch:' .. kind .. ':' .. idem)

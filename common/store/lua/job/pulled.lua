@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- pulled(epoch, kind, retention, id...): the replay of a pull. The mark also
--- stops a finish that is replayed later than this.
+-- pulled(epoch, kind, retention, id, ..): the replay of a pull. Its mark also keeps a finish that is replayed later
+-- from offering the result again.
 for i = 4, #ARGV do
     local key = 'job:' .. ARGV[i]
     call('HSET', key, 'pulled', 1)

@@ -1,7 +1,7 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- read(epoch, id, want_result): what get answers where nothing is watched. It writes nothing, so that a replica runs it.
+-- read(epoch, id, want_result): get.lua without `watch`. It writes nothing, so a replica can run it.
 local key = 'job:' .. ARGV[2]
 local r = call('HMGET', key, 'state', 'ties', 'fetched')
 if not r[1] or r[1] == 'unconfirmed' then

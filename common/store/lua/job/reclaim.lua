@@ -1,13 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: fetched
--- reclaim(epoch, place, ..): gives up fetched results (fetched.lua) for a caller that lacks room. Answers ok and 1 if
--- anything was given up, so that another call may give more; else ok and 0.
+-- reclaim(epoch, place, ..): drops fetched results (fetched.lua) for a caller that lacks space. Returns ok, and 1 if
+-- any were dropped, so that another call may free more (else 0).
 --
--- reclaim(epoch, 'redis'): one step. The caller then repeats what Redis refused.
--- reclaim(epoch, 'disk', needed, wanted): `wanted` bytes, but nothing if all would be less than `needed`. The answer goes
--- on with the names of blobs for the caller to delete. They are also `spent`, in case it dies first. After a 0 they are
--- the blobs that were spent before: the caller need not wait until others delete them. `wanted` 0 asks for those alone.
+-- reclaim(epoch, 'redis'): frees one step of memory. The caller then repeats what Redis refused.
+-- reclaim(epoch, 'disk', needed, wanted): frees `wanted` bytes, or nothing if less than `needed` is possible. The
+-- answer continues with blobs for the caller to delete, which are also in `spent` in case it dies. After a 0 they are
+-- blobs that were already spent and can be deleted early; `wanted` 0 asks only for those.
 local SPENT_MAX = 1000
 if ARGV[2] == 'redis' then
     return {'ok', fetched().free_memory() and 1 or 0}

@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: tiles transition
--- renew(epoch, id, fence, claimed, born, lease_ms, progress, away, retention[, cpu, peak[, marked, mark]]): the owner
--- is alive. A member that nobody waits for is cancelled. The progress of a group is that
--- of its members. cpu, peak: ms and bytes that the attempt has used. marked, mark: its last checkpoint; again is the same.
+-- renew(epoch, id, fence, claimed, born, lease_ms, progress, away, retention[, cpu, peak[, marked, mark]]): extends the
+-- owner's lease, or cancels an abandoned tile or group member. A parent's progress comes from its tiles instead. cpu,
+-- peak: ms and bytes used by the attempt. marked, mark: its last checkpoint.
 local id = ARGV[2]
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
 if not job then
@@ -12,7 +12,7 @@ end
 if job.state ~= 'in-progress' then
     return 'stale'
 end
-if job.ties and tiles().is_over(id) then
+if job.ties and tiles().is_abandoned(id) then
     transition.cancel(job, ARGV[9])
     return 'cancelled'
 end

@@ -1,13 +1,10 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: transition
--- replay(epoch, id, packed[, fence]): a message out of the dead queue is to be published
--- again; may its job run? `exists`: it has not ended, a claim will sort it out. `gone`: there
--- is no record; publish it as a foreign one. A failed job is pending again, as by `retry`, with
--- this message in the outbox, reserved: ok, until, fence. Who has published it says
--- `outbox_done`; had he died, the relay would. A replay names the fence of the failure it had
--- answered. Refused where the job has completed or was cancelled, and for a group's member: its
--- parent is what can be retried. Refuses when memory is full.
+-- replay(epoch, id, packed[, fence]): decides whether a message from the dead queue may be published again;
+-- docs/reference/protocol.md lists the answers. A failed job is retried with this message, which is reserved in the
+-- outbox so that the relay publishes it if the caller dies. After a loss of data, pass the fence of the first answer.
+-- Refused for a tile, for a completed or cancelled job, and when memory is full.
 local id, now = ARGV[2], (clock())
 local job = transition.read(id)
 local state = job.state

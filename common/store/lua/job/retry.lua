@@ -1,10 +1,9 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: transition
--- retry(epoch, id[, fence]): a failed job again, through the outbox, with nothing
--- of the failed attempt but its number and its fence. A replay names the fence of
--- the failure it had answered. Of a group the parent is what can be retried: a new
--- round for the members without a result. Refuses when memory is full.
+-- retry(epoch, id[, fence]): runs a failed job again, through the outbox. A replay passes the fence of the failure that
+-- was retried. Refused for a tile: retrying its parent starts a new round for the tiles without a result. Also refused
+-- when memory is full. Returns ok or refused with the record, no-input, or gone.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job = transition.read(id)

@@ -1,9 +1,9 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- reuse(epoch, key): ok and the Idempotency-Key under which a job is to be made that may be an earlier one: KEY.N with
--- the first N whose job is live or has its result, or that no job has. So a job that failed, was cancelled or gave its
--- result away is computed once more, and two such requests at one time make one job. A result that is marked as
--- fetched could go before the new client has it, so it is not reused either.
+-- reuse(epoch, key): returns ok and the Idempotency-Key for a job that may reuse an earlier one: KEY.N with the first N
+-- that is unused, or whose job is live or has its result. So a job that failed, was cancelled or lost its result is
+-- computed again, and two concurrent requests make one job. A fetched result could be dropped before the new client
+-- reads it, so it is not reused.
 for n = 0, 1e6 do
     local key = ARGV[2] .. '.' .. n
     local id = call('GET', 'idem:' .. key)

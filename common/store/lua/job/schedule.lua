@@ -1,44 +1,39 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups needs
--- schedule(epoch, verb, id, ..): what the gateways make jobs of again and again (api/schedules/schedules.c). Answers ok, then of each
--- schedule that the verb concerns its id and a JSON object of its fields, all of them text; gone where there is none.
+-- schedule(epoch, verb, id, ..): stores the schedules (api/schedules/schedules.c). Returns ok, then the id and a JSON
+-- object of text fields for each schedule concerned; or gone.
 --
--- check, group, after           whether create.lua would take a job with these, each '' if absent: ok alone, or its refusal
--- find, idem, text, sender      the schedule that this sender made with this Idempotency-Key, or mismatch if its text differs
--- make, id, text, sender, due, idem, needs   text: what its client has sent, as JSON; due: when a job is to be made of it
---                               next (ms); needs: what its job refers to, as needs() takes it. A repeated request is
---                               answered as by `find`; full: a limit is reached
--- adopt, id, needs              adds them to a schedule that release 0.2.0 has made
--- get, id
--- list                          all, those that are due next first
--- take, count                   up to so many that are due, for this gateway alone for HELD_MS
--- begin, id, turn               for overlap=skip, before a submit with the Idempotency-Key `turn`: ok alone; exists, with id,
---                               kind and state of a job that has not ended; held, with ms: another turn is not done
--- done, id, was, due, job, note, turn   it was due at `was`, and is at `due` next; job: the one that was made, or ''; note:
---                               why there is none, or ''. If it has changed meanwhile, only the job is noted. `was` is ''
---                               for "run now"
--- pause, id
--- resume, id, due
--- forget, id
--- changes, since                for the gateways' copies: the place of the last change and '', then all that have changed after
---                               the place `since`; one that was deleted has '' for its fields
--- restore, id, fields           from such a copy, unless it has changed since or was deleted. Answers ok alone
+--   check, group, after       whether create.lua would accept a job with these ('' if absent): ok, or its refusal
+--   find, idem, text, sender  the sender's schedule with this Idempotency-Key; mismatch if its text differs
+--   make, id, text, sender, due, idem, needs   text: the client's JSON. due: time of the next job. needs: names for
+--                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached
+--   adopt, id, needs          adds `needs` to a schedule made by release 0.2.0
+--   get, id;  pause, id;  resume, id, due;  forget, id
+--   list                      all schedules, the next due first
+--   take, count               reserves up to `count` due schedules for HELD_MS
+--   begin, id, turn           for overlap=skip, before a submit with the Idempotency-Key `turn`. Returns ok alone;
+--                             exists with id, kind and state of a live job; or held and ms, during another turn
+--   done, id, was, due, job, note, turn   the schedule was due at `was` ('' for "run now") and is next due at `due`,
+--                             unless it has changed meanwhile. job: the new job, or ''. note: why there is none, or ''
+--   changes, since            for the gateways' backups: the position of the last change and '', then the schedules
+--                             changed after `since`, with '' as the fields of a deleted one
+--   restore, id, fields       restores from a backup, unless it was changed or deleted since. Returns ok alone
 --
 -- Keys
---   schedules     zset of ids by when they are due; those that are paused: inf
---   schedule:ID   hash: text, sender, created, due; paused, since when; runs, and of the last one: ran (ms), job, note;
---                 idem; changed (microseconds); turn: the last that began, and until it is done turn-ends (ms);
---                 failed: earlier jobs that a person may still retry, with blanks between; needs
---   schedule:needs     hash id -> the needs that are registered for it. A 0.2.0 gateway deletes and restores schedules
---                      without regard to them, so `changes` compares the two
---   schedule:changes   zset of ids by the place of their last change; those without a hash were deleted, a day ago at most
-local HELD_MS = 20000 -- well below the minute behind which a time counts as missed (api/schedules/schedule.c)
-local RESTORED_MS = 7000 -- for every gateway to come back, as in boot.lua
-local TURN_MS = 2 * HELD_MS -- so a time whose gateway has died is taken again before another turn may begin
+--   schedules         zset of ids by due time; inf if paused
+--   schedule:ID       hash: text, sender, created, due, idem, needs; paused (since when); changed (microseconds); runs;
+--                     ran, job, note (of the last run); turn (the last one begun), turn-ends (while it is not done);
+--                     failed (earlier jobs that a client may still retry, space-separated)
+--   schedule:needs    hash id -> the needs registered for it. A 0.2.0 gateway deletes and restores schedules without
+--                     updating them, so `changes` compares the two
+--   schedule:changes  zset of ids by the position of their last change; a deleted schedule stays for a day
+local HELD_MS = 20000 -- well below the minute after which a due time counts as missed (api/schedules/schedule.c)
+local RESTORED_MS = 7000 -- time for every gateway to reconnect, as in boot.lua
+local TURN_MS = 2 * HELD_MS -- so that a dead gateway's turn is taken over before the next may begin
 local FAILED_MAX = 100
--- Any sender may fill the pool. When it is full, each may still have its reserve, up to the ceiling: `list` gives all
--- schedules in one answer, and each gateway has a copy.
+-- Any sender may fill the pool. When it is full, each sender still has its reserve, up to the ceiling. The ceiling
+-- exists because `list` returns all schedules at once, and each gateway keeps a copy.
 local POOL = {count = 1000, bytes = 8 * 2 ^ 20}
 local RESERVE = {count = 100, bytes = 2 ^ 20}
 local CEILING = {count = 4000, bytes = 32 * 2 ^ 20}
@@ -65,7 +60,7 @@ local function last_change()
     return call('ZRANGE', CHANGES, -1, -1, 'WITHSCORES')[2] or '0'
 end
 
--- Returns the place of this change, which is after all others.
+-- Returns the position of this change, which is after all others.
 local function note_change(each)
     local place_us = string.format('%d', math.max(us, last_change() + 1))
     call('ZADD', CHANGES, place_us, each)
@@ -145,7 +140,7 @@ local function find_repeat(idem, text, sender)
     end
 end
 
-local function has_room(text, sender)
+local function is_within_limits(text, sender)
     local all, own = {count = 1, bytes = #text}, {count = 1, bytes = #text}
     for _, each in ipairs(call('ZRANGE', 'schedules', 0, -1)) do
         local bytes = call('HSTRLEN', 'schedule:' .. each, 'text')
@@ -160,7 +155,7 @@ local function has_room(text, sender)
     return fits(all, POOL) or fits(own, RESERVE) and fits(all, CEILING)
 end
 
--- A repeated turn always passes: its submit finds the job that it has made.
+-- A repeated turn always passes: its submit finds the job of the first try.
 local function begin(key, turn)
     local s = call('HMGET', key, 'turn', 'turn-ends', 'job', 'failed')
     if s[1] == turn then
@@ -225,7 +220,7 @@ end
 local key = 'schedule:' .. id
 if verb == 'make' then
     local repeated = find_repeat(ARGV[7] or '', ARGV[4], ARGV[5])
-    if repeated or not has_room(ARGV[4], ARGV[5]) then
+    if repeated or not is_within_limits(ARGV[4], ARGV[5]) then
         return repeated or 'full'
     end
     call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')

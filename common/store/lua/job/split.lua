@@ -1,19 +1,17 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: tiles transition
--- split(epoch, id, fence, claimed, born, retention, kept_max, total, layout, bytes, type,
--- packed, form[, number, fence, ..]): the job is done by so many members; a visit
--- to their parent. packed: its own message, for a retry. form: the members' packed
--- message with an empty id and without created and member; the text @MEMBER@ in its
--- params stands for the number. Behind it results that are there, by the blobs: they
--- count when this split makes the group; later on only finishes do, as anybody could
--- put a blob of such a name, and its writer may yet remove it.
--- The first split of a group decides its shape; one that has another layout leaves
--- the message for a retry alone. Answers retrying, when the message should be here
--- again (ms) and, for another layout, `other`: the message must not say the caller's
--- cut. Or ok when the parent has ended.
--- A member that nobody runs gets another message if its last one may be gone: two do no harm.
--- lost.lua cannot do that, as it waits until the parent's message has left the delay queue.
+-- split(epoch, id, fence, claimed, born, retention, kept_max, total, layout, bytes, type, packed, form
+-- [, number, fence, ..]): one visit to a parent of `total` tiles (tiles.lua). packed: its message, kept for a retry.
+-- form: the tiles' packed message: an empty id, no created or member, and @MEMBER@ for the number in its params.
+-- number, fence: results found as blobs. They count only in the first split; later only finish.lua counts results,
+-- because a blob's writer may still delete it, and anyone could create one of that name.
+-- The first split fixes the layout; a call with another layout does not replace `packed`.
+-- Returns ok if the parent has ended. Otherwise: retrying, the ms until the next visit, and `other` if the layout
+-- differs, in which case the republished message must not carry the caller's tile sizes.
+--
+-- A tile that is not running is republished if its message may be gone; a duplicate does no harm. lost.lua cannot do
+-- this, because it waits until the parent's message has left the delay queue.
 local LOST_MS = 600000
 local id, retention, kept_max, total = ARGV[2], ARGV[6], ARGV[7], tonumber(ARGV[8])
 local key, group = 'job:' .. id, 'group:' .. id
@@ -61,26 +59,26 @@ call('HDEL', key, 'owner', 'lease')
 t.release(id)
 local round, is_new, now = call('HGET', group, 'round'), false, clock()
 
--- With its queue, a while ago; or it was acked behind an end that Redis lost when this epoch began.
-local function may_be_gone(member)
-    local m = call('HMGET', 'job:' .. member, 'created', 'resent')
+-- A message may be lost with its queue if it is old, or may have been acked after an end that the last epoch lost.
+local function may_be_gone(tile)
+    local m = call('HMGET', 'job:' .. tile, 'created', 'resent')
     local sent = math.max(tonumber(m[1]) or 0, tonumber(m[2]) or 0)
-    return sent < math.max(now - LOST_MS, math.floor(ARGV[1] / 1000)) and call('EXISTS', 'ob:' .. member) == 0
+    return sent < math.max(now - LOST_MS, math.floor(ARGV[1] / 1000)) and call('EXISTS', 'ob:' .. tile) == 0
 end
 
 for _, number in ipairs(call('SMEMBERS', 'open:' .. id)) do
-    local member = t.id_of(id, round, number)
-    local m = call('HMGET', 'job:' .. member, 'state', 'fence', 'code', 'detail', 'verified', 'lease')
-    if not m[1] or m[1] == 'cancelled' or m[1] == 'pending' and may_be_gone(member) then
+    local tile = t.id_of(id, round, number)
+    local m = call('HMGET', 'job:' .. tile, 'state', 'fence', 'code', 'detail', 'verified', 'lease')
+    if not m[1] or m[1] == 'cancelled' or m[1] == 'pending' and may_be_gone(tile) then
         t.make(id, number)
         is_new = true
-    elseif m[1] == 'in-progress' and (tonumber(m[6]) or 0) < now and may_be_gone(member) then
-        call('HSET', 'job:' .. member, 'resent', now) -- the claim stays: its owner may only be late
+    elseif m[1] == 'in-progress' and (tonumber(m[6]) or 0) < now and may_be_gone(tile) then
+        call('HSET', 'job:' .. tile, 'resent', now) -- the claim stays: its owner may only be late
         t.send(id, number, now)
         is_new = true
     elseif m[1] == 'completed' then
         if t.seal(id, number, m[2]) == 1 and m[5] then
-            t.verify(id, m[5])
+            t.merge_check(id, m[5])
         end
     elseif m[1] == 'failed' then
         t.fail(id, number, m[3], m[4], retention, kept_max)
@@ -90,7 +88,7 @@ end
 if is_new then
     publish('millrace:outbox', '')
 end
-if t.progress(id, retention) then
+if t.update_progress(id, retention) then
     return 'ok'
 end
 return {'retrying', call('SCARD', 'open:' .. id) > 0 and 32000 or 1000, not is_same and 'other' or nil}

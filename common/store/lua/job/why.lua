@@ -1,11 +1,11 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- why(epoch, id): what the present state of a job hangs on. Answers ok, the record, and JSON:
+-- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its kind that start before it, if it is pending
---   limit     slots that its sender may have at a time, 0: any; taken: those that he has
---   is_held   1: its message is in the outbox
---   kinds     KIND -> pending, running, paused (since when); jobs and seconds of its last runs, as beat.lua counts them
+--   limit     its sender's slot limit, 0 for none; taken: the sender's slots in use
+--   is_held   1 if its message is in the outbox
+--   kinds     KIND -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
 --   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
@@ -14,7 +14,7 @@ if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
 
--- Slots in which jobs of a kind run, by name: jobs, their seconds so far, cores. Without parents of tiles, which compute nothing.
+-- Returns the slots that run jobs of a kind, by name: jobs, seconds so far, cores. Parents of tiles use no slot.
 local SEEN_MAX = 200
 local function slots_at(kind)
     local running = call('ZRANGEBYSCORE', 'ix:' .. kind, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, SEEN_MAX)
@@ -35,8 +35,8 @@ local function mean_of(k)
     return k and k.jobs > 0 and k.seconds / k.jobs or 0
 end
 
--- Jobs that run now count as half a run each, with the time that their slot has taken so far: so it shows soon when they take
--- longer than those before. Of those that take far longer than `expected` seconds, nothing tells when they end.
+-- Counts each running job as half a run with its slot's time so far, so that a slowdown shows early. A slot that has
+-- run far longer than `expected` seconds is overdue: its end cannot be predicted.
 local OVERDUE_TIMES, OVERDUE_LEAST_S, overdue = 10, 1, {}
 local function add_running(k, kind, expected)
     for name, slot in pairs(slots_at(kind)) do
@@ -64,13 +64,13 @@ for _, field in ipairs(call('HKEYS', 'count')) do
         }
     end
 end
-local own_mean = mean_of(kinds[r[2]]) -- the forecast gives this kind the slots of those of which nothing waits
+local own_mean = mean_of(kinds[r[2]]) -- the forecast gives this kind the slots of kinds without waiting jobs
 for kind, k in pairs(kinds) do
     add_running(k, kind, k.pending > 0 and not k.paused and mean_of(k) or own_mean)
 end
 
--- Lanes take turns (lanes.lua): before a job come the earlier ones of its lane, and of each other lane as many, or what
--- the priorities make of that. Of a long queue its end says how many are whose.
+-- Lanes take turns (lanes.lua): a job waits for the earlier jobs of its lane, and for as many of each other lane,
+-- scaled by priority. In a long queue, the lanes' sizes are estimated from the SEEN_MAX jobs before this one.
 local TURNS = {high = 100, normal = 10, low = 1}
 local function jobs_ahead(kind, lanes)
     local rank, counts, turns = call('ZRANK', 'ix:' .. kind, id) or 0, {}, {}
@@ -104,7 +104,8 @@ for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
 end
 local ahead = r[1] == 'pending' and jobs_ahead(r[2], lanes_of(r[2])) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
+local form = '{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}'
 return {'ok', call('HGETALL', key),
-        string.format('{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}',
-        now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
-        call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', cjson.encode(overdue), table.concat(workers, ','))}
+        string.format(form, now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
+                      call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', cjson.encode(overdue),
+                      table.concat(workers, ','))}

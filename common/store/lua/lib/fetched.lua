@@ -1,25 +1,25 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: needs rare
--- fetched.lua: follows set.lua in the scripts that remove results. fetched() makes the functions on demand.
+-- fetched.lua - results that a client has fetched, and their removal when space is short.
 --
 --   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
 --       \------------------------------discard--------------------------^
 --
--- Marking only adds to a record, so programs of version 2 serve a fetched result like any other. They do not know the
--- keys below: a result that they remove stays listed here until its turn comes.
+-- Marking only adds a field, so release 0.2.0 serves a fetched result like any other. That release does not know the
+-- keys below: a result that it removes stays listed until it is dropped here.
 --
--- Keys. PLACE is `redis` or `disk`: where the bytes of the result are. The names begin with out:, which a Redis user
--- that was set up for version 2 may write.
+-- Keys. PLACE is `redis` or `disk`: where the result's bytes are. The names start with out:, which a Redis user that
+-- was set up for 0.2.0 may write.
 --   job:ID             also spare: when the result was marked. (`fetched` is older, and means that it was removed.)
 --   out:fetched:PLACE  zset of ids, by when their records expire: the oldest result first
---   out:fetched        hash ID -> its bytes and the names of its blobs, with blanks between. An expiry runs no script,
---                      so this is what remains to correct the sum and to delete the blobs
---   out:fetched:bytes  hash PLACE -> sum of the bytes
+--   out:fetched        hash ID -> size and blob names, space-separated. An expiry runs no script, so this entry is
+--                      needed to correct the sum and to delete the blobs
+--   out:fetched:bytes  hash PLACE -> sum of the sizes
 fetched = function()
     local ENTRIES, SUMS = 'out:fetched', 'out:fetched:bytes'
     local INDEX = {redis = ENTRIES .. ':redis', disk = ENTRIES .. ':disk'}
-    local SUBMIT_MS = 2000 -- a job that names one of the blobs as its input may be under way to its record
-    local YOUNG_MS = 120000 -- a record stays for so long in any case: a copy of its message may still arrive
+    local SUBMIT_MS = 2000 -- a job that has one of the blobs as its input may not have its record yet
+    local YOUNG_MS = 120000 -- a record is kept at least so long, because a copy of its message may still arrive
     local RECORDS_STEP, RESULTS_STEP, MEMORY_STEP_BYTES = 1000, 200, 262144
     local now = clock()
     local t = {}
@@ -27,7 +27,7 @@ fetched = function()
         return t
     end
 
-    -- ---- the list ---------------------------------------------------------------
+    -- ---- the list of fetched results ----
 
     local function sum(place)
         return tonumber(call('HGET', SUMS, place)) or 0
@@ -49,7 +49,7 @@ fetched = function()
         return entry[1], tonumber(entry[2] or nil)
     end
 
-    -- The job's result is no longer a fetched one, if it was.
+    -- Removes the job from the list of fetched results, if it is there.
     function t.unmark(id)
         local bytes = entry_of(id) or 0
         call('HDEL', ENTRIES, id)
@@ -64,7 +64,7 @@ fetched = function()
         end
     end
 
-    -- ---- one result ---------------------------------------------------------------
+    -- ---- one result ----
 
     function t.blobs_of(id)
         local r = call('HMGET', 'job:' .. id, 'blob', 'ties')
@@ -81,25 +81,25 @@ fetched = function()
         end
     end
 
-    -- Undoes leave_quota if the owner's use is counted: else a key could keep any amount by marking it and naming it in
-    -- a waiting job.
-    local function rejoin_quota(id, owner, bytes)
-        local sizes = 'quota:bytes:' .. owner
+    -- Undoes leave_quota if the sender's bytes are counted. Otherwise a sender could keep any amount of results by
+    -- marking them and naming them in a waiting job.
+    local function rejoin_quota(id, sender, bytes)
+        local sizes = 'quota:bytes:' .. sender
         local kept = call('HGET', sizes, 'sum')
         if kept and call('HSETNX', sizes, id, bytes) == 1 then
             call('HSET', sizes, 'sum', string.format('%.0f', kept + bytes))
-            call('ZADD', 'quota:kept:' .. owner, 0, id)
+            call('ZADD', 'quota:kept:' .. sender, 0, id)
         end
     end
 
-    -- Removes the result of a completed job; its blobs may be deleted from `at` on. What `pull` is still to hand out stays
-    -- for that alone. If a job or schedule needs the result, only clients lose it: t.release removes its bytes later.
+    -- Removes the result of a completed job; its blobs may be deleted from `at` on. A result that pull.lua has yet to
+    -- return stays for that. If a job or schedule needs the result, only clients lose it, until t.release.
     function t.discard(id, at)
         local key = 'job:' .. id
         local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes')
         t.unmark(id)
         call('HSETNX', key, 'fetched', now)
-        if not r[5] and needs().result_till(id) > 0 then -- a result in tiles is nobody's input
+        if not r[5] and needs().result_till(id) > 0 then -- a result in tiles cannot be an input
             call('HSET', key, 'withheld', r[4] or '')
             call('HDEL', key, 'blob')
             if r[3] and r[6] then
@@ -130,7 +130,7 @@ fetched = function()
         end
     end
 
-    -- Discards a listed result, whose record may have expired or have been changed by version 2. Returns its bytes.
+    -- Discards a listed result, whose record may have expired or been changed by release 0.2.0. Returns its size.
     local function drop(id, at)
         local bytes, names = entry_of(id)
         local r = call('HMGET', 'job:' .. id, 'spare', 'fetched')
@@ -143,19 +143,18 @@ fetched = function()
         return bytes or 0
     end
 
-    -- quota.lua counts only jobs that have an entry in quota:bytes, in version 2 as well.
-    local function leave_quota(id, owner)
-        local sizes = 'quota:bytes:' .. owner
+    -- quota.lua counts only jobs that have an entry in quota:bytes, also in release 0.2.0.
+    local function leave_quota(id, sender)
+        local sizes = 'quota:bytes:' .. sender
         local r = call('HMGET', sizes, id, 'sum')
         if r[1] then
             call('HDEL', sizes, id)
             call('HSET', sizes, 'sum', string.format('%.0f', r[2] - r[1]))
-            call('ZREM', 'quota:kept:' .. owner, id)
+            call('ZREM', 'quota:kept:' .. sender, id)
         end
     end
 
-    -- Drops results that have expired, and the oldest while all have more than max bytes. Returns whether there may be
-    -- more to drop.
+    -- Drops expired results, and the oldest ones while the total exceeds `max` bytes. Returns whether more may be due.
     function t.trim(max)
         for _ = 1, RESULTS_STEP do
             local id, expires = at_rank('redis', 0)
@@ -171,7 +170,7 @@ fetched = function()
         return true
     end
 
-    -- Marks the result of a completed job. One that could never be kept goes at once, and displaces no other.
+    -- Marks a completed job's result as fetched. A result larger than `max` is removed at once, and displaces no other.
     function t.mark(id, max)
         local key = 'job:' .. id
         local r = call('HMGET', key, 'bytes', 'sender', 'expires')
@@ -181,7 +180,7 @@ fetched = function()
         end
         local names = t.blobs_of(id)
         local place = names[1] and 'disk' or 'redis'
-        t.unmark(id) -- of an earlier record with this id
+        t.unmark(id) -- an earlier record may have had this id
         call('ZADD', INDEX[place], r[3] or now + call('PTTL', key), id)
         call('HSET', ENTRIES, id, r[1] .. ' ' .. table.concat(names, ' '))
         call('HINCRBY', SUMS, place, r[1])
@@ -191,7 +190,7 @@ fetched = function()
         t.trim(max)
     end
 
-    -- ---- making room ---------------------------------------------------------------
+    -- ---- freeing space ----
 
     -- Forgets the oldest jobs whose results were removed. Returns whether there were any.
     local function forget_records()
@@ -222,7 +221,7 @@ fetched = function()
         return #ids > 0
     end
 
-    -- A result on disk takes no memory but its record: dropping it helps only if that can be forgotten next.
+    -- A result on disk uses memory only for its record, so dropping it helps only if the record can be deleted next.
     local function drop_for_records()
         local has_dropped = false
         for _, id in ipairs(call('ZRANGE', INDEX.disk, 0, RESULTS_STEP - 1)) do
@@ -234,7 +233,7 @@ fetched = function()
         return has_dropped
     end
 
-    -- One step towards free memory in Redis, the cheapest loss first. Returns false if nothing is left to give up.
+    -- Frees some Redis memory, with the cheapest loss first. Returns false if nothing is left to free.
     function t.free_memory()
         return forget_records() or drop_from_redis() or drop_for_records()
     end
@@ -247,9 +246,9 @@ fetched = function()
         end
     end
 
-    -- Drops the oldest results on disk that are no job's input, until they make `wanted` bytes or a step is done; none if
-    -- all together have less than `needed`. Returns the names of their blobs, which can be deleted at once, and whether
-    -- it has dropped any. Needed results free nothing, but leave the list: else each call would read a whole group.
+    -- Drops the oldest results on disk that are no job's input, up to `wanted` bytes or one step; none if their total
+    -- is below `needed`. Returns their blobs, which can be deleted at once, and whether any result was dropped. Needed
+    -- results free nothing but leave the list, or each call would read a whole group again.
     function t.free_disk(needed, wanted)
         local all, rank, count = {}, 0, 0
         while wanted > 0 and count < RESULTS_STEP and (all[1] or sum('disk') >= needed) do

@@ -1,21 +1,19 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- find.lua: put behind set.lua where a script looks for jobs by a filter: lists, and works over many jobs.
--- finder() makes the function when it is asked for.
+-- find.lua - finds jobs by a filter, for lists and bulk operations.
 --
--- find(filter, limit, chunk, score, last): jobs that the filter takes, the newest first, behind the one with this score
--- in the index `jobs` and this id (1e13 and '': from the newest). Looks at about chunk jobs at most, so it may find
--- fewer than there are. Returns {ids, has_more, score and id of the last job that was looked at}.
+-- find(filter, limit, chunk, score, last) returns up to `limit` matching jobs, newest first, after the job with this
+-- score in `jobs` and the id `last` (1e13 and '' at first). It examines about `chunk` jobs at most, so it may find
+-- fewer than exist. Returns {ids, has_more, score, last}; the last two are the next cursor.
 --
--- filter: what is absent takes any job.
---   state, kind, group, label, sender ..   the field of the record is this. code: that of the error that the record shows
---   error          code or sentence of that error have this in them, in letters of any case
---   since, before  accepted at or after, and before, this time (ms)
+-- Conditions of the filter, all optional:
+--   state, kind, group, label, sender, ..   the record's field has this value; code: that of the error it shows
+--   error          the error's code or detail contains this text, in any case
+--   since, before  the job was accepted at or after, or before, this time
 --
--- What a filter names is read from several sorted sets at once (ix:, listed:), each from its newest
--- job behind the cursor on. Where one was not read to its end, what it has further on is older than
--- `floor`: so the call ends there, and the next one goes on behind it. A group, and states without
--- an order of their own, are read whole if they are small. Else all jobs are gone through.
+-- Several sorted sets (ix:, listed:) are read at once, each from the cursor on. If one is not read to its end, its
+-- remaining jobs are older than `floor`, so the page ends there. Groups, and states that are not sorted by creation,
+-- are read whole if they are small. Otherwise all jobs are scanned.
 find = function(filter, limit, chunk, score, last)
     local FEW = 2000
     local found, floor = {}, nil -- jobs as {score, id}
@@ -28,14 +26,15 @@ find = function(filter, limit, chunk, score, last)
         return not filter.state or filter.state == name
     end
 
-    -- ---- sorted sets -----------------------------------------------------------------------------
+    -- ---- sorted sets ----
 
-    -- The newest `count` jobs behind the cursor of a part of this set, that where a job has base + its score in `jobs`.
+    -- Returns the newest `count` jobs after the cursor, from the range of the set whose scores are base + score in
+    -- `jobs`.
     local function read_set(set, base, count)
         local first = rare().count_before(set, base, '')
-        local behind = rare().count_before(set, base + score, last)
-        local from = math.max(first, behind - count)
-        local part = behind > from and call('ZRANGE', set, from, behind - 1, 'WITHSCORES') or {}
+        local stop = rare().count_before(set, base + score, last)
+        local from = math.max(first, stop - count)
+        local part = stop > from and call('ZRANGE', set, from, stop - 1, 'WITHSCORES') or {}
         local jobs = {}
         for i = 1, #part, 2 do
             jobs[#jobs + 1] = {part[i + 1] - base, part[i]}
@@ -52,8 +51,8 @@ find = function(filter, limit, chunk, score, last)
         end
     end
 
-    -- Adds those that have been pending since they were accepted. What came back to pending is in listed:, or gets there
-    -- now if a program of version 1 has put it back.
+    -- Adds jobs that have been pending since their creation. Jobs that returned to pending are in listed:, and are
+    -- added there now if release 0.1.0 requeued them.
     local function add_pending(name, count)
         local jobs, ids = read_set('ix:' .. name, 0, count), {}
         for i, job in ipairs(jobs) do
@@ -68,9 +67,9 @@ find = function(filter, limit, chunk, score, last)
         end
     end
 
-    -- ---- small sets in any order ----------------------------------------------------------------------
+    -- ---- small sets in any order ----
 
-    -- Adds those of these jobs that stand behind the cursor.
+    -- Adds those of the ids that come after the cursor.
     local function add_unsorted(ids)
         for i, at in ipairs(#ids > 0 and call('ZMSCORE', 'jobs', unpack(ids)) or {}) do
             local job = at and {tonumber(at), ids[i]}
@@ -80,7 +79,7 @@ find = function(filter, limit, chunk, score, last)
         end
     end
 
-    -- The members of this group, if they are few; else nil.
+    -- Returns the members of the filter's group; nil if there are many.
     local function few_of_group()
         local group = filter.group
         if not group or call('ZCARD', 'set-live:' .. group) + call('XLEN', 'set-ends:' .. group) >= FEW then
@@ -93,13 +92,13 @@ find = function(filter, limit, chunk, score, last)
         return ids
     end
 
-    -- ---- what the filter names --------------------------------------------------------------------------
+    -- ---- indexes by state and kind ----
 
-    -- Running and retrying jobs of these kinds, if they are few; else nil.
-    local function few_moving(kinds)
+    -- Returns the running and retrying jobs of these kinds; nil if there are many.
+    local function few_active(kinds)
         local ids = {}
-        for moving, range in pairs({['in-progress'] = {RUNNING, '(' .. WAITING}, retrying = {WAITING, '+inf'}}) do
-            for _, name in ipairs(is_wanted(moving) and kinds or {}) do
+        for active, range in pairs({['in-progress'] = {RUNNING, '(' .. WAITING}, retrying = {WAITING, '+inf'}}) do
+            for _, name in ipairs(is_wanted(active) and kinds or {}) do
                 for _, id in ipairs(call('ZRANGEBYSCORE', 'ix:' .. name, range[1], range[2], 'LIMIT', 0, FEW)) do
                     ids[#ids + 1] = id
                 end
@@ -111,7 +110,7 @@ find = function(filter, limit, chunk, score, last)
         return ids
     end
 
-    -- Whether there are more conditions than the indexes know: then most jobs that are read may be others.
+    -- Returns whether the filter has conditions that no index covers, so that most jobs read may not match.
     local function is_narrow()
         for name in pairs(filter) do
             if name ~= 'state' and name ~= 'kind' and name ~= 'before' then
@@ -121,11 +120,11 @@ find = function(filter, limit, chunk, score, last)
         return false
     end
 
-    -- Adds jobs of this state, or kind, or both. Returns false where the indexes cannot tell.
+    -- Adds the jobs of the filter's state and kind. Returns false if the indexes cannot answer that.
     local function add_by_index()
         local kinds, parts = filter.kind and {filter.kind} or rare().kinds(), {}
-        local moving = (filter.state or filter.kind) and call('EXISTS', 'work:list') == 0 and few_moving(kinds)
-        if not moving then
+        local active = (filter.state or filter.kind) and call('EXISTS', 'work:list') == 0 and few_active(kinds)
+        if not active then
             return false
         end
         for _, name in ipairs(kinds) do
@@ -140,7 +139,7 @@ find = function(filter, limit, chunk, score, last)
         end
         local share = math.max(1, math.floor(chunk / (#parts + 2 * #kinds)))
         local count = is_narrow() and share or math.min(limit, share)
-        add_unsorted(moving)
+        add_unsorted(active)
         for _, part in ipairs(parts) do
             add(read_set('listed:' .. part[1], part[2], count))
         end
@@ -151,12 +150,12 @@ find = function(filter, limit, chunk, score, last)
         return true
     end
 
-    -- ---- one job --------------------------------------------------------------------------------------------
+    -- ---- one job ----
 
-    local OTHERS = {error = true, since = true, before = true} -- conditions that are no fields
+    local OTHERS = {error = true, since = true, before = true} -- conditions that are not fields of the record
 
-    -- Returns a function that tells whether a record is as the filter says.
-    local function judge()
+    -- Returns a function that tests whether a job matches the filter.
+    local function matcher()
         local names, wants_error = {'state', 'code', 'detail'}, filter.code or filter.error
         local text = filter.error and string.lower(filter.error)
         for name in pairs(filter) do
@@ -180,7 +179,7 @@ find = function(filter, limit, chunk, score, last)
         end
     end
 
-    local since, is_right, page = filter.since or 0, judge(), {ids = {}, has_more = false, score = score, last = last}
+    local since, matches, page = filter.since or 0, matcher(), {ids = {}, has_more = false, score = score, last = last}
     if filter.before and filter.before < score then
         score, last = filter.before, ''
     end
@@ -196,7 +195,7 @@ find = function(filter, limit, chunk, score, last)
             break
         end
         page.score, page.last = job[1], job[2]
-        if (i == 1 or found[i - 1][2] ~= job[2]) and is_right(job[2]) then -- a job may have come from two sets
+        if (i == 1 or found[i - 1][2] ~= job[2]) and matches(job[2]) then -- a job may have come from two sets
             page.ids[#page.ids + 1] = job[2]
         end
         if #page.ids == limit then

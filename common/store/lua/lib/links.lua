@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups needs rare
--- links.lua: what a job is linked to: input blobs, jobs that it comes after, a group, tiles, a callback.
+-- links.lua - what a job with `ties` is linked to: input blobs, jobs that it comes after, a group, tiles, a callback.
+--
+--   job:ID   also blobs: the names that the job needs (needs.lua), space-separated; own: blobs uploaded with the job
 links = function()
     local WRITTEN_MS = 60000
     local t = {}
@@ -8,7 +10,7 @@ links = function()
         return t
     end
 
-    -- The names in a message's refs, nil without. Anybody may have written them.
+    -- Returns the blob names in a message's refs, or nil. A foreign producer may have written anything there.
     local function blob_names(refs)
         local is_json, value = pcall(cjson.decode, refs)
         local names = {}
@@ -22,13 +24,13 @@ links = function()
         return #names > 0 and table.concat(names, ' ') or nil
     end
 
-    -- The job needs its blobs until then (ms); nil: no longer.
+    -- Registers that the job needs its blobs until `till`; nil releases them.
     function t.need_blobs(id, till)
         needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
     end
 
-    -- Adds these names to what the job needs. Returns its `ties`.
-    local function tie(id, names, till)
+    -- Adds names to what the job needs. Returns its `ties`.
+    local function add_needs(id, names, till)
         local all = call('HGET', 'job:' .. id, 'blobs') or ''
         for name in string.gmatch(names, '%S+') do
             if not string.find(' ' .. all .. ' ', ' ' .. name .. ' ', 1, true) then
@@ -40,27 +42,28 @@ links = function()
         return '1'
     end
 
-    -- The job needs the ends of those that it comes after, and the results that are its input. Again does nothing.
-    function t.tie_others(id, till)
+    -- Registers that the job needs the records of the jobs that it comes after, and the results that are its input.
+    function t.need_predecessors(id, till)
         local r = call('HMGET', 'job:' .. id, 'after', 'result_of', 'blobs')
         local names = {}
         for other in string.gmatch(r[1] or '', '[%x-]+') do
             names[#names + 1] = (string.find(r[2] or '', other, 1, true) and 'result-' or 'end-') .. other
         end
         if names[1] and not string.find(r[3] or '', names[1], 1, true) then
-            tie(id, table.concat(names, ' '), till)
+            add_needs(id, table.concat(names, ' '), till)
         end
     end
 
-    -- Notes what the job's message says of blobs, beside those of another message of it. Returns its `ties`.
-    function t.tie_blobs(id, refs, till)
+    -- Adds the blobs of a message's refs to those of the job's earlier messages. Returns its `ties`.
+    function t.add_blobs(id, refs, till)
         local names = blob_names(refs)
-        return names and tie(id, names, till)
+        return names and add_needs(id, names, till)
     end
 
-    -- What an end means for ties; a failed job needs its blobs while its message is kept for a retry. Blobs of its own
-    -- are spent then, but not before Redis has surely written down that it ended: else it may have to run again.
-    function t.close(id, from, state, retention)
+    -- Updates the links of a job that has ended. A failed job needs its blobs while its message is kept for a retry.
+    -- The job's own blobs are deleted only when Redis has surely persisted the end; until then it may have to run
+    -- again.
+    function t.on_end(id, from, state, retention)
         local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited')
         local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
         t.need_blobs(id, till)
@@ -79,14 +82,14 @@ links = function()
             end
         end
         if r[3] then
-            groups().ended(r[3], id, from, state, retention)
+            groups().end_member(r[3], id, from, state, retention)
         end
         if r[5] then
-            rare().call_back('job:' .. id)
+            rare().queue_callback('job:' .. id)
         end
         if r[6] then
             needs().keep_job(id)
-            rare().want_look('after:' .. id)
+            rare().request_check('after:' .. id)
         end
     end
 

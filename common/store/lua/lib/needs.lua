@@ -1,21 +1,19 @@
 -- SPDX-License-Identifier: Apache-2.0
--- needs(): keeps whatever future work refers to. It is in this file because workers of others put the scripts together
--- from a fixed list of files (docs/reference/protocol.md).
+-- needs.lua - keeps blobs, records and results for as long as a job or a schedule refers to them.
 --
--- Keys
---   blob:NAME     zset of the holders that need NAME, by when they no longer do; +inf while that is not known. It lasts
---                 as long as its last entry. A holder is the id of a job, or schedule:ID. NAME is one of:
+--   blob:NAME     zset of the holders that need NAME, by until when; +inf if unknown. It expires with its last entry.
+--                 A holder is a job's id, or schedule:ID. NAME is one of:
 --                   the name of a blob or a program
---                   end-ID      the record of a completed job, or a group: others come after it
---                   result-ID   the same with the job's result, or with those of the group's members
---   work:needed   zset of the IDs in such names, by when work.lua is to renew or end their keeping;
---                 work:needed:ID, a hash: how far it has come with the members of a group
---   job:ID, set:ID   also expires: when the record would expire, while it is kept for longer
---   set:ID        also members-kept: 1: some members may be kept for longer
---   job:ID        also withheld: the result was removed for clients, but its bytes are needed. Its blob, or ''
+--                   end-ID      the record of a completed job, or of a group, that other jobs come after
+--                   result-ID   the same with the job's result, or the results of the group's members
+--   work:needed   zset of the IDs in such names, by when tasks.lua must renew or release them;
+--                 work:needed:ID is its cursor in the members of a group
+--   job:ID, set:ID   also expires: the record's own expiry, while it is kept for longer
+--   set:ID        also members-kept: 1 if some members may be kept for longer
+--   job:ID        also withheld: the result is removed for clients, but its bytes are needed. Its blob, or ''
 --
--- Records are not made persistent but get a long TTL, which is renewed: no key stays for ever if the fleet goes back
--- to a version that does not know these names.
+-- A needed record gets a long TTL that is renewed, so that no key stays for ever after a downgrade to a release that
+-- does not know these names.
 needs = function()
     local LEASE_MS = 30 * 86400000
     local now = clock()
@@ -24,19 +22,19 @@ needs = function()
         return t
     end
 
-    -- Until when this name is needed: ms or math.huge; 0: it is not.
+    -- Returns until when the name is needed: a time, math.huge, or 0 if it is not needed.
     function t.till(name)
         local last = call('ZRANGE', 'blob:' .. name, -1, -1, 'WITHSCORES')[2]
         return last == 'inf' and math.huge or tonumber(last) or 0
     end
 
-    -- The same of a job's result.
+    -- Returns until when a job's result is needed.
     function t.result_till(id)
         local group = call('HGET', 'job:' .. id, 'group')
         return math.max(t.till('result-' .. id), group and t.till('result-' .. group) or 0)
     end
 
-    -- The same of the record of a job or group.
+    -- Returns until when the record of a job or group is needed.
     function t.record_till(id)
         return math.max(t.result_till(id), t.till('end-' .. id))
     end
@@ -62,7 +60,7 @@ needs = function()
         end
     end
 
-    -- Keeps a completed job for as long as it is needed now, and no longer.
+    -- Sets the expiry of a completed job to what is needed now, which may be earlier than before.
     function t.keep_job(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'withheld')
         if r[1] ~= 'completed' then
@@ -73,7 +71,7 @@ needs = function()
         expire_at(t.record_till(id), 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
     end
 
-    -- The same of a group, without its members: work.lua goes through those in steps.
+    -- Sets the expiry of a group, but not of its members: tasks.lua does that in steps.
     function t.keep_group(id)
         expire_at(t.record_till(id), 'set:' .. id, 'set-ends:' .. id)
     end
@@ -91,14 +89,14 @@ needs = function()
         end
     end
 
-    -- The holder needs these names (blanks between) until then: ms or '+inf'. nil: no longer.
+    -- Registers that the holder needs these space-separated names until `till`, a time or '+inf'. nil releases them.
     function t.set(holder, names, till)
         for name in string.gmatch(names, '%S+') do
             local key = 'blob:' .. name
             local other = string.match(name, '^result%-(.+)') or string.match(name, '^end%-(.+)')
             local before = other and t.till(name)
             if till then
-                call('ZREMRANGEBYSCORE', key, '-inf', now) -- a blob in use may outlive many
+                call('ZREMRANGEBYSCORE', key, '-inf', now) -- a blob may outlive many holders
                 call('ZADD', key, till, holder)
             else
                 call('ZREM', key, holder)

@@ -1,18 +1,17 @@
 -- SPDX-License-Identifier: Apache-2.0
--- rare.lua: put behind lib.lua where a script uses it. What most calls do not need: inputs
--- kept for another run, the outbox, records that were lost, what those are told who wait
--- for an end, jobs that may not start yet. rare() makes the functions when they are asked for.
+-- rare.lua - helpers that a job's common path does not need: kept inputs, job lists, attempt history, delayed starts,
+-- the outbox.
 rare = function()
-    local LATEST = RUNNING - 1 -- of a start that depends on others: nobody knows when that is
+    local LATEST = RUNNING - 1 -- the start time of a job that waits for others
     local TRIES_MAX, TRY_DETAIL_BYTES = 10, 200
     local t = {}
     rare = function()
         return t
     end
 
-    -- ---- sorted sets ------------------------------------------------------------
+    -- ---- sorted sets ----
 
-    -- How many entries stand before the place of this one, which may have left the set.
+    -- Counts the entries before this score and id, which need not be in the set.
     function t.count_before(set, score, id)
         local low = call('ZCOUNT', set, '-inf', string.format('(%.0f', score))
         local high = call('ZCOUNT', set, '-inf', score)
@@ -27,16 +26,16 @@ rare = function()
         return low
     end
 
-    -- The rank of the next entry after this one, which may have left the set. id false: of the first one.
+    -- Returns the rank of the first entry after this score and id, which need not be in the set; 0 without an id.
     function t.rank_after(set, score, id)
         local rank = id and t.count_before(set, score, id) or 0
         return id and call('ZRANGE', set, rank, rank)[1] == id and rank + 1 or rank
     end
 
-    -- ---- inputs that are kept ----------------------------------------------------
+    -- ---- kept inputs ----
 
-    -- Takes n bytes from the sum of kept inputs; a sum of none is 0, whatever it was.
-    local function kept_less(n)
+    -- Subtracts n from kept:bytes. An empty `kept` resets the sum.
+    local function subtract_kept(n)
         if call('EXISTS', 'kept') == 0 then
             call('DEL', 'kept:bytes')
         elseif n > 0 then
@@ -44,7 +43,7 @@ rare = function()
         end
     end
 
-    -- Forgets up to count inputs that have expired: an expiry runs no script.
+    -- Uncounts up to `count` inputs that have expired, since an expiry runs no script.
     function t.kept_trim(now, count)
         local gone = call('ZRANGEBYSCORE', 'kept', '-inf', now, 'LIMIT', 0, count)
         local bytes = 0
@@ -53,21 +52,21 @@ rare = function()
             call('ZREM', 'kept', entry)
         end
         if #gone > 0 then
-            kept_less(bytes)
+            subtract_kept(bytes)
         end
     end
 
-    -- No input any more, or elsewhere from now on: forgets in:ID and what it counted for.
+    -- Deletes in:ID and uncounts it.
     function t.input_drop(id)
         local bytes = call('STRLEN', 'in:' .. id)
         call('DEL', 'in:' .. id)
         if bytes > 0 and call('ZREM', 'kept', id .. '|' .. bytes) == 1 then
-            kept_less(bytes)
+            subtract_kept(bytes)
         end
     end
 
-    -- Keeps the message of a failed job for a retry by a person, if all that is kept
-    -- stays within bound. Returns 1 when it is kept, else 0: what `input` says.
+    -- Keeps a failed job's message for a retry, if all kept inputs stay within `bound` bytes. Call input_drop first.
+    -- Returns the value for the field `input`.
     function t.input_keep(id, packed, now, retention, bound)
         t.kept_trim(now, 100)
         if (tonumber(call('GET', 'kept:bytes')) or 0) + #packed > tonumber(bound) then
@@ -80,9 +79,9 @@ rare = function()
         return 1
     end
 
-    -- ---- lists of jobs -------------------------------------------------------------
+    -- ---- lists of jobs ----
 
-    -- The kinds that there were jobs of.
+    -- Returns the kinds that have had jobs.
     function t.kinds()
         local kinds = {}
         for _, field in ipairs(call('HKEYS', 'count')) do
@@ -91,19 +90,19 @@ rare = function()
         return kinds
     end
 
-    -- How many jobs of this kind that ended like this `count` has and listed: has not.
+    -- Returns by how many jobs of this kind and final state `count` exceeds listed:.
     function t.count_unlisted(kind, state)
         local base = LISTED[state]
         return (tonumber(call('HGET', 'count', state .. ':' .. kind)) or 0) -
             call('ZCOUNT', 'listed:' .. kind, base, string.format('(%.0f', base + 1e13))
     end
 
-    -- Whether listed: has all of them but those whose record has expired.
+    -- Returns whether listed: has all such jobs whose records still exist.
     function t.is_listed(kind, state)
         return t.count_unlisted(kind, state) == (tonumber(call('HGET', 'unlisted', state .. ':' .. kind)) or 0)
     end
 
-    -- The ended state that a score in listed: stands for, if any.
+    -- Returns the final state that a score in listed: encodes, if any.
     local function listed_as(score)
         for state, base in pairs(LISTED) do
             if score and score - base >= 0 and score - base < 1e13 then
@@ -112,15 +111,15 @@ rare = function()
         end
     end
 
-    -- Changes by how much `count` is to be ahead of listed:. score: of the jobs that are meant.
-    local function count_apart(kind, score, by)
+    -- Adds `by` to `unlisted` for the state that `score` encodes.
+    local function adjust_unlisted(kind, score, by)
         local state = listed_as(score)
         if state then
             call('HINCRBY', 'unlisted', state .. ':' .. kind, by)
         end
     end
 
-    -- The records of these jobs are gone, and with them the jobs from all lists.
+    -- Removes jobs whose records are gone from all lists.
     function t.unlist(ids)
         if #ids == 0 then
             return
@@ -129,13 +128,13 @@ rare = function()
         call('ZREM', 'deadlines', unpack(ids))
         for _, kind in ipairs(t.kinds()) do
             for _, score in ipairs(call('ZMSCORE', 'listed:' .. kind, unpack(ids))) do
-                count_apart(kind, score, 1)
+                adjust_unlisted(kind, score, 1)
             end
             call('ZREM', 'listed:' .. kind, unpack(ids))
         end
     end
 
-    -- A gateway of version 1 forgets jobs in `jobs` alone: the same for up to count of those.
+    -- Unlists up to `count` jobs per state that a 0.1.0 gateway has removed from `jobs` only.
     function t.unlist_old(count)
         local oldest = call('ZRANGE', 'jobs', 0, 0, 'WITHSCORES')[2] or 1e13 - 1
         for _, kind in ipairs(t.kinds()) do
@@ -146,8 +145,8 @@ rare = function()
         end
     end
 
-    -- A program of version 1 may have moved this job, which has this score in `jobs`: puts it where it belongs.
-    function t.list_again(id, at)
+    -- Corrects the entry in listed: of a job that release 0.1.0 may have moved. at: its score in `jobs`.
+    function t.relist(id, at)
         local r = call('HMGET', 'job:' .. id, 'state', 'kind')
         local state, kind = r[1], r[2]
         if not state then
@@ -158,8 +157,8 @@ rare = function()
             right = tonumber(at)
         end
         if tonumber(is or nil) ~= right then
-            count_apart(kind, is, 1)
-            count_apart(kind, right, -1)
+            adjust_unlisted(kind, is, 1)
+            adjust_unlisted(kind, right, -1)
             call('ZREM', 'listed:' .. kind, id)
             if right then
                 call('ZADD', 'listed:' .. kind, right, id)
@@ -167,8 +166,8 @@ rare = function()
         end
     end
 
-    -- Takes up to count jobs whose record has expired out of the list, from where the last call had come to; none
-    -- that is younger than the retention can be among them. Returns whether it pays to go on at once.
+    -- Checks the next `count` jobs that are older than the retention, and unlists those whose records have expired.
+    -- Returns whether another call is worthwhile at once.
     function t.jobs_trim(now, retention, count)
         local from = tonumber(call('GET', 'jobs:round')) or 0
         local entries = call('ZRANGE', 'jobs', from, from + count - 1, 'WITHSCORES')
@@ -191,41 +190,41 @@ rare = function()
         return not is_over and #gone > count / 2
     end
 
-    -- ---- attempts ----------------------------------------------------------------------
+    -- ---- attempts ----
 
-    -- The text without the entries of `tries` behind the first `count`.
+    -- Returns the first `count` entries of `tries`.
     local function first_tries(tries, count)
         local at = 1
         for _ = 1, count do
-            local _, to, detail, said = string.find(tries, '^[^\n]* (%d+) (%d+)\n', at)
+            local _, to, detail, output = string.find(tries, '^[^\n]* (%d+) (%d+)\n', at)
             if not to then
                 return tries
             end
-            at = to + detail + said + 1
+            at = to + detail + output + 1
         end
         return string.sub(tries, 1, at - 1)
     end
 
-    -- Notes that the present attempt has ended without a result. born: as the owner tells it, with `ended`, what it knows
-    -- of the end; nil: the owner says nothing any more.
-    function t.note_try(id, now, code, detail, born)
+    -- Records that the current attempt has ended without a result. born: the owner's, whose `ended` has the status,
+    -- usage and last output; nil if the owner was lost.
+    function t.record_try(id, now, code, detail, born)
         local key = 'job:' .. id
         local r = call('HMGET', key, 'attempt', 'owner', 'started', 'cpu', 'peak', 'tries')
         local e = born and cjson.decode(born).ended or {}
-        local said = e.said or ''
+        local output = e.said or ''
         detail = string.sub(detail, 1, TRY_DETAIL_BYTES)
         local entry = string.format('%s %s %s %.0f %s %s %s %s %d %d\n', r[1] or 0, r[2] or '-', r[3] or 0, now, code,
-                                    e.status or 0, e.cpu or r[4] or 0, e.peak or r[5] or 0, #detail, #said)
-        call('HSET', key, 'tries', entry .. detail .. said .. first_tries(r[6] or '', TRIES_MAX - 1))
+                                    e.status or 0, e.cpu or r[4] or 0, e.peak or r[5] or 0, #detail, #output)
+        call('HSET', key, 'tries', entry .. detail .. output .. first_tries(r[6] or '', TRIES_MAX - 1))
         call('HDEL', key, 'cpu', 'peak')
         if r[4] then
             call('HINCRBY', key, 'cpu-before', r[4])
         end
     end
 
-    -- ---- the waiting room ---------------------------------------------------------------
+    -- ---- jobs that wait ----
 
-    -- The result of a job as the input of another: bytes, and blob or text. nil and why: there is none.
+    -- Returns a job's result as input for another job: {bytes, blob or text}; or nil and the reason.
     function t.result_of(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out', 'withheld')
         if r[3] then
@@ -243,7 +242,7 @@ rare = function()
         return {bytes = r[5], blob = blob, text = text}
     end
 
-    -- Fences of the results of all tiles, in order; nil when they are not all known.
+    -- Returns the fences of the results of all tiles, in order; nil unless all are known.
     function t.tile_fences(parent)
         local total = tonumber(call('HGET', 'job:' .. parent, 'total'))
         local fences = {}
@@ -262,13 +261,13 @@ rare = function()
         return fences
     end
 
-    -- A gateway shall look at this at once.
-    function t.want_look(entry)
+    -- Asks the gateways to check this entry of `looks` at once.
+    function t.request_check(entry)
         call('ZADD', 'looks', (clock()), entry)
         publish('millrace:outbox', '')
     end
 
-    -- The job is pending, since this time. Returns when it may start, where that is later: its place in ix:.
+    -- Returns the score in ix: of a job that is pending from `since` on: that time, or its earliest start if later.
     function t.wait_for_start(id, kind, since)
         local key = 'job:' .. id
         local r = call('HMGET', key, 'delay', 'not_before', 'created', 'waits')
@@ -279,7 +278,7 @@ rare = function()
         if r[4] then
             starts = LATEST
             call('PERSIST', 'in:' .. id)
-            t.want_look(id)
+            t.request_check(id)
         elseif starts <= since then
             return since
         else
@@ -289,17 +288,17 @@ rare = function()
         return starts
     end
 
-    -- ---- callbacks --------------------------------------------------------------------
+    -- ---- callbacks ----
 
-    -- Its URL is to be told that this record (job:ID or set:ID) has ended.
-    function t.call_back(key)
+    -- Queues the callback of a record (job:ID or set:ID) that has ended.
+    function t.queue_callback(key)
         call('ZADD', 'callbacks', (clock()), key)
     end
 
-    -- ---- jobs ------------------------------------------------------------------------
+    -- ---- jobs ----
 
-    -- What the job was given beside the parameters of its kind, by name: label, .. Returns its `ties`, if it has to wait.
-    function t.keep_options(key, options)
+    -- Writes the job's options (label, ..) to its record. Returns its `ties` if an option needs them.
+    function t.save_options(key, options)
         for name, value in pairs(options) do
             call('HSET', key, name, value)
         end
@@ -320,7 +319,7 @@ rare = function()
         end
     end
 
-    -- Puts a packed message into the outbox; the caller has written ob:ID.
+    -- Adds a message to the outbox; the caller has written ob:ID.
     function t.outbox_add(id, now)
         call('ZADD', 'outbox', now, id)
         call('INCRBY', 'outbox:bytes', call('STRLEN', 'ob:' .. id))
@@ -337,8 +336,8 @@ rare = function()
         end
     end
 
-    -- What is published of a job that has just ended, so that nobody has to ask again: the id, a newline, and
-    -- packed the epoch, the record, and the result if it is short.
+    -- Returns the message for millrace:ended, which saves the subscriber a call: the id, a newline, and a MessagePack
+    -- array of the epoch, the record and the result if it is short.
     function t.notice(id, state)
         local key = 'job:' .. id
         local what = {ARGV[1], call('HGETALL', key)}

@@ -1,43 +1,32 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups rare transition
--- group.lua: put behind rare.lua wherever that is. What some jobs are tied to: the
--- blobs that are their input, tiles they fell into, the parent whose tile
--- they are. ties() makes the functions when they are asked for: most jobs have
--- no ties, and should not pay for them.
+-- tiles.lua - a job that is split into tiles, and how tiles and their parent change each other's records.
 --
--- A job in tiles: the parent stays in-progress without an owner. Its message comes back
--- again and again (deferred each time), and each such visit runs `split`, which
--- makes what is missing: tiles whose records were lost, the first time all of
--- them. No more are open at a time than the fleet can take soon; when one ends
--- the next is let go. The script that settles a tile counts it in its parent,
--- and ends the parent with the last one, or with the first that failed for good.
--- A tile whose parent has ended is cancelled when it is claimed or renewed.
+-- The parent stays in-progress without an owner. Its message keeps returning through a delay queue, and each such visit
+-- runs split.lua, which creates the tiles that are missing. Only a window of tiles is open at a time; when one ends,
+-- the next is released. The script that ends a tile also updates the parent: the last result completes it, and the
+-- first final failure fails it. A tile whose parent has ended is cancelled at its next claim or renewal.
 --
--- Keys. Those of tiles have 'group' and 'member' in their names, as released programs know them. Tiles have numbers from 0.
---   job:PARENT   also total (of the tiles), done (those with a result), layout (split's)
---                partial: 1 while the record has only what a tile's message says of it (restore_parent)
---   job:TILE     also parent, member (its number); remade: the record was lost once, so that
---                a missing parent may come back as well; resent: when `split` last sent it again while it was in-progress
---   group:PARENT hash: total, round (how often a person has retried it), next (all tiles
---                below were let go in this round), window (how many may be open), type and
---                bytes of the result, verified (the tiles' checks as one: the largest
---                bound, all unchecked), bound and unchecked (what it says),
---                front and back: the tiles' packed message but for id, created and number
+-- Keys. Released programs fix their names, in which `group` means all tiles and `member` one. Numbers start at 0.
+--   job:PARENT     also total (tiles), done (tiles with a result), layout (from split.lua);
+--                  partial: 1 while the record has only what a tile's message tells (restore_parent)
+--   job:TILE       also parent, member (its number); remade: the record was lost once, so a missing parent may return,
+--                  too; resent: when split.lua last republished the tile while it was in-progress
+--   group:PARENT   hash: total; round (retries by a client); next (the first tile not released in this round); window;
+--                  type and bytes of the result; verified (the merged checks) with its bound and unchecked;
+--                  front and back: the tiles' packed message, without id, created and number
 --   sealed:PARENT  hash number -> fence of the result that counts
---   open:PARENT  set of the numbers that were let go in this round and have no result yet
---   job:ID       also blobs, the names of what it needs (needs(), below) with blanks between; own: the blobs that came
---                with the job, for it alone
+--   open:PARENT    set of the numbers that were released in this round and have no result yet
 --
--- A tile's id is that of its parent's time, round and number: whoever makes it
--- again makes the same. sealed: and group: have a TTL while there is no live
--- parent that has been split.
+-- A tile's id is derived from its parent, round and number, so recreating a tile gives the same id. sealed: and group:
+-- have a TTL unless the parent is live and split.
 tiles = function()
     local t = {}
     tiles = function()
         return t
     end
 
-    -- ---- tiles ---------------------------------------------------------------
+    -- ---- tiles ----
 
     local function id_of(parent, round, number)
         local hash = redis.sha1hex(parent .. ':' .. round .. ':' .. number)
@@ -46,9 +35,9 @@ tiles = function()
     end
     t.id_of = id_of
 
-    -- Whether nobody waits for this tile or member any more: its parent has ended, has a result of it, or was retried since;
-    -- or it belongs to a group that was cancelled.
-    function t.is_over(id)
+    -- Returns whether the job's result is no longer wanted: its group was cancelled, or it is a tile whose parent has
+    -- ended, has a result for it, or was retried since.
+    function t.is_abandoned(id)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'remade', 'group', 'again')
         local parent = m[1]
         if m[4] and groups().is_cancelled(m[4], m[5]) then
@@ -65,12 +54,12 @@ tiles = function()
         return g[1] and (call('HEXISTS', 'sealed:' .. parent, m[2]) == 1 or id_of(parent, g[2], m[2]) ~= id)
     end
 
-    -- Whether a job of so many has a tile of this number: a message may say any.
+    -- Checks a tile number, which comes from a message and may be anything.
     function t.has_number(total, number)
         return tonumber(number) >= 0 and tonumber(number) < total
     end
 
-    -- Puts a message of this tile into the outbox.
+    -- Puts the tile's message into the outbox.
     function t.send(parent, number, now)
         local g = call('HMGET', 'group:' .. parent, 'round', 'front', 'back')
         local id = id_of(parent, g[1], number)
@@ -82,8 +71,7 @@ tiles = function()
         rare().outbox_add(id, now)
     end
 
-    -- Makes a tile, pending, and its outbox entry. One that was cancelled begins anew: its parent lives. Of one
-    -- that is pending only the message is made again.
+    -- Makes the tile pending and puts its message into the outbox.
     function t.make(parent, number)
         local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender')
         local id, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), (clock())
@@ -95,39 +83,39 @@ tiles = function()
         t.send(parent, number, now)
     end
 
-    -- Lets tiles go while fewer are open than may be.
+    -- Releases tiles until the window is full.
     function t.release(parent)
         local g = call('HMGET', 'group:' .. parent, 'total', 'next', 'window', 'round')
-        local total, following, window = tonumber(g[1]), tonumber(g[2]), tonumber(g[3])
+        local total, number, window = tonumber(g[1]), tonumber(g[2]), tonumber(g[3])
         local open, is_new = call('SCARD', 'open:' .. parent), false
-        if open >= window or following >= total then
+        if open >= window or number >= total then
             return
         end
-        while open < window and following < total do
-            if call('HEXISTS', 'sealed:' .. parent, following) == 0 then
-                call('SADD', 'open:' .. parent, following)
+        while open < window and number < total do
+            if call('HEXISTS', 'sealed:' .. parent, number) == 0 then
+                call('SADD', 'open:' .. parent, number)
                 open = open + 1
-                if call('HEXISTS', 'job:' .. id_of(parent, g[4], following), 'state') == 0 then
-                    t.make(parent, following)
+                if call('HEXISTS', 'job:' .. id_of(parent, g[4], number), 'state') == 0 then
+                    t.make(parent, number)
                     is_new = true
                 end
             end
-            following = following + 1
+            number = number + 1
         end
-        call('HSET', 'group:' .. parent, 'next', following)
+        call('HSET', 'group:' .. parent, 'next', number)
         if is_new then
             publish('millrace:outbox', '')
         end
     end
 
-    -- The tile has a result. Returns 1 when this is the one that counts.
+    -- Records a tile's result. Returns 1 if it is the first, which is the one that counts.
     function t.seal(parent, number, fence)
         call('SREM', 'open:' .. parent, number)
         return call('HSETNX', 'sealed:' .. parent, number, fence)
     end
 
-    -- The check of a job in tiles: the largest bound of its tiles, and what none of them checked.
-    function t.verify(parent, verified)
+    -- Merges a tile's check into the parent's: the largest bound, and the sum of `unchecked`.
+    function t.merge_check(parent, verified)
         local g = call('HMGET', 'group:' .. parent, 'verified', 'bound', 'unchecked')
         local is_json, value = pcall(cjson.decode, verified)
         local is_table = is_json and type(value) == 'table'
@@ -144,19 +132,20 @@ tiles = function()
         call('HSET', 'group:' .. parent, 'verified', text, 'bound', bound, 'unchecked', unchecked)
     end
 
-    -- ---- the parent ---------------------------------------------------------------
+    -- ---- the parent ----
 
-    -- Makes the lost parent of a restored tile visible to clients: its own message may stay in a delay queue for half a
-    -- minute, and then behind a backlog. tile: the tile's `born`, which has the parent's kind, blobs and options.
+    -- Makes the lost parent of a restored tile visible to clients: the parent's own message may spend half a minute in
+    -- a delay queue, and then wait in a backlog. tile: the tile's `born`, which has the parent's kind, blobs and
+    -- options.
     local function restore_parent(tile)
         local id, key, now = tile.parent, 'job:' .. tile.parent, (clock())
         local p = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
-        if p[1] == 'unconfirmed' then -- rolled back to before the confirm; the tile proves that the message arrived
+        if p[1] == 'unconfirmed' then -- Redis lost the accept; the tile proves that the message arrived
             transition.accept(id, p[2], p[3], p[4], p[5])
         elseif call('EXISTS', key) == 0 then
-            transition.recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1, deadline = 0,
-                                     idem = '', sender = tile.sender, refs = tile.refs, options = tile.options},
-                                RUNNING + now)
+            transition.recreate(id, {kind = tile.kind, created = tile.created, max = tile.max, attempt = 1,
+                                     deadline = 0, idem = '', sender = tile.sender, refs = tile.refs,
+                                     options = tile.options}, RUNNING + now)
             call('HSET', key, 'ties', 1, 'partial', 1, 'started', now)
         end
     end
@@ -183,14 +172,13 @@ tiles = function()
         call('HSET', key, 'created', b.created)
         call('ZADD', 'jobs', math.min(b.created, (clock())), id)
         rare().restore_key(id, b)
-        if b.group and groups().count_again(id, b.group) then
-            groups().place(id, call('ZSCORE', 'ix:' .. p[3], id))
+        if b.group and groups().restore_member(id, b.group) then
+            groups().index_member(id, call('ZSCORE', 'ix:' .. p[3], id))
         end
     end
 
-    -- Writes how far it is; completes it when that is all, it is in-progress and has not ended by anything else.
-    -- Returns whether it has.
-    function t.progress(parent, retention)
+    -- Writes the parent's progress, and completes an in-progress parent that has all results. Returns whether it did.
+    function t.update_progress(parent, retention)
         local g = call('HMGET', 'group:' .. parent, 'total', 'type', 'bytes', 'verified')
         local job = transition.read(parent)
         local key, done, total = 'job:' .. parent, call('HLEN', 'sealed:' .. parent), tonumber(g[1])
@@ -204,7 +192,7 @@ tiles = function()
         return true
     end
 
-    -- Fails it by one of its tiles, unless it has ended.
+    -- Fails the parent because of this tile, unless the parent has ended.
     function t.fail(parent, number, code, detail, retention, kept_max)
         local job = transition.read(parent)
         if job.state and not is_end(job.state) then
@@ -215,13 +203,13 @@ tiles = function()
         end
     end
 
-    -- A job has completed by its own finish. A tile counts in its parent, and the next one is let go; of a
-    -- parent that is not known yet, `split` will count it, but only if the store has lost what it knew: else no
-    -- split has made this tile.
-    function t.completed(id, fence, verified, retention)
+    -- Call this after finish.lua has completed a job. Counts a tile in its parent and releases the next one. If the
+    -- parent is not split, the result is kept for split.lua only after a loss of data; otherwise no split made the
+    -- tile.
+    function t.on_completed(id, fence, verified, retention)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'total', 'remade')
         local parent, number = m[1], m[2]
-        if m[3] then -- done in one piece after all
+        if m[3] then -- a parent that was computed in one piece after all
             call('HDEL', 'job:' .. id, 'total', 'layout', 'done')
         end
         local total = parent and tonumber(call('HGET', 'group:' .. parent, 'total'))
@@ -231,18 +219,18 @@ tiles = function()
         local is_new = t.seal(parent, number, fence) == 1
         local state = call('HGET', 'job:' .. parent, 'state')
         if verified ~= '' and (is_new or call('HGET', 'sealed:' .. parent, number) == fence) then
-            t.verify(parent, verified)
+            t.merge_check(parent, verified)
         end
         if not total or not state or is_end(state) then
             call('PEXPIRE', 'group:' .. parent, retention)
             call('PEXPIRE', 'sealed:' .. parent, retention)
-        elseif is_new and not t.progress(parent, retention) and state == 'in-progress' then
+        elseif is_new and not t.update_progress(parent, retention) and state == 'in-progress' then
             t.release(parent)
         end
     end
 
-    -- A tile has failed for good, and with it its parent, unless there is a result of it, or it is of an older round.
-    function t.member_failed(id, code, detail, retention, kept_max)
+    -- Fails the parent of a tile that has failed for good, unless the tile has a result or is of an older round.
+    function t.on_failed(id, code, detail, retention, kept_max)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member')
         local g = m[1] and call('HMGET', 'group:' .. m[1], 'total', 'round')
         if g and g[1] and id_of(m[1], g[2], m[2]) == id and call('HEXISTS', 'sealed:' .. m[1], m[2]) == 0 then
@@ -250,7 +238,7 @@ tiles = function()
         end
     end
 
-    -- A person has retried the parent: what has a result keeps it.
+    -- Starts a new round after a client has retried the parent. Tiles keep their results.
     function t.next_round(id)
         if call('HEXISTS', 'group:' .. id, 'total') == 1 then
             call('PERSIST', 'group:' .. id)

@@ -39,7 +39,7 @@ do
         end
         if ties then
             links().need_blobs(id, '+inf')
-            groups().count_in(id)
+            groups().count_member(id)
         end
     end
 
@@ -51,7 +51,7 @@ do
         end
         call('ZADD', 'ix:' .. kind, score, id)
         if ties then
-            groups().place(id, score)
+            groups().index_member(id, score)
         end
         emit(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
     end
@@ -75,7 +75,7 @@ do
             publish('millrace:ended', job.ties and id or rare().notice(id, state))
         end
         if job.ties then
-            links().close(id, job.state, state, retention)
+            links().on_end(id, job.state, state, retention)
         end
         emit(id, kind, state)
     end
@@ -124,7 +124,7 @@ do
     end
 
     -- Returns the job if the claim with this fence still holds it; otherwise nil and the script's answer.
-    -- claimed: the epoch of the claim. If that is an older epoch, Redis may have lost the claim, which is then restored.
+    -- claimed: the epoch of the claim. Redis may have lost a claim of an older epoch, which is then restored.
     -- wins: restore it even if a newer claim holds the job, or an older one has failed it.
     local function hold(id, fence, claimed, born, wins)
         local job = read(id)
@@ -265,13 +265,13 @@ do
             if b.sender then
                 call('HSET', key, 'sender', b.sender)
             end
-            local option_ties = b.options and not b.parent and rare().keep_options(key, b.options)
+            local option_ties = b.options and not b.parent and rare().save_options(key, b.options)
             count(id, b.kind, math.min(b.created, (clock()))) -- a foreign producer may claim any time
-            local ties = b.refs and links().tie_blobs(id, b.refs, '+inf') or option_ties
+            local ties = b.refs and links().add_blobs(id, b.refs, '+inf') or option_ties
             ties = b.parent and tiles().restore_tile(id, b) or ties
-            ties = b.group and groups().count_again(id, b.group) or ties
+            ties = b.group and groups().restore_member(id, b.group) or ties
             if option_ties then
-                links().tie_others(id, '+inf')
+                links().need_predecessors(id, '+inf')
             end
             index(id, b.kind, score or b.created, ties)
             return ties
@@ -383,7 +383,7 @@ do
                         groups().count_all(group, members.counted)
                     end
                     if members.placed[1] then
-                        groups().place_all(group, members.placed)
+                        groups().index_all(group, members.placed)
                     end
                     if members.ended[1] then
                         groups().end_all(group, members.ended, state, retention, started, now)

@@ -1,27 +1,24 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- audit(epoch, what, ..): looks at a bounded part of the books and changes nothing in them. Answers ok and JSON. `found`
--- has of each entry that is not as it should be its id, kind, state, why, mark (the same as long as nothing happens to
--- it) and since (ms), bare (no owner and not in the outbox: a message should be there for it), final (all that it says was
--- compared here, at one moment).
+-- audit(epoch, what, ..): checks a bounded part of the records, indexes and counters, and repairs nothing. Returns ok
+-- and JSON. Each entry of `found` has id, kind, state, why, since (ms), mark (unchanged while the job is), bare (no
+-- owner and not in the outbox, so the broker should have a message) and final (established atomically by this call).
 --
--- audit(epoch, 'oldest', kind, count): bare ones: the first count that are pending and may start, and those that are
--- retrying
--- audit(epoch, 'check', kind, id...): the same for these ids, in any state
--- audit(epoch, 'walk', since): the next step of a walk through all indexes, the outbox and the kept inputs. There is one
--- walk at a time, in work:audit. All gateways that want its outcome make its steps, until one is over that began
--- at `since` or later; 0: now. Answers since and is_over, then also outbox and owned (live jobs of each kind
--- that are in the outbox, and those that have an owner), found, more (beyond FOUND_MAX) and moving: sets whose sum of
--- bytes did not hold still.
-local STEP = 250 -- entries of one step
+-- audit(epoch, 'oldest', kind, count): reports the bare jobs among the first `count` startable and retrying ones.
+-- audit(epoch, 'check', kind, id, ..): the same for these ids, in any state.
+-- audit(epoch, 'walk', since): one step of a walk through all indexes, the outbox and the kept inputs. There is one
+-- walk at a time, in work:audit. Each gateway that wants a result runs steps until a walk that began at `since` (0:
+-- now) or later is over. Returns since and is_over; at the end also outbox and owned (live jobs per kind in the outbox,
+-- and with an owner), found, more (findings beyond FOUND_MAX) and moving (sets whose byte sum kept changing).
+local STEP = 250 -- entries in one step
 local FOUND_MAX = 2000
-local SUM_TRIES = 4 -- for a sum to hold still
-local KEPT_MS = 60000 -- a walk that nobody wants any more
+local SUM_TRIES = 4 -- walks through a set whose sum does not match
+local KEPT_MS = 60000 -- an abandoned walk expires after this time
 local what, kind = ARGV[2], ARGV[3]
-local LONG_MS = 60000 -- a lease that ended so long ago should have been taken over
+local LONG_MS = 60000 -- a job whose lease ended so long ago should have been taken over
 local now = clock()
-local found, seen_sets, outboxed, owned = {}, {}, 0, 0
+local found, seen_groups, outboxed, owned = {}, {}, 0, 0
 
 local function report(id, state, mark, since, why, is_bare, is_final)
     found[#found + 1] = cjson.encode({id = id, kind = kind, state = state or '', mark = mark, since = since,
@@ -32,27 +29,28 @@ local function state_of_score(score)
     return score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying'
 end
 
--- The counters of a group have to add up.
-local function look_at_set(set)
-    if seen_sets[set] then
+-- Checks that a group's counters add up.
+local function check_group(group)
+    if seen_groups[group] then
         return
     end
-    seen_sets[set] = true
-    local s = call('HMGET', 'set:' .. set, 'accepted', 'completed', 'failed', 'cancelled-jobs')
-    local accepted, sum = tonumber(s[1]) or 0, call('ZCARD', 'set-live:' .. set)
+    seen_groups[group] = true
+    local s = call('HMGET', 'set:' .. group, 'accepted', 'completed', 'failed', 'cancelled-jobs')
+    local accepted, sum = tonumber(s[1]) or 0, call('ZCARD', 'set-live:' .. group)
     for i = 2, 4 do
         sum = sum + (tonumber(s[i]) or 0)
     end
     if accepted ~= sum then
-        report(set, '', '', 0, 'this group has accepted ' .. accepted .. ' jobs, and its states have ' .. sum, nil, true)
+        report(group, '', '', 0, 'this group has accepted ' .. accepted .. ' jobs, and its states have ' .. sum,
+               nil, true)
     end
 end
 
--- What is wrong with a job that its index has with this score. all: bare ones are found in any state.
-local function look_at(id, score, all)
+-- Checks a job against its score in ix:. all: also report bare jobs that are pending or retrying.
+local function check_job(id, score, all)
     local key = 'job:' .. id
     local r = call('HMGET', key, 'state', 'kind', 'lease', 'owner', 'fence', 'group')
-    local state, set = r[1], r[6]
+    local state, group = r[1], r[6]
     local mark = string.format('%.0f %s %s %s', score, state or '', r[3] or '', r[5] or '')
     if not state then
         return report(id, state, mark, 0, 'the index names it, and it has no record')
@@ -67,10 +65,10 @@ local function look_at(id, score, all)
     if state == 'retrying' and call('EXISTS', 'in:' .. id) == 0 then
         return report(id, state, mark, 0, 'it is to run again, and its input is not kept')
     end
-    if set then
-        look_at_set(set)
-        if not call('ZSCORE', 'set-live:' .. set, id) then
-            report(id, state, mark, 0, 'its group ' .. set .. ' does not list it')
+    if group then
+        check_group(group)
+        if not call('ZSCORE', 'set-live:' .. group, id) then
+            report(id, state, mark, 0, 'its group ' .. group .. ' does not list it')
         end
     end
     if call('ZSCORE', 'outbox', id) then
@@ -89,7 +87,7 @@ local function look_at(id, score, all)
     end
 end
 
--- ---- some jobs ------------------------------------------------------------------------
+-- ---- some jobs ----
 
 local function answer_found()
     return {'ok', '{"found":[' .. table.concat(found, ',') .. ']}'}
@@ -99,7 +97,7 @@ if what == 'oldest' then
     for _, range in ipairs({{'-inf', now}, {WAITING, '+inf'}}) do
         local part = call('ZRANGEBYSCORE', 'ix:' .. kind, range[1], range[2], 'WITHSCORES', 'LIMIT', 0, ARGV[4])
         for i = 1, #part, 2 do
-            look_at(part[i], tonumber(part[i + 1]), true)
+            check_job(part[i], tonumber(part[i + 1]), true)
         end
     end
     return answer_found()
@@ -108,27 +106,28 @@ if what == 'check' then
     for i = 4, #ARGV do
         local score = call('ZSCORE', 'ix:' .. kind, ARGV[i])
         if score then
-            look_at(ARGV[i], tonumber(score), true)
+            check_job(ARGV[i], tonumber(score), true)
         end
     end
     return answer_found()
 end
 
--- ---- the walk ---------------------------------------------------------------------------
+-- ---- the walk ----
 
 local key = 'work:audit'
 
--- Bytes of an outbox entry.
-local function look_at_message(id)
+-- Checks an outbox entry and returns its size.
+local function check_message(id)
     local bytes = call('STRLEN', 'ob:' .. id)
     if bytes == 0 then
-        report(id, call('HGET', 'job:' .. id, 'state'), '', 0, 'the outbox names it, and has no message of it', nil, true)
+        report(id, call('HGET', 'job:' .. id, 'state'), '', 0, 'the outbox names it, and has no message of it',
+               nil, true)
     end
     return bytes
 end
 
--- Bytes of an input that is kept for a failed job.
-local function look_at_input(entry, score)
+-- Checks a failed job's kept input and returns its size.
+local function check_input(entry, score)
     local id, bytes = string.match(entry, '^(.*)|(%d+)$')
     if score > now + 1000 and call('STRLEN', 'in:' .. (id or '')) ~= (tonumber(bytes) or 0) then
         report(id or entry, 'failed', '', 0, 'its input is said to be kept, and is not there as it was', nil, true)
@@ -136,7 +135,7 @@ local function look_at_input(entry, score)
     return tonumber(bytes) or 0
 end
 
--- ix: of each kind, then the others: the first one after this.
+-- Returns the name of the next set to walk through, or 'end'.
 local function next_set(set)
     local names = {'kept', 'outbox'}
     for _, name in ipairs(rare().kinds()) do
@@ -151,9 +150,9 @@ local function next_set(set)
     return 'end'
 end
 
--- The sum that stands beside a set has to be that of its entries, unless it moved meanwhile. Returns whether to walk
--- through the set again.
-local function is_sum_open(set, bytes)
+-- Compares a set's stored byte sum with the sum of its entries. Returns whether to walk through the set again, since it
+-- may have changed meanwhile.
+local function needs_recount(set, bytes)
     local sum, first = tonumber(call('GET', set .. ':bytes')) or 0, tonumber(call('HGET', key, 'sum'))
     if sum == bytes then
         return false
@@ -175,13 +174,13 @@ local function step_sum(set, rank)
         call('HSET', key, 'bytes', 0, 'sum', call('GET', set .. ':bytes') or 0)
     end
     for i = 1, #entries, 2 do
-        bytes = bytes + (set == 'outbox' and look_at_message or look_at_input)(entries[i], tonumber(entries[i + 1]))
+        bytes = bytes + (set == 'outbox' and check_message or check_input)(entries[i], tonumber(entries[i + 1]))
     end
     bytes = call('HINCRBY', key, 'bytes', bytes)
     if #entries == 2 * STEP then
         return entries[#entries - 1]
     end
-    return nil, is_sum_open(set, bytes)
+    return nil, needs_recount(set, bytes)
 end
 
 local function keep_found()
@@ -195,8 +194,8 @@ local function keep_found()
     end
 end
 
--- Id, state, kind and group of the jobs at these ranks of an index, one after the other. One command for all takes half
--- the time; a user of Redis may lack the right to it.
+-- Returns id, state, kind and group of the next jobs of an index, as a flat list. SORT_RO takes half the time, but the
+-- Redis user may lack the right to it.
 local function read_jobs(set, rank)
     local jobs = redis.pcall('SORT_RO', set, 'BY', 'nosort', 'LIMIT', rank, STEP, 'GET', '#', 'GET', 'job:*->state',
                              'GET', 'job:*->kind', 'GET', 'job:*->group')
@@ -210,19 +209,19 @@ local function read_jobs(set, rank)
     return jobs
 end
 
--- There may be a million jobs, nearly all of them pending and in order: these are not looked at any closer.
--- Returns the last job, nil at the end.
+-- There may be a million jobs, nearly all pending and consistent; those skip check_job. Returns the last job, or nil at
+-- the end.
 local function step_index(set, rank)
     local jobs, pending = read_jobs(set, rank), call('ZCOUNT', set, '-inf', '(' .. RUNNING)
     local has_outbox = call('EXISTS', 'outbox') == 1
     for i = 1, #jobs, 4 do
         local id, is_pending, group = jobs[i], jobs[i + 1] == 'pending' and rank + (i - 1) / 4 < pending, jobs[i + 3]
         if group then
-            look_at_set(group)
+            check_group(group)
         end
         if not is_pending or jobs[i + 2] ~= kind or call('PTTL', 'job:' .. id) ~= -1 or
             group and not call('ZSCORE', 'set-live:' .. group, id) or has_outbox and call('ZSCORE', 'outbox', id) then
-            look_at(id, tonumber(call('ZSCORE', set, id)))
+            check_job(id, tonumber(call('ZSCORE', set, id)))
         end
     end
     call('HINCRBY', key, 'outbox:' .. kind, outboxed)

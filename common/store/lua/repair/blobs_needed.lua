@@ -1,16 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- blobs_needed(epoch, grace, name...): ok and those of the names that a record
--- needs. Whatever its name, a blob is needed by jobs whose input it is and that have
--- not ended, or may be retried; a result also as long as the record of its job, or of
--- its job's parent, is there and the result was not discarded. In an epoch that is younger than grace (ms) all are: jobs
--- may not be known yet.
+-- blobs_needed(epoch, grace, name, ..): returns ok and the names that are still needed: the inputs of jobs that are
+-- live or can be retried, and results whose job (or parent) has a record and has not discarded them. In an epoch
+-- younger than `grace` ms all are needed, because lost jobs may not be restored yet.
 local answer = {'ok'}
 local _, us = clock()
 local is_young = us - ARGV[1] < ARGV[2] * 1000
 for i = 3, #ARGV do
     local name = ARGV[i]
-    local key = #name > 36 and 'job:' .. string.sub(name, 1, 36) -- of whom it is the result
+    local key = #name > 36 and 'job:' .. string.sub(name, 1, 36) -- the job whose result the blob is
     if is_young or call('EXISTS', 'blob:' .. name) == 1 or
         key and call('EXISTS', key) == 1 and call('HEXISTS', key, 'fetched') == 0 then
         answer[#answer + 1] = name

@@ -1,20 +1,20 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups links rare
--- join(epoch, verb, ..): results that are too many or too large for a message are joined in a blob, by a gateway
--- (api/repair/join.c), as the input of a job with result_of. work.lua asks for that, and lets the job start afterwards.
+-- join(epoch, verb, ..): lets a gateway (api/repair/join.c) concatenate results that are too many or too large for a
+-- message into one blob, the input of a job with result_of. tasks.lua requests the join, and releases the job
+-- afterwards.
 --
--- take                  ok, a job and '': for this gateway alone while it calls within HELD_MS. gone: there is none
--- read, id, cursor      ok; `more` or `over`; the next cursor ('' at first); then of some results, in order, the name of
---                       the blob and '', or '' and the bytes
--- hold, id              the gateway is still copying
--- done, id, blob, size  the blob is the job's own from now on
--- fail, id, reason
--- These four answer gone if the job needs no joining any more.
+--   take                  returns ok, a job and '', reserved while the gateway calls within HELD_MS; or gone
+--   read, id, cursor      returns ok; `more` or `over`; the next cursor ('' at first); then for some results, in order,
+--                         a blob name and '', or '' and the bytes
+--   hold, id              extends the reservation
+--   done, id, blob, size  the blob becomes the job's own
+--   fail, id, reason
+-- The last four return gone if the job no longer needs a join.
 --
--- Keys
---   joins    zset of the jobs by the time from which on any gateway may take them
---   job:ID   also joined, the input as a message names it; or join-error: an id, a blank, and what is wrong with its result
+--   joins    zset of jobs by when any gateway may take them
+--   job:ID   also joined: the input, as refs; or join-error: an id, a space, and what is wrong with its result
 local HELD_MS, STEP_BYTES = 10000, 1048576
 local verb, now = ARGV[2], (clock())
 local id = ARGV[3] or call('ZRANGEBYSCORE', 'joins', '-inf', now, 'LIMIT', 0, 1)[1]
@@ -32,10 +32,10 @@ call('ZADD', 'joins', now + HELD_MS, id)
 local function conclude(field, value)
     call('HSET', key, field, value)
     call('ZREM', 'joins', id)
-    rare().want_look(id)
+    rare().request_check(id)
 end
 
-local answer, bytes, wrong = {'ok', 'more', ''}, 0, nil
+local answer, bytes, problem = {'ok', 'more', ''}, 0, nil
 
 local function add_result(other)
     if bytes >= STEP_BYTES then
@@ -43,7 +43,7 @@ local function add_result(other)
     end
     local result, why = rare().result_of(other)
     if not result then
-        wrong = other .. ' ' .. why
+        problem = other .. ' ' .. why
         return false
     end
     answer[#answer + 1], answer[#answer + 2] = result.blob or '', result.text or ''
@@ -51,20 +51,20 @@ local function add_result(other)
     return true
 end
 
--- The cursor: where the present source stands in result_of, a colon, and the cursor within it if it is a group.
+-- The cursor is the current source's offset in result_of, a colon, and the cursor within that source if it is a group.
 local function read(cursor)
     local at, within = string.match(cursor == '' and '1:' or cursor, '^(%d+):(.*)$')
     local source, is_over, seen = string.match(job[3], '[^,]+', at), true, nil
     if groups().state(source) then
         within, is_over, seen = groups().walk(source, within, add_result)
         if is_over and seen < tonumber(call('HGET', 'set:' .. source, 'accepted') or 0) then
-            wrong = source .. ' has jobs whose results are no longer kept'
+            problem = source .. ' has jobs whose results are no longer kept'
         end
     else
         add_result(source)
     end
-    if wrong then
-        conclude('join-error', wrong)
+    if problem then
+        conclude('join-error', problem)
         return 'gone'
     end
     if is_over then
@@ -78,7 +78,7 @@ if verb == 'read' then
     return read(ARGV[4])
 elseif verb == 'done' then
     local refs = '{"blobs":["' .. ARGV[4] .. '"],"size":' .. ARGV[5] .. '}'
-    links().tie_blobs(id, refs, '+inf')
+    links().add_blobs(id, refs, '+inf')
     call('HSET', key, 'own', ARGV[4])
     conclude('joined', refs)
 elseif verb == 'fail' then

@@ -1,8 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- spent(epoch, count): ok, then the names of up to count blobs that can be removed: whom they were for
--- has done with them, and no other job needs them. They are forgotten here. What is not removed all
--- the same is found by its age.
+-- spent(epoch, count): returns ok and up to `count` blobs that no job needs, for the caller to delete, and removes them
+-- from `spent`. If the caller fails, the sweep by age finds them.
 local AGAIN_MS = 5000
 local answer, now = {'ok'}, (clock())
 for _, name in ipairs(call('ZRANGEBYSCORE', 'spent', '-inf', now, 'LIMIT', 0, ARGV[2])) do

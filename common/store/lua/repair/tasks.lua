@@ -1,37 +1,33 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: fetched find groups links needs rare transition
--- work(epoch, retention, kept_max[, id[, inline_max]]): a step of a long work over many jobs. An id of '' means no id.
--- inline_max: the largest body, in bytes, that workers accept in a message. Redis serves nobody else during a
--- script, so such a work is done in steps of a millisecond or two. Redis also has how far it has come, so that any
--- gateway can make the next step. Who has made one names the work and makes the next one. Without an id it is a work
--- that no gateway has gone on with for HELD_MS, if there is any. Answers ok, whether there are more steps (1 or 0), and the
--- work's id, '' where there was none.
+-- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
+-- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
+-- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
+-- HELD_MS. inline_max: the largest message body that workers accept.
+-- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
 --
---   list          puts all jobs into listed: that belong there. Programs of version 1 do not know that index, so
---                 this is done once after an upgrade, and each minute while they still run
---   cancel:GROUP  cancels the live members of a group
---   act:ID        does something with all jobs that a filter takes: act.lua
---   look          looks at jobs that come after others, and publishes those that may start
---   expire        fails jobs whose deadline has passed, as claim.lua does when a worker meets one before that
+--   list          rebuilds listed:, which release 0.1.0 does not write: after an upgrade, and each minute while it runs
+--   cancel:GROUP  cancels a group's live members
+--   act:ID        a bulk operation (bulk.lua)
+--   look          checks jobs that wait for others, and publishes those that may start
+--   expire        fails jobs whose deadline has passed, unless claim.lua is first
 --
--- Each call also renews or ends the keeping of some records that others need (needs() in group.lua). While more of
--- those are due and there is no other work, the id in the answer is `needed`.
---
--- GET /audit is such a work, too. As its callers wait for it, they make its steps: audit.lua.
+-- Each call also renews or releases some records that are kept for other jobs (needs.lua). While more of those are due
+-- and there is no task, the id in the answer is `needed`.
 local HELD_MS, AGAIN_MS = 5000, 60000
-local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, ACT_STEP, ACT_LOOK = 500, 100, 100, 100, 1000
-local LOOK_STEP, NEEDED_STEP = 50, 100
-local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- that are joined here; more are left to join.lua
-local JOINED_FOR_LOOK, BYTES_FOR_LOOK = 20, 262144 -- so many results, or bytes of them, take as long as a look
-local KNOWN_US = 3600000000 -- after a loss of data, jobs are known again by then, or not at all
-local SETTLED_US = 60000000 -- in a younger epoch a job may run whose claim was lost: its worker will say so
+local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 500, 100, 100, 100, 1000
+local CHECK_STEP, NEEDED_STEP = 50, 100
+local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- limits for joining here; join.lua does the rest
+local RESULTS_PER_CHECK, BYTES_PER_CHECK = 20, 262144 -- so many results, or bytes, cost as much as one check
+local KNOWN_US = 3600000000 -- after a loss of data, jobs are restored within this time or never
+local SETTLED_US = 60000000 -- in a younger epoch, a job whose claim was lost may still be running
 local now, us = clock()
-local steps = {} -- each returns whether there is more to do
+local steps = {} -- by the first word of a task's id; each returns whether there is more to do
 
--- ---- list ------------------------------------------------------------------------------------
+-- ---- list ----
 
--- Calls fn for each ended state of each kind until it returns true; returns that.
+-- Returns true as soon as fn does for some kind and final state.
 local function find_ended(fn)
     for _, kind in ipairs(rare().kinds()) do
         for state in pairs(LISTED) do
@@ -48,8 +44,8 @@ local function is_incomplete()
     end)
 end
 
--- `unlisted` is set right at the first step. From then on each step, and each end by a program that knows listed:, keeps it
--- right. So if it is wrong after the last step, another program has ended a job meanwhile.
+-- The first step corrects `unlisted`, and later steps and transitions keep it correct. So if it is wrong after the last
+-- step, a 0.1.0 program has ended a job meanwhile.
 function steps.list(key)
     local at = call('HMGET', key, 'score', 'id')
     if not at[1] then
@@ -60,7 +56,7 @@ function steps.list(key)
     local rank = rare().rank_after('jobs', at[1], at[2])
     local jobs = call('ZRANGE', 'jobs', rank, rank + LIST_STEP - 1, 'WITHSCORES')
     for i = 1, #jobs, 2 do
-        rare().list_again(jobs[i], jobs[i + 1])
+        rare().relist(jobs[i], jobs[i + 1])
     end
     if #jobs == 2 * LIST_STEP then
         call('HSET', key, 'score', jobs[#jobs], 'id', jobs[#jobs - 1])
@@ -71,7 +67,7 @@ function steps.list(key)
     end
 end
 
--- ---- cancel --------------------------------------------------------------------------------------
+-- ---- cancel ----
 
 -- A group that has stopped by itself spares the members that a client has retried since. `key` holds the cursor.
 local function cancel_stopped(key, group)
@@ -96,14 +92,13 @@ function steps.cancel(key, group)
     return transition.cancel_members(group, CANCEL_STEP, ARGV[2])
 end
 
--- ---- act ----------------------------------------------------------------------------------------
+-- ---- bulk operations ----
 
--- What can be done with many jobs. Each returns whether it was done with this one, or would be; nil: the job is none of
--- those that are meant. r: state, kind, idem, watch, ties, parent of the record.
+-- The verbs of bulk operations. Each returns true if it was (or would be) applied to the job, false if the job refuses
+-- it, and nil if it does not concern the job. parent: the id of a tile's parent.
 local FORGOTTEN_MS = 120000
 local verbs = {}
 
--- As retry.lua does it.
 function verbs.retry(job, parent, is_dry)
     if job.state ~= 'failed' or parent then
         return nil
@@ -116,7 +111,6 @@ function verbs.retry(job, parent, is_dry)
     return true
 end
 
--- As cancel.lua does it.
 function verbs.cancel(job, parent, is_dry)
     if is_end(job.state) or parent then
         return nil
@@ -126,7 +120,7 @@ function verbs.cancel(job, parent, is_dry)
     return true
 end
 
--- Blobs that were for this job alone go by way of `spent`. Those of a tile's result belong to its parent.
+-- Queues the job's result and uploaded blobs for deletion. A tile's result belongs to its parent.
 local function spend_blobs(id)
     local names = table.concat(fetched().blobs_of(id), ' ') .. ' ' .. (call('HGET', 'job:' .. id, 'own') or '')
     for name in string.gmatch(names, '%S+') do
@@ -134,7 +128,8 @@ local function spend_blobs(id)
     end
 end
 
--- An ended job, with its result, unless others need it. A tile goes when its product can need it no more.
+-- Deletes an ended job and its result, unless others need it. A tile is deleted only if its parent cannot need it
+-- again.
 function verbs.forget(job, parent, is_dry)
     local id, parent_state = job.id, parent and call('HGET', 'job:' .. parent, 'state')
     if not is_end(job.state) or parent_state and parent_state ~= 'completed' and parent_state ~= 'cancelled' then
@@ -161,18 +156,18 @@ function verbs.forget(job, parent, is_dry)
     call('ZADD', 'quota:kept:' .. (call('HGET', 'job:' .. id, 'sender') or ''), 'XX', 0, id)
     call('DEL', 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
     rare().unlist({id})
-    call('HSET', 'job:' .. id, 'forgotten', 1) -- a bundle may say of it yet that it is new
+    call('HSET', 'job:' .. id, 'forgotten', 1) -- otherwise a late bundle would take the job for new
     call('PEXPIRE', 'job:' .. id, FORGOTTEN_MS)
     return true
 end
 
-function steps.act(_, whose)
-    local key = 'act:' .. whose
+function steps.act(_, subject)
+    local key = 'act:' .. subject
     local a = call('HMGET', key, 'verb', 'filter', 'dry', 'score', 'last')
     if not a[1] then
-        return false -- it has expired
+        return false -- the operation has expired
     end
-    local page = find(cjson.decode(a[2]), ACT_STEP, ACT_LOOK, tonumber(a[4]), a[5])
+    local page = find(cjson.decode(a[2]), BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)
@@ -190,7 +185,7 @@ function steps.act(_, whose)
     return page.has_more
 end
 
--- ---- expire --------------------------------------------------------------------------------------
+-- ---- expire ----
 
 local function expire(id)
     local r = call('HMGET', 'job:' .. id, 'state', 'deadline', 'parent')
@@ -208,9 +203,9 @@ function steps.expire()
     return #ids == EXPIRE_STEP
 end
 
--- ---- needed --------------------------------------------------------------------------------------
+-- ---- needed ----
 
-local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- programs of version 2 end jobs and holders without a word
+local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- release 0.2.0 ends jobs and holders without requesting a review
 local RENEW_MS = 86400000
 local reviewed = 0 -- jobs in this step
 
@@ -220,13 +215,13 @@ local function review_job(id)
     reviewed = reviewed + 1
     fetched().release(id)
     needs().keep_job(id)
-    if r[1] and r[2] then -- quota.lua goes by the TTL, and is to read it again
+    if r[1] and r[2] then -- makes quota.lua read the new TTL
         call('ZADD', 'quota:kept:' .. r[2], 'XX', 0, id)
     end
 end
 
--- Goes on through the ended members. It begins anew when their results are needed for another time than before, and
--- after RENEW_MS. Returns whether it has come to the last one.
+-- Reviews the next ended members. Starts over when their results are needed until another time, and after RENEW_MS.
+-- Returns whether it has reached the last member.
 local function review_members(group)
     local key, till = 'work:needed:' .. group, tostring(needs().till('result-' .. group))
     if call('HEXISTS', 'set:' .. group, 'members-kept') == 0 then
@@ -248,7 +243,7 @@ end
 local function review(id)
     review_job(id)
     if not review_members(id) then
-        return call('ZADD', 'work:needed', now, id) -- behind the others that are due
+        return call('ZADD', 'work:needed', now, id) -- after the others that are due
     end
     needs().keep_group(id)
     if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 then
@@ -269,11 +264,11 @@ local function review_due()
     end
 end
 
--- ---- look ----------------------------------------------------------------------------------------
+-- ---- jobs that wait for others ----
 
-local looked = 0 -- in this step
+local checked = 0 -- in this step
 
--- How a job or group is that others come after: live, completed, failed, cancelled; nil: nobody knows it. And its key.
+-- Returns the state of a job or group (live, completed, failed or cancelled) and its key; nil if it is unknown.
 local function state_of(id)
     local state = call('HGET', 'job:' .. id, 'state')
     if state and state ~= 'unconfirmed' then
@@ -289,10 +284,10 @@ local function state_of(id)
     return (tonumber(s[3]) or 0) + (tonumber(s[4]) or 0) > 0 and 'failed' or 'completed', key
 end
 
--- The job is told when that one ends.
+-- Has the job `id` checked when `other` ends.
 local function await(other, key, id)
     call('ZADD', 'after:' .. other, 0, id)
-    call('PEXPIRE', 'after:' .. other, 3600000) -- its message comes back sooner
+    call('PEXPIRE', 'after:' .. other, 3600000) -- the job's message returns sooner, which renews this
     call('HSET', key, 'awaited', 1)
     if string.find(key, '^job:') then
         call('HSET', key, 'ties', 1)
@@ -307,14 +302,14 @@ local function fail_after(id, other, what)
                     call('GET', 'in:' .. id), ARGV[3])
 end
 
--- The jobs of a group in the order in which they were submitted; of more than can be joined only some.
-local function members_of(set)
+-- Returns a group's members in the order of their submits; stops soon after JOINED_JOBS.
+local function members_of(group)
     local members, created, from, ends = {}, {}, '-', nil
     repeat
-        ends = call('XRANGE', 'set-ends:' .. set, from, '+', 'COUNT', JOINED_JOBS)
+        ends = call('XRANGE', 'set-ends:' .. group, from, '+', 'COUNT', JOINED_JOBS)
         for _, entry in ipairs(ends) do
             local id = entry[2][2]
-            if not created[id] then -- one that was retried has several ends
+            if not created[id] then -- a retried member has several ends
                 created[id] = tonumber(call('ZSCORE', 'jobs', id) or 0)
                 members[#members + 1] = id
             end
@@ -327,7 +322,7 @@ local function members_of(set)
     return members
 end
 
--- The jobs that these ids stand for: of a group its own. Of more than can be joined only some.
+-- Returns these jobs, with each group replaced by its members; stops soon after JOINED_JOBS.
 local function jobs_of(ids)
     local jobs = {}
     for id in string.gmatch(ids, '[^,]+') do
@@ -344,7 +339,7 @@ local function with_body(packed, body)
     return string.sub(packed, 1, -1 - #'0}\n') .. #body .. '}\n' .. body
 end
 
--- The message with this blob as its body. The blobs that it names already, such as a program, keep their indexes.
+-- Returns the message with this blob as its body. Blobs that it already names, such as a program, keep their indexes.
 local function with_blob(packed, name, bytes)
     local message = cjson.decode(packed)
     local head = string.match(packed, message.input and '^(.*),"input":"' or '^(.*),"body":')
@@ -355,13 +350,14 @@ local function with_blob(packed, name, bytes)
     return head .. ',"input":' .. cjson.encode(cjson.encode(refs)) .. ',"body":0}\n'
 end
 
--- The message with the results of these as its input: the blob of a single one, all in one text, or the blob in which a
--- gateway has joined them. nil: a gateway has to do that first. nil, which one and why: that cannot be.
+-- Returns the message with the results of `ids` as its input: a single result's blob, all results as its body, or the
+-- blob in which a gateway has joined them. Returns nil if a join is needed first; or nil, an id and a reason on
+-- failure.
 local function with_results(id, packed, ids)
-    local joined, wrong = unpack(call('HMGET', 'job:' .. id, 'joined', 'join-error'))
+    local joined, problem = unpack(call('HMGET', 'job:' .. id, 'joined', 'join-error'))
     call('HDEL', 'job:' .. id, 'joined', 'join-error')
-    if wrong then
-        return nil, string.match(wrong, '^(%S+) (.*)$')
+    if problem then
+        return nil, string.match(problem, '^(%S+) (.*)$')
     end
     for other in string.gmatch(ids, '[^,]+') do
         if groups().is_incomplete(other) then
@@ -371,7 +367,7 @@ local function with_results(id, packed, ids)
     joined = joined and cjson.decode(joined)
     local jobs, texts = joined and {} or jobs_of(ids), {}
     local blob, bytes = joined and joined.blobs[1], joined and joined.size or 0
-    looked = looked + #jobs / JOINED_FOR_LOOK
+    checked = checked + #jobs / RESULTS_PER_CHECK
     for i, other in ipairs(jobs) do
         local result, why = rare().result_of(other)
         if not result then
@@ -380,14 +376,14 @@ local function with_results(id, packed, ids)
         bytes = bytes + result.bytes
         if result.blob and #jobs == 1 then
             blob = result.blob
-            links().tie_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
+            links().add_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
         elseif result.blob or bytes > JOINED_BYTES or #jobs > JOINED_JOBS then
             return nil
         end
         texts[i] = result.text
     end
-    if not blob or bytes == 0 then -- workers refuse an empty blob, also for kinds that take an empty body
-        looked = looked + bytes / BYTES_FOR_LOOK
+    if not blob or bytes == 0 then -- workers refuse an empty blob, even for kinds that accept an empty body
+        checked = checked + bytes / BYTES_PER_CHECK
         return with_body(packed, table.concat(texts))
     end
     -- A foreign producer may have written anything into `input`. The worker then rejects the unchanged message.
@@ -395,11 +391,11 @@ local function with_results(id, packed, ids)
     return is_readable and changed or packed
 end
 
--- It waits for nobody any more, and neither does its message: so that is not kept out of the work queue again.
-local function let_go(id)
+-- Publishes a job that no longer waits. Its message loses `after`, so that it goes to the work queue.
+local function release(id)
     local packed = call('GET', 'in:' .. id)
     if not packed then
-        return -- Redis had lost it; it comes back from the waiting room
+        return -- Redis lost the message; a copy returns from the delay queue
     end
     local key = 'job:' .. id
     local sources = call('HGET', key, 'result_of')
@@ -425,14 +421,14 @@ local function let_go(id)
     publish('millrace:outbox', '')
 end
 
-local function look_at(id)
+local function check_job(id)
     local r = call('HMGET', 'job:' .. id, 'state', 'waits', 'after_any')
     local left = {}
-    looked = looked + 1
+    checked = checked + 1
     if r[1] ~= 'pending' or not r[2] then
         return
     end
-    links().tie_others(id, '+inf') -- a program of version 2 may have made the record
+    links().need_predecessors(id, '+inf') -- release 0.2.0 may have made the record
     for other in string.gmatch(r[2], '[^,]+') do
         local how, key = state_of(other)
         if how == 'live' then
@@ -448,45 +444,45 @@ local function look_at(id)
     if #left > 0 then
         call('HSET', 'job:' .. id, 'waits', table.concat(left, ','))
     else
-        let_go(id)
+        release(id)
     end
 end
 
--- Looks at jobs that this one or this group has kept waiting.
-local function look_behind(entry, ended)
-    for _, id in ipairs(call('ZRANGE', entry, 0, LOOK_STEP - 1)) do
-        if looked >= LOOK_STEP then
+-- Checks the jobs that wait for `ended`, a job or group.
+local function check_waiters(entry, ended)
+    for _, id in ipairs(call('ZRANGE', entry, 0, CHECK_STEP - 1)) do
+        if checked >= CHECK_STEP then
             break
         end
         call('ZREM', entry, id)
-        look_at(id)
+        check_job(id)
     end
-    if call('EXISTS', entry) == 0 or state_of(ended) == 'live' then -- it may have been retried
+    if call('EXISTS', entry) == 0 or state_of(ended) == 'live' then -- a client may have retried it
         call('ZREM', 'looks', entry)
     end
 end
 
 function steps.look()
-    for _, entry in ipairs(call('ZRANGE', 'looks', 0, LOOK_STEP - 1)) do
+    for _, entry in ipairs(call('ZRANGE', 'looks', 0, CHECK_STEP - 1)) do
         local ended = string.match(entry, '^after:(.*)$')
-        if looked >= LOOK_STEP then
+        if checked >= CHECK_STEP then
             break
         elseif ended then
-            look_behind(entry, ended)
+            check_waiters(entry, ended)
         else
             call('ZREM', 'looks', entry)
-            look_at(entry)
+            check_job(entry)
         end
     end
     return call('EXISTS', 'looks') == 1
 end
 
--- ---- which ---------------------------------------------------------------------------------------
+-- ---- choosing the task ----
 
 review_due()
 local named = ARGV[4] ~= '' and ARGV[4]
 if named and not call('ZSCORE', 'works', named) then
-    return {'ok', 0, named} -- another gateway has ended it
+    return {'ok', 0, named} -- another gateway has finished the task
 end
 local id = named or call('EXISTS', 'looks') == 1 and 'look' or
     call('ZRANGEBYSCORE', 'works', '-inf', now, 'LIMIT', 0, 1)[1]
@@ -496,12 +492,12 @@ end
 if not id and not call('ZSCORE', 'works', 'list') and is_incomplete() then
     id = 'list'
 end
-if not id then -- `needed` is not in `works`, where a gateway of version 2 would find it
+if not id then -- `needed` is not in `works`, where a 0.2.0 gateway would find it
     return {'ok', 0, call('ZCOUNT', 'work:needed', '-inf', now) > 0 and 'needed' or ''}
 end
-local key, what, whose = 'work:' .. id, string.match(id, '^([^:]*):?(.*)$')
+local key, what, subject = 'work:' .. id, string.match(id, '^([^:]*):?(.*)$')
 call('ZADD', 'works', now + HELD_MS, id)
-if steps[what](key, whose) then
+if steps[what](key, subject) then
     return {'ok', 1, id}
 end
 call('DEL', key)
