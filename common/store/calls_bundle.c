@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_bundle.c - what is asked of the store about all jobs of one message at once: bundle.lua,
- * bundle_create.lua, readers.lua, count_dead.lua. */
+/* calls_bundle.c - store calls for all jobs of one bundle, and for the dead queue's counter. */
 #include "common/job/bundle.h"
 #include "common/store/internal.h"
 
-static struct call *call_about(struct store *s, const char *what, const struct store_batch *batch, store_fn *fn,
-                               void *ctx)
+static struct call *bundle_call(struct store *s, const char *what, const struct store_batch *batch, store_fn *fn,
+                                void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_bundle, fn, ctx);
 
@@ -27,8 +26,8 @@ static void put_member(struct buf *b, const char *name, const char *value)
     buf_json(b, value);
 }
 
-/* Only what the other arguments do not say: the ring keeps all of this for seconds. */
-static void call_extras(struct call *c, const struct msg *m)
+/* Appends `born` without the fields that are other arguments: the replay ring keeps each call for seconds. */
+static void call_short_born(struct call *c, const struct msg *m)
 {
     struct buf b = {0}, options = {0};
 
@@ -45,14 +44,14 @@ static void call_extras(struct call *c, const struct msg *m)
     buf_free(&options);
 }
 
-/* What a record is made of, where there is none. */
+/* Appends the arguments from which the script creates a missing record. */
 static void call_job(struct call *c, const struct msg *m)
 {
     call_text(c, m->id);
     call_int(c, m->created_ms);
     call_int(c, attempts_of(c->store, m));
     if (bundle_needs_record(m))
-        call_extras(c, m);
+        call_short_born(c, m);
     else
         call_text(c, "");
 }
@@ -83,7 +82,7 @@ void store_create_all(struct store *s, struct msg *const *jobs, size_t count, st
 
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, "accept", batch, fn, ctx);
+    struct call *c = bundle_call(s, "accept", batch, fn, ctx);
 
     for (size_t i = 0; i < batch->count; i++)
         call_job(c, batch->jobs[i]);
@@ -97,7 +96,7 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
     struct call *c;
 
     snprintf(what, sizeof what, "finish %lld", (long long)run->turn);
-    c = call_about(s, what, batch, fn, ctx);
+    c = bundle_call(s, what, batch, fn, ctx);
     call_int(c, s->config.retention_ms);
     call_text(c, run->owner);
     call_int(c, run->run_ms);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_lanes.c - what is asked of the store about the queues of a kind: lanes.lua. */
+/* calls_lanes.c - store calls that assign lanes and report their use (lanes.lua). */
 #include "common/store/internal.h"
 
-static struct call *call_about(struct store *s, const char *what, store_fn *fn, void *ctx)
+static struct call *lanes_call(struct store *s, const char *what, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_lanes, fn, ctx);
 
@@ -12,7 +12,7 @@ static struct call *call_about(struct store *s, const char *what, store_fn *fn, 
 
 void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, "pick", fn, ctx);
+    struct call *c = lanes_call(s, "pick", fn, ctx);
 
     call_text(c, pick->kind);
     call_text(c, pick->owner);
@@ -28,7 +28,7 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
 void store_lanes_poll(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, "look", fn, ctx);
+    struct call *c = lanes_call(s, "look", fn, ctx);
 
     for (int i = 0; i < count; i++) {
         call_text(c, kinds[i]);
@@ -40,7 +40,7 @@ void store_lanes_poll(struct store *s, const char *const *kinds, const int *stan
 
 void store_slot_limits(struct store *s, const char *limits)
 {
-    struct call *c = call_about(s, "limits", NULL, NULL);
+    struct call *c = lanes_call(s, "limits", NULL, NULL);
 
     call_text(c, limits);
     call_run(c);
@@ -49,7 +49,7 @@ void store_slot_limits(struct store *s, const char *limits)
 void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                         store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, "told", fn, ctx);
+    struct call *c = lanes_call(s, "told", fn, ctx);
 
     call_text(c, worker);
     call_int(c, slots);

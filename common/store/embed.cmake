@@ -1,5 +1,5 @@
-# Puts the Lua scripts into the program: cmake -DOUT=BASE -DLUA=FOLDER -P embed.cmake
-# makes BASE.h (enum script) and BASE.c (texts and SHA-1 sums, as EVALSHA wants them).
+# Embeds the Lua scripts in the programs: cmake -DOUT=BASE -DLUA=FOLDER -P embed.cmake
+# writes BASE.h (enum script) and BASE.c (the texts, and their SHA-1 sums for EVALSHA).
 # The text of a script is its shebang line, lib.lua, the libraries that its line `-- uses:` names and those that they
 # name (sorted, each once), and the rest of the script. boot.lua has no libraries.
 # A script gets only what it declares: all scripts stay in the memory of Redis' Lua, whose garbage collector walks

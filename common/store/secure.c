@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* secure.c - hiredis' commands and replies through TLS, which it has none of before 1.0, and then in a library of its
- * own.
+/* secure.c - TLS for hiredis, which has none before 1.0, and needs a separate library from then on.
  *
- * It goes on making commands and reading replies; only its own reads and writes of the socket are left out.
+ * hiredis still formats commands and parses replies; this file replaces only its reads and writes of the socket.
  */
 #include <errno.h>
 #include <hiredis/sds.h>
 
 #include "common/store/internal.h"
 
-#define RECORD_BYTES 16384 /* the most that a record of TLS has: so none is left half read, which no socket shows */
+#define RECORD_BYTES 16384 /* the largest TLS record; the rest of a half-read one would not make the socket readable   \
+                            */
 
-/* Of hiredis, which declares it for its own files alone: hands the replies that are there to their callbacks. */
+/* Passes the parsed replies to their callbacks. hiredis exports this function but does not declare it publicly. */
 void redisProcessCallbacks(redisAsyncContext *ac);
 
 const char *secure_read(redisAsyncContext *ac, struct tls *tls)
@@ -41,7 +41,7 @@ const char *secure_write(redisAsyncContext *ac, struct tls *tls, bool *is_blocke
     if (*is_blocked) {
         sdsrange(ac->c.obuf, (int)done, -1);
     } else {
-        sdsfree(ac->c.obuf); /* it may be large */
+        sdsfree(ac->c.obuf); /* the buffer may have grown large */
         ac->c.obuf = sdsempty();
     }
     return NULL;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tally.c - see the header. */
+/* tally.c - sums each sender's usage in memory, and adds it to the accounts in Redis once a second. */
 #include "common/store/tally.h"
 
 #include <jansson.h>
@@ -9,9 +9,9 @@
 #include "common/store/internal.h"
 
 #define FLUSH_MS 1000
-#define DAY_LETTERS 10
+#define DAY_CHARS 10
 
-/* Sums that have left the tally, until the store confirms them. */
+/* Sums that were taken from the tally, kept until the store confirms them. */
 struct posting {
     struct posting *next;
     struct tally   *tally;
@@ -22,9 +22,9 @@ struct posting {
 struct tally {
     struct store   *store;
     uv_timer_t      timer;
-    json_t         *sums; /* owner -> array by enum use */
+    json_t         *sums; /* sender -> array by enum use */
     struct posting *unsent;
-    int             under_way;
+    int             in_flight;
 };
 
 static void posting_free(struct posting *p)
@@ -37,7 +37,7 @@ static void on_added(void *ctx, const struct store_reply *reply)
 {
     struct posting *p = ctx;
 
-    p->tally->under_way--;
+    p->tally->in_flight--;
     if (reply->answer == STORE_OK) {
         posting_free(p);
         return;
@@ -50,10 +50,10 @@ static void post(struct posting *p)
 {
     struct call *c = call_new(p->tally->store, SCRIPT_accounts, on_added, p);
 
-    p->tally->under_way++;
+    p->tally->in_flight++;
     call_text(c, "add");
     call_text(c, p->id);
-    call_bytes(c, p->day, DAY_LETTERS);
+    call_bytes(c, p->day, DAY_CHARS);
     call_text(c, p->json);
     call_run(c);
 }
@@ -79,7 +79,7 @@ bool store_tally_flush(struct store *s)
         json_object_clear(t->sums);
         post(p);
     }
-    return t->under_way;
+    return t->in_flight;
 }
 
 static void on_timer(uv_timer_t *timer) { store_tally_flush(((struct tally *)timer->data)->store); }
@@ -95,20 +95,20 @@ static struct tally *tally_new(struct store *s)
     return t;
 }
 
-void store_tally(struct store *s, const char *owner, enum use use, int64_t amount)
+void store_tally(struct store *s, const char *sender, enum use use, int64_t amount)
 {
     json_t *sums, *sum;
 
-    if (!owner || !*owner || amount <= 0 || s->phase == PHASE_CLOSED)
+    if (!sender || !*sender || amount <= 0 || s->phase == PHASE_CLOSED)
         return;
     if (!s->tally)
         s->tally = tally_new(s);
-    sums = json_object_get(s->tally->sums, owner);
+    sums = json_object_get(s->tally->sums, sender);
     if (!sums) {
         sums = json_array();
         for (int i = 0; i < USE_COUNT; i++)
             json_array_append_new(sums, json_integer(0));
-        if (json_object_set_new(s->tally->sums, owner, sums))
+        if (json_object_set_new(s->tally->sums, sender, sums))
             return; /* the name is not UTF-8 */
     }
     sum = json_array_get(sums, use);
@@ -129,12 +129,12 @@ void tally_close(struct tally *t)
     uv_close((uv_handle_t *)&t->timer, on_closed);
 }
 
-void store_accounts(struct store *s, const char *period, const char *owner, store_fn *fn, void *ctx)
+void store_accounts(struct store *s, const char *period, const char *sender, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_accounts, fn, ctx);
 
     call_text(c, "get");
     call_text(c, period);
-    call_text(c, owner);
+    call_text(c, sender);
     call_run(c);
 }

@@ -49,7 +49,7 @@
 --                   retrying: WAITING + next, or + the time when overdue.lua last put the job into the outbox
 --   jobs            zset of all counted jobs, by `created`. overdue.lua removes expired ones; jobs:round is its cursor
 --   listed:KIND     zset for lists by state. An ended job has LISTED[state] + its score in `jobs`. A job that is
---                   pending again has that score alone, because its score in ix: is later; such an entry may be outdated
+--                   pending again has that score alone, as its score in ix: is later; such an entry may be outdated
 --   count           hash STATE:KIND -> jobs, for accepted, completed, failed and cancelled; ix: counts the live states
 --   unlisted        hash STATE:KIND -> ended jobs that `count` has and listed: lacks, because their records expired.
 --                   Release 0.1.0 writes neither listed: nor this key. After it has ended or retried a job, the numbers
