@@ -1,35 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* options.h - the options of a job (common/job/job_options.h) as its request gives them.
+/* options.h - picks the options that all jobs have (common/job/job_options.def) out of a job's parameters.
  *
- *   label=TEXT       unless the command that is to run declares a parameter of that name: then it is that
+ *   label=TEXT       the option, unless the job's command declares a parameter of that name
  *   job.label=TEXT   always the option
  */
 #ifndef MILLRACE_OPTIONS_H
 #define MILLRACE_OPTIONS_H
 
-#include <stdbool.h>
-
-#include "common/err.h"
-#include "common/job/job_options.h"
 #include "kinds/kind.h"
 
-struct wishes {
-    char *given[2][JOB_OPTION_COUNT]; /* owned: by the short name, by the long one; NULL: not */
+/* Owned strings; NULL: not given. */
+struct options {
+    char *values[JOB_OPTION_COUNT]; /* given as job.NAME; after options_resolve, all options */
+    char *bare[JOB_OPTION_COUNT];   /* given as NAME */
 };
 
-/* Takes the parameter if it is called like an option; else returns false. *e: ERR_PARAM where it is given twice. */
-bool wishes_take(struct wishes *w, const char *name, const char *value, enum err *e, struct fault *why);
+/* Stores the parameter and returns true if it is named like an option. *e is ERR_PARAM if it is given twice. */
+bool options_set(struct options *o, const char *name, const char *value, enum err *e, struct fault *why);
 
-/* When all parameters have been taken: gives args what is the command's own, and checks the rest. */
-enum err wishes_settle(struct wishes *w, const struct kind_spec *kind, const struct limits *limits, struct args *args,
-                       struct fault *why) MUST_CHECK;
+/* After the last parameter: passes the command's own parameters to args, and validates the options. */
+enum err options_resolve(struct options *o, const struct kind_spec *kind, const struct limits *limits,
+                         struct args *args, struct fault *why) MUST_CHECK;
 
-/* Once they are settled: what this option was given, or NULL. Borrowed. */
-const char *wishes_value(const struct wishes *w, enum job_option option);
-
-/* Moves the options into a message. */
-void wishes_move(struct wishes *w, struct msg *m);
-
-void wishes_free(struct wishes *w);
+void options_fini(struct options *o);
 
 #endif

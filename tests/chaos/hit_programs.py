@@ -80,7 +80,7 @@ def steps(role):
         with open(os.path.join(REPOSITORY, "worker", "worker.h"), encoding="utf-8") as file:
             return [f"step {number}" for number in range(len(STEP.findall(file.read())))]
     names = []
-    for source in ("submit.c", "relay.c"):
+    for source in ("submit/commit.c", "queue/relay.c"):
         with open(os.path.join(REPOSITORY, "api", source), encoding="utf-8") as file:
             names += [f"{name} 0" for name in POINT.findall(file.read())]
     return names

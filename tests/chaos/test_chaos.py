@@ -42,8 +42,8 @@ BUGS = {
           "if job.fence == fence or state then"),)),
     "confirm-ignored": Bug(
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
-        (("api/submit/submit.c", "    if (outcome == BROKER_CONFIRMED)\n        store_accept",
-          "    if (outcome != BROKER_RETURNED)\n        store_accept"),)),
+        (("api/submit/commit.c", "s->is_confirmed = outcome == BROKER_CONFIRMED;",
+          "s->is_confirmed = outcome != BROKER_RETURNED;"),)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
         (("api/queue/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* commit.c - makes a job durable, in its own message or in a bundle. */
+#include "api/submit/commit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/input/spill.h"
+#include "api/queue/bundler.h"
+#include "api/queue/delayed.h"
+#include "api/queue/lane_router.h"
+#include "api/queue/relay.h"
+#include "api/submit/identity.h"
+#include "api/submit/message.h"
+#include "common/clock.h"
+#include "common/faultpoint.h"
+#include "common/job/bundle.h"
+#include "common/log.h"
+#include "common/store/tally.h"
+
+static void succeed(struct submit *s)
+{
+    s->outcome.id = s->msg->id;
+    s->outcome.kind = s->msg->kind;
+    FAULT_POINT("submit-answer", 0);
+    s->go(s, ANSWER);
+}
+
+/* answer: why the store made no record. */
+static void refuse(struct submit *s, enum store_answer answer)
+{
+    if (answer == STORE_MISMATCH)
+        submit_fail(s, ERR_KEY_REUSED, "the first request with this key had another body, kind or parameters");
+    else if (answer == STORE_NO_GROUP || answer == STORE_NO_OTHER)
+        submit_fail(s, ERR_NOT_FOUND, answer == STORE_NO_GROUP ? NO_GROUP : NO_AFTER);
+    else if (answer == STORE_OPEN)
+        submit_fail(s, ERR_WRONG_STATE, "after names a group that is open; close it first");
+    else if (answer == STORE_CLOSED)
+        submit_fail(s, ERR_WRONG_STATE, "the group is closed; only an open group accepts more jobs");
+    else if (answer == STORE_FULL)
+        submit_fail(s, ERR_STORE_FULL, "Redis has reached its maxmemory");
+    else
+        submit_fail(s, ERR_STORE_DOWN, NO_STORE);
+}
+
+/* ids: separated by commas, or NULL. */
+static void put_ids(struct buf *out, const char *prefix, const char *ids)
+{
+    for (size_t at = 0; ids && at < strlen(ids); at += JOB_ID_BYTES)
+        buf_printf(out, " %s%.*s", prefix, JOB_ID_BYTES - 1, ids + at);
+}
+
+/* Ends a dry run. */
+static void on_checked(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+    struct buf     needs = {0};
+    char          *names[INPUT_BLOBS_MAX];
+
+    if (reply->answer != STORE_OK) {
+        refuse(s, reply->answer);
+        return;
+    }
+    for (size_t i = 0, count = message_named_blobs(s, names); i < count; i++) {
+        buf_printf(&needs, " %s", names[i]);
+        if (strlen(names[i]) >= JOB_ID_BYTES) /* a result: only the record of its job shows the sender */
+            buf_printf(&needs, " end-%.*s", JOB_ID_BYTES - 1, names[i]);
+        free(names[i]);
+    }
+    put_ids(&needs, "result-", s->msg->options[JOB_OPTION_result_of]);
+    put_ids(&needs, "end-", s->msg->options[JOB_OPTION_after]);
+    put_ids(&needs, "end-", s->msg->group);
+    s->outcome.needs = needs.len ? needs.data + 1 : "";
+    s->go(s, ANSWER);
+    buf_free(&needs);
+}
+
+/* Returns the job's CPU time (at least 1) if the job is small enough for a bundle, else 0. */
+static int64_t small_us(const struct submit *s)
+{
+    bool is_small =
+        !spill_count(s->spill) && bundler_accepts(s->gw->bundler, s->kind_id, s->msg, s->work_us, s->result_bytes);
+
+    return is_small ? 1 + (int64_t)s->work_us : 0;
+}
+
+static bool choose_bundle(struct submit *s)
+{
+    int64_t us = small_us(s);
+
+    s->is_bundled = us && lane_router_assign_small(s->gw->lane_router, s->msg, us);
+    return s->is_bundled;
+}
+
+static void on_accepted_again(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_OK || reply->answer == STORE_GONE) /* GONE: the record has expired meanwhile */
+        succeed(ctx);
+    else
+        submit_fail(ctx, ERR_STORE_DOWN, "Redis does not answer");
+}
+
+/* The key names an earlier job, whose id this submit adopts. An unconfirmed job's first submit died or is in flight:
+ * record and publish it again, with our blobs. Otherwise accept it again, in case Redis loses its last seconds. */
+static void adopt(struct submit *s, const struct store_reply *reply)
+{
+    struct msg *m = s->msg;
+
+    if (strcmp(m->id, reply->record->id) != 0) /* both submits may have reserved quota */
+        quota_release(s->gw, &s->caller, m->id);
+    memcpy(m->id, reply->record->id, JOB_ID_BYTES);
+    m->epoch = reply->epoch;
+    if (reply->record->state == JOB_UNCONFIRMED) {
+        s->go(s, RECORD);
+        return;
+    }
+    s->outcome.state = job_state_name(reply->record->state);
+    s->outcome.is_reused = identity_may_reuse(m);
+    store_accept(s->gw->store, m, on_accepted_again, s);
+}
+
+static void on_created(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+
+    if (reply->answer == STORE_OK) {
+        s->msg->epoch = reply->epoch;
+        choose_bundle(s);
+        s->go(s, PUBLISH);
+    } else if (reply->answer == STORE_EXISTS) {
+        adopt(s, reply);
+    } else {
+        refuse(s, reply->answer);
+    }
+}
+
+static void create_record(struct submit *s)
+{
+    struct buf  own = {0};
+    const char *name;
+
+    for (size_t i = 0; i < spill_count(s->spill); i++) {
+        spill_info(s->spill, i, &name);
+        buf_printf(&own, "%s%s", i ? " " : "", name);
+    }
+    FAULT_POINT("submit-create", 0);
+    s->has_record = true;
+    lane_router_expect(s->gw->lane_router, s->msg, small_us(s));
+    store_create(s->gw->store, s->msg, own.len ? own.data : "", on_created, s);
+    buf_free(&own);
+}
+
+void commit_record(struct submit *s)
+{
+    struct msg *m = s->msg;
+    const char *after = m->options[JOB_OPTION_after];
+
+    if (s->is_check) {
+        store_schedule(s->gw->store, (const char *const[]){"check", m->group, after ? after : "", NULL}, on_checked, s);
+        return;
+    }
+    if (!s->has_record) { /* the first time in this step */
+        m->epoch = store_epoch(s->gw->store);
+        if (!identity_may_reuse(m) && choose_bundle(s)) { /* the bundler makes records, if needed, in one call */
+            if (!*m->idempotency)
+                m->digest[0] = 0;
+            s->go(s, PUBLISH);
+            return;
+        }
+        if (s->has_derived_id) /* outside a bundle, a repeat is looked up by key */
+            memcpy(m->idempotency, m->id, JOB_ID_BYTES);
+    }
+    create_record(s);
+}
+
+/* The bundler could make no record for this job, and dropped it from the bundle. */
+static void on_left_out(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+
+    if (reply->answer == STORE_OK)
+        s->go(s, RECORD);
+    else
+        refuse(s, reply->answer);
+}
+
+static store_fn on_accepted;
+
+static void on_bundled(void *ctx, enum broker_outcome outcome, enum store_answer answer)
+{
+    struct submit *s = ctx;
+
+    series_observe(s->gw->confirm_seconds, (double)(mono_us() - s->published_us) / 1e6);
+    if (outcome == BROKER_CONFIRMED) /* the bundler has run ACCEPT for the whole bundle */
+        on_accepted(s, &(struct store_reply){.answer = answer});
+    else
+        s->go(s, ACCEPT);
+}
+
+static void on_published(void *ctx, enum broker_outcome outcome)
+{
+    struct submit *s = ctx;
+
+    series_observe(s->gw->confirm_seconds, (double)(mono_us() - s->published_us) / 1e6);
+    if (outcome == BROKER_CONFIRMED || outcome == BROKER_UNKNOWN)
+        spill_keep(s->spill); /* a worker may have the message already */
+    FAULT_POINT("submit-accept", 0);
+    s->is_confirmed = outcome == BROKER_CONFIRMED;
+    s->go(s, ACCEPT);
+}
+
+void commit_publish(struct submit *s)
+{
+    bool needs_record = s->is_bundled && !s->has_record && bundle_needs_record(s->msg);
+
+    s->has_record = s->has_record || needs_record;
+    s->published_us = mono_us();
+    FAULT_POINT("submit-publish", 0);
+    if (s->is_bundled)
+        bundler_add(s->gw->bundler, s->kind_id, s->msg, s->work_us, needs_record ? on_left_out : NULL, on_bundled, s);
+    else
+        delayed_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
+}
+
+static void report_accepted(struct submit *s)
+{
+    const struct msg *m = s->msg;
+
+    series_add(s->gw->accepted[s->kind_id], 1);
+    store_tally(s->gw->store, s->sender, USE_INPUT_BYTES, s->input_bytes);
+    log_event(EVENT_JOB_ACCEPTED, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("group", m->group),
+              LOG_TEXT("sender", m->options[JOB_OPTION_sender]), LOG_TEXT("held", s->outcome.is_held ? "outbox" : ""),
+              LOG_TEXT("traceparent", m->traceparent));
+    s->outcome.state = "pending";
+    succeed(s);
+}
+
+static void on_accepted(void *ctx, const struct store_reply *reply)
+{
+    if (reply->answer == STORE_OK)
+        report_accepted(ctx);
+    else if (reply->answer == STORE_GONE)
+        submit_fail(ctx, ERR_BUSY, "the job was not accepted in time");
+    else
+        submit_fail(ctx, ERR_UNKNOWN_OUTCOME, "the broker has the job, but the store stopped answering");
+}
+
+static void on_held(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+
+    if (reply->answer == STORE_OK) {
+        s->outcome.is_held = true;
+        spill_keep(s->spill);
+        series_add(s->gw->held[s->kind_id], 1);
+        relay_kick(s->gw->relay);
+        report_accepted(s);
+    } else if (reply->answer == STORE_FULL) {
+        submit_fail(s, ERR_BROKER_DOWN, "the broker did not confirm, and the outbox has no room for this job");
+    } else if (reply->answer == STORE_GONE) {
+        submit_fail(s, ERR_BROKER_DOWN, "the broker did not confirm in time");
+    } else {
+        spill_keep(s->spill); /* the outbox may have the message */
+        submit_fail(s, ERR_UNKNOWN_OUTCOME, "the broker did not confirm, and the store stopped answering");
+    }
+}
+
+void commit_accept(struct submit *s)
+{
+    if (s->is_confirmed)
+        store_accept(s->gw->store, s->msg, on_accepted, s);
+    else
+        store_outbox(s->gw->store, s->msg, s->has_record, s->gw->settings.outbox_max, on_held, s);
+}

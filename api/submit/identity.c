@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* identity.c - the three ways to find a repeat. Stored data depends on these digests and ids: never change them. */
+#include "api/submit/identity.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/auth/access.h"
+#include "api/auth/auth.h"
+#include "api/input/spill.h"
+
+bool identity_may_reuse(const struct msg *m)
+{
+    return m->options[JOB_OPTION_reuse] && strcmp(m->options[JOB_OPTION_reuse], "0") != 0;
+}
+
+/* The options in the digest for reuse=1: the sender, unless results are shared, and what the job waits for. */
+static void put_reuse_options(const struct submit *s, struct buf *out)
+{
+    static const int waits[] = {JOB_OPTION_result_of, JOB_OPTION_after, JOB_OPTION_after_any, JOB_OPTION_delay,
+                                JOB_OPTION_not_before};
+    const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
+
+    buf_append(out, scope, strlen(scope) + 1);
+    for (size_t i = 0; i < sizeof waits / sizeof *waits; i++)
+        if (s->msg->options[waits[i]])
+            buf_printf(out, "%s=%s\n", job_options[waits[i]].name, s->msg->options[waits[i]]);
+}
+
+/* Hashes what a repeat must agree in. Spilled blobs get new names each time, so their checksums replace the names. */
+static void set_digest(struct submit *s)
+{
+    struct msg *m = s->msg;
+    char       *refs = xstrdup(m->refs), *at;
+    const char *name;
+    struct buf  options = {0};
+
+    if (identity_may_reuse(m))
+        put_reuse_options(s, &options);
+    else if (job_options_pack(&options, m->options))
+        buf_append(&options, "", 1);
+    for (size_t i = 0; i < spill_count(s->spill); i++) {
+        const struct blob_info *info = spill_info(s->spill, i, &name);
+
+        static_assert(CHECKSUM_BYTES <= JOB_ID_BYTES, "a checksum fits where a name was");
+        while ((at = strstr(refs, name))) {
+            memset(at, ' ', strlen(name));
+            memcpy(at, info->sum, strlen(info->sum));
+        }
+    }
+    digest_hex((struct digest_part[]){{m->kind, strlen(m->kind) + 1},
+                                      {m->params, strlen(m->params) + 1},
+                                      {refs, *refs ? strlen(refs) + 1 : 0},
+                                      {m->group, *m->group ? strlen(m->group) + 1 : 0},
+                                      {options.data, options.len},
+                                      {m->body, m->body_len}},
+               6, m->digest);
+    free(refs);
+    buf_free(&options);
+}
+
+/* The key KEY:NUMBER of a job spec becomes the id: a hash of KEY, NUMBER, a hash of the job. A bundled job then needs
+ * no lookup: a repeat is published under the same id, and the store makes one job of both. */
+static void derive_id(struct submit *s)
+{
+    struct msg              *m = s->msg;
+    const char              *key = m->idempotency, *colon = strrchr(key, ':');
+    const struct digest_part sender = {s->sender, strlen(s->sender) + 1};
+    char                     batch[65], number[24], hex[65];
+
+    snprintf(number, sizeof number, "%010llx", colon ? strtoull(colon + 1, NULL, 10) & 0xffffffffff : 0);
+    digest_hex((struct digest_part[]){sender, {key, colon ? (size_t)(colon - key) : strlen(key)}}, 2, batch);
+    digest_hex((struct digest_part[]){sender, {key, strlen(key) + 1}, {m->digest, strlen(m->digest)}}, 3, hex);
+    snprintf(m->id, sizeof m->id, "%.8s-%.4s-8%.3s-a%.3s-%.12s", batch, number, number + 4, number + 7, hex);
+    m->idempotency[0] = 0;
+    s->has_derived_id = true;
+}
+
+static void on_reuse_key(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+
+    if (reply->answer != STORE_OK) {
+        submit_fail(s, ERR_STORE_DOWN, NO_STORE);
+        return;
+    }
+    snprintf(s->msg->idempotency, IDEMPOTENCY_BYTES, "%.*s", (int)reply->data_len, (const char *)reply->data);
+    s->go(s, QUOTA);
+}
+
+void identity_assign(struct submit *s)
+{
+    struct msg *m = s->msg;
+    bool        may_reuse = identity_may_reuse(m);
+    char        key[80];
+
+    if (may_reuse && *m->group) {
+        submit_fail(s, ERR_PARAM, "reuse and group do not go together: an earlier job cannot join a group");
+    } else if (may_reuse && m->options[JOB_OPTION_callback]) {
+        submit_fail(s, ERR_PARAM, "reuse and callback do not go together: an earlier job does not end again");
+    } else if (s->is_check) {
+        s->go(s, RECORD);
+    } else if (may_reuse) { /* by content */
+        set_digest(s);
+        snprintf(key, sizeof key, "reuse:%s", m->digest);
+        store_reuse(s->gw->store, key, on_reuse_key, s);
+    } else if (*m->idempotency) {
+        set_digest(s);
+        if (s->fn)
+            derive_id(s); /* by id */
+        else
+            access_own_key(&s->caller, m->idempotency); /* by Idempotency-Key, which create.lua looks up */
+        s->go(s, QUOTA);
+    } else {
+        s->go(s, QUOTA);
+    }
+}

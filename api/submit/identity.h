@@ -1,0 +1,11 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* identity.h - the step IDENTITY: sets the digest, and the key or id by which a repeat finds the job. */
+#ifndef MILLRACE_IDENTITY_H
+#define MILLRACE_IDENTITY_H
+
+#include "api/submit/submit_impl.h"
+
+void identity_assign(struct submit *s); /* continues through s->go */
+bool identity_may_reuse(const struct msg *m);
+
+#endif

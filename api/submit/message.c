@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.c - builds the message of a new job. The order of the checks decides which error a client sees. */
+#include "api/submit/message.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/auth/program_auth.h"
+#include "api/callbacks/callbacks.h"
+#include "api/http/query.h"
+#include "api/input/ahead.h"
+#include "api/input/body.h"
+#include "api/queue/delayed.h"
+#include "api/queue/lane_router.h"
+#include "common/clock.h"
+
+static enum err set_kind(struct submit *s, const char *name, struct fault *why)
+{
+    s->kind_id = kind_find(name);
+    if (s->kind_id < 0)
+        return fault_set(why, ERR_NOT_FOUND, "there is no kind '%.60s'", name);
+    s->kind = kinds[s->kind_id];
+    s->args = xmalloc(sizeof *s->args);
+    args_init(s->args);
+    return ERR_OK;
+}
+
+static enum err set_param(void *ctx, const char *name, const char *value, struct fault *why)
+{
+    struct submit *s = ctx;
+    enum err       e;
+
+    if (strcmp(name, "group") != 0)
+        return options_set(&s->options, name, value, &e, why) ? e : args_set(s->kind, s->args, name, value, why);
+    if (*s->group)
+        return fault_set(why, ERR_PARAM, "the parameter group is given twice");
+    if (!query_id(value, s->group))
+        return fault_set(why, ERR_NOT_FOUND, "there is no group '%.60s': an id is a UUID", value);
+    return ERR_OK;
+}
+
+/* Checks what can be checked before the body arrives, then prepares to read the body. */
+static enum err begin_body(struct submit *s, const struct body_head *head, struct fault *why)
+{
+    enum err    e = ERR_OK;
+    const char *callback, *key_name;
+
+    if (s->kind_id == KIND_ID_run && s->request)
+        e = program_auth_check(s->request, &key_name, why);
+    if (s->kind_id == KIND_ID_run && !e)
+        e = program_auth_choose(s->gw, s->args, s->sender, why);
+    if (!e)
+        e = options_resolve(&s->options, s->kind, &s->gw->limits, s->args, why);
+    callback = s->options.values[JOB_OPTION_callback];
+    if (!e && callback)
+        e = callback_check(s->gw, callback, why);
+    return e ? e : body_new(head, s->gw, s->kind, s->spill, &s->body, why);
+}
+
+enum err message_read_head(struct submit *s, struct fault *why)
+{
+    const struct route    *route = request_route(s->request);
+    const struct body_head head = body_head_of(s->request);
+    enum err               e = set_kind(s, route->kind ? route->kind : request_segment(s->request), why);
+
+    if (!e)
+        e = request_each_query(s->request, set_param, s, why);
+    return e ? e : begin_body(s, &head, why);
+}
+
+enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct fault *why)
+{
+    const struct body_head head = {.type = spec->type, .length = (int64_t)spec->len};
+    enum err               e = set_kind(s, spec->kind, why);
+
+    snprintf(s->msg->idempotency, IDEMPOTENCY_BYTES, "%s", spec->key);
+    if (!e && *spec->group)
+        e = set_param(s, "group", spec->group, why);
+    if (!e)
+        e = spec->each(spec, set_param, s, why);
+    if (!e)
+        e = begin_body(s, &head, why);
+    if (!e && spec->blob)
+        e = body_refer(s->body, spec->blob, why);
+    if (!e && spec->type && spec->len > AHEAD_FROM)
+        e = fault_set(why, ERR_TOO_LARGE, "a document of %zu bytes needs a request of its own", spec->len);
+    return e || !spec->len ? e : body_feed(s->body, spec->input, spec->len, why);
+}
+
+/* input->refs is empty or ends with a NUL. */
+static enum err check_limits(struct submit *s, const struct taken *input, struct fault *why)
+{
+    struct input in = {input->body.data, input->body.len, input->refs.len ? input->refs.data : ""};
+    int64_t      timeout = args_common(s->kind, s->args, "timeout");
+
+    if (timeout > s->gw->settings.timeout_max_s)
+        return fault_set(why, ERR_PARAM, "timeout is %lld seconds; at most %lld are allowed", (long long)timeout,
+                         (long long)s->gw->settings.timeout_max_s);
+    s->work_us = s->kind->work_us ? s->kind->work_us(s->args, &in) : 0;
+    return s->kind->check(s->args, &in, &s->gw->limits, &s->result_bytes, why);
+}
+
+/* The message of a job with result_of names only the blobs of its parameters. work.lua adds the results later. */
+static enum err check_with_results(struct submit *s, struct fault *why)
+{
+    struct taken preview;
+    enum err     e = body_preview_results(s->body, s->args, &preview, why);
+
+    buf_append(&preview.refs, "", 1);
+    if (!e)
+        e = check_limits(s, &preview, why);
+    buf_free(&preview.refs);
+    return e;
+}
+
+static enum err finish_input(struct submit *s, struct taken *input, struct fault *why)
+{
+    bool     has_results = s->options.values[JOB_OPTION_result_of];
+    enum err e;
+
+    if (has_results)
+        body_expect_results(s->body);
+    e = body_end(s->body, s->args, input, why);
+    assert(input->refs.len < MSG_REFS_BYTES);
+    if (input->refs.len)
+        buf_append(&input->refs, "", 1);
+    if (!e)
+        e = args_complete(s->kind, s->args, why);
+    if (has_results && !s->kind->raw_max) /* results may come in a blob. An earlier error keeps its released code */
+        return fault_set(why, e ? e : ERR_BODY,
+                         "jobs of kind %s cannot take results as their input; use after in place of result_of to "
+                         "wait for other jobs",
+                         s->kind->name);
+    if (e)
+        return e;
+    return has_results ? check_with_results(s, why) : check_limits(s, input, why);
+}
+
+/* Moves the input and the options into s->msg. */
+static enum err build(struct submit *s, struct taken *input, struct fault *why)
+{
+    struct msg *m = s->msg;
+    struct buf  params = {0};
+    int64_t     deadline = args_common(s->kind, s->args, "deadline");
+    int64_t     attempts = args_common(s->kind, s->args, "attempts");
+
+    job_id_new(m->id);
+    job_copy_new(m->copy);
+    strcpy(m->kind, s->kind->name);
+    strcpy(m->content_type, "application/octet-stream");
+    m->created_ms = wall_ms();
+    m->deadline_ms = deadline < 0 ? 0 : m->created_ms + deadline * 1000;
+    m->attempts_max = attempts < 0 ? 0 : attempts;
+    memcpy(m->group, s->group, sizeof m->group);
+    memcpy(m->options, s->options.values, sizeof m->options);
+    memset(s->options.values, 0, sizeof s->options.values);
+    if (*s->sender && !job_option_check(JOB_OPTION_sender, s->sender, why)) /* an invalid name is left out */
+        m->options[JOB_OPTION_sender] = xstrdup(s->sender);
+    args_to_json(s->kind, s->args, &params);
+    free(m->params);
+    m->params = buf_detach(&params);
+    m->body_len = input->body.len;
+    m->body = m->body_len ? buf_detach(&input->body) : NULL;
+    if (input->refs.len) {
+        free(m->refs);
+        m->refs = buf_detach(&input->refs);
+    }
+    return delayed_check(m, why) ? why->err : lane_router_check(s->gw->lane_router, m, why);
+}
+
+enum err message_finish(struct submit *s, struct fault *why)
+{
+    struct taken input = {0};
+    enum err     e = finish_input(s, &input, why);
+
+    if (!e)
+        e = build(s, &input, why);
+    buf_free(&input.body);
+    buf_free(&input.refs);
+    body_free(s->body); /* now, so that the next request reuses this memory while it is in the CPU cache */
+    free(s->args);
+    s->body = NULL;
+    s->args = NULL;
+    return e;
+}
+
+size_t message_named_blobs(const struct submit *s, char *names[INPUT_BLOBS_MAX])
+{
+    int    all = *s->msg->refs ? input_blobs(s->msg->refs, names) : 0;
+    size_t count = 0;
+
+    for (int i = 0; i < all; i++) {
+        const char *spilled = "";
+
+        for (size_t k = 0; k < spill_count(s->spill) && strcmp(spilled, names[i]) != 0; k++)
+            spill_info(s->spill, k, &spilled);
+        if (strcmp(spilled, names[i]) != 0)
+            names[count++] = names[i];
+        else
+            free(names[i]);
+    }
+    return count;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* message.h - validates the parameters and the body of a job, and builds its struct msg. */
+#ifndef MILLRACE_MESSAGE_H
+#define MILLRACE_MESSAGE_H
+
+#include "api/submit/submit_impl.h"
+
+/* One of these comes first. After message_read_head the caller feeds s->body. */
+enum err message_read_head(struct submit *s, struct fault *why) MUST_CHECK;
+enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct fault *why) MUST_CHECK;
+
+/* Validates the whole job and completes s->msg, except for request headers. */
+enum err message_finish(struct submit *s, struct fault *why) MUST_CHECK;
+
+/* Lists the input blobs that did not arrive with the job; returns their count. The caller frees the names. */
+size_t message_named_blobs(const struct submit *s, char *names[INPUT_BLOBS_MAX]);
+
+#endif

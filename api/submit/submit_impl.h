@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* submit_impl.h - the state of one submit. */
+#ifndef MILLRACE_SUBMIT_IMPL_H
+#define MILLRACE_SUBMIT_IMPL_H
+
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/submit/options.h"
+#include "api/submit/submit.h"
+
+#define NO_STORE "Redis does not answer; nothing was accepted"
+#define NO_GROUP "there is no such group, or it ended and has expired"
+#define NO_AFTER "after names a job or group that is not there, or ended and has expired"
+
+enum step { READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
+
+struct submit {
+    enum step step;
+    void (*go)(struct submit *s, enum step step); /* runs a step; s may be freed when it returns */
+    struct gateway *gw;
+    struct request *request; /* NULL: none, or the client has left. With a spec, valid only until READ ends */
+    struct caller   caller;  /* owned: a submit can outlive its request */
+    const char     *sender;  /* the caller's name, or "" */
+    struct outcome  outcome;
+
+    submit_fn     *fn; /* NULL without a job spec, from which the next fields come */
+    void          *ctx;
+    struct denial *first_denial;
+    bool           is_check;
+
+    const struct kind_spec *kind;
+    int                     kind_id;
+    char                    group[JOB_ID_BYTES];
+    struct options          options;
+    struct args            *args;         /* owned, until msg is built */
+    struct body            *body;         /* likewise */
+    struct spill           *spill;        /* owned: the blobs that arrived with the job */
+    struct msg             *msg;          /* owned */
+    struct fault           *withheld;     /* owned: an error of READ that waits for ACCESS */
+    double                  work_us;      /* CPU time, as the kind estimates it */
+    uint64_t                result_bytes; /* upper bound */
+
+    int64_t input_bytes, published_us;
+    bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;
+};
+
+static inline void submit_fail(struct submit *s, enum err err, const char *detail)
+{
+    s->outcome = (struct outcome){.err = err, .detail = detail};
+    s->go(s, ANSWER);
+}
+
+#endif
