@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch.h - POST /jobs, POST /groups/ID/jobs: many jobs in one call, one a line, and an answer a line for each. */
+/* batch.h - POST /jobs, POST /groups/ID/jobs: NDJSON with one job per line, and one answer per job. */
 #ifndef MILLRACE_SUBMIT_BATCH_H
 #define MILLRACE_SUBMIT_BATCH_H
 

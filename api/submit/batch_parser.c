@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch_parser.c - see the header. */
+/* batch_parser.c - splits a body into lines, and expands each line into job specs. */
 #include "api/submit/batch_parser.h"
 
 #include <inttypes.h>
@@ -13,46 +13,43 @@
 #include "common/textfile.h"
 #include "common/verbatim.h"
 
-#define INDEX "{index}" /* stands for the number in texts */
+#define INDEX "{index}"
 
 struct orders {
     size_t     line_max;
-    struct buf text;        /* what came */
-    size_t     at;          /* where its first line begins that was not read */
-    size_t     line_len;    /* of that line; where there is no whole one: what was searched for its end */
-    bool       is_whole;    /* that line is */
-    bool       is_last;     /* no more comes */
-    bool       is_dropping; /* what comes up to the next line end */
-    json_t    *line;        /* owned: the one that the last job was made of; NULL */
-    int64_t    index, last; /* of its range: of that job, and of the last one to come; without a range both 0 */
+    struct buf text;
+    size_t     at;       /* offset of the first unread line */
+    size_t     line_len; /* of that line, or the bytes searched so far for its end */
+    bool       has_line; /* that line is complete, or too long */
+    bool       has_ended;
+    bool       is_dropping; /* input is skipped up to the next newline */
+    json_t    *line;        /* owned: the current job's line, or NULL */
+    int64_t    index, last; /* current and last number of its range; both 0 without one */
     bool       is_array;
-    struct buf input, value; /* of the present job */
-    struct buf printed;      /* a number or an object of it */
+    struct buf input, value, printed; /* scratch space for the current job */
 
     struct encoding encoding;
 };
 
 struct orders *orders_new(size_t line_max)
 {
-    struct orders *o = xcalloc(1, sizeof *o);
+    struct orders *p = xcalloc(1, sizeof *p);
 
-    o->line_max = line_max;
-    return o;
+    p->line_max = line_max;
+    return p;
 }
 
-void orders_free(struct orders *o)
+void orders_free(struct orders *p)
 {
-    if (!o)
+    if (!p)
         return;
-    json_decref(o->line);
-    buf_free(&o->text);
-    buf_free(&o->input);
-    buf_free(&o->value);
-    buf_free(&o->printed);
-    free(o);
+    json_decref(p->line);
+    buf_free(&p->text);
+    buf_free(&p->input);
+    buf_free(&p->value);
+    buf_free(&p->printed);
+    free(p);
 }
-
-/* ---- lines ------------------------------------------------------------------------- */
 
 static bool is_blank(const char *text, size_t len)
 {
@@ -62,85 +59,75 @@ static bool is_blank(const char *text, size_t len)
     return true;
 }
 
-/* The line that was found is done with. Of one that is too long the rest may still come. */
-static void drop_line(struct orders *o)
+/* The rest of an overlong line may be still to come. */
+static void drop_line(struct orders *p)
 {
-    const char *behind = o->text.data + o->at + o->line_len;
-    const char *end = memchr(behind, '\n', o->text.len - o->at - o->line_len);
+    const char *rest = p->text.data + p->at + p->line_len;
+    const char *end = memchr(rest, '\n', p->text.len - p->at - p->line_len);
 
-    o->at = end ? (size_t)(end + 1 - o->text.data) : o->text.len;
-    o->is_dropping = !end && !o->is_last;
-    o->line_len = 0;
-    o->is_whole = false;
+    p->at = end ? (size_t)(end + 1 - p->text.data) : p->text.len;
+    p->is_dropping = !end && !p->has_ended;
+    p->line_len = 0;
+    p->has_line = false;
 }
 
-/* Looks for the next line that is not empty. One that is longer than any may be is found without its end. */
-static void find_line(struct orders *o)
+/* Finds the next line that is not blank. An overlong line is found before its end arrives. */
+static void find_line(struct orders *p)
 {
-    while (!o->is_whole && o->at < o->text.len) {
-        const char *line = o->text.data + o->at;
-        size_t      left = o->text.len - o->at;
-        const char *end = memchr(line + o->line_len, '\n', left - o->line_len);
+    while (!p->has_line && p->at < p->text.len) {
+        const char *line = p->text.data + p->at;
+        size_t      left = p->text.len - p->at;
+        const char *end = memchr(line + p->line_len, '\n', left - p->line_len);
 
-        o->line_len = end ? (size_t)(end - line) : left;
-        if (!end && !o->is_last && left <= o->line_max)
+        p->line_len = end ? (size_t)(end - line) : left;
+        if (!end && !p->has_ended && left <= p->line_max)
             return;
-        o->is_whole = true;
-        if (is_blank(line, o->line_len))
-            drop_line(o);
+        p->has_line = true;
+        if (is_blank(line, p->line_len))
+            drop_line(p);
     }
 }
 
-static enum err take_text(void *ctx, const char *bytes, size_t len, struct fault *why)
+static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
 {
-    struct orders *o = ctx;
-    const char    *end = o->is_dropping ? memchr(bytes, '\n', len) : NULL;
+    struct orders *p = ctx;
+    const char    *end = p->is_dropping ? memchr(bytes, '\n', len) : NULL;
 
     (void)why;
-    if (o->is_dropping && !end)
+    if (p->is_dropping && !end)
         return ERR_OK;
     if (end) {
         len -= (size_t)(end + 1 - bytes);
         bytes = end + 1;
-        o->is_dropping = false;
+        p->is_dropping = false;
     }
-    if (o->at)
-        memmove(o->text.data, o->text.data + o->at, o->text.len - o->at);
-    o->text.len -= o->at;
-    o->at = 0;
-    buf_append(&o->text, bytes, len);
-    textfile_split_objects(&o->text, o->text.len - len);
-    if (!o->is_whole && o->line_len)
-        o->line_len--; /* the last byte that was searched may be a line end now */
-    find_line(o);
+    if (p->at)
+        memmove(p->text.data, p->text.data + p->at, p->text.len - p->at);
+    p->text.len -= p->at;
+    p->at = 0;
+    buf_append(&p->text, bytes, len);
+    textfile_split_objects(&p->text, p->text.len - len);
+    if (!p->has_line && p->line_len)
+        p->line_len--; /* the last byte searched may have become a newline */
+    find_line(p);
     return ERR_OK;
 }
 
-void orders_feed(struct orders *o, const char *bytes, size_t len)
+void orders_feed(struct orders *p, const char *bytes, size_t len)
 {
-    if (encoding_feed(&o->encoding, bytes, len, take_text, o, NULL))
-        abort(); /* take_text does not fail */
+    if (encoding_feed(&p->encoding, bytes, len, append, p, NULL))
+        abort(); /* append does not fail */
 }
 
-void orders_end(struct orders *o)
+void orders_end(struct orders *p)
 {
-    if (encoding_end(&o->encoding, take_text, o, NULL))
+    if (encoding_end(&p->encoding, append, p, NULL))
         abort();
-    o->is_last = true;
-    find_line(o);
+    p->has_ended = true;
+    find_line(p);
 }
 
-bool orders_are_waiting(const struct orders *o) { return o->index < o->last || o->is_whole; }
-
-/* ---- what a line says ---------------------------------------------------------------- */
-
-/* "A-B" */
-static enum err read_range(struct orders *o, const char *text, struct fault *why)
-{
-    if (!amount_read_range(text, &o->index, &o->last))
-        return fault_set(why, ERR_PARAM, "array is '%.60s'; it is a range such as 1-1000, up to %d", text, ARRAY_MAX);
-    return ERR_OK;
-}
+bool orders_are_waiting(const struct orders *p) { return p->index < p->last || p->has_line; }
 
 static enum err check_members(const json_t *line, struct fault *why)
 {
@@ -165,71 +152,69 @@ static enum err check_members(const json_t *line, struct fault *why)
             i++;
         if (i == count)
             return fault_set(why, ERR_PARAM,
-                             "a line has no member '%.60s', but kind, params, array, and one of input, base64 and blob",
+                             "unknown member '%.60s'; use kind, params, array, and one of input, base64 and blob",
                              name);
         if (verbatim_typeof(value) != members[i].types[0] && verbatim_typeof(value) != members[i].types[1])
-            return fault_set(why, ERR_JSON, "%s is to be %s", name, members[i].what);
+            return fault_set(why, ERR_JSON, "%s must be %s", name, members[i].what);
     }
     if (!json_object_get(line, "kind"))
         return fault_set(why, ERR_PARAM, "the line names no kind");
     if (!!json_object_get(line, "input") + !!json_object_get(line, "base64") + !!json_object_get(line, "blob") > 1)
-        return fault_set(why, ERR_PARAM, "a job has one of input, base64 and blob");
+        return fault_set(why, ERR_PARAM, "give only one of input, base64 and blob");
     return ERR_OK;
 }
 
-static enum err read_line(struct orders *o, struct fault *why)
+static enum err read_line(struct orders *p, struct fault *why)
 {
-    const char  *text = o->text.data + o->at, *range;
-    size_t       mark = encoding_mark_len(text, o->line_len);
+    const char  *text = p->text.data + p->at, *range;
+    size_t       mark = encoding_mark_len(text, p->line_len);
     json_error_t error;
     enum err     e;
 
-    if (o->line_len > o->line_max)
+    if (p->line_len > p->line_max)
         return fault_set(why, ERR_TOO_LARGE,
                          "the line has more than %zu bytes; upload a large input with PUT /blobs, and name it as blob",
-                         o->line_max);
-    o->line = verbatim_load(text + mark, o->line_len - mark, &error);
-    if (!o->line && json_error_code(&error) == json_error_invalid_utf8)
+                         p->line_max);
+    p->line = verbatim_load(text + mark, p->line_len - mark, &error);
+    if (!p->line && json_error_code(&error) == json_error_invalid_utf8)
         return fault_set(why, ERR_JSON, "the line is not UTF-8 (%.120s); save the file as UTF-8", error.text);
-    if (!json_is_object(o->line))
-        return fault_set(why, ERR_JSON, "the line is no JSON object: %.120s",
-                         o->line ? "it begins with another value" : error.text);
-    e = check_members(o->line, why);
-    range = json_string_value(json_object_get(o->line, "array"));
-    o->is_array = range;
-    if (!e && range)
-        e = read_range(o, range, why);
+    if (!json_is_object(p->line))
+        return fault_set(why, ERR_JSON, "the line is not a JSON object: %.120s",
+                         p->line ? "it begins with another value" : error.text);
+    e = check_members(p->line, why);
+    range = json_string_value(json_object_get(p->line, "array"));
+    p->is_array = range;
+    if (!e && range && !amount_read_range(range, &p->index, &p->last))
+        e = fault_set(why, ERR_PARAM, "array is '%.60s'; use a range such as 1-1000, up to %d", range, ARRAY_MAX);
     if (e)
-        o->index = o->last = 0;
+        p->index = p->last = 0;
     return e;
 }
 
-/* ---- the job of a number ----------------------------------------------------------------- */
-
-/* The text with the number in place of INDEX. */
-static const char *fill_in(struct orders *o, const char *text, struct buf *out)
+/* Returns text with each INDEX replaced by the job's number. */
+static const char *fill_in(struct orders *p, const char *text, struct buf *out)
 {
-    const char *at = o->is_array ? strstr(text, INDEX) : NULL;
+    const char *at = p->is_array ? strstr(text, INDEX) : NULL;
 
     if (!at)
         return text;
     out->len = 0;
     for (; at; text = at + strlen(INDEX), at = strstr(text, INDEX)) {
         buf_append(out, text, (size_t)(at - text));
-        buf_printf(out, "%" PRId64, o->index);
+        buf_printf(out, "%" PRId64, p->index);
     }
     buf_append(out, text, strlen(text) + 1);
     return out->data;
 }
 
-static const char *print(struct orders *o, const json_t *value)
+static const char *print(struct orders *p, const json_t *value)
 {
-    o->printed.len = 0;
-    verbatim_put(value, &o->printed);
-    return o->printed.data;
+    p->printed.len = 0;
+    verbatim_put(value, &p->printed);
+    return p->printed.data;
 }
 
-/* As it was written. JSON has one type for all numbers, so a parameter that takes only digits gets 1e3 as 1000. */
+/* Passes the number as written. JSON has one number type, so an integer parameter gets 1e3 as 1000. */
 static enum err set_real(set_param_fn *set, void *job, const char *name, const char *text, struct fault *why)
 {
     enum err e = set(job, name, text, why);
@@ -243,32 +228,32 @@ static enum err set_real(set_param_fn *set, void *job, const char *name, const c
     return e;
 }
 
-static enum err set_param(struct orders *o, set_param_fn *set, void *job, const char *name, const json_t *value,
+static enum err set_param(struct orders *p, set_param_fn *set, void *job, const char *name, const json_t *value,
                           struct fault *why)
 {
     char number[32];
 
     switch (verbatim_typeof(value)) {
     case JSON_STRING:
-        return set(job, name, fill_in(o, json_string_value(value), &o->value), why);
+        return set(job, name, fill_in(p, json_string_value(value), &p->value), why);
     case JSON_INTEGER:
         snprintf(number, sizeof number, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
         return set(job, name, number, why);
     case JSON_REAL:
-        return set_real(set, job, name, print(o, value), why);
+        return set_real(set, job, name, print(p, value), why);
     case JSON_TRUE:
     case JSON_FALSE:
         return set(job, name, json_is_true(value) ? "1" : "0", why);
     default:
-        return fault_set(why, ERR_JSON, "the parameter %.60s is to be a text, a number or a list of them", name);
+        return fault_set(why, ERR_JSON, "the parameter %.60s must be a text, a number or a list of them", name);
     }
 }
 
-/* A list stands for several of a name. */
-static enum err each_param(const struct job_spec *order, set_param_fn *set, void *job, struct fault *why)
+/* A list repeats the parameter. */
+static enum err each_param(const struct job_spec *spec, set_param_fn *set, void *job, struct fault *why)
 {
-    struct orders *o = order->ctx;
-    json_t        *params = json_object_get(o->line, "params");
+    struct orders *p = spec->ctx;
+    json_t        *params = json_object_get(p->line, "params");
     enum err       e = ERR_OK;
 
     for (void *at = json_object_iter(params); at && !e; at = json_object_iter_next(params, at)) {
@@ -276,53 +261,53 @@ static enum err each_param(const struct job_spec *order, set_param_fn *set, void
         const json_t *value = json_object_iter_value(at);
 
         if (json_typeof(value) != JSON_ARRAY)
-            e = set_param(o, set, job, name, value, why);
+            e = set_param(p, set, job, name, value, why);
         for (size_t i = 0; i < json_array_size(value) && !e; i++)
-            e = set_param(o, set, job, name, json_array_get(value, i), why);
+            e = set_param(p, set, job, name, json_array_get(value, i), why);
     }
     return e;
 }
 
-static enum err take_input(struct orders *o, struct job_spec *out, struct fault *why)
+static enum err read_input(struct orders *p, struct job_spec *out, struct fault *why)
 {
-    const json_t *input = json_object_get(o->line, "input"), *blob = json_object_get(o->line, "blob");
-    const char   *base64 = json_string_value(json_object_get(o->line, "base64"));
+    const json_t *input = json_object_get(p->line, "input"), *blob = json_object_get(p->line, "blob");
+    const char   *base64 = json_string_value(json_object_get(p->line, "base64"));
 
-    o->input.len = 0;
+    p->input.len = 0;
     if (input) {
         out->type = json_is_object(input) ? "application/json" : NULL;
-        out->input = fill_in(o, out->type ? print(o, input) : json_string_value(input), &o->input);
+        out->input = fill_in(p, out->type ? print(p, input) : json_string_value(input), &p->input);
         out->len = strlen(out->input);
         return ERR_OK;
     }
-    out->blob = blob ? fill_in(o, json_string_value(blob), &o->input) : NULL;
-    if (base64 && !base64_read(base64, &o->input))
-        return fault_set(why, ERR_BODY, "base64 is no such text (RFC 4648, section 4)");
+    out->blob = blob ? fill_in(p, json_string_value(blob), &p->input) : NULL;
+    if (base64 && !base64_read(base64, &p->input))
+        return fault_set(why, ERR_BODY, "base64 is malformed (RFC 4648, section 4)");
     if (!blob) {
-        out->input = o->input.data;
-        out->len = o->input.len;
+        out->input = p->input.data;
+        out->len = p->input.len;
     }
     return ERR_OK;
 }
 
-enum err orders_next(struct orders *o, struct job_spec *out, struct fault *why)
+enum err orders_next(struct orders *p, struct job_spec *out, struct fault *why)
 {
     enum err e = ERR_OK;
 
-    if (o->index < o->last) {
-        o->index++;
+    if (p->index < p->last) {
+        p->index++;
     } else {
-        json_decref(o->line);
-        o->line = NULL;
-        o->index = o->last = 0;
-        e = read_line(o, why);
-        drop_line(o);
-        find_line(o);
+        json_decref(p->line);
+        p->line = NULL;
+        p->index = p->last = 0;
+        e = read_line(p, why);
+        drop_line(p);
+        find_line(p);
     }
-    *out = (struct job_spec){.each = each_param, .ctx = o};
+    *out = (struct job_spec){.each = each_param, .ctx = p};
     if (!e) {
-        out->kind = json_string_value(json_object_get(o->line, "kind"));
-        e = take_input(o, out, why);
+        out->kind = json_string_value(json_object_get(p->line, "kind"));
+        e = read_input(p, out, why);
     }
     return e;
 }

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch_parser.h - the body of a call that brings many jobs: a JSON object a line, which is one job or, with "array",
- * one for each number of a range. docs/guide/http.md describes the members. No loop, no servers.
- *
- * Lines are read when they are asked for. So what is held is the text that came and was not asked for, and one line.
- */
+/* batch_parser.h - parses NDJSON into job specs: a line is one job or, with "array", one for each number of a range
+ * (docs/guide/http.md). A line is parsed only when its job is asked for. */
 #ifndef MILLRACE_BATCH_PARSER_H
 #define MILLRACE_BATCH_PARSER_H
 
@@ -11,18 +8,17 @@
 
 struct orders;
 
-/* line_max: bytes of a line. */
-struct orders *orders_new(size_t line_max);
-void           orders_free(struct orders *o); /* accepts NULL */
+struct orders *orders_new(size_t line_max);   /* in bytes */
+void           orders_free(struct orders *p); /* accepts NULL */
 
-void orders_feed(struct orders *o, const char *bytes, size_t len);
-void orders_end(struct orders *o); /* no more comes: what is there without a line end is a line */
+void orders_feed(struct orders *p, const char *bytes, size_t len);
+void orders_end(struct orders *p); /* the last line needs no newline */
 
-/* Whether there is something to be had of orders_next. */
-bool orders_are_waiting(const struct orders *o);
+/* Whether orders_next may be called. */
+bool orders_are_waiting(const struct orders *p);
 
-/* The next job. out is valid until the next call; its key and group are the caller's to fill in. ERR_JSON, ERR_PARAM,
- * ERR_TOO_LARGE: in its place there is a line that is none. */
-enum err orders_next(struct orders *o, struct job_spec *out, struct fault *why) MUST_CHECK;
+/* out is valid until the next call; the caller sets its key and group. An error (ERR_JSON, ERR_PARAM, ERR_BODY,
+ * ERR_TOO_LARGE) takes the place of one job. */
+enum err orders_next(struct orders *p, struct job_spec *out, struct fault *why) MUST_CHECK;
 
 #endif

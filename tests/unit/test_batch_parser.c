@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_batch_parser.c - the lines of a call for many jobs, however they are cut on their way. */
+/* test_batch_parser.c - a batch yields the same jobs however its body is split into chunks. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,55 +9,55 @@
 
 #define LINE_MAX_BYTES 100
 
-static enum err note_param(void *job, const char *name, const char *value, struct fault *why)
+static enum err put_param(void *job, const char *name, const char *value, struct fault *why)
 {
     (void)why;
     buf_printf(job, " %s=%s", name, value);
     return ERR_OK;
 }
 
-/* Appends all that can be had: "KIND NAME=VALUE input;" or "!CODE;" */
-static void note_orders(struct orders *o, struct buf *out)
+/* Appends each available job: "KIND NAME=VALUE input;" or "!CODE;" */
+static void put_jobs(struct orders *p, struct buf *out)
 {
-    while (orders_are_waiting(o)) {
-        struct job_spec order;
+    while (orders_are_waiting(p)) {
+        struct job_spec spec;
         struct fault    why;
 
-        if (orders_next(o, &order, &why)) {
+        if (orders_next(p, &spec, &why)) {
             buf_printf(out, "!%s;", err_code(why.err));
             continue;
         }
-        buf_text(out, order.kind);
-        assert_int_equal(order.each(&order, note_param, out, &why), ERR_OK);
-        buf_printf(out, " %.*s;", (int)order.len, order.input ? order.input : "");
+        buf_text(out, spec.kind);
+        assert_int_equal(spec.each(&spec, put_param, out, &why), ERR_OK);
+        buf_printf(out, " %.*s;", (int)spec.len, spec.input ? spec.input : "");
     }
 }
 
 static void expect_bytes(const char *text, size_t len, const char *wanted)
 {
-    for (size_t piece = 1; piece <= len; piece++) {
-        struct orders *o = orders_new(LINE_MAX_BYTES);
+    for (size_t chunk = 1; chunk <= len; chunk++) {
+        struct orders *p = orders_new(LINE_MAX_BYTES);
         struct buf     found = {0};
 
-        for (size_t at = 0; at < len; at += piece) {
+        for (size_t at = 0; at < len; at += chunk) {
             size_t left = len - at;
 
-            orders_feed(o, text + at, left < piece ? left : piece);
-            if (piece % 2)
-                note_orders(o, &found);
+            orders_feed(p, text + at, left < chunk ? left : chunk);
+            if (chunk % 2)
+                put_jobs(p, &found);
         }
-        orders_end(o);
-        note_orders(o, &found);
+        orders_end(p);
+        put_jobs(p, &found);
         buf_append(&found, "", 1);
         assert_string_equal(found.data, wanted);
         buf_free(&found);
-        orders_free(o);
+        orders_free(p);
     }
 }
 
 static void expect(const char *text, const char *wanted) { expect_bytes(text, strlen(text), wanted); }
 
-static void orders__lines_may_be_cut_anywhere(void **state)
+static void parser__lines_may_be_split_anywhere(void **state)
 {
     (void)state;
     expect("{\"kind\":\"a\",\"input\":\"1\"}\n\n "
@@ -66,7 +66,7 @@ static void orders__lines_may_be_cut_anywhere(void **state)
     expect("\n", "");
 }
 
-static void orders__a_cr_ends_a_line_only_between_two_objects(void **state)
+static void parser__a_cr_ends_a_line_only_between_two_objects(void **state)
 {
     (void)state;
     expect("\r{\"kind\":\"a\"}\r{\"kind\":\"b\"} \r\r {\"kind\":\"c\"}\r", "a ;b ;c ;");
@@ -74,7 +74,7 @@ static void orders__a_cr_ends_a_line_only_between_two_objects(void **state)
     expect("{\"kind\":\"a\"} {\"kind\":\"b\"}\n", "!bad-json;");
 }
 
-static void orders__a_range_is_a_job_for_each_number(void **state)
+static void parser__a_range_is_a_job_for_each_number(void **state)
 {
     (void)state;
     expect("{\"kind\":\"a\",\"array\":\"9-11\",\"input\":\"<{index}>\",\"params\":{\"n\":\"{index}{index}\"}}\n{"
@@ -85,7 +85,7 @@ static void orders__a_range_is_a_job_for_each_number(void **state)
            "!bad-parameter;!bad-parameter;");
 }
 
-static void orders__a_line_that_is_too_long_ends_where_it_ends(void **state)
+static void parser__an_overlong_line_is_skipped_up_to_its_newline(void **state)
 {
     char text[4 * LINE_MAX_BYTES] = "{\"kind\":\"a\"}\n{\"kind\":\"";
 
@@ -95,7 +95,7 @@ static void orders__a_line_that_is_too_long_ends_where_it_ends(void **state)
     expect(text, "a ;!too-large;b ;");
 }
 
-static void orders__numbers_stay_as_they_were_written(void **state)
+static void parser__numbers_stay_as_they_were_written(void **state)
 {
     (void)state;
     expect("{\"kind\":\"a\",\"params\":{\"n\":[0.1,1.10,1.0,-0,1E-7,1e999,18446744073709551616,-5]}}",
@@ -107,14 +107,14 @@ static void orders__numbers_stay_as_they_were_written(void **state)
            "!bad-json;!bad-json;!bad-json;!bad-json;!bad-json;");
 }
 
-static void orders__the_index_reaches_into_an_object(void **state)
+static void parser__the_index_is_replaced_inside_an_object(void **state)
 {
     (void)state;
     expect("{\"kind\":\"a\",\"array\":\"1-2\",\"input\":{\"k{index}\":[{\"f\":\"p-{index}\"}]}}",
            "a {\"k1\":[{\"f\":\"p-1\"}]};a {\"k2\":[{\"f\":\"p-2\"}]};");
 }
 
-static void orders__marks_and_utf16_are_decoded(void **state)
+static void parser__byte_order_marks_and_utf16_are_decoded(void **state)
 {
     static const char wide[] = "\xff\xfe{\0\"\0k\0i\0n\0d\0\"\0:\0\"\0\x3d\xd8\x00\xde\"\0}\0\r\0\n\0";
 
@@ -127,13 +127,13 @@ static void orders__marks_and_utf16_are_decoded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(orders__lines_may_be_cut_anywhere),
-        cmocka_unit_test(orders__a_cr_ends_a_line_only_between_two_objects),
-        cmocka_unit_test(orders__a_range_is_a_job_for_each_number),
-        cmocka_unit_test(orders__a_line_that_is_too_long_ends_where_it_ends),
-        cmocka_unit_test(orders__numbers_stay_as_they_were_written),
-        cmocka_unit_test(orders__the_index_reaches_into_an_object),
-        cmocka_unit_test(orders__marks_and_utf16_are_decoded),
+        cmocka_unit_test(parser__lines_may_be_split_anywhere),
+        cmocka_unit_test(parser__a_cr_ends_a_line_only_between_two_objects),
+        cmocka_unit_test(parser__a_range_is_a_job_for_each_number),
+        cmocka_unit_test(parser__an_overlong_line_is_skipped_up_to_its_newline),
+        cmocka_unit_test(parser__numbers_stay_as_they_were_written),
+        cmocka_unit_test(parser__the_index_is_replaced_inside_an_object),
+        cmocka_unit_test(parser__byte_order_marks_and_utf16_are_decoded),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
