@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keeper.h - where the state of a program outlives its attempt: a tar of a folder.
+/* checkpoint_files.h - how a program's state folder outlives an attempt: as a tar file that the worker stores.
  *
- *   room -> the tar is written -> kept        on a wish, and at the end of the program
- */
+ *   create -> write the tar -> commit        when the worker requests it, and when the program ends */
 #ifndef MILLRACE_CHECKPOINT_FILES_H
 #define MILLRACE_CHECKPOINT_FILES_H
 
@@ -11,17 +10,17 @@
 
 #include "common/checksum.h"
 
-struct keeper {
-    int               from; /* what an earlier attempt has left, borrowed; -1: nothing */
-    uint64_t          from_bytes;
-    char              from_sum[CHECKSUM_BYTES];
+struct checkpoint_files {
+    int               restore_fd; /* checkpoint of an earlier attempt, borrowed; -1: none */
+    uint64_t          restore_bytes;
+    char              restore_sum[CHECKSUM_BYTES];
     uint64_t          bytes_max;
-    _Atomic uint32_t *is_wished; /* not 0: a new one should be made now; whoever begins it sets it back */
+    _Atomic uint32_t *is_requested; /* not 0: the worker wants a checkpoint now; the executor resets it */
     void             *ctx;
-    /* An empty file for the next one, owned by the caller; -1: there is no place now. */
-    int (*room)(void *ctx);
-    /* It is whole, with this checksum. A sum of NULL: there was nothing new, or no room. */
-    void (*kept)(void *ctx, uint64_t bytes, const char *sum);
+    /* Returns an empty file for the next checkpoint, owned by the caller; -1 if no space is available now. */
+    int (*create)(void *ctx);
+    /* Reports that the file is complete. sum is NULL if the state has not changed or could not be written. */
+    void (*commit)(void *ctx, uint64_t bytes, const char *sum);
 };
 
 #endif

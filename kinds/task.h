@@ -12,7 +12,7 @@
 #include "common/err.h"
 #include "kinds/kind.h"
 
-struct keeper;
+struct checkpoint_files;
 
 struct task {
     const struct args     *args;
@@ -44,7 +44,7 @@ struct task {
      * NULL: the job is too short for that. */
     struct checkpoint_cell *checkpoint;
     struct checkpoint       reached; /* in a pass: how far it has come */
-    struct keeper          *keeper;  /* borrowed: the same for what a program leaves in a folder */
+    struct checkpoint_files *checkpoint_files; /* borrowed: the same for what a program leaves in a folder */
     bool         is_continued; /* set by run, instead of a result: the job goes on from there in another attempt */
     struct ringbuf *ringbuf;         /* what a program prints is written there; NULL: nobody wants it */
     size_t       ringbuf_bytes;

@@ -619,7 +619,7 @@ static void names__a_folder_that_has_become_a_link_is_not_followed(void **state)
 {
     struct fault  why;
     struct folder f;
-    struct names  n = {.what = "folder", .is_alive = true, .why = &why};
+    struct filelist n = {.what = "folder", .is_in_use = true, .why = &why};
     uint64_t      size;
     bool          is_executable;
     int           fd;
@@ -628,9 +628,9 @@ static void names__a_folder_that_has_become_a_link_is_not_followed(void **state)
     assert_int_equal(folder_make(&f, &why), ERR_OK);
     close(openat(f.fd, FOLDER_IN "/file", O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
     assert_int_equal(symlinkat(FOLDER_IN, f.fd, "link"), 0);
-    assert_int_equal(names_open(&n, f.fd, FOLDER_IN "/file", &fd, &size, &is_executable), ERR_OK);
+    assert_int_equal(filelist_open(&n, f.fd, FOLDER_IN "/file", &fd, &size, &is_executable), ERR_OK);
     assert_int_equal(close(fd), 0);
-    assert_int_equal(names_open(&n, f.fd, "link/file", &fd, &size, &is_executable), ERR_OK);
+    assert_int_equal(filelist_open(&n, f.fd, "link/file", &fd, &size, &is_executable), ERR_OK);
     assert_int_equal(fd, -1);
     folder_remove(&f);
 }

@@ -172,7 +172,7 @@ static void spec__checks_all_texts_at_submit(void **state)
 
 /* ---- notes ---------------------------------------------------------------- */
 
-static const struct notes_view view = {.width = 300, .height = 200, .x_dpi = 72, .y_dpi = 72, .is_changed = true};
+static const struct metadata_view view = {.width = 300, .height = 200, .x_dpi = 72, .y_dpi = 72, .is_changed = true};
 
 #define EXIF_LE "Exif\0\0II*\0\x08\0\0\0\x01\0\x12\x01\x03\0\x01\0\0\0\x06\0\0\0\0\0\0\0"
 #define EXIF_BE "Exif\0\0MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x08\0\0\0\0\0\0"
@@ -224,50 +224,50 @@ static struct buf make_jpeg(const void *exif, size_t len)
     return b;
 }
 
-static void read_jpeg(struct notes *notes, const struct buf *file)
+static void read_jpeg(struct metadata *meta, const struct buf *file)
 {
-    *notes = (struct notes){0};
-    notes_read(notes, IMAGE_JPEG, (const unsigned char *)file->data, file->len);
+    *meta = (struct metadata){0};
+    metadata_read(meta, IMAGE_JPEG, (const unsigned char *)file->data, file->len);
 }
 
 static void notes__orientation_in_both_orders_of_bytes(void **state)
 {
-    struct buf   le = make_jpeg(EXIF_LE, sizeof EXIF_LE - 1), be = make_jpeg(EXIF_BE, sizeof EXIF_BE - 1);
-    struct notes notes;
+    struct buf      le = make_jpeg(EXIF_LE, sizeof EXIF_LE - 1), be = make_jpeg(EXIF_BE, sizeof EXIF_BE - 1);
+    struct metadata meta;
 
     (void)state;
-    read_jpeg(&notes, &le);
-    assert_int_equal(exif_orientation(&notes.exif), 6);
-    notes_renew(&notes, IMAGE_JPEG, IMAGE_JPEG, &view);
-    assert_int_equal(exif_orientation(&notes.exif), 1);
-    notes_free(&notes);
-    read_jpeg(&notes, &be);
-    assert_int_equal(exif_orientation(&notes.exif), 8);
-    notes_renew(&notes, IMAGE_JPEG, IMAGE_JPEG, &view);
-    assert_int_equal(exif_orientation(&notes.exif), 1);
-    notes_free(&notes);
+    read_jpeg(&meta, &le);
+    assert_int_equal(exif_orientation(&meta.exif), 6);
+    metadata_update(&meta, IMAGE_JPEG, IMAGE_JPEG, &view);
+    assert_int_equal(exif_orientation(&meta.exif), 1);
+    metadata_free(&meta);
+    read_jpeg(&meta, &be);
+    assert_int_equal(exif_orientation(&meta.exif), 8);
+    metadata_update(&meta, IMAGE_JPEG, IMAGE_JPEG, &view);
+    assert_int_equal(exif_orientation(&meta.exif), 1);
+    metadata_free(&meta);
     buf_free(&le);
     buf_free(&be);
 }
 
 static void notes__those_of_a_jpeg_for_pixels_that_changed(void **state)
 {
-    struct buf   b = make_jpeg(EXIF_LE, sizeof EXIF_LE - 1);
-    struct notes notes;
+    struct buf      b = make_jpeg(EXIF_LE, sizeof EXIF_LE - 1);
+    struct metadata meta;
 
     (void)state;
-    read_jpeg(&notes, &b);
-    assert_int_equal(notes.resolution.x, 72);
-    notes_renew(&notes, IMAGE_JPEG, IMAGE_JPEG, &view);
-    assert_int_equal(notes.xmp.len, 47);
-    assert_memory_equal(notes.xmp.data, "<x tiff:Orientation=\"1\" tiff:ImageWidth='300'/>", 47);
-    assert_int_equal(notes.profile.len, 3);
-    assert_int_equal(notes.resources.len, 8 + 4 + 2); /* the thumbnail is gone */
-    assert_int_equal(notes.own.len, 4 + 5 + 4 + 10);  /* both words */
-    notes_strip(&notes);
-    assert_int_equal(notes.profile.len, 3);
-    assert_int_equal(notes.exif.len + notes.xmp.len + notes.resources.len + notes.own.len, 0);
-    notes_free(&notes);
+    read_jpeg(&meta, &b);
+    assert_int_equal(meta.resolution.x, 72);
+    metadata_update(&meta, IMAGE_JPEG, IMAGE_JPEG, &view);
+    assert_int_equal(meta.xmp.len, 47);
+    assert_memory_equal(meta.xmp.data, "<x tiff:Orientation=\"1\" tiff:ImageWidth='300'/>", 47);
+    assert_int_equal(meta.profile.len, 3);
+    assert_int_equal(meta.resources.len, 8 + 4 + 2);   /* the thumbnail is gone */
+    assert_int_equal(meta.native.len, 4 + 5 + 4 + 10); /* both words */
+    metadata_strip(&meta);
+    assert_int_equal(meta.profile.len, 3);
+    assert_int_equal(meta.exif.len + meta.xmp.len + meta.resources.len + meta.native.len, 0);
+    metadata_free(&meta);
     buf_free(&b);
 }
 
@@ -275,21 +275,21 @@ static void notes__those_of_a_jpeg_for_pixels_that_changed(void **state)
 static void pass_on(enum image_format format, const unsigned char *file, size_t len)
 {
     struct buf         head = {0}, tail = {0};
-    struct notes       notes = {0};
+    struct metadata    meta = {0};
     struct webp_pixels pixels;
     unsigned char     *copy = xmemdup(TIFF_FILE, sizeof TIFF_FILE - 1);
 
-    notes_read(&notes, format, file, len);
-    notes_renew(&notes, format, format, &view);
-    jpeg_write_notes(&head, &notes, &view, true);
-    png_write_notes(&head, &notes);
-    webp_wrap(&head, &tail, file, len, &notes, &view, &pixels);
-    assert_true(exif_write_tiff(&tail, copy, sizeof TIFF_FILE - 1, &notes));
+    metadata_read(&meta, format, file, len);
+    metadata_update(&meta, format, format, &view);
+    jpeg_write_metadata(&head, &meta, &view, true);
+    png_write_metadata(&head, &meta);
+    webp_wrap(&head, &tail, file, len, &meta, &view, &pixels);
+    assert_true(exif_write_tiff(&tail, copy, sizeof TIFF_FILE - 1, &meta));
     assert_true(head.len >= 20 && tail.len >= 6);
     free(copy);
     buf_free(&head);
     buf_free(&tail);
-    notes_free(&notes);
+    metadata_free(&meta);
 }
 
 static void notes__any_damage_is_survived(void **state)

@@ -10,7 +10,7 @@
 
 static void add(void *ctx, const void *bytes, size_t len) { (void)ctx, (void)bytes, (void)len; }
 
-static bool is_right(void *ctx) { return !ctx; }
+static bool is_valid(void *ctx) { return !ctx; }
 
 int main(int argc, char **argv)
 {
@@ -21,7 +21,7 @@ int main(int argc, char **argv)
 
     if (root < 0 || fstat(STDIN_FILENO, &s))
         return 3;
-    e = unpack(STDIN_FILENO, (uint64_t)s.st_size, root, false, &(struct unpack_check){NULL, add, is_right}, &why);
+    e = unpack(STDIN_FILENO, (uint64_t)s.st_size, root, false, &(struct unpack_check){NULL, add, is_valid}, &why);
     if (!e)
         return 0;
     fputs(why.detail, stderr);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pass.c - several jobs advance together, stride by stride. Between two strides jobs come, end, or are dropped. */
+/* pass.c - a SIMD pass: jobs advance together on one core. Between strides, jobs join, finish or are dropped. */
 #include <poll.h>
 
 #include "worker/executor/serve.h"
@@ -7,47 +7,47 @@
 struct pass {
     const struct server *server;
     struct seat {
-        struct frame_job job; /* its task points into it */
+        struct frame_job job; /* task points into this frame */
         struct task      task;
-        bool             is_taken;
+        bool             is_used;
     } seats[SEATS_MAX];
 };
 
-static void leave(const struct pass *p, struct seat *seat, enum err e)
+static void finish_job(const struct pass *p, struct seat *seat, enum err e)
 {
-    seat->is_taken = false;
+    seat->is_used = false;
     serve_answer(p->server, &seat->job, &seat->task, e);
 }
 
-static void board(struct pass *p, const struct frame_job *job, const int *fds)
+static void join_pass(struct pass *p, const struct frame_job *job, const int *fds)
 {
     const struct server *x = p->server;
     struct seat         *seat = &p->seats[job->seat];
     enum err             e;
 
-    if (seat->is_taken || job->batch || job->kind != x->pass->kind)
+    if (seat->is_used || job->batch || job->kind != x->pass->kind)
         serve_die(x->program, "protocol", "expected a job for a free seat");
     seat->job = *job;
     seat->task = serve_describe(x, &seat->job, fds);
-    seat->is_taken = true;
+    seat->is_used = true;
     e = x->pass->begin(&seat->task);
     serve_close_files(job, fds);
     if (e)
-        leave(p, seat, e);
+        finish_job(p, seat, e);
 }
 
-/* Answers those that are over; returns how many go on. */
-static int find_going(struct pass *p, struct task *tasks[SEATS_MAX])
+/* Reports finished and dropped jobs to the worker. Fills `tasks` with the others and returns their number. */
+static int collect_running(struct pass *p, struct task *tasks[SEATS_MAX])
 {
     int count = 0;
 
     for (uint32_t i = 0; i < p->server->hello.seats; i++) {
         struct seat *seat = &p->seats[i];
 
-        if (!seat->is_taken)
+        if (!seat->is_used)
             continue;
         if (seat->task.output_len || atomic_load(&serve_seat(p->server, i)->is_dropped))
-            leave(p, seat, ERR_OK);
+            finish_job(p, seat, ERR_OK);
         else
             tasks[count++] = &seat->task;
     }
@@ -62,28 +62,28 @@ void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS
     int                count;
 
     p.server = x;
-    board(&p, job, fds);
-    while ((count = find_going(&p, tasks)) > 0) {
+    join_pass(&p, job, fds);
+    while ((count = collect_running(&p, tasks)) > 0) {
         x->pass->stride(tasks, count);
-        while (find_going(&p, tasks) > 0 && poll(&worker, 1, 0) > 0) {
+        while (collect_running(&p, tasks) > 0 && poll(&worker, 1, 0) > 0) {
             serve_receive(x, job, fds);
-            board(&p, job, fds);
+            join_pass(&p, job, fds);
         }
     }
 }
 
 void pass_run_all(const struct server *x, struct task *tasks, uint32_t count)
 {
-    struct task *going[SEATS_MAX];
+    struct task *running[SEATS_MAX];
     int          left = 0;
 
     for (uint32_t i = 0; i < count; i++)
         if (x->pass->begin(&tasks[i]) == ERR_OK)
-            going[left++] = &tasks[i];
+            running[left++] = &tasks[i];
     while (left > 0) {
-        x->pass->stride(going, left);
+        x->pass->stride(running, left);
         for (int i = left - 1; i >= 0; i--)
-            if (going[i]->output_len)
-                going[i] = going[--left];
+            if (running[i]->output_len)
+                running[i] = running[--left];
     }
 }

@@ -151,18 +151,18 @@ static void tell_kept(void *ctx, uint64_t bytes, const char *sum)
     send_frame(ctx, &kept, sizeof(kept));
 }
 
-static struct keeper describe_keeper(const struct server *x, const struct frame_job *job, const int *fds)
+static struct checkpoint_files describe_checkpoint(const struct server *x, const struct frame_job *job, const int *fds)
 {
-    struct keeper keeper = {.from = job->has_state ? fds[job->blob_count] : -1,
-                            .from_bytes = job->state_bytes,
-                            .bytes_max = job->output_max,
-                            .is_wished = &x->shared->is_wished,
-                            .ctx = (void *)x,
-                            .room = ask_for_room,
-                            .kept = tell_kept};
+    struct checkpoint_files files = {.restore_fd = job->has_state ? fds[job->blob_count] : -1,
+                                     .restore_bytes = job->state_bytes,
+                                     .bytes_max = job->output_max,
+                                     .is_requested = &x->shared->is_wished,
+                                     .ctx = (void *)x,
+                                     .create = ask_for_room,
+                                     .commit = tell_kept};
 
-    memcpy(keeper.from_sum, job->state_sum, sizeof(keeper.from_sum));
-    return keeper;
+    memcpy(files.restore_sum, job->state_sum, sizeof(files.restore_sum));
+    return files;
 }
 
 /* ---- jobs ------------------------------------------------------------------ */
@@ -244,10 +244,10 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
 static void run_job(const struct server *x, const struct frame_job *job, const int *fds)
 {
     struct task   task = serve_describe(x, job, fds);
-    struct keeper keeper = describe_keeper(x, job, fds);
+    struct checkpoint_files checkpoint_files = describe_checkpoint(x, job, fds);
     enum err      e;
 
-    task.keeper = &keeper;
+    task.checkpoint_files = &checkpoint_files;
     atomic_store_explicit(task.progress, 0.0, memory_order_relaxed);
     e = task_runs[job->kind](&task);
     serve_close_files(job, fds);

@@ -39,31 +39,31 @@ void collect_drop(struct collect *c) { outlet_drop(&c->outlet); }
 
 static enum err put_plain(void *ctx, const void *bytes, size_t len) { return collect_write(ctx, bytes, len); }
 
-static enum err take_one(struct collect *c, int folder, const struct names *n)
+static enum err take_one(struct collect *c, int folder, const struct filelist *n)
 {
     uint64_t size;
     bool     is_executable;
     int      fd;
-    enum err e = names_open(n, folder, n->list[0], &fd, &size, &is_executable);
+    enum err e = filelist_open(n, folder, n->list[0], &fd, &size, &is_executable);
 
     if (e)
         return e;
     c->type = media_of_name(n->list[0]);
-    e = names_copy(n, fd, n->list[0], size, put_plain, c);
+    e = filelist_copy(n, fd, n->list[0], size, put_plain, c);
     close(fd);
     return e;
 }
 
-static enum err take_all(struct collect *c, int folder, const struct names *n)
+static enum err take_all(struct collect *c, int folder, const struct filelist *n)
 {
     c->type = TYPE_TAR;
-    return names_archive(n, folder, put_plain, c);
+    return filelist_archive(n, folder, put_plain, c);
 }
 
 enum err collect_folder(struct collect *c, int folder, bool wants_tar)
 {
-    struct names n = {.what = "output folder", .why = &c->outlet.task->why};
-    enum err     e = names_read(&n, folder);
+    struct filelist n = {.what = "output folder", .why = &c->outlet.task->why};
+    enum err        e = filelist_read(&n, folder);
 
     if (!e && !n.count)
         e = fault_set(n.why, ERR_COMMAND,

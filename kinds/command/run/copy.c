@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* copy.c - see the header. */
+/* copy.c - recursive copy of a folder, with fts(3). */
 #include "kinds/command/run/copy.h"
 
 #include <errno.h>
@@ -16,16 +16,16 @@
 
 #include "common/buf.h"
 
-/* An earlier time stands for none, as in reproducible archives, and zip could not store it. */
+/* An earlier mtime means "no time", as in reproducible archives; zip could not store it. */
 #define YEAR_1981 347155200
 
 struct copying {
     int             folder;
-    struct timespec time;   /* of all files without one: else the order of copying would decide what make rebuilds */
+    struct timespec time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
     void           *linked; /* a tree of struct linked (tsearch) */
 };
 
-/* A file that has several names, and the one under which it was copied. */
+/* A file with several hard links, and the name of its first copy. */
 struct linked {
     ino_t inode;
     char  name[];
@@ -71,7 +71,7 @@ static int compare_inodes(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Hard links stay links: each costs an archive 512 bytes, so copies of them could take terabytes. */
+/* Preserves hard links: each costs an archive only 512 bytes, so copying them could fill terabytes. */
 static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char *name)
 {
     struct linked *file = xmalloc(sizeof *file + strlen(name) + 1), **first;
@@ -94,7 +94,7 @@ static bool copy_link(const char *path, int folder, const char *name)
     return readlink(path, target, sizeof target - 1) > 0 && symlinkat(target, folder, name) == 0;
 }
 
-/* False: errno. */
+/* False: see errno. */
 static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
 {
     switch (entry->fts_info) {
@@ -140,7 +140,7 @@ enum err copy_folder(const char *from, int to, struct fault *why)
         if (!is_top && !copy_entry(&c, entry, name))
             e = refuse(why, name);
     }
-    if (!e && errno) /* fts_read clears it at the regular end */
+    if (!e && errno) /* fts_read clears errno at the regular end */
         e = refuse(why, "the files");
     umask(mask);
     tdestroy(c.linked, free);

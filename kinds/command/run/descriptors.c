@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* descriptors.c - see the header. */
+/* descriptors.c - sendmsg and recvmsg with SCM_RIGHTS. */
 #include "kinds/command/run/descriptors.h"
 
 #include <string.h>
 #include <sys/socket.h>
 
 union control {
-    struct cmsghdr header; /* for its alignment */
-    char           room[CMSG_SPACE(DESCRIPTORS_MAX * sizeof(int))];
+    struct cmsghdr header; /* for alignment */
+    char           space[CMSG_SPACE(DESCRIPTORS_MAX * sizeof(int))];
 };
 
 bool descriptors_send(int socket, const char *text, size_t len, const int *fds, int count)
 {
-    union control control = {.room = {0}};
+    union control control = {.space = {0}};
     size_t        bytes = (size_t)count * sizeof *fds;
     struct iovec  part = {(void *)text, len};
     struct msghdr m = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = CMSG_SPACE(bytes)};
@@ -26,7 +26,7 @@ bool descriptors_send(int socket, const char *text, size_t len, const int *fds, 
 
 int descriptors_receive(int socket)
 {
-    union control control = {.room = {0}};
+    union control control = {.space = {0}};
     char          byte;
     int           fd = -1;
     struct iovec  part = {&byte, 1};

@@ -8,10 +8,10 @@
 
 #define DESCRIPTORS_MAX 9
 
-/* Sends one message of len > 0 bytes with 1 to DESCRIPTORS_MAX descriptors, which are borrowed. False: errno. */
+/* Sends one message of len > 0 bytes with 1 to DESCRIPTORS_MAX borrowed descriptors. On failure sets errno. */
 bool descriptors_send(int socket, const char *text, size_t len, const int *fds, int count);
 
-/* The descriptor of a message that has one; owned. -1: there is none. */
+/* Receives a message without blocking. Returns its descriptor (owned), or -1 if there is none. */
 int descriptors_receive(int socket);
 
 #endif

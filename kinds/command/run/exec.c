@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exec.c - see the header. It runs inside the sandbox, so it reports nothing that the program could not see,
- * and allocates nothing under the program's limit of memory. */
+/* exec.c - PATH search and diagnosis of a failed exec. This runs inside the sandbox, so it reveals nothing that the
+ * program could not see. The program's memory limit already applies, so it allocates nothing. */
 #include "kinds/command/run/exec.h"
 
 #include <elf.h>
@@ -25,7 +25,7 @@ static bool is_file(const char *path)
     return stat(path, &s) == 0 && S_ISREG(s.st_mode);
 }
 
-/* The file that the name stands for. False: PATH has none. */
+/* False if the name is not in PATH. */
 static bool locate(const char *name, char path[PATH_MAX])
 {
     snprintf(path, PATH_MAX, "%s", name);
@@ -42,11 +42,11 @@ static bool locate(const char *name, char path[PATH_MAX])
     return false;
 }
 
-/* Reads less than `room` bytes and ends them with a NUL; returns how many. */
-static size_t read_at(const char *path, uint64_t offset, void *bytes, size_t room)
+/* Reads up to capacity - 1 bytes and appends a NUL. Returns the number read. */
+static size_t read_at(const char *path, uint64_t offset, void *bytes, size_t capacity)
 {
     int     fd = is_file(path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    ssize_t got = fd < 0 ? 0 : pread(fd, bytes, room - 1, (off_t)offset);
+    ssize_t got = fd < 0 ? 0 : pread(fd, bytes, capacity - 1, (off_t)offset);
     size_t  len = got > 0 ? (size_t)got : 0;
 
     if (fd >= 0)
@@ -55,7 +55,7 @@ static size_t read_at(const char *path, uint64_t offset, void *bytes, size_t roo
     return len;
 }
 
-/* A shell takes a file without "#!" for a script, unless its first line has a NUL. */
+/* A shell runs a file without "#!" as a script, unless its first line contains a NUL. */
 static bool is_binary(const char *path)
 {
     char   head[HEAD_BYTES];
@@ -64,7 +64,7 @@ static bool is_binary(const char *path)
     return line < len && !head[line];
 }
 
-/* The dynamic loader that a 64-bit ELF file asks for. */
+/* Supports only 64-bit ELF files. */
 static bool find_loader(const char *path, char loader[HEAD_BYTES])
 {
     char       bytes[sizeof(Elf64_Ehdr) + 1];
@@ -100,7 +100,6 @@ static void explain_script(char *line, struct fault *out)
                   interpreter);
 }
 
-/* Of a file that is there. */
 static void explain_file(const char *path, int error, struct fault *out)
 {
     char           head[HEAD_BYTES];
@@ -155,7 +154,7 @@ void exec_program(char *const *argv, char *const *envp, struct fault *why)
         error = errno;
     }
     if (error == ENOEXEC && !is_binary(path))
-        execvp(path, argv); /* gives it to /bin/sh */
+        execvp(path, argv); /* runs the file with /bin/sh */
     if (!is_found || stat(path, &s))
         explain_missing(argv[0], &cause);
     else if (S_ISDIR(s.st_mode))

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exec.h - starts a sent program as a shell would, and finds the cause when that fails: the kernel has one errno for a
+/* exec.h - starts a sent program as a shell would, and explains a failure: the kernel returns the same errno for a
  * missing script, a missing interpreter and a missing loader. */
 #ifndef MILLRACE_COMMAND_EXEC_H
 #define MILLRACE_COMMAND_EXEC_H
 
 #include "common/err.h"
 
-/* Replaces this process. A name without a slash is looked for in the PATH of envp. Returns only on failure, with
+/* Replaces this process. A name without a slash is searched in the PATH of envp. Returns only on failure, with
  * ERR_COMMAND in why. */
 void exec_program(char *const *argv, char *const *envp, struct fault *why);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* filelist.c - see the header. */
+/* filelist.c - walks and archives a folder that a program controls, without following symlinks. */
 #include "kinds/command/run/filelist.h"
 
 #include <dirent.h>
@@ -16,62 +16,62 @@
 
 #define DEPTH_MAX 32
 #define FILES_MAX 100000
-#define NAMES_MAX (16 << 20) /* bytes of all their names */
+#define NAMES_MAX (16 << 20) /* bytes of all paths together */
 #define CHUNK_BYTES (256UL * 1024)
-#define SHOWN_MAX 120 /* bytes of a name that a sentence repeats */
+#define SHOWN_MAX 120 /* bytes of a path that an error message quotes */
 
-static enum err refuse_file(const struct names *n, const char *path, const char *what)
+static enum err refuse_file(const struct filelist *f, const char *path, const char *what)
 {
-    return fault_set(n->why, ERR_COMMAND, "the %s: %.*s %s", n->what, SHOWN_MAX, path, what);
+    return fault_set(f->why, ERR_COMMAND, "the %s: %.*s %s", f->what, SHOWN_MAX, path, what);
 }
 
-/* ---- what is there ------------------------------------------------------------------ */
+/* ---- listing ---- */
 
-static enum err add_name(struct names *n, const char *path, const struct stat *s)
+static enum err add_name(struct filelist *f, const char *path, const struct stat *s)
 {
     const int64_t marks[] = {s->st_size, s->st_mtim.tv_sec, s->st_mtim.tv_nsec, (int64_t)s->st_ino};
 
-    if (n->count == FILES_MAX)
-        return fault_set(n->why, ERR_COMMAND, "the %s has more than %d files", n->what, FILES_MAX);
-    n->bytes += strlen(path);
-    if (n->bytes > NAMES_MAX)
-        return fault_set(n->why, ERR_COMMAND, "the names in the %s have more than %d bytes", n->what, NAMES_MAX);
-    if ((n->count & (n->count + 1)) == 0) /* room doubles */
-        n->list = xrealloc(n->list, 2 * (n->count + 1) * sizeof *n->list);
-    n->list[n->count++] = xstrdup(path);
-    n->list[n->count] = NULL;
-    if (n->print) {
-        checksum_add(n->print, path, strlen(path) + 1);
-        checksum_add(n->print, marks, sizeof marks);
+    if (f->count == FILES_MAX)
+        return fault_set(f->why, ERR_COMMAND, "the %s has more than %d files", f->what, FILES_MAX);
+    f->bytes += strlen(path);
+    if (f->bytes > NAMES_MAX)
+        return fault_set(f->why, ERR_COMMAND, "the names in the %s have more than %d bytes", f->what, NAMES_MAX);
+    if ((f->count & (f->count + 1)) == 0) /* double the capacity */
+        f->list = xrealloc(f->list, 2 * (f->count + 1) * sizeof *f->list);
+    f->list[f->count++] = xstrdup(path);
+    f->list[f->count] = NULL;
+    if (f->fingerprint) {
+        checksum_add(f->fingerprint, path, strlen(path) + 1);
+        checksum_add(f->fingerprint, marks, sizeof marks);
     }
     return ERR_OK;
 }
 
-static enum err list_folder(struct names *n, int folder, const char *prefix, int depth);
+static enum err list_folder(struct filelist *f, int folder, const char *prefix, int depth);
 
-static enum err list_entry(struct names *n, int folder, const char *name, const char *path, int depth)
+static enum err list_entry(struct filelist *f, int folder, const char *name, const char *path, int depth)
 {
     struct stat s;
     enum err    e;
     int         inner;
 
     if (fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW))
-        return n->is_alive ? ERR_OK : refuse_file(n, path, strerror(errno));
+        return f->is_in_use ? ERR_OK : refuse_file(f, path, strerror(errno));
     if (S_ISREG(s.st_mode))
-        return add_name(n, path, &s);
+        return add_name(f, path, &s);
     if (!S_ISDIR(s.st_mode))
-        return n->is_alive ? ERR_OK : refuse_file(n, path, "is neither a file nor a folder");
+        return f->is_in_use ? ERR_OK : refuse_file(f, path, "is neither a file nor a folder");
     if (depth == DEPTH_MAX)
-        return refuse_file(n, path, "lies too deep");
+        return refuse_file(f, path, "lies too deep");
     inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (inner < 0)
-        return n->is_alive ? ERR_OK : refuse_file(n, path, "cannot be read");
-    e = list_folder(n, inner, path, depth + 1);
+        return f->is_in_use ? ERR_OK : refuse_file(f, path, "cannot be read");
+    e = list_folder(f, inner, path, depth + 1);
     close(inner);
     return e;
 }
 
-static enum err list_folder(struct names *n, int folder, const char *prefix, int depth)
+static enum err list_folder(struct filelist *f, int folder, const char *prefix, int depth)
 {
     int            own = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR           *stream = own < 0 ? NULL : fdopendir(own);
@@ -81,7 +81,7 @@ static enum err list_folder(struct names *n, int folder, const char *prefix, int
     if (!stream && own >= 0)
         close(own);
     if (!stream)
-        return refuse_file(n, prefix, "cannot be read");
+        return refuse_file(f, prefix, "cannot be read");
     while (!e && (entry = readdir(stream))) {
         char *path;
 
@@ -89,7 +89,7 @@ static enum err list_folder(struct names *n, int folder, const char *prefix, int
             continue;
         if (asprintf(&path, "%s%s%s", prefix, *prefix ? "/" : "", entry->d_name) < 0)
             abort();
-        e = list_entry(n, folder, entry->d_name, path, depth);
+        e = list_entry(f, folder, entry->d_name, path, depth);
         free(path);
     }
     closedir(stream);
@@ -98,19 +98,19 @@ static enum err list_folder(struct names *n, int folder, const char *prefix, int
 
 static int by_name(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
 
-enum err names_read(struct names *n, int folder)
+enum err filelist_read(struct filelist *f, int folder)
 {
-    enum err e = list_folder(n, folder, "", 0);
+    enum err e = list_folder(f, folder, "", 0);
 
-    if (n->count)
-        qsort(n->list, n->count, sizeof *n->list, by_name);
+    if (f->count)
+        qsort(f->list, f->count, sizeof *f->list, by_name);
     return e;
 }
 
-/* ---- its bytes --------------------------------------------------------------------- */
+/* ---- reading and archiving ---- */
 
-/* Follows no link in any part of the path: we are outside of the jail, and a program that still runs may have put one
- * in the place of a folder since it was listed. */
+/* Follows no symlink in any part of the path: we are outside the sandbox, and a program that is still running may have
+ * replaced a folder with a symlink since it was listed. */
 static int open_below(int folder, const char *path)
 {
     const char *slash = strchr(path, '/');
@@ -128,7 +128,8 @@ static int open_below(int folder, const char *path)
     return fd;
 }
 
-enum err names_open(const struct names *n, int folder, const char *path, int *fd, uint64_t *size, bool *is_executable)
+enum err filelist_open(const struct filelist *f, int folder, const char *path, int *fd, uint64_t *size,
+                       bool *is_executable)
 {
     struct stat s;
 
@@ -141,10 +142,10 @@ enum err names_open(const struct names *n, int folder, const char *path, int *fd
     if (*fd >= 0)
         close(*fd);
     *fd = -1;
-    return n->is_alive ? ERR_OK : refuse_file(n, path, "cannot be read");
+    return f->is_in_use ? ERR_OK : refuse_file(f, path, "cannot be read");
 }
 
-enum err names_copy(const struct names *n, int fd, const char *path, uint64_t size, tar_put_fn *put, void *ctx)
+enum err filelist_copy(const struct filelist *f, int fd, const char *path, uint64_t size, tar_put_fn *put, void *ctx)
 {
     char    *chunk = xmalloc(CHUNK_BYTES);
     enum err e = ERR_OK;
@@ -155,7 +156,7 @@ enum err names_copy(const struct names *n, int fd, const char *path, uint64_t si
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            e = fault_set(n->why, ERR_IO, "reading %.*s of the %s: %s", SHOWN_MAX, path, n->what,
+            e = fault_set(f->why, ERR_IO, "reading %.*s of the %s: %s", SHOWN_MAX, path, f->what,
                           got < 0 ? strerror(errno) : "it has changed");
         else
             e = put(ctx, chunk, (size_t)got);
@@ -165,29 +166,29 @@ enum err names_copy(const struct names *n, int fd, const char *path, uint64_t si
     return e;
 }
 
-static enum err archive_file(const struct names *n, int folder, const char *path, tar_put_fn *put, void *ctx)
+static enum err archive_file(const struct filelist *f, int folder, const char *path, tar_put_fn *put, void *ctx)
 {
     uint64_t size;
     bool     is_executable;
     int      fd;
-    enum err e = names_open(n, folder, path, &fd, &size, &is_executable);
+    enum err e = filelist_open(f, folder, path, &fd, &size, &is_executable);
 
     if (e || fd < 0)
         return e;
-    e = tar_begin_file(path, size, n->is_alive && is_executable, 0, put, ctx);
+    e = tar_begin_file(path, size, f->is_in_use && is_executable, 0, put, ctx);
     if (!e)
-        e = names_copy(n, fd, path, size, put, ctx);
+        e = filelist_copy(f, fd, path, size, put, ctx);
     if (!e)
         e = tar_end_file(size, put, ctx);
     close(fd);
     return e;
 }
 
-enum err names_archive(const struct names *n, int folder, tar_put_fn *put, void *ctx)
+enum err filelist_archive(const struct filelist *f, int folder, tar_put_fn *put, void *ctx)
 {
     enum err e = ERR_OK;
 
-    for (size_t i = 0; i < n->count && !e; i++)
-        e = archive_file(n, folder, n->list[i], put, ctx);
+    for (size_t i = 0; i < f->count && !e; i++)
+        e = archive_file(f, folder, f->list[i], put, ctx);
     return e ? e : tar_end(put, ctx);
 }

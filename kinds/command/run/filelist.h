@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* filelist.h - the files of a folder, and in the folders in it, as a tar archive that depends on nothing but their names
- * and bytes. */
+/* filelist.h - lists the files below a folder, and writes a tar that depends only on their names and contents. */
 #ifndef MILLRACE_COMMAND_FILELIST_H
 #define MILLRACE_COMMAND_FILELIST_H
 
@@ -10,28 +9,28 @@
 #include "common/checksum.h"
 #include "common/sys/tar.h"
 
-struct names {
-    const char *what;       /* which folder, for the sentence when something is wrong with it */
-    bool        is_alive;   /* somebody writes to it: what goes away meanwhile is left out, and so is what is no file */
-    struct checksum *print; /* gets what tells one content of the folder from another; NULL: nobody wants it */
-    char           **list;  /* owned: relative paths of files by name, NULL behind the last */
+struct filelist {
+    const char      *what;        /* describes the folder in error messages */
+    bool             is_in_use;   /* the folder is in use: skip special files and files that vanish */
+    struct checksum *fingerprint; /* optional: receives each file's name, size, mtime and inode */
+    char           **list;        /* owned: sorted relative paths, NULL-terminated */
     size_t           count, bytes;
     struct fault    *why; /* borrowed */
 };
 
-/* Fills the list. folder is borrowed. ERR_COMMAND where there is too much, or something that is neither a file nor a
- * folder. strings_free of the list is owed in either case. */
-enum err names_read(struct names *n, int folder) MUST_CHECK;
+/* Fills the list, which the caller frees with strings_free even after an error. ERR_COMMAND: a limit is exceeded, or an
+ * entry is neither a file nor a folder. */
+enum err filelist_read(struct filelist *n, int folder) MUST_CHECK;
 
-/* Opens one of them. ERR_COMMAND. *fd is owned, and -1 where it has gone from a folder that is alive. */
-enum err names_open(const struct names *n, int folder, const char *path, int *fd, uint64_t *size,
-                    bool *is_executable) MUST_CHECK;
+/* Opens a listed file. ERR_COMMAND. *fd is owned; it is -1 if the file has vanished from a folder in use. */
+enum err filelist_open(const struct filelist *n, int folder, const char *path, int *fd, uint64_t *size,
+                       bool *is_executable) MUST_CHECK;
 
-/* Gives that many bytes of it to put. ERR_IO: it has become shorter. */
-enum err names_copy(const struct names *n, int fd, const char *path, uint64_t size, tar_put_fn *put,
-                    void *ctx) MUST_CHECK;
+/* Passes `size` bytes of the file to put. ERR_IO: the file has shrunk. */
+enum err filelist_copy(const struct filelist *n, int fd, const char *path, uint64_t size, tar_put_fn *put,
+                       void *ctx) MUST_CHECK;
 
-/* Gives an archive of all of them to put. */
-enum err names_archive(const struct names *n, int folder, tar_put_fn *put, void *ctx) MUST_CHECK;
+/* Passes a tar of all listed files to put. */
+enum err filelist_archive(const struct filelist *n, int folder, tar_put_fn *put, void *ctx) MUST_CHECK;
 
 #endif

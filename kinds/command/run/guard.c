@@ -70,21 +70,21 @@ static enum err set_descriptors(const struct guard_order *o, const struct ends *
     return ERR_OK;
 }
 
-/* Own session, and the signals as they are when nobody has touched them. In a room all of it ends with the first
+/* Own session, and the signals as they are when nobody has touched them. In a sandbox all ends with the first
  * process, which dies with the guard. */
 static enum err set_process(pid_t guard, const struct guard_order *o, struct fault *why)
 {
     sigset_t none;
 
     setsid();
-    if (!room_has_namespaces(o->room) && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != guard))
+    if (!sandbox_has_namespaces(o->sandbox) && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != guard))
         return fault_set(why, ERR_IO, "the process that watches over the program is gone");
     for (int i = 1; i < NSIG; i++)
         signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    umask(o->room ? S_IWGRP | S_IWOTH : S_IRWXG | S_IRWXO); /* a sent one as in a shell: modes end up in archives */
-    if (!room_has_namespaces(o->room) && (fchdir(o->folder->fd) || (o->room && chdir(ROOM_WORK))))
+    umask(o->sandbox ? S_IWGRP | S_IWOTH : S_IRWXG | S_IRWXO); /* a sent one as in a shell: modes end up in archives */
+    if (!sandbox_has_namespaces(o->sandbox) && (fchdir(o->folder->fd) || (o->sandbox && chdir(SANDBOX_WORK))))
         return refuse(why, "its folder");
     return ERR_OK;
 }
@@ -97,10 +97,10 @@ static struct walls walls_of(const struct guard_order *o, const struct program *
 
     walls.keepers[WALLS_KEEPERS - 2] = o->warm ? o->warm->pid : 0;
     walls.keepers[WALLS_KEEPERS - 1] = p->guard;
-    if (o->room && o->room->apart != SANDBOX_NONE)
+    if (o->sandbox && o->sandbox->mode != SANDBOX_NONE)
         memset(walls.keepers, 0, sizeof walls.keepers);
     walls.has_landlock = p->landlock.ruleset >= 0;
-    walls.only_target = walls.has_landlock && !p->landlock.holds_signals ? pid : 0;
+    walls.only_target = walls.has_landlock && !p->landlock.confines_signals ? pid : 0;
     return walls;
 }
 
@@ -121,9 +121,9 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
         e = set_descriptors(o, ends, p->input, &why);
     if (!e)
         e = walls_enter(&walls, &why);
-    if (!e && o->room)
-        e = room_settle(o->room, &why);
-    if (!e && o->room) {
+    if (!e && o->sandbox)
+        e = sandbox_drop_capabilities(o->sandbox, &why);
+    if (!e && o->sandbox) {
         exec_program(o->argv, o->envp, &why);
     } else if (!e) {
         execve(o->argv[0], o->argv, o->envp);
@@ -148,7 +148,7 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
     kept[count++] = ends->progress;
     kept[count++] = o->folder->fd;
     if (o->warm)
-        kept[count++] = o->warm->orders;
+        kept[count++] = o->warm->socket;
     if (o->walls.listener_flags)
         kept[count++] = o->walls.listener_socket;
     for (size_t i = 0; i < o->file_count; i++)
@@ -268,8 +268,8 @@ static enum err write_input(const struct guard_order *o, int lifeline, int *inpu
 
 static enum err copy_program(const struct guard_order *o, struct fault *why)
 {
-    int      work = openat(o->folder->fd, ROOM_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum err e = work < 0 ? refuse(why, "the private folder") : copy_folder(o->room->program, work, why);
+    int      work = openat(o->folder->fd, SANDBOX_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    enum err e = work < 0 ? refuse(why, "the private folder") : copy_folder(o->sandbox->program, work, why);
 
     close_end(&work);
     return e;
@@ -281,8 +281,8 @@ static void write_job(const struct guard_order *o, struct buf *out)
     struct walls_limit limits[WALLS_LIMITS];
 
     walls_limits(&o->walls, limits);
-    buf_text(out, "{\"work\":\"" ROOM_WORK "\",\"home\":");
-    buf_json(out, room_has_namespaces(o->room) ? ROOM_HOME : o->folder->path);
+    buf_text(out, "{\"work\":\"" SANDBOX_WORK "\",\"home\":");
+    buf_json(out, sandbox_has_namespaces(o->sandbox) ? SANDBOX_HOME : o->folder->path);
     buf_printf(out, ",\"seccomp\":[%d,%u]", SYS_seccomp, o->walls.listener_flags);
     buf_text(out, ",\"limits\":[");
     for (int i = 0; i < WALLS_LIMITS; i++)
@@ -326,8 +326,8 @@ static enum err send_job(const struct guard_order *o, const struct program *p, i
     return is_sent ? walls_export(&walls, pair[0], why) : refuse(why, "a warm interpreter");
 }
 
-/* Sends the order to the interpreter. room: the descriptor that its fork enters the room with (warm.py); -1: none. */
-static enum err order_program(const struct guard_order *o, const struct ends *ends, struct program *p, int room,
+/* Sends the order to the interpreter. sandbox: the descriptor that its fork enters with (warm.py); -1: none. */
+static enum err order_program(const struct guard_order *o, const struct ends *ends, struct program *p, int sandbox,
                               struct fault *why)
 {
     struct buf text = {0};
@@ -336,12 +336,12 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
 
     if (pipe2(failed, O_CLOEXEC) || pipe2(told, O_CLOEXEC) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rules))
         e = refuse(why, "a warm interpreter");
-    buf_printf(&text, "{\"io\":%d,\"fault\":%zu,\"apart\":%d}", ERR_IO, sizeof(struct fault), (int)o->room->apart);
+    buf_printf(&text, "{\"io\":%d,\"fault\":%zu,\"apart\":%d}", ERR_IO, sizeof(struct fault), (int)o->sandbox->mode);
     if (!e)
-        e = warm_order(o->warm, text.data, text.len,
-                       (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
-                               rules[1], failed[1], told[1], room, o->walls.listener_socket},
-                       ORDER_FDS + (room >= 0) + (o->walls.listener_flags != 0), why);
+        e = warm_request(o->warm, text.data, text.len,
+                         (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
+                                 rules[1], failed[1], told[1], sandbox, o->walls.listener_socket},
+                         ORDER_FDS + (sandbox >= 0) + (o->walls.listener_flags != 0), why);
     if (!e)
         e = send_job(o, p, rules, why);
     close_end(&rules[0]);
@@ -362,12 +362,12 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
     int      alive[2] = {-1, -1}, failed[2] = {-1, -1}, first = -1;
     enum err e = ERR_OK;
 
-    if (!room_has_namespaces(o->room))
+    if (!sandbox_has_namespaces(o->sandbox))
         return order_program(o, ends, p, p->landlock.ruleset, why);
     if (pipe2(alive, O_CLOEXEC) || pipe2(failed, O_CLOEXEC))
         e = refuse(why, "a pipe");
     if (!e) {
-        p->pid = room_open(o->room, o->warm->pid, alive[0], failed[1]);
+        p->pid = sandbox_open(o->sandbox, o->warm->pid, alive[0], failed[1]);
         first = p->pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, p->pid, 0);
         e = first < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
     }
@@ -389,7 +389,7 @@ static enum err start_anew(const struct guard_order *o, const struct ends *ends,
 
     if (pipe2(failed, O_CLOEXEC))
         return refuse(why, "a pipe");
-    p->pid = room_has_namespaces(o->room) ? room_fork(o->room, &p->ended, failed[1]) : fork();
+    p->pid = sandbox_has_namespaces(o->sandbox) ? sandbox_fork(o->sandbox, &p->ended, failed[1]) : fork();
     if (p->pid == 0)
         become_program(o, ends, p, failed[1]);
     e = p->pid < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
@@ -403,12 +403,12 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
 {
     enum err e = write_input(o, ends->lifeline, &p->input, why);
 
-    if (!e && o->room && o->room->program)
+    if (!e && o->sandbox && o->sandbox->program)
         e = copy_program(o, why);
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
-    if (!e && o->room && o->room->apart == SANDBOX_LANDLOCK)
-        e = landlock_make(o->room, &p->landlock, why);
+    if (!e && o->sandbox && o->sandbox->mode == SANDBOX_LANDLOCK)
+        e = landlock_make(o->sandbox, &p->landlock, why);
     if (!e)
         e = o->warm ? start_warm(o, ends, p, why) : start_anew(o, ends, p, why);
     close_end(&p->input);
@@ -508,7 +508,7 @@ static void follow_program(const struct program *p, const struct ends *ends, int
  * before that, so we wait for them only if the interpreter has told the status, or has died with the executor. */
 static void follow_fork(const struct guard_order *o, const struct program *p, const struct ends *ends, int *status)
 {
-    struct pollfd closed = {.fd = p->ended}, killed = {.fd = o->warm->orders};
+    struct pollfd closed = {.fd = p->ended}, killed = {.fd = o->warm->socket};
     const pid_t   executor = o->walls.keepers[1];
     bool          is_told = await_status(p, ends->lifeline, status);
 

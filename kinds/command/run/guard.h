@@ -39,9 +39,9 @@ struct guard_order {
     bool                     is_stdout; /* its standard output is the result, else it goes where its errors go */
     char *const             *argv;
     char *const             *envp;
-    struct walls             walls; /* its keepers: worker and executor; the guard adds the rest */
-    const struct room       *room;  /* NULL: it sees what we see, and starts in the folder */
-    const struct warm       *warm;  /* a fork of this interpreter runs it, in the room; NULL: it is started anew */
+    struct walls             walls;   /* its keepers: worker and executor; the guard adds the rest */
+    const struct sandbox    *sandbox; /* NULL: it sees what we see, and starts in the folder */
+    const struct warm       *warm;    /* a fork of this interpreter runs it in the sandbox; NULL: it is started anew */
 };
 
 struct guard {

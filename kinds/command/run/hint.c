@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hint.c - see the header. The first row that fits counts. */
+/* hint.c - a table of output patterns and their hints. The first matching row wins. */
 #include "kinds/command/run/hint.h"
 
 #include <regex.h>
@@ -7,16 +7,16 @@
 
 #define DENIED "(Permission denied|permission denied|PermissionError|AccessDenied|EACCES)"
 #define MISSING "(No such file|no such file|NoSuchFile|FileNotFound|ENOENT)"
-/* An error and the start of a path in one line, in either order; tail.h puts " | " between lines. */
+/* Matches an error and the start of a path on one line, in either order. tail.h joins lines with " | ". */
 #define ABOUT(error, path) error "[^|]*[ '\"(]" path "|(^|[ '\"(])" path "[^|]*" error
 
-enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, ASSISTED, UNASSISTED };
+enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, PROXIED, UNPROXIED };
 
 static const struct {
     enum when   when;
     const char *pattern, *text;
 } rows[] = {
-    {UNASSISTED, "SemLock.*" DENIED "|shm_open.*" DENIED,
+    {UNPROXIED, "SemLock.*" DENIED "|shm_open.*" DENIED,
      "this worker cannot give jobs a /dev/shm, which the pools and locks of multiprocessing need. "
      "concurrent.futures.ThreadPoolExecutor, os.fork and subprocess work"},
     {NO_UNIX_SOCKETS, "forkserver\\.py.*" DENIED,
@@ -29,9 +29,9 @@ static const struct {
      "/tmp and /dev/shm are closed on this worker (Landlock). Use $TMPDIR"},
     {LANDLOCK, ABOUT(DENIED, "/proc/") "|psutil\\.AccessDenied|uv_resident_set_memory|mount -t proc",
      "the processes in /proc are closed on this worker (Landlock). Workers with namespaces show a job its own"},
-    {UNASSISTED, "\\./[^ ]*: Permission denied",
+    {UNPROXIED, "\\./[^ ]*: Permission denied",
      "chmod has no effect on this worker, so a job cannot make a file executable. Send the finished program"},
-    {ASSISTED, "Interrupted system call",
+    {PROXIED, "Interrupted system call",
      "on this worker (Landlock) a signal can interrupt unlink, link, chmod and the like. Install the handler with "
      "SA_RESTART; in Python, signal.siginterrupt(number, False)"},
     {SENT, "out of pty devices|openpty|/dev/ptmx|/dev/tty", "a job has no terminal and cannot make one. Use pipes"},
@@ -40,7 +40,7 @@ static const struct {
      "folder to \"folders\" of the environment"},
 };
 
-static bool applies(enum when when, struct advice_facts facts)
+static bool applies(enum when when, struct hint_facts facts)
 {
     switch (when) {
     case SENT:
@@ -51,10 +51,10 @@ static bool applies(enum when when, struct advice_facts facts)
         return !facts.has_network;
     case LANDLOCK:
         return facts.has_landlock;
-    case ASSISTED:
-        return facts.is_assisted;
-    case UNASSISTED:
-        return facts.has_landlock && !facts.is_assisted;
+    case PROXIED:
+        return facts.has_proxy;
+    case UNPROXIED:
+        return facts.has_landlock && !facts.has_proxy;
     }
     return false;
 }
@@ -71,7 +71,7 @@ static bool matches(const char *pattern, const char *text)
     return is_match;
 }
 
-const char *advice_for(const char *output, struct advice_facts facts)
+const char *hint_for(const char *output, struct hint_facts facts)
 {
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         if (applies(rows[i].when, facts) && matches(rows[i].pattern, output))

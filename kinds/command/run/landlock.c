@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* landlock.c - a ruleset forbids every access that the kernel knows, and then allows some below each path. */
+/* landlock.c - builds a ruleset that denies every access, then allows some below each listed path. */
 #include "kinds/command/run/landlock.h"
 
 #include <errno.h>
@@ -14,31 +14,31 @@
 #define READ (LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR)
 #define DEVICE (LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE)
 #define UP_TO(right) (2 * (right)-1)
-#define SCOPE_SIGNAL 2 /* the headers of Debian 12 do not have it */
+#define SCOPE_SIGNAL 2 /* missing from the headers of Debian 12 */
 
-/* What is asked of the kernel, the newest first. */
+/* The rulesets to try, newest kernel first. */
 static const struct version {
     struct {
         uint64_t files, network, scoped;
     } handled;    /* struct landlock_ruleset_attr */
-    size_t bytes; /* of that */
+    size_t bytes; /* size of that struct in this version */
 } versions[] = {
     {{UP_TO(LANDLOCK_ACCESS_FS_REFER), 0, SCOPE_SIGNAL}, 24}, /* Linux 6.12 */
     {{UP_TO(LANDLOCK_ACCESS_FS_REFER), 0, 0}, 8},             /* 5.19 */
     {{UP_TO(LANDLOCK_ACCESS_FS_MAKE_SYM), 0, 0}, 8},          /* 5.13: no file can move to another folder */
 };
 
-/* Where libraries look for the size of the machine. */
-static const char *const of_machine[] = {"/proc/cpuinfo",
-                                         "/proc/loadavg",
-                                         "/proc/meminfo",
-                                         "/proc/stat",
-                                         "/sys/fs/cgroup/cpu.max",
-                                         "/sys/fs/cgroup/cpu/cpu.cfs_period_us",
-                                         "/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
-                                         NULL};
+/* Files from which libraries learn the machine's CPUs and memory. */
+static const char *const machine_info[] = {"/proc/cpuinfo",
+                                           "/proc/loadavg",
+                                           "/proc/meminfo",
+                                           "/proc/stat",
+                                           "/sys/fs/cgroup/cpu.max",
+                                           "/sys/fs/cgroup/cpu/cpu.cfs_period_us",
+                                           "/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
+                                           NULL};
 
-/* A path that is not there, or that we cannot reach ourselves, is left out. */
+/* Skips a path that does not exist or that the executor cannot reach. */
 static enum err allow(int ruleset, const char *path, uint64_t rights, struct fault *why)
 {
     struct landlock_path_beneath_attr rule = {.allowed_access = rights, .parent_fd = open(path, O_PATH | O_CLOEXEC)};
@@ -55,20 +55,20 @@ static enum err allow(int ruleset, const char *path, uint64_t rights, struct fau
     return e;
 }
 
-static enum err allow_all(int ruleset, const struct room *r, uint64_t everything, struct fault *why)
+static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t everything, struct fault *why)
 {
-    struct room_prefixes prefixes = room_prefixes(r);
-    const char *const    own[] = {prefixes.called, prefixes.real, NULL};
-    glob_t               system = room_system();
+    struct sandbox_prefixes prefixes = sandbox_prefixes(box);
+    const char *const       own[] = {prefixes.called, prefixes.real, NULL};
+    glob_t                  system = sandbox_system();
     const struct {
         const char *const *paths;
         uint64_t           rights;
     } lists[] = {{(const char *const *)system.gl_pathv, READ},
-                 {of_machine, READ},
+                 {machine_info, READ},
                  {own, READ},
-                 {(const char *const *)r->folders, READ},
-                 {room_devices, DEVICE}};
-    enum err e = allow(ruleset, r->folder->path, everything, why);
+                 {(const char *const *)box->folders, READ},
+                 {sandbox_devices, DEVICE}};
+    enum err e = allow(ruleset, box->folder->path, everything, why);
 
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         for (const char *const *path = lists[i].paths; path && *path && !e; path++)
@@ -77,14 +77,14 @@ static enum err allow_all(int ruleset, const struct room *r, uint64_t everything
     return e;
 }
 
-enum err landlock_make(const struct room *r, struct landlock *out, struct fault *why)
+enum err landlock_make(const struct sandbox *box, struct landlock *out, struct fault *why)
 {
     for (const struct version *v = versions; v < versions + sizeof versions / sizeof *versions; v++) {
         int ruleset = (int)syscall(SYS_landlock_create_ruleset, &v->handled, v->bytes, 0);
 
         if (ruleset < 0)
             continue;
-        if (allow_all(ruleset, r, v->handled.files, why)) {
+        if (allow_all(ruleset, box, v->handled.files, why)) {
             close(ruleset);
             return why->err;
         }

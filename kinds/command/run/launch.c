@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* launch.c - one run of a program, from the private folder to the result.
  *
- *   folder -> guard, program -> what it says is read until all have ended -> exit status -> what it made
+ *   create the folder -> start guard and program -> read output until all have ended -> exit status -> result
  *
- * Processes that outlive the program are waited for while they make its result (leftovers.h).
- * The guard sees to the end of it in every case (guard.h). What the program says to its standard error (and output,
- * where that is not the result) is read all the time and only the end of it kept: it cannot fill anything.
- */
+ * We wait for processes that outlive the program while they still produce its result (leftovers.h). The guard kills
+ * them in every case (guard.h). The program's stderr (and stdout, unless it is the result) is read continuously and
+ * only its tail is kept, so it cannot fill a pipe or the memory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -34,15 +33,15 @@
 #include "kinds/command/run/tail.h"
 
 #define READ_BYTES (64UL * 1024)
-#define MEMORY_MS 100   /* between two looks at the memory .. */
-#define MEMORY_SHARE 20 /* .. of many processes so many times as long as one takes */
-#define LEFTOVERS_MS 50 /* between two looks at them; the first ones follow faster */
+#define MEMORY_MS 100     /* between two checks of memory use */
+#define MEMORY_BACKOFF 20 /* plus this multiple of a check's duration, which grows with the processes */
+#define LEFTOVERS_MS 50   /* between two checks of leftover processes; the first ones come faster */
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
 #define LANDLOCK_VARIABLES 4
 
-/* Where libraries look for the number of their threads: BLAS, OpenMP and what is made with it. Left alone they
- * start one for each CPU of the host, whose buffers alone exceed the memory of a job on a large one. */
+/* BLAS and OpenMP read their thread count from these variables. By default they start one thread per CPU of the host,
+ * and on a large host the buffers of those threads alone exceed a job's memory. */
 #define THREAD_VARIABLES 3
 static const char *const thread_variables[THREAD_VARIABLES] = {"OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS",
                                                                "MKL_NUM_THREADS"};
@@ -52,23 +51,23 @@ struct run {
     const struct launch  *launch;
     const struct command *command;
     struct folder         folder;
-    const struct warm    *warm; /* NULL: none runs it */
+    const struct warm    *warm; /* NULL: the program starts as a new process */
     struct guard          guard;
     struct collect        collect;
     struct tail           tail;
     struct progress       progress;
     struct state          state;
-    bool                  is_binary;  /* what it writes to its standard output, as its result */
-    int64_t               until_ms;   /* mono; INT64_MAX: the worker's limit alone */
-    uint64_t              memory_max; /* bytes of all its processes together */
-    int64_t               look_ms;    /* mono: at the memory again */
-    struct assist         assist;
-    struct leftovers      leftovers;    /* top 0: none are waited for */
-    int64_t               leftovers_ms; /* mono: when to look at them again */
-    bool                  is_wait_told;
+    bool                  is_binary;       /* the result on stdout has contained a NUL */
+    int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
+    uint64_t              memory_max;      /* bytes of all its processes together */
+    int64_t               memory_check_ms; /* monotonic time of the next check */
+    struct syscall_proxy  proxy;
+    struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
+    int64_t               leftovers_ms; /* monotonic time of their next check */
+    bool                  is_wait_reported;
 };
 
-/* ---- what the program is given ---------------------------------------------------- */
+/* ---- starting the program ---- */
 
 static char *join(const char *name, const char *value)
 {
@@ -89,10 +88,13 @@ static bool is_listed(char *const *environment, const char *name)
     return false;
 }
 
-static bool has_landlock(const struct run *r) { return r->launch->room && r->launch->room->apart == SANDBOX_LANDLOCK; }
+static bool has_landlock(const struct run *r)
+{
+    return r->launch->sandbox && r->launch->sandbox->mode == SANDBOX_LANDLOCK;
+}
 
-/* For programs that would fail at what Landlock closes: git at an /etc/gitconfig that it may not read, Java and zsh at
- * /tmp, since they ignore TMPDIR. Returns the place behind them. */
+/* Adds variables for programs that would fail under Landlock: git on an unreadable /etc/gitconfig, Java and zsh on
+ * /tmp, because they ignore TMPDIR. Returns the position after the added entries. */
 static char **add_landlock_variables(char **at, char *const *listed, const char *home)
 {
     char              java[FOLDER_PATH_BYTES + 32], zsh[FOLDER_PATH_BYTES + 32];
@@ -107,7 +109,7 @@ static char **add_landlock_variables(char **at, char *const *listed, const char 
     return at;
 }
 
-/* Nothing of ours but a path and a language; owned. */
+/* The result is owned. Only PATH and LANG are inherited from the executor. */
 static char **make_environment(const struct run *r, const char *home)
 {
     char *const *listed = r->command->environment;
@@ -137,7 +139,7 @@ static char **make_environment(const struct run *r, const char *home)
     return environment;
 }
 
-/* With the paths that stand for {in}, {out} and {state}; owned. */
+/* Substitutes paths for {in}, {out} and {state}. The result is owned. */
 static char **make_argv(const struct run *r, const char *home)
 {
     const struct launch *l = r->launch;
@@ -155,26 +157,26 @@ static char **make_argv(const struct run *r, const char *home)
     return argv;
 }
 
-/* Of each process. What the operator says of a program holds, whatever a job asks for. */
+/* The memory limit of each process. A job cannot raise a limit that the operator has set. */
 static uint64_t process_memory(const struct run *r)
 {
-    uint64_t listed = r->command->memory_max, asked = r->task->memory;
+    uint64_t listed = r->command->memory_max, requested = r->task->memory;
 
-    if (listed && asked)
-        return listed < asked ? listed : asked;
+    if (listed && requested)
+        return listed < requested ? listed : requested;
     return listed ? listed : r->memory_max;
 }
 
 static enum err start(struct run *r)
 {
     const struct command *c = r->command;
-    const char           *home = room_has_namespaces(r->launch->room) ? ROOM_HOME : r->folder.path;
+    const char           *home = sandbox_has_namespaces(r->launch->sandbox) ? SANDBOX_HOME : r->folder.path;
     char                **argv = make_argv(r, home), **environment = make_environment(r, home);
-    struct room           room = r->launch->room ? *r->launch->room : (struct room){0};
+    struct sandbox        sandbox = r->launch->sandbox ? *r->launch->sandbox : (struct sandbox){0};
     struct guard_order    order = {.folder = &r->folder,
                                    .files = r->launch->files,
                                    .file_count = r->launch->file_count,
-                                   .room = r->launch->room ? &room : NULL,
+                                   .sandbox = r->launch->sandbox ? &sandbox : NULL,
                                    .is_stdin = c->input == INPUT_STDIN,
                                    .is_stdout = c->output == OUTPUT_STDOUT,
                                    .argv = argv,
@@ -183,32 +185,32 @@ static enum err start(struct run *r)
                                              .memory_max = process_memory(r),
                                              .file_max = r->task->output_max,
                                              .keepers = {getppid(), getpid()},
-                                             .listener_flags = has_landlock(r) ? assist_flags() : 0}};
+                                             .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0}};
     enum err              e = ERR_OK;
 
-    room.folder = &r->folder;
-    room.memory_max = r->memory_max;
+    sandbox.folder = &r->folder;
+    sandbox.memory_max = r->memory_max;
     if (r->launch->environment)
         order.warm = r->warm = warm_find(r->launch->environment, argv);
     if (r->launch->prepare)
         e = r->launch->prepare(r->launch, &r->folder, &r->task->why);
     if (!e)
-        e = state_restore(&r->state, r->task->keeper, &r->folder, &r->task->why);
+        e = state_restore(&r->state, r->task->checkpoint_files, &r->folder, &r->task->why);
     if (!e && order.walls.listener_flags)
-        e = assist_open(&r->assist, &r->folder, &r->task->why);
-    order.walls.listener_socket = r->assist.program_end;
+        e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
+    order.walls.listener_socket = r->proxy.program_end;
     if (!e)
         e = guard_start(&r->guard, &order, &r->task->why);
-    r->assist.tops[0] = r->guard.pid;
-    r->assist.tops[1] = r->warm ? r->warm->pid : 0;
+    r->proxy.ancestors[0] = r->guard.pid;
+    r->proxy.ancestors[1] = r->warm ? r->warm->pid : 0;
     strings_free(argv);
     strings_free(environment);
     return e;
 }
 
-/* ---- while it runs ------------------------------------------------------------------ */
+/* ---- while the program runs ---- */
 
-/* Reads what is there, if anything; sets *fd to -1 at its end. */
+/* Reads the available bytes. At EOF or on an error, closes *fd and sets it to -1. */
 static size_t read_pipe(int *fd, char bytes[static READ_BYTES])
 {
     ssize_t got = read(*fd, bytes, READ_BYTES);
@@ -222,8 +224,8 @@ static size_t read_pipe(int *fd, char bytes[static READ_BYTES])
     return 0;
 }
 
-/* For who follows the job. Of a result only what is text. */
-static void show(struct run *r, const char *bytes, size_t len, bool is_result)
+/* Copies output to the ring buffer for clients that follow the job. A result is copied only up to its first NUL. */
+static void publish_output(struct run *r, const char *bytes, size_t len, bool is_result)
 {
     const char *end = is_result && !r->is_binary ? memchr(bytes, '\0', len) : NULL;
 
@@ -233,19 +235,19 @@ static void show(struct run *r, const char *bytes, size_t len, bool is_result)
     ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
-static enum err take_output(struct run *r, int *fd, bool is_result)
+static enum err read_output(struct run *r, int *fd, bool is_result)
 {
     char   bytes[READ_BYTES];
     size_t len = read_pipe(fd, bytes);
 
-    show(r, bytes, len, is_result);
+    publish_output(r, bytes, len, is_result);
     if (is_result)
         return len ? collect_write(&r->collect, bytes, len) : ERR_OK;
     tail_add(&r->tail, bytes, len);
     return ERR_OK;
 }
 
-static void take_progress(struct run *r)
+static void read_progress(struct run *r)
 {
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.progress, bytes);
@@ -255,27 +257,27 @@ static void take_progress(struct run *r)
         atomic_store_explicit(r->task->progress, value, memory_order_relaxed);
 }
 
-static enum err refuse_time(struct run *r)
+static enum err fail_timeout(struct run *r)
 {
-    char said[TAIL_BYTES + 1];
+    char output[TAIL_BYTES + 1];
 
-    tail_print(&r->tail, said);
+    tail_print(&r->tail, output);
     return fault_set(&r->task->why, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s%s%s",
-                     (long long)r->command->timeout_s, r->command->name, *said ? ": " : "", said);
+                     (long long)r->command->timeout_s, r->command->name, *output ? ": " : "", output);
 }
 
-/* Of each process the kernel limits the memory, of all together we: its own way would be to end the container. */
-static enum err look_at_memory(struct run *r)
+/* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
+static enum err check_memory(struct run *r)
 {
     int64_t  now_ms = mono_ms();
     uint64_t bytes;
 
-    if (now_ms < r->look_ms)
+    if (now_ms < r->memory_check_ms)
         return ERR_OK;
     bytes = proctree_memory(r->guard.pid, r->memory_max);
-    if (r->warm) /* the program is a child of it */
+    if (r->warm) /* the program is the interpreter's child */
         bytes += proctree_memory(r->warm->pid, r->memory_max);
-    r->look_ms = mono_ms() + MEMORY_MS + MEMORY_SHARE * (mono_ms() - now_ms);
+    r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
     if (bytes <= r->memory_max)
         return ERR_OK;
     return fault_set(&r->task->why, ERR_MEMORY,
@@ -285,7 +287,6 @@ static enum err look_at_memory(struct run *r)
                                      : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
 }
 
-/* A line of ours in what the program has said. */
 static void PRINTF_LIKE(2, 3) note(struct run *r, const char *format, ...)
 {
     struct buf line = {0};
@@ -294,37 +295,37 @@ static void PRINTF_LIKE(2, 3) note(struct run *r, const char *format, ...)
     va_start(args, format);
     buf_vprintf(&line, format, args);
     va_end(args);
-    show(r, line.data, line.len, false);
+    publish_output(r, line.data, line.len, false);
     tail_add(&r->tail, line.data, line.len);
     buf_free(&line);
 }
 
-/* The program itself has ended. What it has left matters only if a result or a state will be taken. */
+/* Called when the program itself has exited. Its leftover processes matter only if a result or state will be read. */
 static void begin_leftovers(struct run *r, const struct guard_report *report)
 {
     struct leftovers *l = &r->leftovers;
     bool              has_paused = WIFEXITED(report->status) && WEXITSTATUS(report->status) == STATE_CONTINUED;
     const char       *name = has_paused ? FOLDER_STATE : FOLDER_OUT;
-    char              home[PATH_MAX] = ROOM_HOME;
+    char              home[PATH_MAX] = SANDBOX_HOME;
     struct stat       pipe;
 
     if (report->status && !has_paused)
         return;
     if (has_paused || r->command->output != OUTPUT_STDOUT) {
         l->folder = openat(r->folder.fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        if (!room_has_namespaces(r->launch->room))
+        if (!sandbox_has_namespaces(r->launch->sandbox))
             (void)!realpath(r->folder.path, home);
         snprintf(l->path, sizeof l->path, "%.4000s/%s/", home, name);
-    } else if (fstat(r->guard.out, &pipe) == 0) { /* else it is closed, as all that could write to it have done */
+    } else if (fstat(r->guard.out, &pipe) == 0) { /* fails if the pipe is closed: no writer is left */
         l->pipe = pipe.st_ino;
     }
-    l->top = l->pipe || l->folder >= 0 ? report->top : 0;
+    l->ancestor = l->pipe || l->folder >= 0 ? report->top : 0;
 }
 
-static void look_at_leftovers(struct run *r)
+static void check_leftovers(struct run *r)
 {
     struct leftovers      *l = &r->leftovers;
-    enum leftovers_verdict verdict = leftovers_look(l, r->collect.outlet.len);
+    enum leftovers_verdict verdict = leftovers_check(l, r->collect.outlet.len);
     int64_t                now_ms = mono_ms(), waited_ms = now_ms - l->start_ms;
 
     if (verdict == LEFTOVERS_IDLE)
@@ -338,37 +339,35 @@ static void look_at_leftovers(struct run *r)
              "end the script with `wait`\n",
              LEFTOVERS_MAX);
     if (verdict != LEFTOVERS_WAIT) {
-        l->top = 0;
+        l->ancestor = 0;
         guard_finish(&r->guard);
         return;
     }
-    if (!r->is_wait_told && waited_ms >= 1000) {
+    if (!r->is_wait_reported && waited_ms >= 1000) {
         note(r, "millrace: the program has ended, but '%s' is still running and may add to the result\n", l->name);
-        r->is_wait_told = true;
+        r->is_wait_reported = true;
     }
     r->leftovers_ms = now_ms + (waited_ms < LEFTOVERS_MS ? waited_ms + 1 : LEFTOVERS_MS);
 }
 
-/* The limits, and what else is done from time to time. */
 static enum err supervise(struct run *r)
 {
-    if (mono_ms() >= r->until_ms)
-        return refuse_time(r);
-    if (r->leftovers.top && mono_ms() >= r->leftovers_ms)
-        look_at_leftovers(r);
-    return look_at_memory(r);
+    if (mono_ms() >= r->deadline_ms)
+        return fail_timeout(r);
+    if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
+        check_leftovers(r);
+    return check_memory(r);
 }
 
-/* Until supervise is due again. */
-static int pause_ms(const struct run *r)
+static int poll_timeout_ms(const struct run *r)
 {
-    int64_t due_ms = r->leftovers.top && r->leftovers_ms < r->until_ms ? r->leftovers_ms : r->until_ms;
+    int64_t due_ms = r->leftovers.ancestor && r->leftovers_ms < r->deadline_ms ? r->leftovers_ms : r->deadline_ms;
     int64_t left_ms = due_ms - mono_ms();
 
     return left_ms > MEMORY_MS ? MEMORY_MS : left_ms > 0 ? (int)left_ms : 0;
 }
 
-static enum err take_report(struct run *r, struct guard_report *report, bool *is_last)
+static enum err read_report(struct run *r, struct guard_report *report, bool *is_last)
 {
     if (!guard_read_report(&r->guard, report))
         return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
@@ -376,13 +375,13 @@ static enum err take_report(struct run *r, struct guard_report *report, bool *is
     if (*is_last)
         return ERR_OK;
     begin_leftovers(r, report);
-    if (!r->leftovers.top)
+    if (!r->leftovers.ancestor)
         guard_finish(&r->guard);
     return ERR_OK;
 }
 
-/* Reads until all of the program's processes have ended, and then what they left in the pipes: who else may hold an end
- * of those, by way of a daemon, is not waited for. */
+/* Reads until all of the program's processes have ended, then drains the pipes. It does not wait for EOF, because a
+ * daemon may have been handed the write end of a pipe. */
 static enum err follow(struct run *r, struct guard_report *report)
 {
     struct guard *g = &r->guard;
@@ -394,53 +393,53 @@ static enum err follow(struct run *r, struct guard_report *report)
                                {.fd = g->errors, .events = POLLIN},
                                {.fd = is_reported ? -1 : g->report, .events = POLLIN},
                                {.fd = is_reported ? -1 : g->progress, .events = POLLIN},
-                               {.fd = is_reported ? -1 : r->assist.fd, .events = POLLIN}};
+                               {.fd = is_reported ? -1 : r->proxy.fd, .events = POLLIN}};
         int           ready;
 
         e = is_reported ? ERR_OK : supervise(r);
         if (e)
             return e;
         if (state_is_due(&r->state))
-            (void)state_keep(&r->state, &(struct fault){0}); /* what does not work out now may do so the next time */
-        ready = poll(fds, sizeof fds / sizeof *fds, is_reported ? 0 : pause_ms(r));
+            (void)state_save(&r->state, &(struct fault){0}); /* a failure is retried at the next request */
+        ready = poll(fds, sizeof fds / sizeof *fds, is_reported ? 0 : poll_timeout_ms(r));
         if (ready < 0)
             continue; /* interrupted */
         if (ready == 0 && is_reported)
             break;
         if (fds[0].revents)
-            e = take_output(r, &g->out, true);
+            e = read_output(r, &g->out, true);
         if (!e && fds[1].revents)
-            e = take_output(r, &g->errors, false);
+            e = read_output(r, &g->errors, false);
         if (fds[3].revents)
-            take_progress(r);
+            read_progress(r);
         if (fds[4].revents)
-            assist_serve(&r->assist, fds[4].revents);
+            syscall_proxy_serve(&r->proxy, fds[4].revents);
         if (!e && fds[2].revents)
-            e = take_report(r, report, &is_reported);
+            e = read_report(r, report, &is_reported);
     }
     return e;
 }
 
-/* ---- what came of it ------------------------------------------------------------------- */
+/* ---- the outcome ---- */
 
-/* It wants to be continued, and has left something new for that: else it would do the same again. */
+/* A program is continued only if it asks for that and has saved new state; otherwise it would repeat the same work. */
 static bool has_paused(struct run *r, const struct guard_report *report, enum err *e)
 {
     if (report->fault.err || !WIFEXITED(report->status) || WEXITSTATUS(report->status) != STATE_CONTINUED)
         return false;
-    *e = state_keep(&r->state, &r->task->why);
+    *e = state_save(&r->state, &r->task->why);
     r->task->is_continued = !*e && r->state.is_new;
     return *e || r->task->is_continued;
 }
 
-static enum err judge(struct run *r, const struct guard_report *report)
+static enum err check_exit_status(struct run *r, const struct guard_report *report)
 {
     struct fault *why = &r->task->why;
     int           status = report->status;
     int           code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     enum err      e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
-    char          said[TAIL_BYTES + 1];
-    const char   *advice;
+    char          output[TAIL_BYTES + 1];
+    const char   *hint;
 
     if (report->fault.err) {
         *why = report->fault;
@@ -449,23 +448,23 @@ static enum err judge(struct run *r, const struct guard_report *report)
     if (!code)
         return ERR_OK;
     r->task->status = status;
-    tail_print(&r->tail, said);
-    advice =
-        advice_for(said, (struct advice_facts){.is_sent = r->launch->room && r->launch->room->apart != SANDBOX_NONE,
-                                               .has_network = r->command->has_network,
-                                               .has_landlock = has_landlock(r),
-                                               .is_assisted = r->assist.home != NULL});
-    if (!WIFSIGNALED(status) && advice) /* before the output, whose end stays the end of the detail */
-        return fault_set(why, e, "%.40s exited with status %d (%s): %s", r->command->name, code, advice, said);
+    tail_print(&r->tail, output);
+    hint =
+        hint_for(output, (struct hint_facts){.is_sent = r->launch->sandbox && r->launch->sandbox->mode != SANDBOX_NONE,
+                                             .has_network = r->command->has_network,
+                                             .has_landlock = has_landlock(r),
+                                             .has_proxy = r->proxy.home != NULL});
+    if (!WIFSIGNALED(status) && hint) /* the hint comes first, so that the detail ends with the output */
+        return fault_set(why, e, "%.40s exited with status %d (%s): %s", r->command->name, code, hint, output);
     if (!WIFSIGNALED(status))
-        return fault_set(why, e, "%s exited with status %d%s%s", r->command->name, code, *said ? ": " : "", said);
+        return fault_set(why, e, "%s exited with status %d%s%s", r->command->name, code, *output ? ": " : "", output);
     return fault_set(why, e, "%s was ended by signal %d (SIG%s)%s%s%s", r->command->name, WTERMSIG(status),
                      sigabbrev_np(WTERMSIG(status)) ? sigabbrev_np(WTERMSIG(status)) : "?",
                      WTERMSIG(status) == SIGXFSZ ? ": a file became larger than a result may be" : "",
-                     *said ? ": " : "", said);
+                     *output ? ": " : "", output);
 }
 
-static enum err take_folder(struct run *r)
+static enum err collect_output_folder(struct run *r)
 {
     int      fd = openat(r->folder.fd, FOLDER_OUT, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     int      inner;
@@ -474,7 +473,7 @@ static enum err take_folder(struct run *r)
     if (fd < 0)
         return fault_set(&r->task->why, ERR_COMMAND, "the output folder: %s", strerror(errno));
     inner = openat(fd, LAUNCH_RESULT, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (inner >= 0 && r->launch->may_be_folder) { /* the program made one where it might have written a file */
+    if (inner >= 0 && r->launch->may_be_folder) { /* the program created a folder in place of the output file */
         close(fd);
         fd = inner;
     } else if (inner >= 0) {
@@ -485,7 +484,7 @@ static enum err take_folder(struct run *r)
     return e;
 }
 
-static enum err work(struct run *r)
+static enum err run_to_end(struct run *r)
 {
     struct guard_report report = {0};
     enum err            e = follow(r, &report);
@@ -493,11 +492,11 @@ static enum err work(struct run *r)
     if (!e && has_paused(r, &report, &e))
         return e;
     if (!e)
-        e = judge(r, &report);
+        e = check_exit_status(r, &report);
     if (!e && r->command->output != OUTPUT_STDOUT)
-        e = take_folder(r);
+        e = collect_output_folder(r);
     if (err_class(e) == ERR_CLASS_TRANSIENT)
-        (void)state_keep(&r->state, &(struct fault){0}); /* the next attempt goes on from there */
+        (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
 }
 
@@ -506,34 +505,34 @@ enum err launch_run(struct task *task, const struct launch *launch)
     struct run r = {.task = task,
                     .launch = launch,
                     .command = launch->command,
-                    .until_ms = INT64_MAX,
-                    .assist = ASSIST_NONE,
+                    .deadline_ms = INT64_MAX,
+                    .proxy = SYSCALL_PROXY_NONE,
                     .leftovers = {.folder = -1}};
     enum err   e;
 
     r.memory_max = r.command->memory_max > task->memory_max ? r.command->memory_max : task->memory_max;
     if (task->memory)
         r.memory_max = task->memory;
-    r.look_ms = mono_ms() + MEMORY_MS;
+    r.memory_check_ms = mono_ms() + MEMORY_MS;
     if (r.command->timeout_s)
-        r.until_ms = mono_ms() + r.command->timeout_s * 1000;
+        r.deadline_ms = mono_ms() + r.command->timeout_s * 1000;
     e = folder_make(&r.folder, &task->why);
     if (e)
         return e;
     e = start(&r);
     if (e) {
-        assist_close(&r.assist);
+        syscall_proxy_close(&r.proxy);
         folder_remove(&r.folder);
         return e;
     }
     collect_open(&r.collect, task);
-    e = work(&r);
+    e = run_to_end(&r);
     if (e || task->is_continued)
         collect_drop(&r.collect);
     else
         collect_close(&r.collect, r.command->type);
     guard_end(&r.guard, &r.folder);
-    assist_close(&r.assist);
+    syscall_proxy_close(&r.proxy);
     if (r.leftovers.folder >= 0)
         close(r.leftovers.folder);
     return e;

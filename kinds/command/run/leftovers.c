@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leftovers.c - see the header. All is read from /proc while the processes go on. */
+/* leftovers.c - inspects leftover processes through /proc, without stopping them. */
 #include "kinds/command/run/leftovers.h"
 
 #include <dirent.h>
@@ -22,19 +22,19 @@
 #include "kinds/command/spec/fill.h"
 
 #define IDLE_MS (LEFTOVERS_IDLE_S * INT64_C(1000))
-#define CROWD_MS 1000
-#define PAUSE_MAX_S 60 /* a longer `sleep` is taken for a watchdog */
-#define BUSY_LOOKS 3   /* fewer in a row may be a monitor that wakes up now and then */
+#define TOO_MANY_MS 1000
+#define PAUSE_MAX_S 60 /* a longer `sleep` is assumed to be a watchdog */
+#define BUSY_CHECKS 3  /* a shorter streak may be a monitor that wakes up periodically */
 
-/* What one look has found in any of the processes. */
+/* What one check found. */
 struct findings {
-    bool    can_write, is_writing, is_busy, is_crowd;
+    bool    can_write, is_writing, is_busy, are_too_many;
     int64_t pause_ms;
 };
 
-/* ---- one process -------------------------------------------------------------------- */
+/* ---- one process ---- */
 
-/* A process lives as long as one of its threads does, and computes if one of them does or waits for the disk. */
+/* True if any thread is alive. Sets *is_busy if a thread is running or waiting for the disk. */
 static bool read_threads(pid_t pid, struct process *out, bool *is_busy)
 {
     DIR           *threads = process_folder(pid, "task");
@@ -56,7 +56,7 @@ static bool read_threads(pid_t pid, struct process *out, bool *is_busy)
     return is_alive;
 }
 
-/* name: a link in the folder of a process's descriptors, whose mode shows how the file is open. */
+/* name: a symlink in /proc/PID/fd. Its mode shows whether the file is open for writing. */
 static bool leads_to_result(const struct leftovers *l, int fds, const char *name)
 {
     char        target[PATH_MAX] = "", pipe[40];
@@ -69,8 +69,8 @@ static bool leads_to_result(const struct leftovers *l, int fds, const char *name
     return l->pipe ? strcmp(target, pipe) == 0 : strncmp(target, l->path, strlen(l->path)) == 0;
 }
 
-/* The standard input of a process if it is a pipe without a name; else -1. Under Landlock a job can point it to any
- * file of the host (O_PATH), at any moment. So the file is held before it is examined, and opened only after that. */
+/* Opens the process's stdin if it is an anonymous pipe; else returns -1. Under Landlock a job can point stdin to any
+ * file of the host (O_PATH) at any moment, so the file is first pinned, then checked, and only then opened. */
 static int open_input_pipe(int fds)
 {
     struct statfs s;
@@ -96,7 +96,7 @@ static bool has_unread_input(int fds)
     return is_unread;
 }
 
-/* Returns whether the process has a way to the result. One that hides its descriptors may have. */
+/* True if the process could write to the result, which is assumed if its descriptors are unreadable. */
 static bool read_descriptors(const struct leftovers *l, pid_t pid, struct findings *found)
 {
     DIR           *fds = process_folder(pid, "fd");
@@ -112,7 +112,7 @@ static bool read_descriptors(const struct leftovers *l, pid_t pid, struct findin
     return holds || !l->pipe;
 }
 
-/* The argument of a process `sleep`; 0 if it is no short time. */
+/* The duration of a `sleep` process; 0 if it exceeds PAUSE_MAX_S. */
 static int64_t pause_ms_of(pid_t pid)
 {
     char   words[64], *unit;
@@ -125,15 +125,15 @@ static int64_t pause_ms_of(pid_t pid)
     return (!*unit || *unit == 's') && seconds > 0 && seconds <= PAUSE_MAX_S ? (int64_t)(seconds * 1000) : 0;
 }
 
-/* Returns whether it is alive. */
+/* False if the process has ended. */
 static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
 {
     struct process process;
 
     if (!read_threads(pid, &process, &found->is_busy))
         return false;
-    if (strcmp(process.name, "sleep") == 0) { /* it writes nothing, but a parent may go on after it */
-        int64_t pause_ms = process.parent == l->top ? 0 : pause_ms_of(pid);
+    if (strcmp(process.name, "sleep") == 0) { /* sleep writes nothing, but its parent may continue afterwards */
+        int64_t pause_ms = process.parent == l->ancestor ? 0 : pause_ms_of(pid);
 
         found->pause_ms = pause_ms > found->pause_ms ? pause_ms : found->pause_ms;
     } else if (read_descriptors(l, pid, found)) {
@@ -143,25 +143,25 @@ static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
     return true;
 }
 
-/* ---- all of them -------------------------------------------------------------------- */
+/* ---- all processes ---- */
 
-/* Examines them, until more than LEFTOVERS_MAX are alive, and lists their pids. The guard reaps none meanwhile. */
+/* Examines and lists the processes, stopping once more than LEFTOVERS_MAX are alive. The guard reaps none meanwhile. */
 static void examine_all(struct leftovers *l, struct buf *pids, struct findings *found)
 {
     int pid, alive = 0;
 
-    proctree_children(pids, l->top);
+    proctree_children(pids, l->ancestor);
     for (size_t at = 0; at < pids->len && alive <= LEFTOVERS_MAX; at += sizeof pid) {
         memcpy(&pid, pids->data + at, sizeof pid);
         alive += examine(l, pid, found);
         proctree_children(pids, pid);
     }
-    found->is_crowd = alive > LEFTOVERS_MAX;
+    found->are_too_many = alive > LEFTOVERS_MAX;
 }
 
-/* Returns whether any may add to the result. A child is missed if its parent ends during the walk, so it takes two
- * equal walks to be sure that none can. */
-static bool find(struct leftovers *l, struct findings *found)
+/* Returns true if a process may add to the result. A walk misses a child whose parent exits during it, so false needs
+ * two walks that find the same processes. */
+static bool find_writers(struct leftovers *l, struct findings *found)
 {
     struct buf first = {0}, second = {0};
     bool       are_equal;
@@ -172,54 +172,55 @@ static bool find(struct leftovers *l, struct findings *found)
     are_equal = first.len == second.len && (!first.len || memcmp(first.data, second.data, first.len) == 0);
     buf_free(&first);
     buf_free(&second);
-    return found->can_write || found->is_crowd || !are_equal;
+    return found->can_write || found->are_too_many || !are_equal;
 }
 
-/* Since the last call. */
+/* Compares the result's fingerprint with that of the previous call. */
 static bool has_result_changed(struct leftovers *l, uint64_t printed)
 {
-    struct fault why;
-    struct names names = {.what = "output folder", .is_alive = true, .print = checksum_new(), .why = &why};
-    enum err     e = l->pipe ? ERR_OK : names_read(&names, l->folder); /* collecting it will report the error */
-    char         before[CHECKSUM_BYTES];
+    struct fault    why;
+    struct filelist files = {.what = "output folder", .is_in_use = true, .fingerprint = checksum_new(), .why = &why};
+    enum err        e = l->pipe ? ERR_OK : filelist_read(&files, l->folder); /* collect.c reports any error */
+    char            before[CHECKSUM_BYTES];
 
-    memcpy(before, l->print, sizeof before);
-    checksum_add(names.print, &printed, sizeof printed);
-    checksum_hex(names.print, l->print);
-    checksum_free(names.print);
-    strings_free(names.list);
-    return !e && strcmp(before, l->print) != 0;
+    memcpy(before, l->fingerprint, sizeof before);
+    checksum_add(files.fingerprint, &printed, sizeof printed);
+    checksum_hex(files.fingerprint, l->fingerprint);
+    checksum_free(files.fingerprint);
+    strings_free(files.list);
+    return !e && strcmp(before, l->fingerprint) != 0;
 }
 
-static void wait_until(struct leftovers *l, int64_t ms) { l->until_ms = ms > l->until_ms ? ms : l->until_ms; }
+static void wait_until(struct leftovers *l, int64_t ms) { l->idle_ms = ms > l->idle_ms ? ms : l->idle_ms; }
 
-static enum leftovers_verdict judge_crowd(struct leftovers *l, const struct findings *found, uint64_t printed,
-                                          int64_t now_ms)
+static enum leftovers_verdict judge_too_many(struct leftovers *l, const struct findings *found, uint64_t printed,
+                                             int64_t now_ms)
 {
     bool is_pausing = found->pause_ms && now_ms < l->start_ms + found->pause_ms + IDLE_MS;
 
-    if (!l->crowd_ms || found->is_writing || is_pausing || (now_ms >= l->crowd_ms && has_result_changed(l, printed)))
-        l->crowd_ms = now_ms + CROWD_MS;
-    wait_until(l, now_ms + IDLE_MS); /* for when they have become fewer */
-    return now_ms < l->crowd_ms ? LEFTOVERS_WAIT : LEFTOVERS_TOO_MANY;
+    if (!l->too_many_ms || found->is_writing || is_pausing ||
+        (now_ms >= l->too_many_ms && has_result_changed(l, printed)))
+        l->too_many_ms = now_ms + TOO_MANY_MS;
+    wait_until(l, now_ms + IDLE_MS); /* applies if their number drops */
+    return now_ms < l->too_many_ms ? LEFTOVERS_WAIT : LEFTOVERS_TOO_MANY;
 }
 
-enum leftovers_verdict leftovers_look(struct leftovers *l, uint64_t printed)
+enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed)
 {
     struct findings found = {0};
     int64_t         now_ms = mono_ms();
 
-    if (!find(l, &found))
+    if (!find_writers(l, &found))
         return LEFTOVERS_NONE;
     if (!l->start_ms) {
         l->start_ms = now_ms;
         (void)has_result_changed(l, printed);
     }
-    if (found.is_crowd)
-        return judge_crowd(l, &found, printed, now_ms);
-    l->busy_looks = found.is_busy ? l->busy_looks + 1 : 0;
+    if (found.are_too_many)
+        return judge_too_many(l, &found, printed, now_ms);
+    l->busy_checks = found.is_busy ? l->busy_checks + 1 : 0;
     wait_until(l, l->start_ms + found.pause_ms + IDLE_MS);
-    if (found.is_writing || l->busy_looks >= BUSY_LOOKS || (now_ms >= l->until_ms && has_result_changed(l, printed)))
+    if (found.is_writing || l->busy_checks >= BUSY_CHECKS || (now_ms >= l->idle_ms && has_result_changed(l, printed)))
         wait_until(l, now_ms + IDLE_MS);
-    return now_ms < l->until_ms || found.is_busy ? LEFTOVERS_WAIT : LEFTOVERS_IDLE;
+    return now_ms < l->idle_ms || found.is_busy ? LEFTOVERS_WAIT : LEFTOVERS_IDLE;
 }

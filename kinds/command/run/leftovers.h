@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* leftovers.h - the processes that still run when a program has ended well: whether they are still making its result,
- * as the gzip of `tool > >(gzip > {out})` is, or are idle helpers that can be killed.
+/* leftovers.h - decides whether the processes that outlive a successful program are still producing its result, like
+ * gzip in `tool > >(gzip > {out})`, or are idle helpers that can be killed.
  *
- * Nothing tells for sure what a sleeping process will do, so these are the rules:
- *   - Where the result is the standard output and none of them holds it, none can add to it.
- *   - One that has a file of the result open for writing, or unread input in a pipe, is waited for.
- *   - So are all while one of them computes or the result changes, and for LEFTOVERS_IDLE_S after that. A script's
- *     `sleep` of up to a minute is added to the first such pause.
- *   - More than LEFTOVERS_MAX may be a fork bomb: their computing does not count, and they may pause for one second
- *     beyond such a `sleep`.
- */
+ * What a sleeping process will do cannot be known, so the rules are heuristic:
+ *   - If the result is stdout and no process holds that pipe, we do not wait.
+ *   - We wait while a process has a result file open for writing, or has unread input in a pipe.
+ *   - We wait while a process computes or the result changes, and for LEFTOVERS_IDLE_S after that. A script's
+ *     `sleep` of up to a minute extends the first such pause.
+ *   - More than LEFTOVERS_MAX processes may be a fork bomb: their computing does not count, and they may pause for
+ *     only one second beyond such a `sleep`. */
 #ifndef MILLRACE_COMMAND_LEFTOVERS_H
 #define MILLRACE_COMMAND_LEFTOVERS_H
 
@@ -24,7 +23,7 @@
 #define LEFTOVERS_MAX 128
 
 enum leftovers_verdict {
-    LEFTOVERS_NONE, /* that could add to the result */
+    LEFTOVERS_NONE, /* no process could add to the result */
     LEFTOVERS_WAIT,
     LEFTOVERS_IDLE,
     LEFTOVERS_TOO_MANY
@@ -32,20 +31,19 @@ enum leftovers_verdict {
 
 struct leftovers {
     /* Set by the caller; the rest starts as zeros. */
-    pid_t top;            /* they are its descendants */
-    ino_t pipe;           /* the inode of the standard output, where that is the result; else 0, and: */
+    pid_t ancestor;       /* the leftovers descend from this process */
+    ino_t pipe;           /* inode of stdout if that is the result; 0: the next two fields apply */
     int   folder;         /* the folder of the result; borrowed */
-    char  path[PATH_MAX]; /* the same as they see it, with a slash at its end */
+    char  path[PATH_MAX]; /* that folder's path as the processes see it, with a trailing slash */
 
-    char    name[16];           /* of one that is waited for */
-    int64_t start_ms, until_ms; /* mono: the first look; when they count as idle */
-    int64_t crowd_ms;           /* mono: the same while there are too many; 0: there have not been */
-    int     busy_looks;         /* in a row */
-    char    print[CHECKSUM_BYTES];
+    char    name[16];          /* of a process that we wait for */
+    int64_t start_ms, idle_ms; /* monotonic: the first check; when the processes count as idle */
+    int64_t too_many_ms;       /* monotonic: the deadline while there are too many; 0: not set */
+    int     busy_checks;       /* consecutive checks that found a process computing */
+    char    fingerprint[CHECKSUM_BYTES];
 };
 
-/* To be called again and again, some 50 ms apart, while it answers LEFTOVERS_WAIT. printed: the bytes that have come
- * through the pipe so far. */
-enum leftovers_verdict leftovers_look(struct leftovers *l, uint64_t printed);
+/* Call about every 50 ms while it returns LEFTOVERS_WAIT. printed: the bytes read from the pipe so far. */
+enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process.c - see the header. */
+/* process.c - readers for /proc/PID. */
 #include "kinds/command/run/process.h"
 
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 
 #define PATH_BYTES 64
 
-size_t process_file(pid_t pid, const char *name, char *out, size_t room)
+size_t process_file(pid_t pid, const char *name, char *out, size_t capacity)
 {
     char    path[PATH_BYTES];
     int     fd;
@@ -18,7 +18,7 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t room)
 
     snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, name);
     fd = open(path, O_RDONLY | O_CLOEXEC);
-    got = fd < 0 ? 0 : read(fd, out, room - 1);
+    got = fd < 0 ? 0 : read(fd, out, capacity - 1);
     if (fd >= 0)
         close(fd);
     got = got < 0 ? 0 : got;
@@ -36,7 +36,7 @@ DIR *process_folder(pid_t pid, const char *name)
 
 bool process_read(pid_t pid, struct process *out)
 {
-    char        line[128]; /* "PID (NAME) STATE PARENT ..", where the name may have any byte */
+    char        line[128]; /* "PID (NAME) STATE PARENT ..", where NAME may contain any byte */
     const char *name = process_file(pid, "stat", line, sizeof line) ? strchr(line, '(') : NULL;
     const char *end = name ? strrchr(name, ')') : NULL;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* process.h - what /proc says about one process or thread, which may end at any moment. */
+/* process.h - reads /proc for one process or thread, which may exit at any moment. */
 #ifndef MILLRACE_COMMAND_PROCESS_H
 #define MILLRACE_COMMAND_PROCESS_H
 
@@ -13,13 +13,13 @@ struct process {
     pid_t parent;
 };
 
-/* False: it is gone. */
+/* Returns false if the process is gone. */
 bool process_read(pid_t pid, struct process *out);
 
-/* Reads less than `room` bytes of /proc/PID/NAME and ends them with a NUL. Returns how many; 0 on any error. */
-size_t process_file(pid_t pid, const char *name, char *out, size_t room);
+/* Reads up to capacity - 1 bytes of /proc/PID/NAME and appends a NUL. Returns the number read; 0 on any error. */
+size_t process_file(pid_t pid, const char *name, char *out, size_t capacity);
 
-/* The folder /proc/PID/NAME; owned. NULL: errno. */
+/* Opens the folder /proc/PID/NAME (owned). Returns NULL with errno set on failure. */
 DIR *process_folder(pid_t pid, const char *name);
 
 #endif

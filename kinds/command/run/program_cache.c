@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* program_cache.c - a program is unpacked under another name and then renamed: it is there whole, or not at all. */
+/* program_cache.c - a program is unpacked under a temporary name and then renamed, so it appears atomically. */
 #include "kinds/command/run/program_cache.h"
 
 #include <dirent.h>
@@ -18,7 +18,7 @@
 #include "common/sha256.h"
 #include "kinds/command/run/unpack.h"
 
-#define ORPHAN_S 60 /* an unpacking that was killed: others lock their folder sooner */
+#define ORPHAN_S 60 /* age of an abandoned temporary folder; a live one is locked sooner */
 #define FILES "files"
 #define BYTES "bytes"
 #define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
@@ -30,8 +30,8 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
     return fault_set(why, e, "%s %.200s of a program: %s", what, path, strerror(errno));
 }
 
-/* The folder of all programs, which must be ours alone: *fd is owned. */
-static enum err open_shelf(char path[FOLDER_PATH_BYTES], int *fd, struct fault *why)
+/* Opens the cache folder, which must be private to our user. *fd is owned. */
+static enum err open_cache(char path[FOLDER_PATH_BYTES], int *fd, struct fault *why)
 {
     const char *base = getenv("TMPDIR");
     struct stat s;
@@ -48,7 +48,7 @@ static enum err open_shelf(char path[FOLDER_PATH_BYTES], int *fd, struct fault *
     return fault_set(why, ERR_IO, "the folder %.200s belongs to others, too; programs are not kept there", path);
 }
 
-/* ---- unpacking ------------------------------------------------------------------ */
+/* ---- unpacking ---- */
 
 struct program_sum {
     struct sha256 *sum;
@@ -62,7 +62,7 @@ static void add_to_sum(void *ctx, const void *bytes, size_t len)
     sha256_add(s->sum, bytes, len);
 }
 
-static bool is_called_so(void *ctx)
+static bool matches_id(void *ctx)
 {
     const struct program_sum *s = ctx;
     char                      found[SHA256_HEX_BYTES];
@@ -71,28 +71,28 @@ static bool is_called_so(void *ctx)
     return strcmp(found, s->id) == 0;
 }
 
-/* Its checksum is its id. */
+/* A program's id is the SHA-256 of its tar. */
 static enum err unpack_program(const char *id, int fd, uint64_t bytes, int root, struct fault *why)
 {
     struct program_sum s = {sha256_new(), id};
-    enum err           e = unpack(fd, bytes, root, false, &(struct unpack_check){&s, add_to_sum, is_called_so}, why);
+    enum err           e = unpack(fd, bytes, root, false, &(struct unpack_check){&s, add_to_sum, matches_id}, why);
 
     sha256_free(s.sum);
     return e == ERR_DIGEST ? fault_set(why, ERR_IO, "the program is not the one with the id %s", id) : e;
 }
 
-/* ---- those that are there ---------------------------------------------------------- */
+/* ---- lookup and eviction ---- */
 
-/* Locks the program; false: it is not there. */
-static bool take(int shelf, const char *path, const char *id, struct unpacked *out)
+/* Locks the program and marks it as used. Returns false if it is not in the cache. */
+static bool lock_program(int cache, const char *path, const char *id, struct cached_program *out)
 {
-    struct stat ours, there;
-    int         fd = openat(shelf, id, OPEN_FOLDER);
+    struct stat ours, current;
+    int         fd = openat(cache, id, OPEN_FOLDER);
 
     if (fd < 0)
         return false;
-    if (flock(fd, LOCK_SH) || fstat(fd, &ours) || fstatat(shelf, id, &there, AT_SYMLINK_NOFOLLOW) ||
-        ours.st_ino != there.st_ino) { /* it went meanwhile */
+    if (flock(fd, LOCK_SH) || fstat(fd, &ours) || fstatat(cache, id, &current, AT_SYMLINK_NOFOLLOW) ||
+        ours.st_ino != current.st_ino) { /* evicted meanwhile */
         close(fd);
         return false;
     }
@@ -102,10 +102,10 @@ static bool take(int shelf, const char *path, const char *id, struct unpacked *o
     return true;
 }
 
-/* Moves it out of the way and removes it, unless somebody uses it. */
-static bool drop(int shelf, const char *path, const char *name)
+/* Renames the program's folder and deletes it. Returns false if the program is in use. */
+static bool remove_program(int cache, const char *path, const char *name)
 {
-    struct folder f = {.fd = openat(shelf, name, OPEN_FOLDER)};
+    struct folder f = {.fd = openat(cache, name, OPEN_FOLDER)};
     char          old[80];
 
     if (f.fd < 0 || flock(f.fd, LOCK_EX | LOCK_NB)) {
@@ -113,7 +113,7 @@ static bool drop(int shelf, const char *path, const char *name)
         return false;
     }
     snprintf(old, sizeof old, ".%.64s", name);
-    if (*name != '.' && renameat2(shelf, name, shelf, old, RENAME_NOREPLACE)) {
+    if (*name != '.' && renameat2(cache, name, cache, old, RENAME_NOREPLACE)) {
         folder_leave(&f);
         return false;
     }
@@ -122,10 +122,10 @@ static bool drop(int shelf, const char *path, const char *name)
     return true;
 }
 
-struct shelf_look {
+struct cache_scan {
     uint64_t        bytes;      /* of all programs */
-    char            victim[80]; /* the one that was not used for longest; "": none */
-    struct timespec used;       /* when it was */
+    char            victim[80]; /* the least recently used program; "": none */
+    struct timespec used;       /* the victim's last use */
 };
 
 static bool is_later(struct timespec a, struct timespec b)
@@ -133,14 +133,14 @@ static bool is_later(struct timespec a, struct timespec b)
     return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
 }
 
-/* Looks at all, for a victim that was used after this time. What is left over of a killed unpacking goes. */
-static void look(int shelf, const char *path, struct timespec after, struct shelf_look *out)
+/* Finds the least recently used program among those used after `after`. Also deletes abandoned temporary folders. */
+static void scan(int cache, const char *path, struct timespec after, struct cache_scan *out)
 {
-    int            own = openat(shelf, ".", OPEN_FOLDER);
+    int            own = openat(cache, ".", OPEN_FOLDER);
     DIR           *stream = own < 0 ? NULL : fdopendir(own);
     struct dirent *entry;
 
-    *out = (struct shelf_look){0};
+    *out = (struct cache_scan){0};
     while (stream && (entry = readdir(stream))) {
         char        file[300];
         struct stat folder, sum;
@@ -148,11 +148,11 @@ static void look(int shelf, const char *path, struct timespec after, struct shel
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
         snprintf(file, sizeof file, "%s/" BYTES, entry->d_name);
-        if (fstatat(shelf, entry->d_name, &folder, 0))
+        if (fstatat(cache, entry->d_name, &folder, 0))
             continue;
         if (entry->d_name[0] == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S)
-            (void)drop(shelf, path, entry->d_name);
-        if (entry->d_name[0] == '.' || fstatat(shelf, file, &sum, 0))
+            (void)remove_program(cache, path, entry->d_name);
+        if (entry->d_name[0] == '.' || fstatat(cache, file, &sum, 0))
             continue;
         out->bytes += (uint64_t)sum.st_size;
         if (is_later(folder.st_mtim, after) && (!*out->victim || is_later(out->used, folder.st_mtim))) {
@@ -164,24 +164,24 @@ static void look(int shelf, const char *path, struct timespec after, struct shel
         closedir(stream);
 }
 
-/* Drops programs, those first that were not used for longest, until all take no more than they may; one at least where
- * the disk is full. Those that are used stay. Returns whether any went. */
-static bool make_room(int shelf, const char *path, bool is_full)
+/* Evicts unlocked programs, least recently used first, until the cache is within its limit; at least one if is_full.
+ * Returns true if any was evicted. */
+static bool evict(int cache, const char *path, bool is_full)
 {
-    struct shelf_look now;
+    struct cache_scan now;
     bool              is_any = false;
 
-    look(shelf, path, (struct timespec){0}, &now);
-    while (*now.victim && (now.bytes > UNPACKED_MAX || (is_full && !is_any))) {
-        is_any = drop(shelf, path, now.victim) || is_any;
-        look(shelf, path, now.used, &now);
+    scan(cache, path, (struct timespec){0}, &now);
+    while (*now.victim && (now.bytes > PROGRAM_CACHE_MAX || (is_full && !is_any))) {
+        is_any = remove_program(cache, path, now.victim) || is_any;
+        scan(cache, path, now.used, &now);
     }
     return is_any;
 }
 
-/* ---- the whole ------------------------------------------------------------------------ */
+/* ---- adding a program ---- */
 
-static enum err make(int shelf, const char *path, const char *id, int fd, uint64_t bytes, struct fault *why)
+static enum err add_program(int cache, const char *path, const char *id, int fd, uint64_t bytes, struct fault *why)
 {
     struct folder f = {.fd = -1};
     int           root = -1, sum = -1;
@@ -194,9 +194,9 @@ static enum err make(int shelf, const char *path, const char *id, int fd, uint64
         e = refuse(why, "making the folder", f.path);
     if (!e)
         e = unpack_program(id, fd, bytes, root, why);
-    if (!e && renameat2(shelf, strrchr(f.path, '/') + 1, shelf, id, RENAME_NOREPLACE) == 0)
+    if (!e && renameat2(cache, strrchr(f.path, '/') + 1, cache, id, RENAME_NOREPLACE) == 0)
         folder_leave(&f);
-    else if (!e && errno != EEXIST) /* else another slot was faster */
+    else if (!e && errno != EEXIST) /* EEXIST: another slot was faster */
         e = refuse(why, "naming the folder", f.path);
     if (root >= 0)
         close(root);
@@ -206,48 +206,48 @@ static enum err make(int shelf, const char *path, const char *id, int fd, uint64
     return e;
 }
 
-static bool lacks_room(int shelf, uint64_t bytes)
+static bool lacks_space(int cache, uint64_t bytes)
 {
     struct statvfs disk;
 
-    return fstatvfs(shelf, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
+    return fstatvfs(cache, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < bytes;
 }
 
-enum err unpacked_open(const char *id, int fd, uint64_t bytes, struct unpacked *out, struct fault *why)
+enum err program_cache_open(const char *id, int fd, uint64_t bytes, struct cached_program *out, struct fault *why)
 {
     char     path[FOLDER_PATH_BYTES];
-    int      shelf = -1;
-    enum err e = open_shelf(path, &shelf, why);
+    int      cache = -1;
+    enum err e = open_cache(path, &cache, why);
 
     if (e)
         return e;
-    while (!e && !take(shelf, path, id, out)) {
-        (void)make_room(shelf, path, false);
-        e = make(shelf, path, id, fd, bytes, why);
-        if (e == ERR_DISK_FULL && make_room(shelf, path, true))
+    while (!e && !lock_program(cache, path, id, out)) {
+        (void)evict(cache, path, false);
+        e = add_program(cache, path, id, fd, bytes, why);
+        if (e == ERR_DISK_FULL && evict(cache, path, true))
             e = ERR_OK;
     }
-    while (!e && lacks_room(shelf, bytes) && make_room(shelf, path, true)) /* for the job's own copy */
+    while (!e && lacks_space(cache, bytes) && evict(cache, path, true)) /* for the job's own copy */
         continue;
-    close(shelf);
+    close(cache);
     return e;
 }
 
-void unpacked_close(struct unpacked *u)
+void program_cache_close(struct cached_program *u)
 {
     if (u->lock >= 0)
         close(u->lock);
     u->lock = -1;
 }
 
-void unpacked_make_room(void)
+void program_cache_evict(void)
 {
     char         path[FOLDER_PATH_BYTES];
     struct fault why;
-    int          shelf = -1;
+    int          cache = -1;
 
-    if (open_shelf(path, &shelf, &why))
+    if (open_cache(path, &cache, &why))
         return;
-    (void)make_room(shelf, path, true);
-    close(shelf);
+    (void)evict(cache, path, true);
+    close(cache);
 }

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* program_cache.h - programs that clients have sent, as folders on this host: unpacked once, read-only, used by all slots.
+/* program_cache.h - sent programs on this host: unpacked once, read-only, shared by all slots.
  *
- *   TMPDIR/millrace-programs-UID/ID/files   what was in the tar
- *                                 ID/bytes   a file without contents, as long as the tar: for the sum of all
+ *   TMPDIR/millrace-programs-UID/ID/files   the contents of the tar
+ *                                ID/bytes   a sparse file as long as the tar, to add up the cache's size
  *
- * One that is used is locked (flock, shared). The folder's time says when it was last used: those that were not for
- * longest go when all of them take more than UNPACKED_MAX, or when the disk is full.
- */
+ * A program in use holds a shared flock. Its folder's mtime is the time of its last use. The least recently used
+ * programs are evicted when the cache exceeds PROGRAM_CACHE_MAX or the disk is full. */
 #ifndef MILLRACE_COMMAND_PROGRAM_CACHE_H
 #define MILLRACE_COMMAND_PROGRAM_CACHE_H
 
@@ -14,20 +13,21 @@
 
 #include "kinds/command/run/folder.h"
 
-#define UNPACKED_MAX (UINT64_C(1) << 30) /* bytes of tars, beside the one that is used */
+#define PROGRAM_CACHE_MAX (UINT64_C(1) << 30) /* bytes of tars, not counting the one being added */
 
-struct unpacked {
-    char path[FOLDER_PATH_BYTES]; /* of the files */
+struct cached_program {
+    char path[FOLDER_PATH_BYTES]; /* the folder "files" */
     int  lock;                    /* owned */
 };
 
-/* Finds the program, or unpacks it from its tar: bytes of fd, whose SHA-256 has to be id. ERR_BODY: the tar is none
- * that can be unpacked. ERR_DISK_FULL, ERR_IO. */
-enum err unpacked_open(const char *id, int fd, uint64_t bytes, struct unpacked *out, struct fault *why) MUST_CHECK;
+/* Finds and locks a program. On a miss, unpacks it from the first `bytes` bytes of fd, whose SHA-256 must be id.
+ * ERR_BODY: not an acceptable tar. ERR_DISK_FULL, ERR_IO. */
+enum err program_cache_open(const char *id, int fd, uint64_t bytes, struct cached_program *out,
+                            struct fault *why) MUST_CHECK;
 
-void unpacked_close(struct unpacked *u);
+void program_cache_close(struct cached_program *u);
 
-/* The disk is full: drops the program that was not used for longest. */
-void unpacked_make_room(void);
+/* For a full disk: evicts the least recently used program. */
+void program_cache_evict(void);
 
 #endif

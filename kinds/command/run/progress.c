@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* progress.c - see the header. */
+/* progress.c - incremental parser of progress lines. */
 #include "kinds/command/run/progress.h"
 
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #define WORD "progress "
 
-/* line ends with a NUL. */
+/* line is NUL-terminated. */
 static bool read_line(const char *line, double *value)
 {
     const char *number = line + strlen(WORD);
@@ -27,7 +27,7 @@ static bool read_line(const char *line, double *value)
 
 bool progress_read(struct progress *p, const char *bytes, size_t len, double *value)
 {
-    bool is_told = false;
+    bool is_found = false;
 
     for (size_t i = 0; i < len; i++) {
         if (bytes[i] != '\n') {
@@ -37,9 +37,9 @@ bool progress_read(struct progress *p, const char *bytes, size_t len, double *va
         }
         if (p->len < sizeof p->line) {
             p->line[p->len] = '\0';
-            is_told |= read_line(p->line, value);
+            is_found |= read_line(p->line, value);
         }
         p->len = 0;
     }
-    return is_told;
+    return is_found;
 }

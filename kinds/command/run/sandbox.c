@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sandbox.c - the root of the room is a small file system in memory, to which parts of ours are bound. All of it becomes
- * read-only before the places are bound that the program may write to. */
+/* sandbox.c - the sandbox's root is a small tmpfs into which parts of the host are bind-mounted. The whole tree is made
+ * read-only before the writable folders are mounted. */
 #include "kinds/command/run/sandbox.h"
 
 #include <errno.h>
@@ -23,8 +23,8 @@
 
 #define PATH_BYTES 4096
 
-/* Of /etc and /var no more than libraries and interpreters look for, often by a link from /usr: private keys lie beside
- * the certificates, and passwords in Java's "management" and Maven's settings.xml. */
+/* From /etc and /var, only what libraries and interpreters need, often through a symlink from /usr: private keys are
+ * stored next to the certificates, and passwords in Java's "management" and Maven's settings.xml. */
 static const char *const system_patterns[] = {
     "/usr",
     "/bin",
@@ -87,7 +87,7 @@ static const char *const system_patterns[] = {
     "/sys/devices/system/cpu",
 };
 
-glob_t room_system(void)
+glob_t sandbox_system(void)
 {
     glob_t found = {0};
 
@@ -97,16 +97,15 @@ glob_t room_system(void)
     return found;
 }
 
-const char *const room_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
+const char *const sandbox_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
 
-/* ---- parts of it ------------------------------------------------------------------- */
+/* ---- read-only mounts ---- */
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
     return fault_set(why, ERR_IO, "the room of the program: %s %.300s: %s", what, path, strerror(errno));
 }
 
-/* Makes the folders above path, which is below the root that is being made. */
 static void make_parents(char *path)
 {
     for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
@@ -116,8 +115,7 @@ static void make_parents(char *path)
     }
 }
 
-/* A place for what is bound there: a file or a folder, as that is one. */
-static void make_place(char *path, bool is_folder)
+static void make_mount_point(char *path, bool is_folder)
 {
     make_parents(path);
     if (is_folder)
@@ -134,12 +132,12 @@ static enum err bind_at(const char *root, const char *from, const char *to, stru
     snprintf(path, sizeof path, "%s%s", root, to);
     if (stat(from, &s))
         return refuse(why, "looking at", from);
-    make_place(path, S_ISDIR(s.st_mode));
+    make_mount_point(path, S_ISDIR(s.st_mode));
     return mount(from, path, NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "showing", to) : ERR_OK;
 }
 
-/* Shows a path as it is; a link stays one. What is not there is left out, and what is there by way of another. */
-static enum err show(const char *root, const char *from, struct fault *why)
+/* Makes a host path visible in the new root; a symlink stays a symlink. Skips paths that are missing or visible. */
+static enum err expose(const char *root, const char *from, struct fault *why)
 {
     char        path[PATH_BYTES], target[PATH_BYTES];
     struct stat s;
@@ -152,13 +150,13 @@ static enum err show(const char *root, const char *from, struct fault *why)
     if (len < 0)
         return bind_at(root, from, from, why);
     target[len] = '\0';
-    if (strncmp(from, "/etc/", 5) == 0) /* it may lead to what is not shown */
+    if (strncmp(from, "/etc/", 5) == 0) /* the link's target may be invisible, so bind the target itself */
         return stat(from, &s) ? ERR_OK : bind_at(root, from, from, why);
     make_parents(path);
     return symlink(target, path) ? refuse(why, "linking", from) : ERR_OK;
 }
 
-/* The folder above "bin", where an interpreter has its libraries; else the one that it lies in. */
+/* The folder above "bin" if it contains "lib"; otherwise the interpreter's own folder. */
 static void prefix_of(const char *interpreter, char out[PATH_BYTES])
 {
     char  library[PATH_BYTES + 8];
@@ -176,50 +174,53 @@ static void prefix_of(const char *interpreter, char out[PATH_BYTES])
         *slash = '/';
 }
 
-struct room_prefixes room_prefixes(const struct room *r)
+struct sandbox_prefixes sandbox_prefixes(const struct sandbox *box)
 {
-    struct room_prefixes prefixes = {0};
-    char                *found = realpath(r->interpreter, NULL);
+    struct sandbox_prefixes prefixes = {0};
+    char                   *found = realpath(box->interpreter, NULL);
 
-    prefix_of(r->interpreter, prefixes.called);
+    prefix_of(box->interpreter, prefixes.called);
     if (found)
         prefix_of(found, prefixes.real);
     free(found);
     return prefixes;
 }
 
-/* What this room shows beside what all of them do. The room's own /tmp hides what lies there: that comes behind it. */
-static enum err show_more(const struct room *r, const char *root, bool is_in_tmp, struct fault *why)
+/* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
+static enum err expose_extras(const struct sandbox *box, const char *root, bool is_in_tmp, struct fault *why)
 {
-    struct mount_attr    shut = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
-    struct room_prefixes prefixes = room_prefixes(r);
-    char                 path[PATH_BYTES];
-    enum err             e = ERR_OK;
+    struct mount_attr       read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    struct sandbox_prefixes prefixes = sandbox_prefixes(box);
+    char                    path[PATH_BYTES];
+    enum err                e = ERR_OK;
 
     for (size_t i = 0; !e; i++) {
-        const char *from = i == 0 ? prefixes.called : i == 1 ? prefixes.real : r->folders ? r->folders[i - 2] : NULL;
+        const char *from = i == 0         ? prefixes.called
+                           : i == 1       ? prefixes.real
+                           : box->folders ? box->folders[i - 2]
+                                          : NULL;
 
         if (!from)
             break;
         if (!*from || (strncmp(from, "/tmp/", 5) == 0) != is_in_tmp)
             continue;
-        e = show(root, from, why);
+        e = expose(root, from, why);
         snprintf(path, sizeof path, "%s%s", root, from);
-        if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &shut, sizeof shut))
+        if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only))
             e = refuse(why, "shutting", from);
     }
     return e;
 }
 
-static enum err show_devices(const char *root, struct fault *why)
+static enum err expose_devices(const char *root, struct fault *why)
 {
     static const char *const links[][2] = {
         {"/proc/self/fd", "/dev/fd"}, {"fd/0", "/dev/stdin"}, {"fd/1", "/dev/stdout"}, {"fd/2", "/dev/stderr"}};
     char     path[PATH_BYTES];
     enum err e = ERR_OK;
 
-    for (size_t i = 0; room_devices[i] && !e; i++)
-        e = bind_at(root, room_devices[i], room_devices[i], why);
+    for (size_t i = 0; sandbox_devices[i] && !e; i++)
+        e = bind_at(root, sandbox_devices[i], sandbox_devices[i], why);
     for (size_t i = 0; i < sizeof links / sizeof *links && !e; i++) {
         snprintf(path, sizeof path, "%s%s", root, links[i][1]);
         if (symlink(links[i][0], path))
@@ -228,52 +229,53 @@ static enum err show_devices(const char *root, struct fault *why)
     return e;
 }
 
-static enum err show_all(const struct room *r, const char *root, struct fault *why)
+static enum err expose_all(const struct sandbox *box, const char *root, struct fault *why)
 {
-    glob_t   system = room_system();
+    glob_t   system = sandbox_system();
     enum err e = ERR_OK;
 
     for (size_t i = 0; i < system.gl_pathc && !e; i++)
-        e = show(root, system.gl_pathv[i], why);
+        e = expose(root, system.gl_pathv[i], why);
     globfree(&system);
     if (!e)
-        e = show_more(r, root, false, why);
-    return e ? e : show_devices(root, why);
+        e = expose_extras(box, root, false, why);
+    return e ? e : expose_devices(root, why);
 }
 
-/* ---- places to write to ------------------------------------------------------------------ */
+/* ---- writable mounts ---- */
 
-static enum err make_writable(const struct room *r, const char *root, int home, int scratch, struct fault *why)
+static enum err make_writable(const struct sandbox *box, const char *root, int home, int scratch, struct fault *why)
 {
-    static const char *const places[] = {"/job", "/tmp", "/dev/shm"};
+    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm"};
     const int                folders[] = {home, scratch, -1};
     char                     path[PATH_BYTES], from[64], options[64];
 
-    snprintf(options, sizeof options, "mode=1777,size=%llu", (unsigned long long)r->memory_max);
-    for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
-        snprintf(path, sizeof path, "%s%s", root, places[i]);
+    snprintf(options, sizeof options, "mode=1777,size=%llu", (unsigned long long)box->memory_max);
+    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
+        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
         snprintf(from, sizeof from, "/proc/self/fd/%d", folders[i]);
         if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, options)
                            : mount(from, path, NULL, MS_BIND, NULL))
-            return refuse(why, "opening", places[i]);
+            return refuse(why, "opening", mount_points[i]);
     }
     return ERR_OK;
 }
 
-static enum err close_all(const char *root, struct fault *why)
+static enum err make_read_only(const char *root, struct fault *why)
 {
-    static const char *const places[] = {"/job", "/tmp", "/dev/shm", "/proc"};
-    struct mount_attr        shut = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm", "/proc"};
+    struct mount_attr        read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
     char                     path[PATH_BYTES];
 
-    for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
-        snprintf(path, sizeof path, "%s%s", root, places[i]);
-        make_place(path, true);
+    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
+        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
+        make_mount_point(path, true);
     }
-    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &shut, sizeof shut) ? refuse(why, "shutting", "it") : ERR_OK;
+    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &read_only, sizeof read_only) ? refuse(why, "shutting", "it")
+                                                                                     : ERR_OK;
 }
 
-/* ---- the whole --------------------------------------------------------------------------- */
+/* ---- setup and processes ---- */
 
 static bool write_text(const char *path, const char *text)
 {
@@ -285,88 +287,88 @@ static bool write_text(const char *path, const char *text)
     return is_written;
 }
 
-/* Inside we are who we are outside. */
+/* Maps our uid and gid to the same numbers in the new user namespace. */
 static enum err map_user(uid_t uid, gid_t gid, struct fault *why)
 {
     char users[64], groups[64];
 
     snprintf(users, sizeof users, "%d %d 1", (int)uid, (int)uid);
     snprintf(groups, sizeof groups, "%d %d 1", (int)gid, (int)gid);
-    prctl(PR_SET_DUMPABLE, 1); /* else these files are not ours */
+    prctl(PR_SET_DUMPABLE, 1); /* otherwise root owns these files */
     if (write_text("/proc/self/setgroups", "deny") && write_text("/proc/self/uid_map", users) &&
         write_text("/proc/self/gid_map", groups))
         return ERR_OK;
     return refuse(why, "mapping", "the user");
 }
 
-/* The new root is mounted over the folder's own "tmp", which is held open and shown elsewhere. */
-static enum err furnish(const struct room *r, struct fault *why)
+/* Mounts the new root over the private folder's "tmp", which is opened first and then mounted as /tmp. */
+static enum err build_root(const struct sandbox *box, struct fault *why)
 {
     char     root[PATH_BYTES], proc[PATH_BYTES + 8];
-    int      home = open(r->folder->path, O_PATH | O_CLOEXEC);
+    int      home = open(box->folder->path, O_PATH | O_CLOEXEC);
     int      scratch = openat(home, FOLDER_TMP, O_PATH | O_CLOEXEC);
     enum err e = ERR_OK;
 
-    snprintf(root, sizeof root, "%s/" FOLDER_TMP, r->folder->path);
+    snprintf(root, sizeof root, "%s/" FOLDER_TMP, box->folder->path);
     snprintf(proc, sizeof proc, "%s/proc", root);
     if (scratch < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
         mount("room", root, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"))
         return refuse(why, "making", root);
-    e = show_all(r, root, why);
+    e = expose_all(box, root, why);
     if (!e)
-        e = close_all(root, why);
+        e = make_read_only(root, why);
     if (!e)
-        e = make_writable(r, root, home, scratch, why);
+        e = make_writable(box, root, home, scratch, why);
     if (!e)
-        e = show_more(r, root, true, why);
-    /* Read-only: root needs no capability to write to /proc/sys. Where parts of ours are hidden, as in a container, the
-     * kernel grants none: then there is none. */
+        e = expose_extras(box, root, true, why);
+    /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
+     * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. */
     if (!e)
         (void)mount("proc", proc, "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
     if (!e && (chdir(root) || syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) ||
-               chdir(ROOM_HOME "/" ROOM_WORK)))
+               chdir(SANDBOX_HOME "/" SANDBOX_WORK)))
         e = refuse(why, "entering", root);
     close(home);
     close(scratch);
     return e;
 }
 
-/* The first process of the room: it reports the end of the program, and reaps until no process is left. */
-static _Noreturn void await_program(pid_t program, int told)
+/* The init process: reports the program's wait status, and reaps until no process is left. */
+static _Noreturn void run_init(pid_t program, int status_fd)
 {
     int   status = 0;
     pid_t pid;
 
-    close_range((unsigned)told + 1, ~0U, 0);
-    if (told > 0)
-        close_range(0, (unsigned)told - 1, 0);
+    close_range((unsigned)status_fd + 1, ~0U, 0);
+    if (status_fd > 0)
+        close_range(0, (unsigned)status_fd - 1, 0);
     while ((pid = waitpid(-1, &status, 0)) > 0 || errno == EINTR) {
         if (pid != program)
             continue;
-        (void)!write(told, &status, sizeof status);
-        program = 0; /* an orphan may get its number */
+        (void)!write(status_fd, &status, sizeof status);
+        program = 0; /* an orphan may reuse the pid */
     }
     _exit(EXIT_SUCCESS);
 }
 
-/* In the first process: who cannot make the room says so and ends. */
-static void move_in(const struct room *r, uid_t uid, gid_t gid, int failed)
+/* Runs in the init process. On failure, writes the fault to `failed` and exits. */
+static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, int failed)
 {
     struct fault why;
 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     setsid();
-    if (!map_user(uid, gid, &why) && !furnish(r, &why))
+    if (!map_user(uid, gid, &why) && !build_root(box, &why))
         return;
     (void)!write(failed, &why, sizeof why);
     _exit(EXIT_FAILURE);
 }
 
-pid_t room_fork_owner(void)
+pid_t sandbox_fork_owner(void)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct   sets[2];
-    const unsigned                  right = CAP_SYS_ADMIN;
+    const unsigned                  capability = CAP_SYS_ADMIN;
     uid_t                           uid = geteuid();
     gid_t                           gid = getegid();
     struct fault                    why;
@@ -376,13 +378,13 @@ pid_t room_fork_owner(void)
         return pid;
     if (map_user(uid, gid, &why) || syscall(SYS_capget, &header, sets))
         _exit(EXIT_FAILURE);
-    sets[0].inheritable |= 1U << right;
-    if (syscall(SYS_capset, &header, sets) || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, right, 0, 0))
+    sets[0].inheritable |= 1U << capability;
+    if (syscall(SYS_capset, &header, sets) || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, capability, 0, 0))
         _exit(EXIT_FAILURE);
     return 0;
 }
 
-/* Into the user namespace of that process, once. */
+/* Joins the owner's user namespace; this works only once. */
 static bool join_owner(pid_t owner)
 {
     int  fd = (int)syscall(SYS_pidfd_open, owner, 0);
@@ -393,7 +395,7 @@ static bool join_owner(pid_t owner)
     return is_joined;
 }
 
-pid_t room_open(const struct room *r, pid_t owner, int alive, int failed)
+pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed)
 {
     uid_t uid = geteuid();
     gid_t gid = getegid();
@@ -402,8 +404,8 @@ pid_t room_open(const struct room *r, pid_t owner, int alive, int failed)
 
     if (pid)
         return pid;
-    move_in(r, uid, gid, failed);
-    signal(SIGCHLD, SIG_IGN); /* who has lost his parent is reaped */
+    set_up_init(box, uid, gid, failed);
+    signal(SIGCHLD, SIG_IGN); /* reaps orphans automatically */
     alive = dup2(alive, STDIN_FILENO);
     close_range(STDIN_FILENO + 1, ~0U, 0);
     while (read(alive, &byte, 1) < 0 && errno == EINTR)
@@ -411,26 +413,26 @@ pid_t room_open(const struct room *r, pid_t owner, int alive, int failed)
     _exit(EXIT_SUCCESS);
 }
 
-pid_t room_fork(const struct room *r, int *ended, int failed)
+pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
 {
     uid_t        uid = geteuid();
     gid_t        gid = getegid();
-    int          told[2];
+    int          status_fd[2];
     struct fault why;
     pid_t        pid;
 
-    if (pipe2(told, O_CLOEXEC))
+    if (pipe2(status_fd, O_CLOEXEC))
         return -1;
     pid = namespaces_fork();
     if (pid) {
-        close(told[1]);
+        close(status_fd[1]);
         if (pid < 0)
-            close(told[0]);
-        *ended = pid < 0 ? -1 : told[0];
+            close(status_fd[0]);
+        *ended = pid < 0 ? -1 : status_fd[0];
         return pid;
     }
-    close(told[0]);
-    move_in(r, uid, gid, failed);
+    close(status_fd[0]);
+    set_up_init(box, uid, gid, failed);
     pid = fork();
     if (pid < 0) {
         refuse(&why, "a process for", "the program");
@@ -438,19 +440,19 @@ pid_t room_fork(const struct room *r, int *ended, int failed)
         _exit(EXIT_FAILURE);
     }
     if (pid > 0)
-        await_program(pid, told[1]);
-    close(told[1]);
+        run_init(pid, status_fd[1]);
+    close(status_fd[1]);
     return 0;
 }
 
-enum err room_settle(const struct room *r, struct fault *why)
+enum err sandbox_drop_capabilities(const struct sandbox *box, struct fault *why)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct   none[2] = {0};
 
-    /* Also for root, whom the exec would else give all of it again. Outside of namespaces we may not
-     * set this bit, and no_new_privs has the same effect. */
-    if ((room_has_namespaces(r) && prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED)) ||
+    /* SECBIT_NOROOT keeps exec from giving root its capabilities back. Outside namespaces we may not set that bit, and
+     * no_new_privs has the same effect. */
+    if ((sandbox_has_namespaces(box) && prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED)) ||
         syscall(SYS_capset, &header, none))
         return fault_set(why, ERR_IO, "giving up capabilities: %s", strerror(errno));
     return ERR_OK;

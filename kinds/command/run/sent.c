@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sent.c - a job of the kind run: a program that its client has sent.
- *
- * The program starts in a folder of its own, ROOM_WORK, into which the guard copies its files. */
+/* sent.c - runs a job of the kind `run`: a program that a client sent. The program starts in SANDBOX_WORK, into which
+ * the guard copies its files. */
 #include "kinds/command/spec/sent.h"
 
 #include <errno.h>
@@ -18,9 +17,9 @@
 #define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
 
 struct job {
-    struct sent     sent;
-    struct unpacked program;      /* lock -1: there is none */
-    bool            makes_folder; /* the result is to be put into a folder that is there */
+    struct sent           sent;
+    struct cached_program program;      /* lock -1: no files were sent */
+    bool                  makes_folder; /* an argument contains "{out}/", so {out} must exist as a folder */
 };
 
 static char **make_argv(const struct launch *l, const struct args *args, const struct places *places)
@@ -40,13 +39,13 @@ static enum err prepare(const struct launch *l, const struct folder *folder, str
 {
     const struct job *j = l->ctx;
 
-    if (mkdirat(folder->fd, ROOM_WORK, S_IRWXU) ||
+    if (mkdirat(folder->fd, SANDBOX_WORK, S_IRWXU) ||
         (j->makes_folder && mkdirat(folder->fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
         return refuse(why, "making a folder");
     return ERR_OK;
 }
 
-/* Where each file of the input lies; owned. */
+/* The result is owned. */
 static struct guard_file *make_files(const struct task *task, const struct sent *sent)
 {
     struct guard_file *files = xcalloc(sent->count + 1, sizeof *files);
@@ -64,9 +63,9 @@ static struct guard_file *make_files(const struct task *task, const struct sent 
     return files;
 }
 
-/* As the operator's list would have it. */
-static struct command describe(const struct task *task, const struct command *environment, const struct sent *sent,
-                               bool has_in, bool has_out)
+/* Describes the job as if it were an entry in the operator's list of commands. */
+static struct command as_command(const struct task *task, const struct command *environment, const struct sent *sent,
+                                 bool has_in, bool has_out)
 {
     return (struct command){.name = (char *)args_rest(task->args, "arg"),
                             .input = !has_in           ? sent->is_folder ? INPUT_DIRECTORY : INPUT_STDIN
@@ -80,24 +79,24 @@ static struct command describe(const struct task *task, const struct command *en
 
 static enum err launch(struct task *task, const struct job *j, const struct command *environment)
 {
-    struct command command =
-        describe(task, environment, &j->sent, sent_says(task->args, SENT_IN), sent_says(task->args, SENT_OUT));
-    struct room   room = {.apart = sandbox_mode_chosen(),
-                          .program = j->program.lock >= 0 ? j->program.path : NULL,
-                          .interpreter = environment->argv[0],
-                          .folders = environment->folders};
-    struct launch launch = {.command = &command,
-                            .files = make_files(task, &j->sent),
-                            .file_count = j->sent.count,
-                            .room = &room,
-                            .environment = environment,
-                            .may_be_folder = true,
-                            .wants_tar = sent_wants_tar(task->args),
-                            .ctx = j,
-                            .argv = make_argv,
-                            .prepare = prepare};
-    char         *path;
-    enum err      e;
+    struct command command = as_command(task, environment, &j->sent, sent_mentions(task->args, SENT_IN),
+                                        sent_mentions(task->args, SENT_OUT));
+    struct sandbox sandbox = {.mode = sandbox_mode_chosen(),
+                              .program = j->program.lock >= 0 ? j->program.path : NULL,
+                              .interpreter = environment->argv[0],
+                              .folders = environment->folders};
+    struct launch  launch = {.command = &command,
+                             .files = make_files(task, &j->sent),
+                             .file_count = j->sent.count,
+                             .sandbox = &sandbox,
+                             .environment = environment,
+                             .may_be_folder = true,
+                             .wants_tar = sent_wants_tar(task->args),
+                             .ctx = j,
+                             .argv = make_argv,
+                             .prepare = prepare};
+    char          *path;
+    enum err       e;
 
     if (asprintf(&path, "%.*s" PATH_REST, (int)(strrchr(environment->argv[0], '/') - environment->argv[0]),
                  environment->argv[0]) < 0)
@@ -112,7 +111,7 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
 enum err run_run(struct task *task)
 {
     struct input          in = {task->input, task->input_len, task->refs};
-    struct job            j = {.program = {.lock = -1}, .makes_folder = sent_says(task->args, SENT_OUT "/")};
+    struct job            j = {.program = {.lock = -1}, .makes_folder = sent_mentions(task->args, SENT_OUT "/")};
     const struct command *environment;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);
 
@@ -121,13 +120,13 @@ enum err run_run(struct task *task)
     if (!e)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && j.sent.program)
-        e = unpacked_open(j.sent.program, task->blob_fds[j.sent.program_blob], task->blob_bytes[j.sent.program_blob],
-                          &j.program, &task->why);
+        e = program_cache_open(j.sent.program, task->blob_fds[j.sent.program_blob],
+                               task->blob_bytes[j.sent.program_blob], &j.program, &task->why);
     if (!e)
         e = launch(task, &j, environment);
-    unpacked_close(&j.program);
+    program_cache_close(&j.program);
     if (e == ERR_DISK_FULL)
-        unpacked_make_room(); /* for the next attempt */
+        program_cache_evict(); /* for the next attempt */
     sent_free(&j.sent);
     return e;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* state.c - see the header. What was left by an earlier attempt and is broken now counts as nothing: the program begins
- * at its beginning. */
+/* state.c - a damaged checkpoint is ignored, and the program starts over. */
 #include "kinds/command/run/state.h"
 
 #include <errno.h>
@@ -16,50 +15,50 @@
 #include "kinds/command/spec/fill.h"
 #include "kinds/raw.h"
 
-/* ---- what was left there ------------------------------------------------------------- */
+/* ---- restoring ---- */
 
-struct found {
+struct digest {
     struct checksum *sum;
-    const char      *wanted;
+    const char      *expected;
 };
 
 static void add_to_sum(void *ctx, const void *bytes, size_t len)
 {
-    const struct found *f = ctx;
+    const struct digest *f = ctx;
 
     checksum_add(f->sum, bytes, len);
 }
 
-static bool is_as_kept(void *ctx)
+static bool has_expected_sum(void *ctx)
 {
-    const struct found *f = ctx;
-    char                sum[CHECKSUM_BYTES];
+    const struct digest *f = ctx;
+    char                 sum[CHECKSUM_BYTES];
 
     checksum_hex(f->sum, sum);
-    return strcmp(sum, f->wanted) == 0;
+    return strcmp(sum, f->expected) == 0;
 }
 
-/* Whatever the program has put in its place: no link is followed. */
+/* The program may have replaced the folder with a symlink, which must not be followed. */
 static int open_folder(const struct state *s)
 {
     return openat(s->home->fd, FOLDER_STATE, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-/* Fills the list and the print; that of an empty folder is "". */
-static enum err look(int folder, struct names *n, char print[CHECKSUM_BYTES])
+/* The fingerprint of an empty folder is "". */
+static enum err list_files(int folder, struct filelist *f, char fingerprint[CHECKSUM_BYTES])
 {
     enum err e;
 
-    n->print = checksum_new();
-    e = names_read(n, folder);
-    print[0] = '\0';
-    if (n->count)
-        checksum_hex(n->print, print);
-    checksum_free(n->print);
+    f->fingerprint = checksum_new();
+    e = filelist_read(f, folder);
+    fingerprint[0] = '\0';
+    if (f->count)
+        checksum_hex(f->fingerprint, fingerprint);
+    checksum_free(f->fingerprint);
     return e;
 }
 
-static enum err begin_anew(const struct state *s, struct fault *why)
+static enum err reset_folder(const struct state *s, struct fault *why)
 {
     int at = s->home->fd;
 
@@ -70,28 +69,28 @@ static enum err begin_anew(const struct state *s, struct fault *why)
 
 static enum err unpack_into(struct state *s, int folder, struct fault *why)
 {
-    const struct keeper *k = s->keeper;
-    struct found         found = {checksum_new(), k->from_sum};
-    struct unpack_check  check = {&found, add_to_sum, is_as_kept};
-    struct names         n = {.what = "state folder", .is_alive = true, .why = why};
-    enum err             e = unpack(k->from, k->from_bytes, folder, true, &check, why);
+    const struct checkpoint_files *io = s->io;
+    struct digest                  digest = {checksum_new(), io->restore_sum};
+    struct unpack_check            check = {&digest, add_to_sum, has_expected_sum};
+    struct filelist                f = {.what = "state folder", .is_in_use = true, .why = why};
+    enum err                       e = unpack(io->restore_fd, io->restore_bytes, folder, true, &check, why);
 
     if (!e)
-        e = look(folder, &n, s->print);
+        e = list_files(folder, &f, s->fingerprint);
     else if (e == ERR_DIGEST || e == ERR_BODY)
-        e = begin_anew(s, why);
-    checksum_free(found.sum);
-    strings_free(n.list);
+        e = reset_folder(s, why);
+    checksum_free(digest.sum);
+    strings_free(f.list);
     return e;
 }
 
-enum err state_restore(struct state *s, struct keeper *keeper, const struct folder *home, struct fault *why)
+enum err state_restore(struct state *s, struct checkpoint_files *io, const struct folder *home, struct fault *why)
 {
     int      folder;
     enum err e;
 
-    *s = (struct state){.keeper = keeper, .home = home};
-    if (!keeper || keeper->from < 0)
+    *s = (struct state){.io = io, .home = home};
+    if (!io || io->restore_fd < 0)
         return ERR_OK;
     folder = open_folder(s);
     if (folder < 0)
@@ -101,28 +100,28 @@ enum err state_restore(struct state *s, struct keeper *keeper, const struct fold
     return e;
 }
 
-/* ---- what is to be left there ---------------------------------------------------------- */
+/* ---- saving ---- */
 
-bool state_is_due(const struct state *s) { return s->keeper && atomic_load(s->keeper->is_wished); }
+bool state_is_due(const struct state *s) { return s->io && atomic_load(s->io->is_requested); }
 
 static enum err put(void *ctx, const void *bytes, size_t len) { return outlet_write(ctx, bytes, len); }
 
-/* A file gets it as if it were a result. */
-static enum err write_tar(const struct keeper *k, const struct names *n, int folder, struct fault *why)
+/* An outlet enforces the size limit and computes the checksum, as for a result. */
+static enum err write_tar(const struct checkpoint_files *io, const struct filelist *f, int folder, struct fault *why)
 {
-    struct task   file = {.output_fd = k->room(k->ctx), .output_max = k->bytes_max};
+    struct task   file = {.output_fd = io->create(io->ctx), .output_max = io->bytes_max};
     struct outlet outlet;
     enum err      e;
 
     if (file.output_fd < 0) {
-        k->kept(k->ctx, 0, NULL);
+        io->commit(io->ctx, 0, NULL);
         return fault_set(why, ERR_DISK_FULL, "there is no place now where the state of a program can be kept");
     }
     outlet_open(&outlet, &file);
-    e = names_archive(n, folder, put, &outlet);
+    e = filelist_archive(f, folder, put, &outlet);
     if (e == ERR_RESULT_LARGE)
         fault_set(why, e, "the state folder has more than %llu bytes, which is the most that is kept",
-                  (unsigned long long)k->bytes_max);
+                  (unsigned long long)io->bytes_max);
     else if (e && file.why.err)
         *why = file.why;
     if (e)
@@ -130,30 +129,30 @@ static enum err write_tar(const struct keeper *k, const struct names *n, int fol
     else
         outlet_close(&outlet, "");
     close(file.output_fd);
-    k->kept(k->ctx, file.output_len, e ? NULL : file.sum);
+    io->commit(io->ctx, file.output_len, e ? NULL : file.sum);
     return e;
 }
 
-enum err state_keep(struct state *s, struct fault *why)
+enum err state_save(struct state *s, struct fault *why)
 {
-    const struct keeper *k = s->keeper;
-    struct names         n = {.what = "state folder", .is_alive = true, .why = why};
-    char                 print[CHECKSUM_BYTES] = "";
-    int                  folder = k ? open_folder(s) : -1;
-    enum err             e = folder < 0 ? ERR_OK : look(folder, &n, print);
+    const struct checkpoint_files *io = s->io;
+    struct filelist                f = {.what = "state folder", .is_in_use = true, .why = why};
+    char                           fingerprint[CHECKSUM_BYTES] = "";
+    int                            folder = io ? open_folder(s) : -1;
+    enum err                       e = folder < 0 ? ERR_OK : list_files(folder, &f, fingerprint);
 
-    if (k)
-        atomic_store(k->is_wished, 0);
-    if (!e && n.count && strcmp(print, s->print) != 0) {
-        e = write_tar(k, &n, folder, why);
+    if (io)
+        atomic_store(io->is_requested, 0);
+    if (!e && f.count && strcmp(fingerprint, s->fingerprint) != 0) {
+        e = write_tar(io, &f, folder, why);
         s->is_new |= !e;
         if (!e)
-            strcpy(s->print, print);
-    } else if (k) {
-        k->kept(k->ctx, 0, NULL);
+            strcpy(s->fingerprint, fingerprint);
+    } else if (io) {
+        io->commit(io->ctx, 0, NULL);
     }
     if (folder >= 0)
         close(folder);
-    strings_free(n.list);
+    strings_free(f.list);
     return e;
 }

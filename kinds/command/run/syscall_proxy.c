@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* syscall_proxy.c - see the header. The program can change its memory and its files at any moment. So a path is read once,
- * and what is checked is the opened file, on which the call is then made. A call with a path goes back to the kernel
- * only where Landlock decides about it. */
+/* syscall_proxy.c - checks and performs forwarded system calls. The program can change its memory and files at any
+ * moment, so a path is read once, and both the check and the call use the opened file. A call with a path is handed
+ * back to the kernel only if Landlock will check it. */
 #include "kinds/command/run/syscall_proxy.h"
 
 #include <errno.h>
@@ -31,21 +31,21 @@
 #define SELF "/proc/self/"
 #define PROC_BYTES 64
 #define GENERATIONS_MAX 4096
-#define TO_KERNEL INT_MIN /* in place of a result or -errno: the call goes on as if nobody had looked at it */
+#define TO_KERNEL INT_MIN /* instead of a result or -errno: let the kernel run the call unchanged */
 
-/* A call that waits for its answer. */
+/* A forwarded system call whose thread is blocked until we respond. */
 struct call {
-    const struct assist *assist;
-    uint64_t             id;
-    pid_t                thread;
+    const struct syscall_proxy *proxy;
+    uint64_t                    id;
+    pid_t                       thread;
 };
 
-/* ---- its arguments ------------------------------------------------------------------ */
+/* ---- reading arguments ---- */
 
-/* If so, the number of its thread has not gone to another one meanwhile. */
-static bool is_waiting(const struct call *c) { return ioctl(c->assist->fd, SECCOMP_IOCTL_NOTIF_ID_VALID, &c->id) == 0; }
+/* While the call is pending, its thread id cannot have been reused. */
+static bool is_waiting(const struct call *c) { return ioctl(c->proxy->fd, SECCOMP_IOCTL_NOTIF_ID_VALID, &c->id) == 0; }
 
-/* Returns how many bytes there are, up to len. */
+/* Returns the number of bytes read. */
 static size_t read_memory(const struct call *c, uint64_t address, void *out, size_t len)
 {
     char    path[PROC_BYTES];
@@ -69,16 +69,16 @@ static bool read_path(const struct call *c, uint64_t address, char path[PATH_MAX
 
 static int result_of(int returned) { return returned < 0 ? -errno : returned; }
 
-/* ---- modes, times and sizes ------------------------------------------------------------ */
+/* ---- modes, times and sizes ---- */
 
-/* A file as the calls that end in "at" name it. */
+/* A file as the *at() system calls name it. */
 struct target {
     int      folder;
-    uint64_t path; /* an address; 0: the descriptor `folder` itself is meant */
+    uint64_t path; /* an address in the caller; 0: the target is the descriptor `folder` */
     int      flags;
 };
 
-/* Returns a descriptor (O_PATH, owned) of the file that the caller means, or -errno. */
+/* Opens the target as the caller would see it. Returns an owned O_PATH descriptor, or -errno. */
 static int open_target(const struct call *c, struct target t)
 {
     char given[PATH_MAX] = "", path[PATH_MAX + PROC_BYTES];
@@ -88,7 +88,7 @@ static int open_target(const struct call *c, struct target t)
         return -EPERM;
     if (t.path && !*given && !(t.flags & AT_EMPTY_PATH))
         return -ENOENT;
-    if (strncmp(given, SELF, strlen(SELF)) == 0) /* the C library's way to lchmod */
+    if (strncmp(given, SELF, strlen(SELF)) == 0) /* libc implements lchmod this way */
         snprintf(path, sizeof path, "/proc/%d/%s", thread, given + strlen(SELF));
     else if (*given == '/')
         snprintf(path, sizeof path, "%s", given);
@@ -99,19 +99,19 @@ static int open_target(const struct call *c, struct target t)
     return result_of(open(path, O_PATH | O_CLOEXEC | (*given && (t.flags & AT_SYMLINK_NOFOLLOW) ? O_NOFOLLOW : 0)));
 }
 
-/* Landlock lets no other file be linked or moved there. */
-static bool is_in_home(const struct assist *a, const char *link)
+/* Checking the path is enough: Landlock lets no outside file be linked or moved into the private folder. */
+static bool is_in_home(const struct syscall_proxy *p, const char *link)
 {
     char   path[PATH_MAX] = "";
-    size_t len = strlen(a->home);
+    size_t len = strlen(p->home);
 
-    return readlink(link, path, sizeof path - 1) > 0 && strncmp(path, a->home, len) == 0 && path[len] == '/';
+    return readlink(link, path, sizeof path - 1) > 0 && strncmp(path, p->home, len) == 0 && path[len] == '/';
 }
 
 struct change {
     enum { MODE, TIMES, SIZE } what;
-    uint64_t value;   /* of TIMES their address; 0: now */
-    int      outside; /* the answer for a file that is not the job's */
+    uint64_t value;   /* for TIMES the address of the times; 0: now */
+    int      outside; /* what to return for a file outside the private folder */
 };
 
 static int apply(const struct call *c, const char *link, struct change change)
@@ -135,14 +135,14 @@ static int change_file(const struct call *c, struct target target, struct change
     if (fd < 0)
         return fd;
     snprintf(link, sizeof link, SELF "fd/%d", fd);
-    result = is_in_home(c->assist, link) ? apply(c, link, change) : change.outside;
+    result = is_in_home(c->proxy, link) ? apply(c, link, change) : change.outside;
     close(fd);
     return result;
 }
 
-/* ---- /dev/shm ----------------------------------------------------------------------- */
+/* ---- /dev/shm ---- */
 
-/* The name in /dev/shm that this path ends with; NULL: it is another path. */
+/* NAME if the path at `address` is /dev/shm/NAME, else NULL. */
 static const char *shm_name(const struct call *c, uint64_t address, char path[PATH_MAX])
 {
     if (!read_path(c, address, path) || strncmp(path, SHM, strlen(SHM)) != 0 || strchr(path + strlen(SHM), '/'))
@@ -150,15 +150,15 @@ static const char *shm_name(const struct call *c, uint64_t address, char path[PA
     return path + strlen(SHM);
 }
 
-/* Gives fd, which is taken, to the caller; returns its number there. */
-static int hand_over(const struct call *c, int fd, int flags)
+/* Moves fd (taken) into the calling process. Returns its number there, or -errno. */
+static int install_fd(const struct call *c, int fd, int flags)
 {
     struct seccomp_notif_addfd add = {.id = c->id, .srcfd = (uint32_t)fd, .newfd_flags = (uint32_t)(flags & O_CLOEXEC)};
     int                        result;
 
     if (fd < 0)
         return -errno;
-    result = result_of(ioctl(c->assist->fd, SECCOMP_IOCTL_NOTIF_ADDFD, &add));
+    result = result_of(ioctl(c->proxy->fd, SECCOMP_IOCTL_NOTIF_ADDFD, &add));
     close(fd);
     return result;
 }
@@ -169,11 +169,11 @@ static int open_shm(const struct call *c, uint64_t address, int flags)
     char        path[PATH_MAX];
     const char *name;
 
-    if ((flags & O_TMPFILE) == O_TMPFILE) /* it has no name, so any folder will do */
+    if ((flags & O_TMPFILE) == O_TMPFILE) /* the file has no name, so any folder will do */
         name = read_path(c, address, path) && strcmp(path, P_tmpdir) == 0 ? "." : NULL;
     else
         name = shm_name(c, address, path);
-    return name ? hand_over(c, openat(c->assist->shm, name, (flags & passed) | own, S_IRUSR | S_IWUSR), flags)
+    return name ? install_fd(c, openat(c->proxy->shm, name, (flags & passed) | own, S_IRUSR | S_IWUSR), flags)
                 : TO_KERNEL;
 }
 
@@ -182,7 +182,7 @@ static int link_shm(const struct call *c, uint64_t from_address, uint64_t to_add
     char        paths[2][PATH_MAX];
     const char *from = shm_name(c, from_address, paths[0]), *to = from ? shm_name(c, to_address, paths[1]) : NULL;
 
-    return to ? result_of(linkat(c->assist->shm, from, c->assist->shm, to, 0)) : TO_KERNEL;
+    return to ? result_of(linkat(c->proxy->shm, from, c->proxy->shm, to, 0)) : TO_KERNEL;
 }
 
 static int unlink_shm(const struct call *c, uint64_t address)
@@ -190,10 +190,10 @@ static int unlink_shm(const struct call *c, uint64_t address)
     char        path[PATH_MAX];
     const char *name = shm_name(c, address, path);
 
-    return name ? result_of(unlinkat(c->assist->shm, name, 0)) : TO_KERNEL;
+    return name ? result_of(unlinkat(c->proxy->shm, name, 0)) : TO_KERNEL;
 }
 
-/* ---- signals ------------------------------------------------------------------------ */
+/* ---- signals ---- */
 
 static bool is_caller(const struct call *c, pid_t pid)
 {
@@ -203,28 +203,28 @@ static bool is_caller(const struct call *c, pid_t pid)
     return process_file(c->thread, "status", status, sizeof status) && strstr(status, line);
 }
 
-static bool is_of_job(const struct assist *a, pid_t pid)
+static bool belongs_to_job(const struct syscall_proxy *p, pid_t pid)
 {
     struct process process;
 
     for (int i = 0; i < GENERATIONS_MAX && process_read(pid, &process) && process.parent > 1; i++) {
-        if (process.parent == a->tops[0] || process.parent == a->tops[1])
+        if (process.parent == p->ancestors[0] || process.parent == p->ancestors[1])
             return true;
         pid = process.parent;
     }
     return false;
 }
 
-/* process: a pidfd of the target, or of the leader of the target group. */
-static int signal_held(int process, pid_t pid, int number)
+/* process: a pidfd of the target, or of the leader of the target process group. */
+static int signal_by_pidfd(int process, pid_t pid, int number)
 {
     int result = result_of((int)syscall(SYS_pidfd_send_signal, process, pid > 0 ? number : 0, NULL, 0));
 
     return result || pid > 0 ? result : result_of(kill(pid, number));
 }
 
-/* The job has sessions of its own, so a group that one of its processes leads has no others in it. The caller's own pid
- * and group cannot go to others while it waits; any other could during the check, so its process is held by a pidfd. */
+/* The job has its own sessions, so a process group that one of its processes leads contains no outsiders. The caller's
+ * pid and group cannot be reused while it is blocked. Any other pid could, so it is pinned with a pidfd. */
 static int send_signal(const struct call *c, pid_t pid, int number)
 {
     int process, result;
@@ -234,8 +234,8 @@ static int send_signal(const struct call *c, pid_t pid, int number)
     if (pid == 0 || is_caller(c, pid) || (pid < 0 && getpgid(c->thread) == -pid))
         return TO_KERNEL;
     process = (int)syscall(SYS_pidfd_open, abs(pid), 0);
-    if (process >= 0 && is_of_job(c->assist, abs(pid)))
-        result = signal_held(process, pid, number);
+    if (process >= 0 && belongs_to_job(c->proxy, abs(pid)))
+        result = signal_by_pidfd(process, pid, number);
     else
         result = kill(pid, 0) && errno == ESRCH ? -ESRCH : -EPERM;
     if (process >= 0)
@@ -243,10 +243,10 @@ static int send_signal(const struct call *c, pid_t pid, int number)
     return result;
 }
 
-/* ---- the whole ---------------------------------------------------------------------- */
+/* ---- serving calls ---- */
 
-/* Returns the result of the call, -errno or TO_KERNEL. Where a change to a file of others reports success, it is so
- * that copying and unpacking go on. */
+/* Returns the call's result, -errno or TO_KERNEL. Some changes to outside files are ignored but report success, so that
+ * tools that copy or unpack files do not abort. */
 static int perform(const struct call *c, int number, const __u64 *arg)
 {
     switch (number) {
@@ -280,15 +280,15 @@ static int perform(const struct call *c, int number, const __u64 *arg)
     }
 }
 
-static void answer_one(const struct assist *a)
+static void serve_call(const struct syscall_proxy *p)
 {
     struct seccomp_notif      request = {0};
     struct seccomp_notif_resp response = {0};
     int                       result;
 
-    if (ioctl(a->fd, SECCOMP_IOCTL_NOTIF_RECV, &request))
-        return; /* a signal has interrupted the caller */
-    result = perform(&(struct call){a, request.id, (pid_t)request.pid}, request.data.nr, request.data.args);
+    if (ioctl(p->fd, SECCOMP_IOCTL_NOTIF_RECV, &request))
+        return; /* a signal interrupted the caller */
+    result = perform(&(struct call){p, request.id, (pid_t)request.pid}, request.data.nr, request.data.args);
     response.id = request.id;
     if (result == TO_KERNEL)
         response.flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE;
@@ -296,24 +296,24 @@ static void answer_one(const struct assist *a)
         response.error = result;
     else
         response.val = result;
-    (void)ioctl(a->fd, SECCOMP_IOCTL_NOTIF_SEND, &response); /* it may have been killed meanwhile */
+    (void)ioctl(p->fd, SECCOMP_IOCTL_NOTIF_SEND, &response); /* fails if the caller was killed */
 }
 
-void assist_serve(struct assist *a, short events)
+void syscall_proxy_serve(struct syscall_proxy *p, short events)
 {
     int listener;
 
-    if (a->is_listening && (events & POLLIN)) {
-        answer_one(a);
+    if (p->is_listening && (events & POLLIN)) {
+        serve_call(p);
         return;
     }
-    listener = a->is_listening ? -1 : descriptors_receive(a->fd);
-    close(a->fd);
-    a->fd = listener;
-    a->is_listening = true;
+    listener = p->is_listening ? -1 : descriptors_receive(p->fd);
+    close(p->fd);
+    p->fd = listener;
+    p->is_listening = true;
 }
 
-/* Tried in a child, since a filter is for good. It fails where a container's runtime has a listener already. */
+/* Tests in a child, because a filter cannot be removed. Fails if a container runtime already has a listener. */
 static bool can_listen(unsigned flags)
 {
     struct sock_filter allow = BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW);
@@ -340,40 +340,40 @@ static bool can_read_descendants(void)
     return scope < '2';
 }
 
-unsigned assist_flags(void)
+unsigned syscall_proxy_flags(void)
 {
-    /* With the first (Linux 5.19) no signal restarts a call that we have made already. */
+    /* The first choice (Linux 5.19) keeps a signal from restarting a call that we have already performed. */
     static const unsigned choices[] = {SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV,
                                        SECCOMP_FILTER_FLAG_NEW_LISTENER};
-    static unsigned       found; /* a failure is not remembered: it may be one of the moment */
+    static unsigned       found; /* a failure may be transient, so only success is cached */
 
     for (size_t i = 0; i < sizeof choices / sizeof *choices && !found; i++)
         found = can_read_descendants() && can_listen(choices[i]) ? choices[i] : 0;
     return found;
 }
 
-enum err assist_open(struct assist *a, const struct folder *folder, struct fault *why)
+enum err syscall_proxy_open(struct syscall_proxy *p, const struct folder *folder, struct fault *why)
 {
     int pair[2];
 
-    a->home = realpath(folder->path, NULL);
-    if (a->home && mkdirat(folder->fd, SHM_FOLDER, S_IRWXU) == 0)
-        a->shm = openat(folder->fd, SHM_FOLDER, O_PATH | O_CLOEXEC);
-    if (a->shm < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+    p->home = realpath(folder->path, NULL);
+    if (p->home && mkdirat(folder->fd, SHM_FOLDER, S_IRWXU) == 0)
+        p->shm = openat(folder->fd, SHM_FOLDER, O_PATH | O_CLOEXEC);
+    if (p->shm < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return fault_set(why, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
                          "preparing the program's /dev/shm: %s", strerror(errno));
-    a->fd = pair[0];
-    a->program_end = pair[1];
+    p->fd = pair[0];
+    p->program_end = pair[1];
     return ERR_OK;
 }
 
-void assist_close(struct assist *a)
+void syscall_proxy_close(struct syscall_proxy *p)
 {
-    const int fds[] = {a->fd, a->program_end, a->shm};
+    const int fds[] = {p->fd, p->program_end, p->shm};
 
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++)
         if (fds[i] >= 0)
             close(fds[i]);
-    free(a->home);
-    *a = ASSIST_NONE;
+    free(p->home);
+    *p = SYSCALL_PROXY_NONE;
 }

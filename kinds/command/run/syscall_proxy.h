@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* syscall_proxy.h - the executor makes those system calls for a program under Landlock that are safe only for some arguments.
+/* syscall_proxy.h - under Landlock, the executor performs the system calls that are safe only with certain arguments.
  *
- * Landlock does not guard the modes and times of files, cannot give a job a /dev/shm of its own, and before Linux 6.12
- * lets signals out. A seccomp filter sees no paths, so it passes these calls on (walls.c, seccomp_unotify(2)):
- *   - chmod, utimensat and truncate take effect below the private folder. Without that no linker makes a program.
- *   - The calls behind sem_open and shm_open use a folder in the private one for /dev/shm. So does tmpfile for /tmp.
- *   - Signals reach the job's own processes.
- * It is the executor's work because Yama lets only an ancestor read a process's memory, and the guard is not an
- * ancestor of a warm interpreter's forks.
- */
+ * Landlock does not protect the modes and times of files, cannot give a job its own /dev/shm, and before Linux 6.12
+ * does not confine signals. A seccomp filter cannot see paths, so it forwards these calls (walls.c,
+ * seccomp_unotify(2)):
+ *   - chmod, utimensat and truncate work inside the private folder. A linker needs this to produce a program.
+ *   - sem_open and shm_open get a subfolder of the private folder instead of /dev/shm, and tmpfile instead of /tmp.
+ *   - Signals reach only the job's own processes.
+ * The executor does this work because Yama lets only an ancestor read a process's memory, and the guard is not an
+ * ancestor of a warm interpreter's forks. */
 #ifndef MILLRACE_COMMAND_SYSCALL_PROXY_H
 #define MILLRACE_COMMAND_SYSCALL_PROXY_H
 
@@ -18,25 +18,25 @@
 #include "kinds/command/run/folder.h"
 
 /* All descriptors are owned; -1: none. */
-struct assist {
-    int   fd;           /* to be polled: first the socket that brings the filter's listener, then that listener */
-    bool  is_listening; /* which of the two */
-    int   program_end;  /* of the socket, for walls.h */
+struct syscall_proxy {
+    int   fd;           /* to poll: first the socket that delivers the filter's listener, then the listener */
+    bool  is_listening; /* fd is the listener */
+    int   program_end;  /* the other end of that socket, for walls.h */
     int   shm;
-    char *home;    /* owned: the private folder, without links in its path */
-    pid_t tops[2]; /* set by the caller: the job's processes descend from these; 0: none */
+    char *home;         /* owned: real path of the private folder */
+    pid_t ancestors[2]; /* set by the caller: the job's processes descend from these; 0: none */
 };
-#define ASSIST_NONE ((struct assist){.fd = -1, .program_end = -1, .shm = -1})
+#define SYSCALL_PROXY_NONE ((struct syscall_proxy){.fd = -1, .program_end = -1, .shm = -1})
 
-/* The flags with which a filter gets a listener on this host. 0: it cannot, or we could not serve it. */
-unsigned assist_flags(void);
+/* Returns the seccomp flags that give a filter a listener on this host, or 0 if the proxy cannot work here. */
+unsigned syscall_proxy_flags(void);
 
-/* Before the program starts. ERR_DISK_FULL, ERR_IO. assist_close is owed in either case. */
-enum err assist_open(struct assist *a, const struct folder *folder, struct fault *why) MUST_CHECK;
+/* Call before the program starts. ERR_DISK_FULL, ERR_IO. Call syscall_proxy_close even after an error. */
+enum err syscall_proxy_open(struct syscall_proxy *a, const struct folder *folder, struct fault *why) MUST_CHECK;
 
 /* Serves one call, after poll has reported these events of a->fd. */
-void assist_serve(struct assist *a, short events);
+void syscall_proxy_serve(struct syscall_proxy *a, short events);
 
-void assist_close(struct assist *a);
+void syscall_proxy_close(struct syscall_proxy *a);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unpack.c - see the header. */
+/* unpack.c - creates the files, folders and links that untar.h reports. */
 #include "kinds/command/run/unpack.h"
 
 #include <errno.h>
@@ -24,12 +24,12 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
 }
 
 struct unpacking {
-    int    root, file; /* file: the one that is being written, -1: none */
+    int    root, file; /* file: currently being written; -1: none */
     time_t mtime;      /* of that file */
     bool   is_writable;
 };
 
-/* The folder in which path lies, made where it is missing; *name: its last part. No link is followed. -1: errno. */
+/* Opens or creates the parent folder of path without following symlinks; -1 with errno. *name: the basename. */
 static int open_parent(int root, const char *path, const char **name)
 {
     int at = openat(root, ".", OPEN_FOLDER);
@@ -46,14 +46,14 @@ static int open_parent(int root, const char *path, const char **name)
     return at;
 }
 
-static int put(struct unpacking *u, int parent, const char *name, const struct untar_entry *entry)
+static int create_entry(struct unpacking *u, int parent, const char *name, const struct untar_entry *entry)
 {
     mode_t mode = S_IRUSR | S_IRGRP | S_IROTH | (entry->is_executable ? S_IXUSR | S_IXGRP | S_IXOTH : 0) |
                   (u->is_writable ? S_IWUSR : 0);
-    const char *twin;
+    const char *target_name;
     int         other, rc;
 
-    /* The later entry of a name counts. A folder stays for a folder; for anything else it is empty. */
+    /* A later entry replaces an earlier one of the same name. A folder is replaced only by a non-folder, if empty. */
     if (unlinkat(parent, name, 0) && errno == EISDIR && entry->type != UNTAR_FOLDER)
         (void)unlinkat(parent, name, AT_REMOVEDIR);
     if (entry->type == UNTAR_FOLDER)
@@ -65,8 +65,8 @@ static int put(struct unpacking *u, int parent, const char *name, const struct u
         u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
         return u->file < 0 ? -1 : 0;
     }
-    other = open_parent(u->root, entry->target, &twin);
-    rc = other < 0 ? -1 : linkat(other, twin, parent, name, 0);
+    other = open_parent(u->root, entry->target, &target_name);
+    rc = other < 0 ? -1 : linkat(other, target_name, parent, name, 0);
     if (other >= 0)
         close(other);
     return rc;
@@ -77,7 +77,7 @@ static enum err begin_entry(void *ctx, const struct untar_entry *entry, struct f
     struct unpacking *u = ctx;
     const char       *name;
     int               parent = open_parent(u->root, entry->path, &name);
-    int               rc = parent < 0 ? -1 : put(u, parent, name, entry);
+    int               rc = parent < 0 ? -1 : create_entry(u, parent, name, entry);
     enum err          e = rc ? refuse(why, "unpacking", entry->path) : ERR_OK;
 
     if (parent >= 0)
@@ -136,7 +136,7 @@ enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct
             at += (uint64_t)got;
         }
     }
-    if (!e && !check->is_right(check->ctx))
+    if (!e && !check->is_valid(check->ctx))
         e = fault_set(why, ERR_DIGEST, "an archive of %llu bytes has another checksum than it should",
                       (unsigned long long)bytes);
     if (!e)

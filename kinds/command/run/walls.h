@@ -29,7 +29,7 @@ struct walls {
     pid_t    keepers[WALLS_KEEPERS]; /* who sees to its end: it may not signal them, nor their groups; 0: none */
     bool     has_landlock;           /* also closes what Landlock leaves open between processes of one user */
     pid_t    only_target;            /* signals go to this process alone; 0: no such rule */
-    unsigned listener_flags;         /* with has_landlock: of assist_flags; 0: no call is passed to the executor */
+    unsigned listener_flags;         /* with has_landlock: of syscall_proxy_flags; 0: no call is forwarded */
     int      listener_socket;        /* with those: where the listener is sent (syscall_proxy.h); borrowed */
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* warm.c - see the header. The executor is one process with one job at a time: its interpreter is known here alone. */
+/* warm.c - starts and stops the warm interpreter. An executor runs one job at a time, so the state is a static. */
 #include "kinds/command/run/warm.h"
 
 #include <errno.h>
@@ -18,29 +18,29 @@
 #include "kinds/command/run/sandbox.h"
 #include "kinds/command/spec/language.h"
 
-#define ORDERS 3        /* the descriptor of the interpreter */
-#define READY_MS 120000 /* for its modules, on a machine that is busy */
+#define REQUEST_FD 3    /* the socket's number in the interpreter */
+#define READY_MS 120000 /* time to import the modules on a busy machine */
 
-/* The one that runs; environment NULL: none does. */
+/* The running interpreter; environment is NULL if there is none. */
 static struct {
     struct warm           warm;
     const struct command *environment;
-} kept = {{0, -1}, NULL};
+} current = {{0, -1}, NULL};
 
-/* ---- which programs ------------------------------------------------------------------- */
+/* ---- which programs qualify ---- */
 
-static const char *last_part(const char *path)
+static const char *base_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
 
     return slash ? slash + 1 : path;
 }
 
-/* Whether the program is the environment's interpreter, called in one of the ways that its warm one knows: with a file,
- * or with an option of the row and a text. */
+/* Returns the language if argv calls the environment's interpreter in a way that the warm one supports: with a file, or
+ * with one of language->options and its value. Otherwise returns NULL. */
 static const struct language *language_of_call(const struct command *environment, char *const *argv)
 {
-    const char            *interpreter = environment->argv[0], *name = last_part(interpreter);
+    const char            *interpreter = environment->argv[0], *name = base_name(interpreter);
     const struct language *language = language_of(interpreter);
     size_t                 len = strlen(argv[0]);
 
@@ -53,17 +53,17 @@ static const struct language *language_of_call(const struct command *environment
     return strlen(argv[1]) == 2 && strchr(language->options, argv[1][1]) && argv[2] ? language : NULL;
 }
 
-/* ---- its life --------------------------------------------------------------------------- */
+/* ---- starting and stopping ---- */
 
 static void stop(void)
 {
-    if (kept.environment) {
-        kill(kept.warm.pid, SIGKILL);
-        while (waitpid(kept.warm.pid, NULL, 0) < 0 && errno == EINTR)
+    if (current.environment) {
+        kill(current.warm.pid, SIGKILL);
+        while (waitpid(current.warm.pid, NULL, 0) < 0 && errno == EINTR)
             continue;
-        close(kept.warm.orders);
+        close(current.warm.socket);
     }
-    kept.environment = NULL;
+    current.environment = NULL;
 }
 
 static size_t count_of(char *const *list)
@@ -75,8 +75,8 @@ static size_t count_of(char *const *list)
     return count;
 }
 
-/* Nothing of ours in its environment: its children could read it there. */
-static _Noreturn void become_interpreter(const struct command *e, const struct language *language, int orders,
+/* The interpreter inherits none of the executor's variables, because its forks could read them. */
+static _Noreturn void become_interpreter(const struct command *e, const struct language *language, int socket,
                                          pid_t executor)
 {
     size_t   modules = count_of(e->modules), variables = count_of(e->environment);
@@ -91,9 +91,9 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
         argv[3 + i] = e->modules[i];
     envp[0] = "PATH=/usr/local/bin:/usr/bin:/bin";
     envp[1] = "LANG=C.UTF-8";
-    envp[2] = "OPENBLAS_NUM_THREADS=1"; /* a fork has no other thread than its own */
+    envp[2] = "OPENBLAS_NUM_THREADS=1"; /* threads do not survive a fork */
     envp[3] = "OMP_NUM_THREADS=1";
-    envp[4] = "HOME=/nonexistent"; /* nothing that the worker's user has installed for himself */
+    envp[4] = "HOME=/nonexistent"; /* hides the packages that the worker's user has installed */
     envp[5] = "MKL_NUM_THREADS=1";
     for (size_t i = 0; i < variables; i++)
         envp[6 + i] = e->environment[i];
@@ -106,24 +106,24 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
         signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    orders = fcntl(orders, F_DUPFD_CLOEXEC, ORDERS + 1); /* above those that are set now */
+    socket = fcntl(socket, F_DUPFD_CLOEXEC, REQUEST_FD + 1); /* out of the way of the dup2 calls */
     if (dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0 || dup2(null, STDERR_FILENO) < 0 ||
-        dup2(orders, ORDERS) < 0 || close_range(ORDERS + 1, ~0U, 0))
+        dup2(socket, REQUEST_FD) < 0 || close_range(REQUEST_FD + 1, ~0U, 0))
         _exit(EXIT_FAILURE);
     execve(argv[0], argv, envp);
     _exit(EXIT_FAILURE);
 }
 
-static bool is_ready(int orders)
+static bool is_ready(int socket)
 {
-    struct pollfd fd = {.fd = orders, .events = POLLIN};
+    struct pollfd fd = {.fd = socket, .events = POLLIN};
     char          word[16];
     int           rc;
 
     do
         rc = poll(&fd, 1, READY_MS);
     while (rc < 0 && errno == EINTR);
-    return rc > 0 && recv(orders, word, sizeof word, 0) > 0;
+    return rc > 0 && recv(socket, word, sizeof word, 0) > 0;
 }
 
 static bool start(const struct command *environment, const struct language *language)
@@ -133,23 +133,23 @@ static bool start(const struct command *environment, const struct language *lang
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return false;
-    kept.warm = (struct warm){sandbox_mode_chosen() == SANDBOX_NAMESPACES ? room_fork_owner() : fork(), pair[0]};
-    if (kept.warm.pid == 0)
+    current.warm = (struct warm){sandbox_mode_chosen() == SANDBOX_NAMESPACES ? sandbox_fork_owner() : fork(), pair[0]};
+    if (current.warm.pid == 0)
         become_interpreter(environment, language, pair[1], executor);
     close(pair[1]);
-    if (kept.warm.pid < 0) {
+    if (current.warm.pid < 0) {
         close(pair[0]);
         return false;
     }
-    kept.environment = environment;
+    current.environment = environment;
     if (is_ready(pair[0]))
         return true;
     stop();
     return false;
 }
 
-/* Whether it was ended, as by who ended all that descends from the executor. */
-static bool has_ended(void) { return waitpid(kept.warm.pid, NULL, WNOHANG) != 0; }
+/* The interpreter may have been killed, for example together with all of the executor's descendants. */
+static bool has_ended(void) { return waitpid(current.warm.pid, NULL, WNOHANG) != 0; }
 
 const struct warm *warm_find(const struct command *environment, char *const *argv)
 {
@@ -157,21 +157,21 @@ const struct warm *warm_find(const struct command *environment, char *const *arg
 
     if (!language)
         return NULL;
-    if (kept.environment && has_ended()) {
-        close(kept.warm.orders);
-        kept.environment = NULL;
+    if (current.environment && has_ended()) {
+        close(current.warm.socket);
+        current.environment = NULL;
     }
-    if (kept.environment != environment) {
+    if (current.environment != environment) {
         stop();
         if (!start(environment, language))
             return NULL;
     }
-    return &kept.warm;
+    return &current.warm;
 }
 
-enum err warm_order(const struct warm *w, const char *text, size_t len, const int *fds, int count, struct fault *why)
+enum err warm_request(const struct warm *w, const char *text, size_t len, const int *fds, int count, struct fault *why)
 {
-    if (descriptors_send(w->orders, text, len, fds, count))
+    if (descriptors_send(w->socket, text, len, fds, count))
         return ERR_OK;
     return fault_set(why, ERR_EXECUTOR, "the warm interpreter is gone: %s", strerror(errno));
 }

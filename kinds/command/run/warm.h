@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* warm.h - an interpreter that has loaded the environment's modules and forks for each job: numpy takes 300 ms of a CPU
- * in a new interpreter, and some ms in a fork.
+/* warm.h - an interpreter that has preloaded the environment's modules and forks for each job. Importing numpy costs
+ * 300 ms of CPU in a new interpreter; a fork costs a few ms.
  *
- * There is one for each executor, so one for each slot, of the environment that was used last. It is a child of the
- * executor and dies with it, and starts when a job needs it. It sees no input and no result: a job's program is a fork
- * of it, in a room of its own, which ends with all that is in it. What is written for a language is a program of that
- * language (warm.py) and its row (language.c).
- */
+ * Each executor, and so each slot, has at most one, for the environment used last. It starts on demand as a child of
+ * the executor and dies with it. It never sees an input or a result: each job runs in a fork, in its own sandbox.
+ * Supporting a language takes a server program like warm.py and a row in language.c. */
 #ifndef MILLRACE_COMMAND_WARM_H
 #define MILLRACE_COMMAND_WARM_H
 
@@ -15,20 +13,20 @@
 #include "common/err.h"
 #include "kinds/command/spec/list.h"
 
-/* Under Landlock the processes of joblib die when psutil looks for them in /proc. With 0 here it uses none. */
+/* Under Landlock, joblib's processes die when psutil looks them up in /proc. The value 0 makes joblib start none. */
 #define WARM_JOBLIB_PROCESSES "JOBLIB_MULTIPROCESSING"
 
 struct warm {
     pid_t pid;
-    int   orders; /* a socket for warm_order */
+    int   socket; /* for warm_request */
 };
 
-/* The warm interpreter for a program that is called so; starts it, and waits until it is ready. Borrowed. NULL: there
- * is none for this call, and it is to be started anew as any other program. */
+/* Returns the warm interpreter (borrowed) that can run argv, starting it and waiting until it is ready if needed.
+ * Returns NULL if there is none; the caller then starts the program as a new process. */
 const struct warm *warm_find(const struct command *environment, char *const *argv);
 
-/* Sends an order with its descriptors, at most DESCRIPTORS_MAX. ERR_EXECUTOR: the interpreter is gone. */
-enum err warm_order(const struct warm *w, const char *text, size_t len, const int *fds, int count,
-                    struct fault *why) MUST_CHECK;
+/* Sends a request to fork, with at most DESCRIPTORS_MAX descriptors. ERR_EXECUTOR: the interpreter is gone. */
+enum err warm_request(const struct warm *w, const char *text, size_t len, const int *fds, int count,
+                      struct fault *why) MUST_CHECK;
 
 #endif

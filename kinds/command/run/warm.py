@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The warm Python: it has loaded the environment's modules, and forks for each job.
+"""The warm interpreter for Python: imports the environment's modules once, then forks for each job.
 
-    millrace-exec-command --fd 3--> this process --fork--> the job's program, in its room
+    millrace-exec-command --fd 3--> this process --fork--> the job's program, in its sandbox
 
-An order is JSON with descriptors. The room exists already: the program joins its namespaces (sandbox.h), or enters its
-ruleset (landlock.h). This process waits for it and tells how it ended. It sees nothing else of a job, not even its
+A request is JSON with descriptors. The sandbox already exists: the fork joins its namespaces (sandbox.h) or applies its
+ruleset (landlock.h). This process reports the fork's wait status. It sees nothing else of a job, not even its
 arguments.
 """
 
@@ -30,15 +30,15 @@ import zipimport
 from collections.abc import Iterator
 from typing import Any, NamedTuple, NoReturn
 
-ORDERS = 3
+REQUEST_FD = 3
 NAMESPACES, PROCESSES = 0x10000000 | 0x00020000 | 0x08000000, 0x20000000  # user, mount and ipc; pid
 PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # of prctl
-BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum apart
+BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum sandbox_mode
 LANDLOCK_RESTRICT_SELF = 446
 SET_FILTER, NO_ROOT = 1, 3
-RUNNER = "millrace_call.py"  # of the Python client; it decides itself between its cloudpickle and a loaded one
+RUNNER = "millrace_call.py"  # from the Python client; chooses between its own cloudpickle and a preloaded one
 LIBC = ctypes.CDLL(None, use_errno=True)
-# Libraries read their variable when they are loaded. A fork tells them by these functions.
+# Libraries read these variables only when they are loaded, so a fork calls their setters instead.
 THREAD_SETTERS = {
     "OPENBLAS_NUM_THREADS": ("openblas_set_num_threads", "openblas_set_num_threads64_",
                              "scipy_openblas_set_num_threads", "scipy_openblas_set_num_threads64_"),
@@ -50,40 +50,40 @@ preloaded: set[str] = set()  # the top-level modules that a new interpreter woul
 
 
 class Descriptors(NamedTuple):
-    """Of an order."""
+    """The descriptors of a request."""
 
     stdin: int
     stdout: int
     stderr: int
     progress: int
-    rules: int  # takes the pid of the program, and answers with a line of JSON, the job, and its filter
+    rules: int  # receives the program's pid; replies with the job as a line of JSON, then the seccomp filter
     failed: int
     ended: int
-    room: int = -1  # the first process of the namespaces, or the ruleset
-    assist: int = -1  # a socket that takes the listener of the filter (syscall_proxy.h)
+    sandbox: int = -1  # a pidfd of the init process, or the Landlock ruleset
+    proxy: int = -1  # a socket that receives the filter's listener (syscall_proxy.h)
 
 
 def serve() -> None:
     for name in sys.argv[1:]:
         try:
             importlib.import_module(name)
-        except Exception:  # the program that needs it says so
+        except Exception:  # a program that needs the module will report the error
             pass
     if sys.version_info >= (3, 14):
         importlib.import_module("multiprocessing")  # for prefer_fork
-    ours = itertools.dropwhile("atexit".__ne__, sys.modules)  # from our first import on; any interpreter has the others
+    ours = itertools.dropwhile("atexit".__ne__, sys.modules)  # every interpreter has the modules before it
     preloaded.update({name.partition(".")[0] for name in ours} - set(sys.builtin_module_names))
     find_thread_setters()
     call("prctl", SUBREAPER, 1, 0, 0, 0)
     gc.collect()
-    gc.freeze()  # what is here now stays shared with the children
-    orders = socket.socket(fileno=ORDERS)
-    orders.send(b"ready")
+    gc.freeze()  # keeps the existing objects' pages shared with the forks
+    requests = socket.socket(fileno=REQUEST_FD)
+    requests.send(b"ready")
     while True:
-        order, fds, _, _ = socket.recv_fds(orders, 1 << 10, 16)
-        if not order:
+        request, fds, _, _ = socket.recv_fds(requests, 1 << 10, 16)
+        if not request:
             return
-        serve_one(json.loads(order), orders, Descriptors(*fds))
+        serve_one(json.loads(request), requests, Descriptors(*fds))
 
 
 def find_thread_setters() -> None:
@@ -91,7 +91,7 @@ def find_thread_setters() -> None:
         paths = {os.fsdecode(line.split(maxsplit=5)[-1].strip()) for line in maps}
     for path in paths:
         if any(part in os.path.basename(path) for part in ("openblas", "omp", "blis", "mkl_rt")):
-            with contextlib.suppress(OSError):  # no library
+            with contextlib.suppress(OSError):  # not a library
                 library = ctypes.CDLL(path, os.RTLD_NOLOAD)
                 loaded_setters.extend((variable, getattr(library, name)) for variable, names in THREAD_SETTERS.items()
                                       for name in names if hasattr(library, name))
@@ -104,20 +104,20 @@ def set_threads() -> None:
             setter(int(count))
 
 
-def serve_one(order: dict[str, Any], orders: socket.socket, fds: Descriptors) -> None:
+def serve_one(request: dict[str, Any], requests: socket.socket, fds: Descriptors) -> None:
     try:
-        if order["apart"] == BY_NAMESPACES:
-            call("setns", fds.room, PROCESSES)  # holds for children, until the next order
+        if request["apart"] == BY_NAMESPACES:
+            call("setns", fds.sandbox, PROCESSES)  # applies to children, until the next request
         else:
             call("prctl", PDEATHSIG, signal.SIGTERM, 0, 0, 0)
         program = os.fork()
         if program == 0:
-            os.close(orders.detach())
-            become(order, fds)
+            os.close(requests.detach())
+            become_program(request, fds)
     except OSError as error:
-        tell(order, fds.failed, error)
-        sys.exit(1)  # another one starts with the next job
-    # Without namespaces we outlive a killed executor until the guard has ended all that the program started.
+        report_fault(request, fds.failed, error)
+        sys.exit(1)  # the next job starts a new interpreter
+    # Without namespaces we outlive a killed executor until the guard has killed the program's descendants.
     signal.signal(signal.SIGTERM, lambda *_: LIBC.kill(-program, signal.SIGKILL))
     for fd in set(fds) - {fds.ended, -1}:
         os.close(fd)
@@ -126,21 +126,21 @@ def serve_one(order: dict[str, Any], orders: socket.socket, fds: Descriptors) ->
 
 
 def reap(program: int, fds: Descriptors) -> None:
-    """The program; without namespaces also its orphans, until none is left."""
+    """Waits for the program and, without namespaces, for all its orphans."""
     with contextlib.suppress(ChildProcessError):
         while True:
             pid, status = os.wait()
             if pid != program:
                 continue
-            program = 0  # an orphan may get its number
-            signal.signal(signal.SIGTERM, lambda *_: None)  # so may another job, while the orphans are waited for
+            program = 0  # an orphan may reuse the pid
+            signal.signal(signal.SIGTERM, lambda *_: None)  # another job may reuse it too, so kill nothing
             os.write(fds.ended, struct.pack("i", status))
     os.close(fds.ended)
 
 
-def tell(order: dict[str, Any], failed: int, error: BaseException) -> None:
-    fault = struct.pack("i", order["io"]) + f"the warm interpreter: {error}".encode()[:1000]
-    os.write(failed, fault.ljust(order["fault"], b"\0"))
+def report_fault(request: dict[str, Any], failed: int, error: BaseException) -> None:
+    fault = struct.pack("i", request["io"]) + f"the warm interpreter: {error}".encode()[:1000]
+    os.write(failed, fault.ljust(request["fault"], b"\0"))
 
 
 def call(name: str, *arguments: Any) -> int:
@@ -151,60 +151,60 @@ def call(name: str, *arguments: Any) -> int:
     return result
 
 
-def become(order: dict[str, Any], fds: Descriptors) -> NoReturn:
+def become_program(request: dict[str, Any], fds: Descriptors) -> NoReturn:
     try:
         os.write(fds.rules, struct.pack("i", os.getpid()))
         line, _, rules = b"".join(iter(lambda: os.read(fds.rules, 1 << 16), b"")).partition(b"\n")
-        order.update(json.loads(line))
+        request.update(json.loads(line))
         call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
-        if order["apart"] == BY_NAMESPACES:
-            call("setns", fds.room, NAMESPACES)
+        if request["apart"] == BY_NAMESPACES:
+            call("setns", fds.sandbox, NAMESPACES)
             call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
-        elif order["apart"] == BY_LANDLOCK:
-            call("syscall", LANDLOCK_RESTRICT_SELF, fds.room, 0)
-        settle(order, fds, rules)
+        elif request["apart"] == BY_LANDLOCK:
+            call("syscall", LANDLOCK_RESTRICT_SELF, fds.sandbox, 0)
+        confine(request, fds, rules)
     except BaseException as error:
-        tell(order, fds.failed, error)
+        report_fault(request, fds.failed, error)
         os._exit(1)
-    if needs_new_interpreter(order["argv"]):
-        os.execv(sys.executable, [sys.executable, *order["argv"][1:]])
+    if needs_new_interpreter(request["argv"]):
+        os.execv(sys.executable, [sys.executable, *request["argv"][1:]])
     prefer_fork()
-    set_threads()  # last: a thread that is older than the walls would be outside of them
-    ctypes.pythonapi.exit(run(order["argv"]))  # that of C: libraries in C, C++ and Fortran finish their files in it
+    set_threads()  # last: a thread started before the seccomp filter would escape it
+    ctypes.pythonapi.exit(run(request["argv"]))  # C's exit, in which native libraries flush their files
     raise AssertionError("exit has returned")
 
 
-def settle(order: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
-    """What walls.h and sandbox.h have for any program: limits, rules, no capabilities."""
+def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
+    """Applies what walls.h and sandbox.h apply to any program: limits, seccomp filter, no capabilities."""
     os.setsid()
     os.umask(0o022)
     streams = fds[:4]
     for target, source in enumerate(streams):
         os.dup2(source, target)
-    os.chdir(os.path.join(order["home"], order["work"]))
-    for number, value in order["limits"]:
+    os.chdir(os.path.join(request["home"], request["work"]))
+    for number, value in request["limits"]:
         hard = resource.getrlimit(number)[1]
         value = value if hard == resource.RLIM_INFINITY else min(value, hard)
         resource.setrlimit(number, (value, value))
     os.environ.clear()
-    os.environ.update(variable.split("=", 1) for variable in order["environment"])
-    renew()
+    os.environ.update(variable.split("=", 1) for variable in request["environment"])
+    reset_inherited_state()
     text = ctypes.create_string_buffer(rules, len(rules))
     rule = struct.pack("HxxxxxxP", len(rules) // 8, ctypes.addressof(text))
-    seccomp, flags = order["seccomp"]
+    seccomp, flags = request["seccomp"]
     listener = call("syscall", seccomp, SET_FILTER, flags, rule)
     if flags:
-        with socket.socket(fileno=fds.assist) as executor:
+        with socket.socket(fileno=fds.proxy) as executor:
             socket.send_fds(executor, [b"\0"], [listener])
     call("capset", struct.pack("Ii", 0x20080522, 0), bytes(24))
     call("prctl", DUMPABLE, 1, 0, 0, 0)
     os.closerange(len(streams), 1 << 16)
 
 
-def renew() -> None:
-    """What a fork has in common with the other ones, and no program expects."""
+def reset_inherited_state() -> None:
+    """Resets the state that a fork inherits but a new interpreter would not have."""
     streams: list[Any] = [sys.__stdout__, sys.__stderr__]
-    for one in streams:  # they remember that they could seek in /dev/null; modules may hold them, so they stay the same
+    for one in streams:  # still marked seekable from /dev/null; reinitialised in place, as modules may hold them
         pipe = os.fdopen(one.fileno(), "wb", 0 if one.write_through else -1, closefd=False)
         setattr(getattr(pipe, "raw", pipe), "name", one.name)
         io.TextIOWrapper.__init__(one, pipe, one.encoding, one.errors, "\n", one.line_buffering, one.write_through)
@@ -213,7 +213,7 @@ def renew() -> None:
     if "tempfile" in sys.modules:
         setattr(sys.modules["tempfile"], "tempdir", None)
     if "numpy.random" in sys.modules:
-        sys.modules["numpy.random"].seed()  # that of Python renews itself
+        sys.modules["numpy.random"].seed()  # Python's own generator reseeds itself after a fork
     if "multiprocessing.process" in sys.modules:
         setattr(sys.modules["multiprocessing.process"], "ORIGINAL_DIR", os.getcwd())
 
@@ -228,7 +228,7 @@ def prefer_fork() -> None:
             context._default_context._default_context = context.ForkContext()
 
 
-# ---- where a fork would import other modules than a new interpreter -----------------------
+# ---- when a fork would import different modules than a new interpreter --------------------
 
 
 def needs_new_interpreter(argv: list[str]) -> bool:
@@ -269,18 +269,18 @@ def is_zip(path: str) -> bool:
 
 
 def run(argv: list[str]) -> int:
-    """As the interpreter itself would, to the exit status."""
+    """Runs the program as the interpreter would, and returns its exit status."""
     try:
         status = execute(argv)
     except SystemExit as end:
         status = status_of(end.code)
     except BaseException as error:
-        trace = error.__traceback__ and error.__traceback__.tb_next  # without what is ours of it
+        trace = error.__traceback__ and error.__traceback__.tb_next  # drops our two frames
         error.__traceback__ = trace.tb_next if trace else None
         sys.excepthook(type(error), error, error.__traceback__)
         status = 1
     try:
-        threading._shutdown()  # type: ignore[attr-defined]  # as the interpreter does at its end
+        threading._shutdown()  # type: ignore[attr-defined]  # as the interpreter does at exit
         atexit._run_exitfuncs()
         finish_files()
         flush_streams()
@@ -289,27 +289,27 @@ def run(argv: list[str]) -> int:
     return status
 
 
-def let_go(name: str) -> "weakref.ref[Any]":
-    """Takes a module out of sys.modules. It then lives as long as its variables do."""
+def unload(name: str) -> "weakref.ref[Any]":
+    """Removes a module from sys.modules. It then lives as long as its variables do."""
     module = sys.modules.pop(name)
     vars(module)["__itself__"] = module
     return weakref.ref(module)
 
 
-def is_of_program(module: object) -> bool:
+def is_program_module(module: object) -> bool:
     path = vars(module).get("__file__") if isinstance(module, types.ModuleType) else None
     return isinstance(path, str) and not path.startswith((sys.prefix, sys.base_prefix))
 
 
 def drop_modules() -> None:
-    """Runs the finalizers of what the program's own modules hold; if possible while all variables are still there."""
+    """Finalizes the objects in the program's own modules, if possible while all their variables still exist."""
     sys.modules.pop("__mp_main__", None)  # it would keep __main__ alive
     later = list(itertools.takewhile("__main__".__ne__, reversed(sys.modules)))
-    own = [let_go(name) for name in ["__main__", *later] if name == "__main__" or is_of_program(sys.modules[name])]
+    own = [unload(name) for name in ["__main__", *later] if name == "__main__" or is_program_module(sys.modules[name])]
     gc.collect()
-    held = [vars(module) for one in own if (module := one())]  # by a library or a thread
+    held = [vars(module) for one in own if (module := one())]  # still referenced by a library or a thread
     for variables in held:
-        for name in reversed(list(variables)):  # the last first: it may write to an earlier one
+        for name in reversed(list(variables)):  # newest first: it may write to an older one
             if not callable(variables[name]) and not isinstance(variables[name], types.ModuleType):
                 del variables[name]
     if held:
@@ -317,13 +317,13 @@ def drop_modules() -> None:
 
 
 def finish_files() -> None:
-    """An interpreter that ends closes the files that the program has left open. Its own way would touch, and so copy,
-    all memory that we share with the parent."""
-    threading.excepthook = lambda _: None  # daemon threads miss their variables now
-    # Held, so that they are still open when a finalizer writes to them.
+    """Flushes the files that the program left open. A normal interpreter shutdown would do that too, but would
+    touch, and so copy, all memory shared with the parent."""
+    threading.excepthook = lambda _: None  # daemon threads fail once their variables are gone
+    # These references keep the files open while finalizers write to them.
     left: list[Any] = [one for one in gc.get_objects() if issubclass(type(one), io.IOBase.__bases__)]
     drop_modules()
-    packed = [one for one in left if type(one).__module__ in ("gzip", "bz2", "lzma")]  # not whole without their end
+    packed = [one for one in left if type(one).__module__ in ("gzip", "bz2", "lzma")]  # closing writes the trailer
     for finish in [*(one.flush for one in left), *(one.close for one in packed)]:
         with contextlib.suppress(Exception):  # as the interpreter does
             finish()
@@ -380,8 +380,8 @@ def start_main() -> dict[str, Any]:
     main = types.ModuleType("__main__")
     main.__dict__.update(__builtins__=__builtins__, __loader__=importlib.machinery.BuiltinImporter)
     del sys.modules["__main__"]
-    sys.modules["__main__"] = main  # last: what follows it was imported by the program
-    if "__mp_main__" in sys.modules:  # the alias that multiprocessing has made when it was loaded
+    sys.modules["__main__"] = main  # last, so that all later entries are the program's imports
+    if "__mp_main__" in sys.modules:  # an alias that multiprocessing creates on import
         sys.modules["__mp_main__"] = main
     return main.__dict__
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* language.c - see the header. */
+/* language.c - the table of languages. */
 #include "kinds/command/spec/language.h"
 
 #include <stddef.h>
@@ -12,7 +12,7 @@ static const char python_versions[] =
     "    found[name] = str(getattr(importlib.import_module(name), '__version__', ''))\n"
     "print(json.dumps(found))\n";
 
-extern const char warm_python[]; /* run/warm.py, put here by the build */
+extern const char warm_python[]; /* run/warm.py, embedded by the build */
 
 static const struct language languages[] = {{"python", "-c", python_versions, warm_python, "cm"}};
 

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* language.h - what is known of languages in which clients send programs: a row each, and a file for a warm
- * interpreter. An interpreter without a row runs programs as any other program does; nothing of it is loaded
- * beforehand, and its version is not told. */
+/* language.h - the languages with special support for sent programs. Any other interpreter also works, but it preloads
+ * nothing and its version is not reported. */
 #ifndef MILLRACE_COMMAND_LANGUAGE_H
 #define MILLRACE_COMMAND_LANGUAGE_H
 
 struct language {
-    const char *name;   /* interpreters are called so, perhaps with a version behind it: python3.11 */
-    const char *option; /* behind which the interpreter takes a program as text */
-    /* A program: prints a JSON object, the versions of the language and of the modules that are its arguments. */
+    const char *name;   /* the interpreter's file name, without a version: "python" for python3.11 */
+    const char *option; /* the option that takes program text */
+    /* Program text that prints the versions of the language and of the modules in its arguments as a JSON object. */
     const char *versions;
-    /* A program: loads the modules that are its arguments and serves orders (run/warm.h). NULL: there is none. */
+    /* Program text that imports the modules in its arguments and serves requests (run/warm.h); may be NULL. */
     const char *warm;
-    const char *options; /* letters of those that it knows, in front of one more argument: "-c TEXT" */
+    const char *options; /* option letters that the warm interpreter supports, each with a value: "-c TEXT" */
 };
 
-/* The row of an interpreter, by its path; NULL: there is none. */
+/* Finds the language by the interpreter's path; NULL if it is unknown. */
 const struct language *language_of(const char *interpreter);
 
 #endif

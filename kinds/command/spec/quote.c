@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote.c - see the header. */
+/* quote.c - finds out whether an argument is program text, and for which interpreter. */
 #include "kinds/command/spec/quote_impl.h"
 
 #include <ctype.h>
 #include <string.h>
 
-#define ARGUMENT_MAX (128 << 10) /* bytes; execve takes no longer one */
+#define ARGUMENT_MAX (128 << 10) /* bytes; the limit of execve */
 
 static const struct literals python = {"#", "", true, BACKTICK_OTHER};
 static const struct literals javascript = {"//", "", false, BACKTICK_TEMPLATE};
@@ -14,13 +14,13 @@ static const struct literals ruby = {"#", "#", false, BACKTICK_SHELL};
 static const struct literals php = {"//", "$", false, BACKTICK_SHELL};
 static const struct literals simple = {"#", "", false, BACKTICK_OTHER};
 
-/* Lists are words between blanks. */
+/* Lists are separated by spaces. */
 static const struct interpreter {
-    const char            *names;    /* without a version at the end */
-    const struct literals *literals; /* NULL: a shell */
-    const char            *letters;  /* the short options that announce text; "": the first operand is text */
-    const char            *longs;    /* the long ones */
-    const char            *valued;   /* other options whose value is the next word */
+    const char            *names;         /* without a version at the end */
+    const struct literals *literals;      /* NULL: a shell */
+    const char            *letters;       /* short options that introduce program text; "": the first operand is text */
+    const char            *long_options;  /* long options that do so */
+    const char            *value_options; /* other options whose value is the next word */
 } interpreters[] = {
     {"sh bash dash ash ksh mksh zsh fish", NULL, "c", "--command", "--rcfile --init-file"},
     {"trap", NULL, "", "", ""},
@@ -75,11 +75,11 @@ static const struct interpreter *find_interpreter(const char *word)
 
 static bool is_option(const char *word) { return *word == '-' || *word == '+'; }
 
-/* A shell takes its "c" anywhere among the letters. The others take the text as the value of the last one. */
-static bool announces_text(const struct interpreter *in, const char *option)
+/* A shell accepts "c" anywhere in a cluster of options. For other interpreters the letter must come last. */
+static bool introduces_text(const struct interpreter *in, const char *option)
 {
     if (strncmp(option, "--", 2) == 0)
-        return is_listed(in->longs, option, strlen(option));
+        return is_listed(in->long_options, option, strlen(option));
     if (in->literals && strchr("MIWX", option[1])) /* the rest is a value: perl -Mlocale */
         return false;
     return option[1] && strpbrk(in->literals ? option + strlen(option) - 1 : option, in->letters);
@@ -89,12 +89,12 @@ static bool takes_value(const struct interpreter *in, const char *option)
 {
     if (!in->literals && option[1] != '-' && strchr("oO", option[strlen(option) - 1])) /* -euo pipefail */
         return true;
-    return is_listed(in->valued, option, strlen(option));
+    return is_listed(in->value_options, option, strlen(option));
 }
 
 enum next_word { NEXT_TEXT, NEXT_SCRIPT, NEXT_OTHER };
 
-/* What the interpreter takes the word after these arguments for. NEXT_SCRIPT: it has no program yet. */
+/* Returns how the interpreter will treat the word after these arguments. NEXT_SCRIPT: it has no program yet. */
 static enum next_word read_options(const struct interpreter *in, char *const *words, size_t count)
 {
     bool is_text = !*in->letters;
@@ -102,14 +102,14 @@ static enum next_word read_options(const struct interpreter *in, char *const *wo
     for (size_t i = 0; i < count; i++) {
         if (!is_option(words[i]) || (!*in->letters && strncmp(words[i], "-f", 2) == 0)) /* awk -f FILE */
             return NEXT_OTHER;
-        if (announces_text(in, words[i]) && in->literals) {
+        if (introduces_text(in, words[i]) && in->literals) {
             if (++i == count)
                 return NEXT_TEXT;
-            if (in->literals->has_prefixes || i + 1 == count) /* all but Python take one text after another */
+            if (in->literals->has_prefixes || i + 1 == count) /* all but Python accept several texts */
                 return NEXT_OTHER;
             continue;
         }
-        is_text |= announces_text(in, words[i]);
+        is_text |= introduces_text(in, words[i]);
         if (takes_value(in, words[i]) && ++i == count)
             return NEXT_OTHER;
     }
@@ -121,7 +121,7 @@ static bool quote_for(const struct interpreter *in, const char *before, struct b
     return in->literals ? quote_in_code(in->literals, before, path, depth) : quote_in_shell(before, path, depth);
 }
 
-/* eval joins its arguments to one line. */
+/* eval joins its arguments into one line. */
 static bool quote_in_eval(char *const *words, size_t count, const char *before, struct buf *path, int depth)
 {
     struct buf line = {0};
@@ -135,8 +135,8 @@ static bool quote_in_eval(char *const *words, size_t count, const char *before, 
     return is_quoted;
 }
 
-/* An interpreter may follow any program that starts others: env, timeout, xargs, a script. There the argument must have
- * text before the path, or `grep sh -c {in}` would be taken for a shell. */
+/* An interpreter may follow any wrapper: env, timeout, xargs, a script. In that position the argument must have text
+ * before the path, or `grep sh -c {in}` would be mistaken for a shell. */
 bool quote_in_argument(char *const *words, size_t count, const char *before, struct buf *path, int depth)
 {
     if (depth && count && strcmp(words[0], "eval") == 0)
@@ -154,7 +154,8 @@ bool quote_in_argument(char *const *words, size_t count, const char *before, str
         if (!is_attached && read_options(in, words + i + 1, count - i - 1) == NEXT_TEXT)
             return quote_for(in, before, path, depth);
         if (is_attached && in->literals && read_options(in, words + i + 1, count - i - 1) == NEXT_SCRIPT &&
-            (is_listed(in->longs, before, strcspn(before, "=")) || (before[1] && strchr(in->letters, before[1]))))
+            (is_listed(in->long_options, before, strcspn(before, "=")) ||
+             (before[1] && strchr(in->letters, before[1]))))
             return quote_for(in, before, path, depth);
     }
     return true;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote_code.c - a path in the text of Python, Perl, JavaScript and the like, where it stands in a string literal. */
+/* quote_code.c - quotes a path inside a string literal of Python, Perl, JavaScript or a similar language. */
 #include "kinds/command/spec/quote_impl.h"
 
 #include <ctype.h>
@@ -7,7 +7,7 @@
 
 /* The literal that is open at the end of a text. */
 struct literal {
-    const char *quote; /* its first quote; NULL: none is open */
+    const char *quote; /* its opening quote; NULL: no literal is open */
     size_t      width; /* 1, or 3 for triple quotes */
 };
 
@@ -31,13 +31,13 @@ static struct literal find_open(const struct literals *l, const char *text)
             at += open.width - 1;
         }
     }
-    /* A quote in a regular expression can mislead the scan. One directly before the path opens a literal. */
+    /* A quote in a regular expression can mislead the scan, so assume that one just before the path opens a literal. */
     if (!open.quote && at > text && strchr("'\"", at[-1]))
         open = (struct literal){at - 1, 1};
     return open;
 }
 
-/* Where the letters before a quote begin: the r or f of Python. */
+/* Finds a string prefix such as Python's r or f. */
 static const char *find_prefix(const char *text, const char *quote)
 {
     while (quote > text && quote[-1] && strchr("rRfFbB", quote[-1]))
@@ -45,8 +45,8 @@ static const char *find_prefix(const char *text, const char *quote)
     return quote;
 }
 
-/* Whether the literal at `end` is the first argument of a function that runs it as a shell line. Those of subprocess
- * take a string with arguments in it only for that. */
+/* Returns true if the literal at `end` is the first argument of a function that runs a shell line. The functions of
+ * subprocess accept a string with arguments only as a shell line. */
 static bool is_shell_line(const char *text, const char *end)
 {
     static const char *const functions[] = {
@@ -88,7 +88,7 @@ bool quote_in_code(const struct literals *l, const char *before, struct buf *pat
 
     if (strpbrk(quote_text(path), "\n\r"))
         return false;
-    if (!open.quote) /* a comment, or a form of string that is not known here */
+    if (!open.quote) /* a comment, or an unknown form of string */
         return !strpbrk(quote_text(path), "'\"`\\$@#(){}[]<>|!");
     *quote = *open.quote;
     prefix = l->has_prefixes ? find_prefix(before, open.quote) : open.quote;
@@ -100,7 +100,7 @@ bool quote_in_code(const struct literals *l, const char *before, struct buf *pat
         quote_each(path, "{", "{", "");
         quote_each(path, "}", "}", "");
     }
-    if (has_letter(prefix, open.quote, 'r')) /* a raw string has no way to hold its own quote */
+    if (has_letter(prefix, open.quote, 'r')) /* a raw string cannot contain its own quote */
         return !strchr(quote_text(path), *quote) && path->data[path->len - 1] != '\\';
     quote_each(path, "\\", "\\", "");
     quote_each(path, quote, "\\", "");

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote_impl.h - what the three files of quote.h share.
+/* quote_impl.h - shared by quote.c, quote_shell.c and quote_code.c.
  *
- * Each quote_in_* function rewrites *path, which begins with a slash, for the place after the text `before`. It returns
- * false if that is impossible. depth counts the texts around this one.
- */
+ * Each quote_in_* function quotes *path, which starts with a slash, for the position after the text `before`, and
+ * returns false if that is impossible. depth is the number of enclosing program texts. */
 #ifndef MILLRACE_COMMAND_QUOTE_IMPL_H
 #define MILLRACE_COMMAND_QUOTE_IMPL_H
 
@@ -13,7 +12,7 @@
 
 /* The string literals of a language. */
 struct literals {
-    const char *comment;      /* begins one that ends with the line */
+    const char *comment;      /* starts a line comment */
     const char *interpolated; /* characters that need a backslash between double quotes */
     bool        has_prefixes; /* r'' and f'', and triple quotes */
     enum { BACKTICK_OTHER, BACKTICK_TEMPLATE, BACKTICK_SHELL } backtick;
@@ -24,7 +23,7 @@ bool quote_in_stdin(char *const *words, size_t count, const char *before, struct
 bool quote_in_shell(const char *before, struct buf *path, int depth);
 bool quote_in_code(const struct literals *literals, const char *before, struct buf *path, int depth);
 
-/* The bytes as a string; borrowed from b. */
+/* Returns b's bytes as a NUL-terminated string, borrowed from b. */
 const char *quote_text(struct buf *b);
 
 /* Puts `front` before and `back` after each of these characters. */

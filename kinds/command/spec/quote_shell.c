@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote_shell.c - a path in a shell line.
+/* quote_shell.c - quotes a path inside a shell line.
  *
- * The scanner descends through the text before the path, with one function for each construct. The function in which
- * the text ends quotes the path; those around it add their own layer, if they have one, as they return.
+ * A recursive descent scans the text before the path, with one function per construct. The function in which the text
+ * ends quotes the path; its callers add their own layer of quoting, if any, as they return.
  *
- * Source: "Shell Command Language" of POSIX.1-2017, 2.2 (quoting), 2.3 (tokens), 2.6.3 and 2.7.4.
- */
+ * Source: "Shell Command Language" of POSIX.1-2017, 2.2 (quoting), 2.3 (tokens), 2.6.3 and 2.7.4. */
 #include "kinds/command/spec/quote_impl.h"
 
 #include <stdlib.h>
@@ -25,17 +24,17 @@ struct scan {
 
 /* A simple command, with its quotes removed. */
 struct words {
-    char     **list; /* owned; NULL behind the last */
+    char     **list; /* owned, NULL-terminated */
     size_t     count;
-    struct buf word; /* the one that is being read */
+    struct buf word; /* the word being read */
     bool       has_word;
-    bool       is_quoted; /* some part of that word */
+    bool       is_quoted; /* part of that word was quoted */
     enum { ARGUMENT, REDIRECTION, DELIMITER, HERE_STRING } role;
 };
 
 /* A here-document whose text begins with the next line. */
 struct document {
-    char        *delimiter; /* owned; NULL: there is none */
+    char        *delimiter; /* owned; NULL: none */
     bool         is_literal, strips_tabs;
     struct words command;
 };
@@ -43,7 +42,7 @@ struct document {
 static void scan_commands(struct scan *s, bool is_inner);
 static void scan_double(struct scan *s, struct words *w);
 
-/* ---- the end of the text ---------------------------------------------------------------- */
+/* ---- the end of the text ---- */
 
 static void finish(struct scan *s, bool is_quoted)
 {
@@ -51,8 +50,7 @@ static void finish(struct scan *s, bool is_quoted)
     s->has_failed |= !is_quoted;
 }
 
-/* Whether the text ends here, in this word; then the path is quoted for the program that reads the word. w may be NULL.
- */
+/* If the text ends here, quotes the path for the program that reads the word w (may be NULL) and returns true. */
 static bool ends_in(struct scan *s, struct words *w)
 {
     if (*s->at || s->is_done)
@@ -66,7 +64,7 @@ static bool ends_in(struct scan *s, struct words *w)
     return true;
 }
 
-/* These two escape outside of the quotes what fish would read differently inside. */
+/* These two functions close the quotes around characters that fish would read differently inside them. */
 static void write_in_double(struct buf *path)
 {
     quote_each(path, "\\\"$", "\\", "");
@@ -75,7 +73,7 @@ static void write_in_double(struct buf *path)
 
 static void write_in_single(struct buf *path) { quote_each(path, "\\'", "'\\", "'"); }
 
-/* The slash stays in front of the quote, where a backslash before the path does no harm. */
+/* The slash stays outside the quotes, so that a backslash before the path does no harm. */
 static void write_unquoted(struct buf *path)
 {
     struct buf out = {0};
@@ -86,17 +84,17 @@ static void write_unquoted(struct buf *path)
     *path = out;
 }
 
-/* ---- words --------------------------------------------------------------------------- */
+/* ---- words ---- */
 
-static bool take(struct scan *s, const char *text)
+static bool consume(struct scan *s, const char *text)
 {
-    bool is_there = strncmp(s->at, text, strlen(text)) == 0;
+    bool is_found = strncmp(s->at, text, strlen(text)) == 0;
 
-    s->at += is_there ? strlen(text) : 0;
-    return is_there;
+    s->at += is_found ? strlen(text) : 0;
+    return is_found;
 }
 
-static void keep(struct words *w, const char *bytes, size_t len)
+static void append_to_word(struct words *w, const char *bytes, size_t len)
 {
     if (!w)
         return;
@@ -104,13 +102,13 @@ static void keep(struct words *w, const char *bytes, size_t len)
     w->has_word = true;
 }
 
-/* One character, or one of `escapable` after a backslash; NULL: any. */
+/* Reads one character, and removes a backslash before one of `escapable` (NULL: before any character). */
 static void scan_character(struct scan *s, struct words *w, const char *escapable)
 {
-    if (take(s, "\\\n"))
+    if (consume(s, "\\\n"))
         return;
     s->at += *s->at == '\\' && s->at[1] && (!escapable || strchr(escapable, s->at[1]));
-    keep(w, s->at++, 1);
+    append_to_word(w, s->at++, 1);
 }
 
 /* has_escapes: $'..' */
@@ -120,7 +118,7 @@ static void scan_single(struct scan *s, struct words *w, bool has_escapes)
         if (has_escapes)
             scan_character(s, w, "\\'");
         else
-            keep(w, s->at++, 1);
+            append_to_word(w, s->at++, 1);
     if (!ends_in(s, w))
         s->at++;
     else if (has_escapes)
@@ -135,7 +133,7 @@ static void scan_backticks(struct scan *s, bool is_in_double)
 
     while (*s->at && *s->at != '`')
         scan_character(s, &line, is_in_double ? "\\`$\"" : "\\`$");
-    if (!take(s, "`")) {
+    if (!consume(s, "`")) {
         finish(s, quote_in_shell(quote_text(&line.word), s->path, s->depth + 1));
         quote_each(s->path, "\\`$", "\\", "");
     }
@@ -147,41 +145,41 @@ static bool scan_expansion(struct scan *s, struct words *w, bool is_in_double);
 /* ${..} */
 static void scan_braces(struct scan *s, bool is_in_double)
 {
-    while (!s->is_done && !take(s, "}"))
+    while (!s->is_done && !consume(s, "}"))
         if (ends_in(s, NULL))
             write_unquoted(s->path);
-        else if (take(s, "\""))
+        else if (consume(s, "\""))
             scan_double(s, NULL);
-        else if (!is_in_double && take(s, "'"))
+        else if (!is_in_double && consume(s, "'"))
             scan_single(s, NULL, false);
         else if (!scan_expansion(s, NULL, is_in_double))
             scan_character(s, NULL, NULL);
 }
 
-/* False: none begins here. */
+/* Returns false if no expansion starts here. */
 static bool scan_expansion(struct scan *s, struct words *w, bool is_in_double)
 {
-    bool is_there = true;
+    bool is_found = true;
 
     if (++s->nesting > NESTING_MAX)
         finish(s, false);
-    else if (take(s, "$("))
+    else if (consume(s, "$("))
         scan_commands(s, true);
-    else if (take(s, "${"))
+    else if (consume(s, "${"))
         scan_braces(s, is_in_double);
-    else if (take(s, "`"))
+    else if (consume(s, "`"))
         scan_backticks(s, is_in_double);
     else
-        is_there = false;
+        is_found = false;
     s->nesting--;
-    if (is_there)
-        keep(w, "_", 1); /* for its unknown value */
-    return is_there;
+    if (is_found)
+        append_to_word(w, "_", 1); /* stands in for the unknown value */
+    return is_found;
 }
 
 static void scan_double(struct scan *s, struct words *w)
 {
-    while (!s->is_done && !take(s, "\""))
+    while (!s->is_done && !consume(s, "\""))
         if (ends_in(s, w))
             write_in_double(s->path);
         else if (!scan_expansion(s, w, true))
@@ -192,11 +190,11 @@ static void scan_word_part(struct scan *s, struct words *w)
 {
     if (strchr("'\"\\", *s->at) && strncmp(s->at, "\\\n", 2) != 0)
         w->has_word = w->is_quoted = true;
-    if (take(s, "\""))
+    if (consume(s, "\""))
         scan_double(s, w);
-    else if (take(s, "$'"))
+    else if (consume(s, "$'"))
         scan_single(s, w, true);
-    else if (take(s, "'"))
+    else if (consume(s, "'"))
         scan_single(s, w, false);
     else if (!scan_expansion(s, w, false))
         scan_character(s, w, NULL);
@@ -209,17 +207,16 @@ static void words_free(struct words *w)
     *w = (struct words){0};
 }
 
-/* ---- here-documents --------------------------------------------------------------------- */
+/* ---- here-documents ---- */
 
-/* Takes the line if it ends the document. */
-static bool take_delimiter(struct scan *s, const struct document *d)
+static bool consume_delimiter(struct scan *s, const struct document *d)
 {
     const char *line = s->at + (d->strips_tabs ? strspn(s->at, "\t") : 0);
     size_t      len = strlen(d->delimiter);
-    bool        is_there = strncmp(line, d->delimiter, len) == 0 && line[len] == '\n';
+    bool        is_found = strncmp(line, d->delimiter, len) == 0 && line[len] == '\n';
 
-    s->at = is_there ? line + len + 1 : s->at;
-    return is_there;
+    s->at = is_found ? line + len + 1 : s->at;
+    return is_found;
 }
 
 static void scan_document(struct scan *s, struct document *d)
@@ -227,27 +224,27 @@ static void scan_document(struct scan *s, struct document *d)
     struct words *w = &d->command;
 
     w->role = HERE_STRING;
-    while (!s->is_done && !(s->at[-1] == '\n' && take_delimiter(s, d))) {
+    while (!s->is_done && !(s->at[-1] == '\n' && consume_delimiter(s, d))) {
         if (ends_in(s, w)) {
-            finish(s, !strchr(quote_text(s->path), '\n')); /* the next line of the name might be the delimiter */
+            finish(s, !strchr(quote_text(s->path), '\n')); /* a later line of the name might be the delimiter */
             quote_each(s->path, d->is_literal ? "" : "\\$`", "\\", "");
         } else if (d->is_literal) {
-            keep(w, s->at++, 1);
+            append_to_word(w, s->at++, 1);
         } else if (!scan_expansion(s, w, true)) {
             scan_character(s, w, "\\$`");
         }
     }
 }
 
-/* ---- commands ------------------------------------------------------------------------- */
+/* ---- commands ---- */
 
-/* A list of commands: the whole line, or what is in $(..). */
+/* A list of commands: the whole text, or the inside of $(..). */
 struct script {
     struct words     command;
-    struct document *documents;                   /* owned: those of the current line */
-    size_t           document_count, bound_count; /* the first bound_count have their commands */
-    bool             strips_tabs;                 /* of the one whose delimiter comes next */
-    int              parentheses, cases;          /* that are open */
+    struct document *documents;                   /* owned: the here-documents of the current line */
+    size_t           document_count, bound_count; /* the first bound_count have their command set */
+    bool             strips_tabs;                 /* of the here-document whose delimiter comes next */
+    int              parentheses, cases;          /* how many are open */
 };
 
 static bool is_keyword(const char *word)
@@ -285,7 +282,7 @@ static void end_word(struct script *c)
 static void end_command(struct script *c)
 {
     end_word(c);
-    if (c->bound_count < c->document_count) { /* of several, the last one is its input */
+    if (c->bound_count < c->document_count) { /* of several here-documents, the last one is stdin */
         c->documents[c->document_count - 1].command = c->command;
         c->command = (struct words){0};
         c->bound_count = c->document_count;
@@ -293,7 +290,7 @@ static void end_command(struct script *c)
     words_free(&c->command);
 }
 
-/* Reads the documents of the line that has ended, unless the scan is done. */
+/* Reads the here-documents of the line just ended, unless the scan is done. */
 static void end_line(struct scan *s, struct script *c)
 {
     end_command(c);
@@ -309,23 +306,23 @@ static void scan_redirection(struct scan *s, struct script *c)
 {
     struct words *w = &c->command;
 
-    if (!quote_text(&w->word)[strspn(w->word.data, "0123456789")]) { /* the 2 of 2> is no argument */
+    if (!quote_text(&w->word)[strspn(w->word.data, "0123456789")]) { /* the 2 of 2> is not an argument */
         w->word.len = 0;
         w->has_word = false;
     }
     end_word(c);
-    if (take(s, "<<<")) {
+    if (consume(s, "<<<")) {
         w->role = HERE_STRING;
-    } else if (take(s, "<<")) {
+    } else if (consume(s, "<<")) {
         w->role = DELIMITER;
-        c->strips_tabs = take(s, "-");
+        c->strips_tabs = consume(s, "-");
     } else {
         w->role = REDIRECTION;
         s->at += s->at[1] == '&' || s->at[1] == '|' ? 2 : 1;
     }
 }
 
-/* The << of $((1 << 2)) begins no document. */
+/* The << in $((1 << 2)) does not start a here-document. */
 static void skip_arithmetic(struct scan *s)
 {
     const char *at = s->at;
@@ -335,7 +332,7 @@ static void skip_arithmetic(struct scan *s)
     s->at = *at ? at : s->at;
 }
 
-/* False: this was the parenthesis that closes the list. */
+/* Returns false at the parenthesis that closes the list. */
 static bool scan_operator(struct scan *s, struct script *c)
 {
     end_command(c);
@@ -351,7 +348,7 @@ static bool scan_operator(struct scan *s, struct script *c)
     if (*s->at++ != ')')
         return true;
     if (!c->parentheses)
-        return c->cases > 0; /* it ends a pattern */
+        return c->cases > 0; /* the parenthesis ends a case pattern */
     c->parentheses--;
     return true;
 }
@@ -370,9 +367,9 @@ static void scan_commands(struct scan *s, bool is_inner)
     while (!s->is_done) {
         if (ends_in(s, &c.command))
             write_unquoted(s->path);
-        else if (take(s, " ") || take(s, "\t"))
+        else if (consume(s, " ") || consume(s, "\t"))
             end_word(&c);
-        else if (take(s, "\n"))
+        else if (consume(s, "\n"))
             end_line(s, &c);
         else if (*s->at == '#' && !c.command.has_word)
             scan_comment(s);

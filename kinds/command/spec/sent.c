@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run: a program that the client has sent, in an environment that the operator has listed. */
+/* sent.c - the spec of the kind `run`: a program that a client sends, run in an environment that the operator lists. */
 #include "kinds/command/spec/sent.h"
 
 #include <jansson.h>
@@ -15,8 +15,8 @@
 #include "kinds/command/spec/quote.h"
 #include "kinds/render.h"
 
-#define NAME_MAX_BYTES 255     /* of a file, by most file systems */
-#define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is below it */
+#define NAME_MAX_BYTES 255     /* of a file name, on most file systems */
+#define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is lower */
 #define INPUT_NAME "input"
 
 enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT };
@@ -33,38 +33,38 @@ static const struct param params[] = {
     {.type = PARAM_END},
 };
 
-/* ---- arguments -------------------------------------------------------------------- */
+/* ---- arguments ---- */
 
-/* ${in} and ${out} are variables of a shell, of Perl or of JavaScript, and no placeholders. */
-static bool is_at(const char *arg, const char *at, const char *placeholder)
+/* ${in} and ${out} are variables of a shell, Perl or JavaScript, not placeholders. */
+static bool is_placeholder_at(const char *arg, const char *at, const char *placeholder)
 {
     return strncmp(at, placeholder, strlen(placeholder)) == 0 && (at == arg || at[-1] != '$');
 }
 
-bool sent_says(const struct args *args, const char *text)
+bool sent_mentions(const struct args *args, const char *text)
 {
     const char *arg;
 
     for (size_t at = 0; (arg = args_next(args, "arg", &at));)
         for (const char *found = arg; (found = strstr(found, text)); found++)
-            if (is_at(arg, found, text))
+            if (is_placeholder_at(arg, found, text))
                 return true;
     return false;
 }
 
 bool sent_wants_tar(const struct args *args) { return args_text(args, ROW_OUTPUT) != NULL; }
 
-/* Where the placeholder for the state begins, if the argument is nothing but --NAME=, it, and a path behind it: a line
- * of a program's text may have the same in it and mean something else. */
+/* Returns the position of {state} if the whole argument has the form [--NAME=]{state}[/PATH], else NULL. Inside program
+ * text, "{state}" may mean something else. */
 static const char *find_state(const char *arg)
 {
     const char *value = arg + strspn(arg, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
-    const char *at = *value == '=' ? value + 1 : arg, *behind = at + sizeof SENT_STATE - 1;
+    const char *at = *value == '=' ? value + 1 : arg, *after = at + sizeof SENT_STATE - 1;
 
-    return strncmp(at, SENT_STATE, sizeof SENT_STATE - 1) == 0 && (!*behind || *behind == '/') ? at : NULL;
+    return strncmp(at, SENT_STATE, sizeof SENT_STATE - 1) == 0 && (!*after || *after == '/') ? at : NULL;
 }
 
-/* Sets argv[index]. False: a path could not be quoted. */
+/* Sets argv[index]. Returns false if a path could not be quoted. */
 static bool fill(const char *arg, const struct places *places, char **argv, size_t index)
 {
     struct buf  filled = {0};
@@ -72,10 +72,10 @@ static bool fill(const char *arg, const struct places *places, char **argv, size
     bool        is_quoted = true;
 
     for (const char *at = arg; *at;) {
-        const char *path = at == state                ? places->state
-                           : is_at(arg, at, SENT_IN)  ? places->in
-                           : is_at(arg, at, SENT_OUT) ? places->out
-                                                      : NULL;
+        const char *path = at == state                            ? places->state
+                           : is_placeholder_at(arg, at, SENT_IN)  ? places->in
+                           : is_placeholder_at(arg, at, SENT_OUT) ? places->out
+                                                                  : NULL;
 
         if (path)
             is_quoted &= quote_path(argv, index, &filled, path);
@@ -87,7 +87,7 @@ static bool fill(const char *arg, const struct places *places, char **argv, size
     return is_quoted;
 }
 
-/* *out is owned in either case. */
+/* *out is owned, also on failure. */
 static bool fill_all(const struct args *args, const struct places *places, char ***out)
 {
     size_t      count = 0, at = 0;
@@ -106,7 +106,7 @@ char **sent_argv(const struct args *args, const struct places *places)
 {
     char **argv;
 
-    (void)fill_all(args, places, &argv); /* sent_check_quoting has tried the name */
+    (void)fill_all(args, places, &argv); /* sent_check_quoting has checked the name */
     return argv;
 }
 
@@ -135,7 +135,7 @@ enum err sent_environment(const struct commands *environments, const struct args
     return *out ? ERR_OK : fault_set(why, ERR_PARAM, "there is no environment '%.60s'", name);
 }
 
-/* ---- where the input lies ------------------------------------------------------------ */
+/* ---- locating the input files ---- */
 
 static struct sent_file *add_file(struct sent *s, const char *name, int blob, uint64_t offset, int64_t size)
 {
@@ -157,7 +157,7 @@ static enum err refuse_refs(struct fault *why)
     return fault_set(why, ERR_BODY, "the input's references do not say where its files lie");
 }
 
-/* [NAME, NUMBER] with a number below `end`. */
+/* [NAME, NUMBER] with 0 <= NUMBER < end. */
 static bool read_pair(const json_t *pair, json_int_t end, const char **name, json_int_t *number)
 {
     const json_t *value = json_array_get(pair, 1);
@@ -237,7 +237,7 @@ static enum err read_refs(const json_t *doc, const struct args *args, const stru
     return e ? e : check_names(out, why);
 }
 
-/* Gateways of version 0.2.0 pass a result as {"blobs":[ID],"size":N}, without saying that this blob is the body. */
+/* Gateways of version 0.2.0 pass a result as {"blobs":[ID],"size":N}, without marking that blob as the body. */
 static void mark_lone_blob_as_body(json_t *doc)
 {
     if (json_object_size(doc) == 2 && json_object_get(doc, "size") &&
@@ -257,7 +257,7 @@ enum err sent_read(const struct args *args, const struct input *in, struct sent 
     return e;
 }
 
-/* ---- what the parameters refer to ------------------------------------------------------ */
+/* ---- blobs named by parameters ---- */
 
 static enum err add_blob(json_t *blobs, const struct blobs_face *face, const char *name, struct fault *why)
 {
@@ -309,7 +309,7 @@ static enum err refer_named(const struct args *args, const struct blobs_face *fa
     return e;
 }
 
-/* input->refs: "", or of the body alone: {"blobs":[ID],"size":N} and its "files". */
+/* On entry input->refs is empty or describes only the body: {"blobs":[ID],"size":N} and its "files". */
 static enum err refer(const struct args *args, const struct blobs_face *face, struct taken *input, struct fault *why)
 {
     json_t  *doc = input->refs.len ? json_loadb(input->refs.data, input->refs.len, 0, NULL) : json_object();
@@ -340,7 +340,7 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
     return e;
 }
 
-/* ---- the kind ---------------------------------------------------------------------------- */
+/* ---- the kind ---- */
 
 static enum err check(const struct args *args, const struct input *in, const struct limits *limits,
                       uint64_t *result_bytes, struct fault *why)
@@ -355,7 +355,7 @@ static enum err check(const struct args *args, const struct input *in, const str
         return e;
     if (!first || !*first)
         return fault_set(why, ERR_PARAM, "the first arg is what is run; it cannot be empty");
-    if (output && (strcmp(output, "tar") != 0 || !sent_says(args, SENT_OUT)))
+    if (output && (strcmp(output, "tar") != 0 || !sent_mentions(args, SENT_OUT)))
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
     e = sent_read(args, in, &sent, why);
     sent_free(&sent);
@@ -363,7 +363,7 @@ static enum err check(const struct args *args, const struct input *in, const str
 }
 
 static const struct intake intakes[] = {
-    {"multipart/form-data", bundle_begin, bundle_feed, bundle_end, bundle_abort, NULL},
+    {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL},
     {0},
 };
 

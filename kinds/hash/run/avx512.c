@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* avx512.c - SHA-512 (FIPS 180-4) of 64 bytes with AVX-512: eight chains in the lanes of a vector, and two such groups
- * round by round, so that one computes while the other waits for its results.
+/* avx512.c - SHA-512 (FIPS 180-4) of 64 bytes with AVX-512. A vector holds eight chains, and the rounds of two vectors
+ * are interleaved to hide instruction latency.
  *
- * A digest is the next message word for word, so nothing is swapped or shuffled between two of them. The first rounds
- * are unrolled: then the compiler folds what follows from the padding and the initial state. The others are a loop,
- * which is faster than twice the code for the CPU to fetch and decode.
- */
+ * A digest is the next message word for word, so no bytes are swapped or shuffled between iterations. The first rounds
+ * are unrolled, so that the compiler folds the constants from the padding and the initial state. The other rounds are a
+ * loop, which is faster than fetching and decoding twice as much code. */
 #include "kinds/hash/run/chains.h"
 
 #ifdef __x86_64__
@@ -16,8 +15,8 @@
 #define LANES 8
 #define GROUPS (CHAINS_WIDE / LANES)
 #define ROUNDS 80
-#define FOLDED 32 /* rounds whose schedule has a word of the padding in it */
-#define PERIOD 16 /* rounds after which state and schedule have their names again */
+#define FOLDED 32 /* rounds whose schedule depends on a padding word */
+#define PERIOD 16 /* rounds after which the indices into state and schedule repeat */
 #define WIDE __attribute__((target("avx512f")))
 #define INLINE static inline __attribute__((always_inline)) WIDE
 
@@ -27,7 +26,7 @@ typedef uint64_t words __attribute__((vector_size(8 * LANES)));
 enum { PARITY = 0x96, CHOICE = 0xca, MAJORITY = 0xe8 };
 #define LOGIC(table, x, y, z) ((words)_mm512_ternarylogic_epi64((__m512i)(x), (__m512i)(y), (__m512i)(z), table))
 
-/* The fractions of the square roots of the first primes, and of their cube roots. */
+/* The fractional parts of the square roots (initial) and cube roots (constants) of the first primes. */
 static const uint64_t initial[8] = {0x6a09e667f3bcc908, 0xbb67ae8584caa73b, 0x3c6ef372fe94f82b, 0xa54ff53a5f1d36f1,
                                     0x510e527fade682d1, 0x9b05688c2b3e6c1f, 0x1f83d9abfb41bd6b, 0x5be0cd19137e2179};
 static const uint64_t constants[ROUNDS] = {
@@ -48,37 +47,37 @@ static const uint64_t constants[ROUNDS] = {
     0x113f9804bef90dae, 0x1b710b35131c471b, 0x28db77f523047d84, 0x32caab7b40c72493, 0x3c9ebe0a15c9bebc,
     0x431d67c49c100d4c, 0x4cc5d4becb3e42b6, 0x597f299cfc657e2a, 0x5fcb6fab3ad6faec, 0x6c44198c4a475817};
 
-INLINE words turned(words x, int bits) { return x >> bits | x << (64 - bits); }
+INLINE words rotr(words x, int bits) { return x >> bits | x << (64 - bits); }
 
-/* The compiler folds no ternary instruction, so what is known is written without. */
+/* The compiler cannot fold the ternary instruction, so constant operands use plain XOR. */
 INLINE words parity(words x, words y, words z)
 {
     return __builtin_constant_p(x[0]) ? x ^ y ^ z : LOGIC(PARITY, x, y, z);
 }
 
-/* Word t of the schedule; w has the sixteen before it. */
+/* Word t of the message schedule; w holds the previous sixteen. */
 INLINE words schedule(words w[16], int t)
 {
     if (t >= 16) {
         words x = w[(t - 15) & 15], y = w[(t - 2) & 15];
 
         w[t & 15] +=
-            parity(turned(x, 1), turned(x, 8), x >> 7) + w[(t - 7) & 15] + parity(turned(y, 19), turned(y, 61), y >> 6);
+            parity(rotr(x, 1), rotr(x, 8), x >> 7) + w[(t - 7) & 15] + parity(rotr(y, 19), rotr(y, 61), y >> 6);
     }
     return w[t & 15];
 }
 
-/* The state does not move from round to round: the names a to h do. */
+/* The state words stay in place; the indices of a to h rotate instead. */
 INLINE void one_round(words s[8], words w[16], int t, uint64_t constant)
 {
     int   at = ROUNDS - t;
     words a = s[at & 7], e = s[(at + 4) & 7];
     words sum = s[(at + 7) & 7] + (schedule(w, t) + constant) + LOGIC(CHOICE, e, s[(at + 5) & 7], s[(at + 6) & 7]) +
-                parity(turned(e, 14), turned(e, 18), turned(e, 41));
+                parity(rotr(e, 14), rotr(e, 18), rotr(e, 41));
 
     s[(at + 3) & 7] += sum;
-    s[(at + 7) & 7] = sum + parity(turned(a, 28), turned(a, 34), turned(a, 39)) +
-                      LOGIC(MAJORITY, a, s[(at + 1) & 7], s[(at + 2) & 7]);
+    s[(at + 7) & 7] =
+        sum + parity(rotr(a, 28), rotr(a, 34), rotr(a, 39)) + LOGIC(MAJORITY, a, s[(at + 1) & 7], s[(at + 2) & 7]);
 }
 
 INLINE void digest_again(words digests[GROUPS][8], int groups)

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* chains.c - one chain by libcrypto, and the choice between that and vectors.
+/* chains.c - advances one chain with libcrypto, or several with AVX-512.
  *
- * Every message is 64 bytes, so message, padding and length are one 128-byte block of which only the first half
- * changes. Calling the compression function on it directly is the fastest form of one chain that libcrypto has (the
- * benchmark `kernels` compares). That function is deprecated since OpenSSL 3.0 without a successor, hence the define.
- */
+ * Every message is 64 bytes, so message, padding and length form one 128-byte block whose second half is constant.
+ * Calling the compression function directly is libcrypto's fastest way for one chain (see the benchmark `kernels`).
+ * OpenSSL 3.0 deprecates that function without a replacement, hence the define. */
 #include "kinds/hash/run/chains.h"
 
 #define OPENSSL_SUPPRESS_DEPRECATED

@@ -5,11 +5,10 @@
 
 #include <stdint.h>
 
-/* Each of `count` digests of 64 bytes is replaced by its own digest, `times` times. In the fastest way that the CPU
- * has. */
+/* Replaces each of `count` 64-byte digests by its own digest, `times` times, with the CPU's fastest method. */
 void chains_advance(unsigned char *const *digests, int count, int64_t times);
 
-/* The same for at most CHAINS_WIDE, each in a lane of a vector. Only for a CPU with AVX-512. */
+/* Like chains_advance for at most CHAINS_WIDE digests, one per vector lane. Requires AVX-512. */
 #define CHAINS_WIDE 16
 void chains_advance_wide(unsigned char *const *digests, int count, int64_t times);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bands.c - the bands of a TIFF beyond its colours: alpha, and data such as infrared or a mask. libvips takes every
- * such band for straight alpha, both when it filters and when it writes. */
+/* bands.c - the extra bands of a TIFF: alpha, and data such as infrared or a mask. libvips treats every extra band as
+ * straight alpha, both when it filters and when it writes. */
 #include "kinds/image/run/pipeline.h"
 
 #include "kinds/image/run/metadata/tiff.h"
@@ -8,7 +8,7 @@
 enum { TAG_EXTRA = 338 };
 enum { EXTRA_DATA, EXTRA_MULTIPLIED, EXTRA_ALPHA };
 
-/* The file's ExtraSamples tag; its count is 0 if there is none. */
+/* The ExtraSamples tag; its count is 0 if it is missing. */
 static struct tiff_tag find_extras(struct tiff *t, const void *file, size_t len)
 {
     struct tiff_tag tag;
@@ -19,7 +19,7 @@ static struct tiff_tag find_extras(struct tiff *t, const void *file, size_t len)
     return (struct tiff_tag){.count = 0};
 }
 
-/* libvips divides by alpha as if every sample had 8 or 16 bits. It gets a copy that calls the alpha straight. */
+/* libvips unpremultiplies as if every sample had 8 or 16 bits, so it gets a copy that declares the alpha straight. */
 static enum err keep_multiplied(struct pipeline *p, const struct tiff *t, size_t at)
 {
     enum err e = pipeline_afford(p, (double)t->len);
@@ -27,7 +27,7 @@ static enum err keep_multiplied(struct pipeline *p, const struct tiff *t, size_t
     if (e)
         return e;
     buf_append(&p->patched, t->bytes, t->len);
-    tiff_put((unsigned char *)p->patched.data + at, t->is_big, EXTRA_ALPHA, 2);
+    tiff_put((unsigned char *)p->patched.data + at, t->is_big_endian, EXTRA_ALPHA, 2);
     p->bands.is_multiplied = true;
     return ERR_OK;
 }
@@ -89,16 +89,16 @@ enum err pipeline_weigh(struct pipeline *p, bool is_undone)
 void pipeline_label_bands(const struct pipeline *p, unsigned char *file, size_t len)
 {
     struct tiff     from, to;
-    struct tiff_tag had, has;
+    struct tiff_tag before, after;
 
     if (!p->bands.has_data && !p->bands.is_multiplied)
         return;
-    had = find_extras(&from, p->file->bytes, p->file->len);
-    has = find_extras(&to, file, len);
-    for (uint64_t i = 0; i < has.count; i++) {
-        uint64_t kind = tiff_number(&from, &had, i);
+    before = find_extras(&from, p->file->bytes, p->file->len);
+    after = find_extras(&to, file, len);
+    for (uint64_t i = 0; i < after.count; i++) {
+        uint64_t kind = tiff_number(&from, &before, i);
 
-        tiff_put(file + has.at + 2 * i, to.is_big,
+        tiff_put(file + after.at + 2 * i, to.is_big_endian,
                  kind == EXTRA_MULTIPLIED && !p->bands.is_multiplied ? EXTRA_ALPHA : kind, 2);
     }
 }

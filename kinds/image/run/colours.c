@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* colours.c - what samples mean. Operations work in gray or RGB of 8 or 16 bits; whatever else a file has becomes that,
- * by its own profile if it has one. */
+/* colours.c - colour management. Operations work on gray or RGB of 8 or 16 bits; anything else is converted, with the
+ * file's ICC profile if it has one. */
 #include "kinds/image/run/pipeline.h"
 
 #include <math.h>
@@ -9,10 +9,10 @@
 #include "kinds/image/run/gamma.h"
 #include "kinds/image/run/metadata/png.h"
 
-#define PROFILE_SPACE 16 /* where a profile names the kind of its colours, in 4 letters */
-#define OVERSHOOT 16     /* of white: how far beyond black or white a sharpened edge goes */
+#define PROFILE_SPACE 16 /* offset of the 4-letter colour space in an ICC profile */
+#define OVERSHOOT 16     /* sharpening may overshoot black or white by 1/16 of the range */
 
-/* ---- profiles ------------------------------------------------------------ */
+/* ---- profiles ---- */
 
 static bool has_profile(const struct pipeline *p, const char *space)
 {
@@ -24,7 +24,7 @@ static bool has_profile(const struct pipeline *p, const char *space)
            memcmp((const char *)profile + PROFILE_SPACE, space, 4) == 0;
 }
 
-/* By the profile of the file, or by the one that libvips has for colours of this kind. */
+/* Converts to sRGB with the embedded profile, or with libvips' default for this colour space. */
 static enum err transform(struct pipeline *p, bool is_embedded)
 {
     int      depth = p->image->BandFmt == VIPS_FORMAT_USHORT ? 16 : 8;
@@ -34,7 +34,7 @@ static enum err transform(struct pipeline *p, bool is_embedded)
                               VIPS_INTENT_PERCEPTUAL, "black_point_compensation", TRUE, "depth", depth, NULL));
 
     if (!e)
-        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* what has none is sRGB */
+        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* no profile means sRGB */
     return e;
 }
 
@@ -46,22 +46,22 @@ enum err pipeline_standard(struct pipeline *p)
 {
     if (pipeline_has_profile(p))
         return transform(p, true);
-    if (vips_image_get_typeof(p->image, VIPS_META_ICC_NAME)) /* of other colours: it means nothing */
+    if (vips_image_get_typeof(p->image, VIPS_META_ICC_NAME)) /* a profile for another colour space is useless */
         vips_image_remove(p->image, VIPS_META_ICC_NAME);
     return ERR_OK;
 }
 
-/* The background is given in sRGB. Sets what the image's profile calls it, from 0 to 255, if that can be found. */
+/* Converts the background from sRGB to the image's profile, as 0 to 255. Leaves `colour` unchanged on failure. */
 static void match_background(const struct pipeline *p, double colour[3])
 {
-    VipsImage  *dot = vips_image_new_from_memory_copy(p->background, 3, 1, 1, 3, VIPS_FORMAT_UCHAR);
+    VipsImage  *pixel = vips_image_new_from_memory_copy(p->background, 3, 1, 1, 3, VIPS_FORMAT_UCHAR);
     VipsImage  *lab = NULL, *own = NULL;
     uint16_t   *samples = NULL;
     const void *profile;
     size_t      len;
 
-    if (dot && !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len) &&
-        !vips_icc_import(dot, &lab, "input_profile", "srgb", NULL)) {
+    if (pixel && !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len) &&
+        !vips_icc_import(pixel, &lab, "input_profile", "srgb", NULL)) {
         vips_image_set_blob_copy(lab, VIPS_META_ICC_NAME, profile, len);
         if (!vips_icc_export(lab, &own, "depth", 16, NULL))
             samples = vips_image_write_to_memory(own, &len);
@@ -72,14 +72,14 @@ static void match_background(const struct pipeline *p, double colour[3])
     g_free(samples);
     g_clear_object(&own);
     g_clear_object(&lab);
-    g_clear_object(&dot);
+    g_clear_object(&pixel);
 }
 
-int pipeline_background(const struct pipeline *p, double *out, int most)
+int pipeline_background(const struct pipeline *p, double *out, int max)
 {
     double c[3] = {p->background[0], p->background[1], p->background[2]};
     double range = p->image->BandFmt == VIPS_FORMAT_USHORT ? 257 : 1;
-    int    count = p->image->Bands < most ? p->image->Bands : most;
+    int    count = p->image->Bands < max ? p->image->Bands : max;
 
     if (pipeline_has_profile(p) && c[0] + c[1] + c[2] < 3 * UINT8_MAX) /* white is white in every profile */
         match_background(p, c);
@@ -88,13 +88,13 @@ int pipeline_background(const struct pipeline *p, double *out, int most)
     return count;
 }
 
-/* ---- samples ------------------------------------------------------------- */
+/* ---- samples ---- */
 
 #define BIT(op) (1u << (op))
-#define QUARTER OP_COUNT /* a rotation that moves pixels and makes none */
+#define QUARTER OP_COUNT /* a rotation by quarter turns, which needs no interpolation */
 
-/* A bit for each operation of the plan. */
-static unsigned used(const struct image_plan *plan)
+/* One bit for each operation in the plan. */
+static unsigned used_operations(const struct image_plan *plan)
 {
     unsigned bits = 0;
 
@@ -108,13 +108,13 @@ static unsigned used(const struct image_plan *plan)
 bool pipeline_keeps_samples(const struct pipeline *p)
 {
     return p->to == IMAGE_TIFF && !p->samples.is_negative &&
-           !(used(p->plan) & (BIT(OP_ROTATE) | BIT(OP_GRAY) | BIT(OP_SHARPEN)));
+           !(used_operations(p->plan) & (BIT(OP_ROTATE) | BIT(OP_GRAY) | BIT(OP_SHARPEN)));
 }
 
 bool pipeline_is_bilevel(const struct pipeline *p)
 {
     return p->samples.is_bilevel && p->image->Bands == 1 &&
-           !(used(p->plan) & ~(BIT(QUARTER) | BIT(OP_FLIP) | BIT(OP_CROP) | BIT(OP_GRAY)));
+           !(used_operations(p->plan) & ~(BIT(QUARTER) | BIT(OP_FLIP) | BIT(OP_CROP) | BIT(OP_GRAY)));
 }
 
 int pipeline_depth(const struct pipeline *p)
@@ -127,40 +127,40 @@ int pipeline_depth(const struct pipeline *p)
 bool pipeline_keeps_gamma(const struct pipeline *p)
 {
     return p->from == IMAGE_PNG && p->to == IMAGE_PNG && !p->task->args->integer[ARG_STRIP] &&
-           !(used(p->plan) & BIT(OP_GRAY));
+           !(used_operations(p->plan) & BIT(OP_GRAY));
 }
 
-/* What white is where the greatest sample is `most`; 0: nobody can tell. */
-static double find_white(VipsBandFormat format, double most)
+/* Guesses the value of white from the largest sample. Returns 0 if there is no good guess. */
+static double find_white(VipsBandFormat format, double max)
 {
-    double whole = format == VIPS_FORMAT_CHAR    ? INT8_MAX
-                   : format == VIPS_FORMAT_SHORT ? INT16_MAX
-                   : format == VIPS_FORMAT_INT   ? INT32_MAX
-                                                 : UINT32_MAX;
+    double type_max = format == VIPS_FORMAT_CHAR    ? INT8_MAX
+                      : format == VIPS_FORMAT_SHORT ? INT16_MAX
+                      : format == VIPS_FORMAT_INT   ? INT32_MAX
+                                                    : UINT32_MAX;
 
     if (!vips_band_format_isint(format))
-        return most <= 16 ? 1 : most <= 255 ? 255 : 0; /* lights may be brighter than white */
-    if (most <= UINT16_MAX)
-        return fmin(whole, most <= UINT8_MAX ? UINT8_MAX : UINT16_MAX);
-    return most > whole / 4 ? whole : 0;
+        return max <= 16 ? 1 : max <= 255 ? 255 : 0; /* highlights may exceed white */
+    if (max <= UINT16_MAX)
+        return fmin(type_max, max <= UINT8_MAX ? UINT8_MAX : UINT16_MAX);
+    return max > type_max / 4 ? type_max : 0;
 }
 
-/* The least and the greatest sample. The image is read for it, and opened anew. */
+/* Finds the smallest and the largest sample. This consumes the image, so it is loaded again. */
 static enum err measure(struct pipeline *p, double ends[2])
 {
     enum err e = pipeline_step(p, vips_stats(p->image, &p->next, NULL));
 
     if (e)
         return e;
-    memcpy(ends, p->image->data, 2 * sizeof *ends); /* of a matrix whose first row begins with them */
+    memcpy(ends, p->image->data, 2 * sizeof *ends); /* the first row of vips_stats starts with min and max */
     e = pipeline_step(p, pipeline_load(p, 1, &p->next));
     return e ? e : pipeline_drop_data(p);
 }
 
-/* Makes 16 bits of samples from 0 to white, with straight alpha and with 0 for black. */
+/* Scales samples from 0..white to 16 bits, with straight alpha and 0 as black. */
 static enum err stretch(struct pipeline *p, double white)
 {
-    double   factors[2] = {-1, 1}, offsets[2] = {UINT16_MAX, 0}; /* alpha is never a negative */
+    double   factors[2] = {-1, 1}, offsets[2] = {UINT16_MAX, 0}; /* alpha is never inverted */
     enum err e = pipeline_step(p, vips_linear1(p->image, &p->next, UINT16_MAX / white, 0, NULL));
 
     if (!e && p->bands.is_multiplied)
@@ -171,7 +171,7 @@ static enum err stretch(struct pipeline *p, double white)
     return e ? e : pipeline_round(p, VIPS_FORMAT_USHORT);
 }
 
-static enum err make_deep(struct pipeline *p)
+static enum err convert_to_16_bits(struct pipeline *p)
 {
     VipsInterpretation type = p->image->Bands < 3 ? VIPS_INTERPRETATION_GREY16 : VIPS_INTERPRETATION_RGB16;
     double             ends[2], white;
@@ -189,7 +189,7 @@ static enum err make_deep(struct pipeline *p)
     e = stretch(p, white);
     if (!e)
         e = pipeline_step(p, vips_copy(p->image, &p->next, "interpretation", type, NULL));
-    return e || type == VIPS_INTERPRETATION_GREY16 ? e : pipeline_standard(p); /* such profiles often have no gamma */
+    return e || type == VIPS_INTERPRETATION_GREY16 ? e : pipeline_standard(p); /* such profiles are often linear */
 }
 
 static enum err check_samples(struct pipeline *p)
@@ -198,21 +198,21 @@ static enum err check_samples(struct pipeline *p)
 
     if (format == VIPS_FORMAT_UCHAR || format == VIPS_FORMAT_USHORT)
         return ERR_OK;
-    if (p->samples.is_whole && p->samples.bits <= 16) /* they came multiplied by their transparency */
+    if (p->samples.is_whole && p->samples.bits <= 16) /* libvips has unpremultiplied them to floats */
         return pipeline_round(p, p->samples.bits > 8 ? VIPS_FORMAT_USHORT : VIPS_FORMAT_UCHAR);
-    return pipeline_keeps_samples(p) ? ERR_OK : make_deep(p);
+    return pipeline_keeps_samples(p) ? ERR_OK : convert_to_16_bits(p);
 }
 
-/* ---- files --------------------------------------------------------------- */
+/* ---- files ---- */
 
-/* The Lab of a TIFF is relative to D50, as that of profiles is; vips_colourspace would take it for D65. */
+/* Lab in a TIFF is relative to D50, as in ICC profiles; vips_colourspace would assume D65. */
 static enum err convert_lab(struct pipeline *p)
 {
     VipsImage *bits = NULL, *deep = NULL, *alpha = NULL;
     bool       is_deep = p->samples.bits > 8;
     enum err   e = ERR_OK;
 
-    if (p->image->BandFmt == VIPS_FORMAT_SHORT && p->image->Bands > 3) /* its alpha has 16 bits without a sign */
+    if (p->image->BandFmt == VIPS_FORMAT_SHORT && p->image->Bands > 3) /* the alpha band is unsigned 16-bit */
         e = pipeline_step(p, vips_extract_band(p->image, &bits, 3, NULL) ||
                                  vips_copy(bits, &deep, "format", VIPS_FORMAT_USHORT, NULL) ||
                                  vips_linear1(deep, &alpha, is_deep ? 1 : 1 / 257.0, 0, NULL) ||
@@ -232,7 +232,7 @@ static enum err convert_lab(struct pipeline *p)
     return e;
 }
 
-/* libpng drops profiles that other programs use, so it is read here. Other chunks may stand for one. */
+/* libpng drops some profiles that other programs accept, so we read it. Other chunks may replace a profile. */
 static enum err read_png_profile(struct pipeline *p)
 {
     unsigned char made[GAMMA_PROFILE_BYTES];
@@ -249,7 +249,7 @@ static enum err read_png_profile(struct pipeline *p)
     }
     if (profile.len)
         vips_image_set_blob_copy(p->image, VIPS_META_ICC_NAME, profile.data, profile.len);
-    if (profile.len && !pipeline_has_profile(p)) /* of other colours: it means nothing */
+    if (profile.len && !pipeline_has_profile(p)) /* a profile for another colour space is useless */
         vips_image_remove(p->image, VIPS_META_ICC_NAME);
     buf_free(&profile);
     return ERR_OK;
@@ -270,7 +270,7 @@ enum err pipeline_colours(struct pipeline *p)
     case VIPS_INTERPRETATION_RGB:
     case VIPS_INTERPRETATION_sRGB:
     case VIPS_INTERPRETATION_RGB16:
-    case VIPS_INTERPRETATION_scRGB: /* of floating-point numbers */
+    case VIPS_INTERPRETATION_scRGB: /* floating-point samples */
         return check_samples(p);
     case VIPS_INTERPRETATION_CMYK:
         return transform(p, has_profile(p, "CMYK"));
@@ -279,10 +279,10 @@ enum err pipeline_colours(struct pipeline *p)
     case VIPS_INTERPRETATION_LAB:
         e = convert_lab(p);
         break;
-    default: /* XYZ and its like */
+    default: /* XYZ and similar */
         e = pipeline_step(p, vips_colourspace(p->image, &p->next, VIPS_INTERPRETATION_sRGB, NULL));
     }
     if (!e)
-        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* what has none is sRGB */
+        vips_image_remove(p->image, VIPS_META_ICC_NAME); /* no profile means sRGB */
     return e;
 }

@@ -84,19 +84,19 @@ static void take_profile(const struct pipeline *p, struct buf *out)
 }
 
 /* What the file said, true for the new image. The resolution is the file's own: libvips makes one up if it has none. */
-static void collect(const struct pipeline *p, struct notes *notes, struct notes_view *view)
+static void collect(const struct pipeline *p, struct metadata *meta, struct metadata_view *view)
 {
-    notes_read(notes, p->from, p->file->bytes, p->file->len);
-    notes_resolve(notes, p->is_on_side, view);
-    notes_renew(notes, p->from, p->to, view);
+    metadata_read(meta, p->from, p->file->bytes, p->file->len);
+    metadata_resolution(meta, p->is_on_side, view);
+    metadata_update(meta, p->from, p->to, view);
     if (p->task->args->integer[ARG_STRIP])
-        notes_strip(notes);
+        metadata_strip(meta);
     if (p->to == IMAGE_TIFF && !view->x_dpi) /* its way to say nothing: without the tags, some readers take 1 dpi */
         view->x_dpi = view->y_dpi = 1;
     if (p->to == IMAGE_TIFF || (p->to == IMAGE_WEBP && !p->task->args->integer[ARG_STRIP] &&
                                 (!view->is_unitless || view->x_dpi != view->y_dpi)))
-        exif_add_resolution(&notes->exif, view); /* these have no other place for it */
-    take_profile(p, &notes->profile);
+        exif_add_resolution(&meta->exif, view); /* these have no other place for it */
+    take_profile(p, &meta->profile);
 }
 
 /* ---- pixels --------------------------------------------------------------- */
@@ -120,11 +120,11 @@ static enum err flatten(struct pipeline *p)
 
 /* A file on its way out, whose notes take the place of some of its first bytes. */
 struct stream {
-    struct outlet           *outlet;
-    const struct buf        *notes;
-    const struct notes_view *view;
-    struct buf               held; /* the first bytes from libvips, until the head is complete */
-    bool                     is_png, has_begun;
+    struct outlet              *outlet;
+    const struct buf           *meta;
+    const struct metadata_view *view;
+    struct buf                  held; /* the first bytes from libvips, until the head is complete */
+    bool                        is_png, has_begun;
 };
 
 /* The head of a JPEG is all in the first block that libvips writes: it has thousands of bytes, or is the only one.
@@ -133,8 +133,8 @@ static enum err begin(struct stream *s)
 {
     const unsigned char *bytes = (const unsigned char *)s->held.data;
     struct buf           png_head = {0};
-    const struct buf    *head = s->is_png ? &png_head : s->notes;
-    size_t               skip = s->is_png ? png_rewrite_head(&png_head, bytes, s->held.len, s->notes, s->view)
+    const struct buf    *head = s->is_png ? &png_head : s->meta;
+    size_t               skip = s->is_png ? png_rewrite_head(&png_head, bytes, s->held.len, s->meta, s->view)
                                           : jpeg_skip_head(bytes, s->held.len);
     enum err             e = ERR_OK;
 
@@ -159,21 +159,21 @@ static gint64 on_write(VipsTargetCustom *target, const void *bytes, gint64 len, 
 }
 
 /* JPEG and PNG go out while they are made. */
-static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, const struct notes *notes,
-                       const struct notes_view *view)
+static int save_stream(struct pipeline *p, struct outlet *outlet, int quality, const struct metadata *meta,
+                       const struct metadata_view *view)
 {
     VipsTarget   *target = VIPS_TARGET(vips_target_custom_new());
     struct buf    head = {0};
-    struct stream s = {.outlet = outlet, .notes = &head, .view = view, .is_png = p->to == IMAGE_PNG};
+    struct stream s = {.outlet = outlet, .meta = &head, .view = view, .is_png = p->to == IMAGE_PNG};
     int           rc;
 
     g_signal_connect(target, "write", G_CALLBACK(on_write), &s);
     if (s.is_png) {
-        png_write_notes(&head, notes);
+        png_write_metadata(&head, meta);
         vips_image_remove(p->image, VIPS_META_ICC_NAME); /* it is among the notes: libpng drops some without a word */
         rc = vips_pngsave_target(p->image, target, "bitdepth", pipeline_depth(p), NULL);
     } else {
-        jpeg_write_notes(&head, notes, view, true);
+        jpeg_write_metadata(&head, meta, view, true);
         rc = vips_jpegsave_target(p->image, target, "Q", quality, "strip", TRUE, NULL);
     }
     if (!rc && !s.has_begun) {
@@ -206,8 +206,8 @@ static int write_parts(struct outlet *outlet, const struct buf *head, const void
 }
 
 /* WebP and TIFF are there as a whole before they go out. */
-static int save_webp(struct pipeline *p, struct outlet *outlet, int quality, const struct notes *notes,
-                     const struct notes_view *view)
+static int save_webp(struct pipeline *p, struct outlet *outlet, int quality, const struct metadata *meta,
+                     const struct metadata_view *view)
 {
     bool               is_lossless = p->is_lossless && isnan(p->task->args->real[ARG_QUALITY]);
     struct buf         head = {0}, tail = {0};
@@ -217,7 +217,7 @@ static int save_webp(struct pipeline *p, struct outlet *outlet, int quality, con
     int rc = vips_webpsave_buffer(p->image, &bytes, &len, "Q", quality, "lossless", is_lossless, "strip", TRUE, NULL);
 
     if (!rc) /* libvips 8.14 writes EXIF of its own in spite of strip: only the pixels are taken */
-        rc = webp_wrap(&head, &tail, bytes, len, notes, view, &pixels)
+        rc = webp_wrap(&head, &tail, bytes, len, meta, view, &pixels)
                  ? write_parts(outlet, &head, (const char *)bytes + pixels.at, pixels.len, &tail)
                  : -1;
     buf_free(&head);
@@ -226,7 +226,7 @@ static int save_webp(struct pipeline *p, struct outlet *outlet, int quality, con
     return rc;
 }
 
-static int save_tiff(struct pipeline *p, struct outlet *outlet, const struct notes *notes)
+static int save_tiff(struct pipeline *p, struct outlet *outlet, const struct metadata *meta)
 {
     struct buf head = {0}, tail = {0};
     void      *bytes = NULL;
@@ -235,7 +235,7 @@ static int save_tiff(struct pipeline *p, struct outlet *outlet, const struct not
 
     if (!rc) {
         pipeline_label_bands(p, bytes, len);
-        exif_write_tiff(&tail, bytes, len, notes);
+        exif_write_tiff(&tail, bytes, len, meta);
         rc = write_parts(outlet, &head, bytes, len, &tail);
     }
     buf_free(&tail);
@@ -258,25 +258,25 @@ static bool has_any(const struct image_plan *plan, unsigned ops)
 
 static int save(struct pipeline *p, struct outlet *outlet)
 {
-    const struct args *args = p->task->args;
-    int                quality = isnan(args->real[ARG_QUALITY]) ? IMAGE_QUALITY : (int)args->integer[ARG_QUALITY];
-    struct notes       notes = {0};
-    struct notes_view  view = {.width = p->width,
-                               .height = p->height,
-                               .is_moved = p->is_turned || has_any(p->plan, MOVING),
-                               .is_scaled = has_any(p->plan, BIT(OP_SCALE) | BIT(OP_FIT)),
-                               .is_changed = p->is_turned || p->plan->count,
-                               .is_recoloured = !pipeline_keeps_gamma(p)};
-    int                rc;
+    const struct args   *args = p->task->args;
+    int                  quality = isnan(args->real[ARG_QUALITY]) ? IMAGE_QUALITY : (int)args->integer[ARG_QUALITY];
+    struct metadata      meta = {0};
+    struct metadata_view view = {.width = p->width,
+                                 .height = p->height,
+                                 .is_moved = p->is_turned || has_any(p->plan, MOVING),
+                                 .is_scaled = has_any(p->plan, BIT(OP_SCALE) | BIT(OP_FIT)),
+                                 .is_changed = p->is_turned || p->plan->count,
+                                 .is_recoloured = !pipeline_keeps_gamma(p)};
+    int                  rc;
 
-    collect(p, &notes, &view);
+    collect(p, &meta, &view);
     if (p->to == IMAGE_WEBP)
-        rc = save_webp(p, outlet, quality, &notes, &view);
+        rc = save_webp(p, outlet, quality, &meta, &view);
     else if (p->to == IMAGE_TIFF)
-        rc = save_tiff(p, outlet, &notes);
+        rc = save_tiff(p, outlet, &meta);
     else
-        rc = save_stream(p, outlet, quality, &notes, &view);
-    notes_free(&notes);
+        rc = save_stream(p, outlet, quality, &meta, &view);
+    metadata_free(&meta);
     return rc;
 }
 

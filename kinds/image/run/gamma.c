@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* gamma.c - see the header.
- *
- * A profile is a header of 128 bytes, a table of tags (name, offset, length), and their values. All numbers begin with
- * their most significant byte. */
+/* gamma.c - writes a minimal ICC profile: a 128-byte header, a table of tags (name, offset, length), and their values.
+ * All numbers are big-endian. */
 #include "kinds/image/run/gamma.h"
 
 #include <math.h>
@@ -12,7 +10,7 @@
 #include "kinds/image/run/metadata/png.h"
 
 #define SIGNATURE 8
-#define COLOUR_TYPE 25     /* where IHDR has it; its bit 2 stands for colours */
+#define COLOUR_TYPE 25     /* offset of the colour type in IHDR; the bit 2 means colour */
 #define SRGB_GAMMA 0.45455 /* what encoders write for sRGB */
 #define SAME_GAMMA 0.01
 #define PROFILE_HEAD 128
@@ -29,14 +27,14 @@ static const double srgb_points[POINTS][2] = {{0.3127, 0.329}, {0.64, 0.33}, {0.
 static const double bt2020_points[POINTS][2] = {{0.3127, 0.329}, {0.708, 0.292}, {0.17, 0.797}, {0.131, 0.046}};
 static const double p3_points[POINTS][2] = {{0.3127, 0.329}, {0.68, 0.32}, {0.265, 0.69}, {0.15, 0.06}};
 
-/* ---- what the file says -------------------------------------------------- */
+/* ---- reading the chunks ---- */
 
 struct space {
     double gamma; /* 0: the curve of sRGB */
     double points[POINTS][2];
 };
 
-/* The bytes of the chunk of this name and length (0: any) in front of the pixels; NULL if there is none. */
+/* The data of the chunk before IDAT with this name and length (0: any), or NULL. */
 static const unsigned char *find_chunk(const unsigned char *png, size_t len, const char *name, size_t chunk_len)
 {
     struct png_chunk c = {.end = SIGNATURE};
@@ -52,7 +50,7 @@ static double read_fraction(const unsigned char *at)
     return at[0] ? 0 : (at[1] << 16 | at[2] << 8 | at[3]) / 100000.0;
 }
 
-/* False for primaries that are not known here. Browsers show the curves of video as that of sRGB. */
+/* Returns false for unknown primaries. Video curves are treated as sRGB, as browsers do. */
 static bool read_cicp(const unsigned char *cicp, struct space *s)
 {
     if (!cicp || (cicp[0] != CICP_BT709 && cicp[0] != CICP_BT2020 && cicp[0] != CICP_DISPLAY_P3))
@@ -86,53 +84,53 @@ bool gamma_is_hdr(const unsigned char *png, size_t len)
     return cicp && (cicp[1] == CICP_PQ || cicp[1] == CICP_HLG);
 }
 
-/* ---- primaries ----------------------------------------------------------- */
+/* ---- primaries ---- */
 
-static const double d50[3] = {0.9642, 1, 0.8249}; /* the light that all profiles have in common */
+static const double d50[3] = {0.9642, 1, 0.8249}; /* the reference white of all ICC profiles */
 
-/* Bradford's responses of the eye's cones to X, to Y and to Z. */
+/* The Bradford matrix: cone responses to X, Y and Z. */
 static const double cones[3][3] = {{0.8951, -0.7502, 0.0389}, {0.2664, 1.7135, -0.0685}, {-0.1614, 0.0367, 1.0296}};
 
-static double volume(const double *a, const double *b, const double *c)
+static double determinant(const double *a, const double *b, const double *c)
 {
     return a[0] * (b[1] * c[2] - b[2] * c[1]) - a[1] * (b[0] * c[2] - b[2] * c[0]) + a[2] * (b[0] * c[1] - b[1] * c[0]);
 }
 
-/* How much of each of the vectors a, b and c adds up to sum, by Cramer's rule. */
+/* Solves out[0] a + out[1] b + out[2] c = sum by Cramer's rule. */
 static void solve(const double *a, const double *b, const double *c, const double *sum, double out[3])
 {
-    double whole = volume(a, b, c);
+    double divisor = determinant(a, b, c);
 
-    out[0] = volume(sum, b, c) / whole;
-    out[1] = volume(a, sum, c) / whole;
-    out[2] = volume(a, b, sum) / whole;
+    out[0] = determinant(sum, b, c) / divisor;
+    out[1] = determinant(a, sum, c) / divisor;
+    out[2] = determinant(a, b, sum) / divisor;
 }
 
-static void respond(const double xyz[3], double out[3])
+static void cone_response(const double xyz[3], double out[3])
 {
     for (int i = 0; i < 3; i++)
         out[i] = xyz[0] * cones[0][i] + xyz[1] * cones[1][i] + xyz[2] * cones[2][i];
 }
 
-/* XYZ of red, green and blue, adapted so that they add up to D50. False if the points are no colour space. */
+/* Computes XYZ of red, green and blue, adapted to add up to D50. Returns false if the points are not a colour space. */
 static bool find_primaries(const struct space *s, double out[3][3])
 {
-    double seen[POINTS][3], shares[3], target[3];
-    bool   is_sound = true;
+    double response[POINTS][3], shares[3], target[3];
+    bool   is_valid = true;
 
     for (int i = 0; i < POINTS; i++)
-        respond((double[]){s->points[i][0], s->points[i][1], 1 - s->points[i][0] - s->points[i][1]}, seen[i]);
-    respond(d50, target);
-    solve(seen[RED], seen[GREEN], seen[BLUE], seen[WHITE], shares);
+        cone_response((double[]){s->points[i][0], s->points[i][1], 1 - s->points[i][0] - s->points[i][1]}, response[i]);
+    cone_response(d50, target);
+    solve(response[RED], response[GREEN], response[BLUE], response[WHITE], shares);
     for (int i = 0; i < 3; i++) {
         double adapted[3];
 
         for (int k = 0; k < 3; k++)
-            adapted[k] = shares[i] * seen[RED + i][k] * target[k] / seen[WHITE][k];
+            adapted[k] = shares[i] * response[RED + i][k] * target[k] / response[WHITE][k];
         solve(cones[0], cones[1], cones[2], adapted, out[i]);
-        is_sound &= shares[i] > 0 && fabs(out[i][0]) + fabs(out[i][1]) + fabs(out[i][2]) < 10; /* and no NaN */
+        is_valid &= shares[i] > 0 && fabs(out[i][0]) + fabs(out[i][1]) + fabs(out[i][2]) < 10; /* false for NaN */
     }
-    return is_sound;
+    return is_valid;
 }
 
 static bool has_srgb_points(const struct space *s)
@@ -143,11 +141,11 @@ static bool has_srgb_points(const struct space *s)
     return true;
 }
 
-/* ---- the profile --------------------------------------------------------- */
+/* ---- writing the profile ---- */
 
 struct profile {
     unsigned char *bytes;
-    size_t         tag, end; /* of the next tag's entry; of the values so far */
+    size_t         tag, end; /* offsets of the next tag entry and the next value */
 };
 
 static void put(unsigned char *at, uint32_t value)
@@ -175,12 +173,12 @@ static void add_point(struct profile *p, const char *name, const double xyz[3])
     add_tag(p, name, value, sizeof value);
 }
 
-static double srgb_light(double sample)
+static double srgb_to_linear(double sample)
 {
     return sample <= 0.04045 ? sample / 12.92 : pow((sample + 0.055) / 1.055, 2.4);
 }
 
-/* A single number is a power; more are a table. */
+/* A curve with one entry is an exponent; with more it is a lookup table. */
 static void add_curve(struct profile *p, const char *name, double gamma)
 {
     unsigned char value[12 + 2 * CURVE_POINTS] = "curv";
@@ -188,7 +186,7 @@ static void add_curve(struct profile *p, const char *name, double gamma)
 
     put(value + 8, (uint32_t)count);
     for (size_t i = 0; i < count; i++) {
-        long fixed = lround(gamma > 0 ? 256 / gamma : UINT16_MAX * srgb_light((double)i / (CURVE_POINTS - 1)));
+        long fixed = lround(gamma > 0 ? 256 / gamma : UINT16_MAX * srgb_to_linear((double)i / (CURVE_POINTS - 1)));
 
         value[12 + 2 * i] = (unsigned char)(fixed >> 8);
         value[13 + 2 * i] = (unsigned char)fixed;
@@ -198,7 +196,7 @@ static void add_curve(struct profile *p, const char *name, double gamma)
 
 static void add_texts(struct profile *p)
 {
-    unsigned char name[95] = "desc\0\0\0\0\0\0\0\5gAMA"; /* and empty names in two other alphabets */
+    unsigned char name[95] = "desc\0\0\0\0\0\0\0\5gAMA"; /* then empty Unicode and ScriptCode names */
 
     add_tag(p, "desc", name, sizeof name);
     add_tag(p, "cprt", "text\0\0\0\0none", 13);
@@ -206,7 +204,7 @@ static void add_texts(struct profile *p)
 
 static void write_head(struct profile *p, bool is_gray)
 {
-    static const unsigned char date[] = {0x07, 0xd0, 0, 1, 0, 1}; /* the first day of 2000 */
+    static const unsigned char date[] = {0x07, 0xd0, 0, 1, 0, 1}; /* 2000-01-01 */
 
     put(p->bytes, (uint32_t)p->end);
     put(p->bytes + 8, 0x02100000); /* version 2.1 */

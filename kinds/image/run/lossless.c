@@ -67,7 +67,7 @@ static bool join(const struct image_plan *plan, int orientation, int *out)
 /* The transformed file without notes, *out, to be freed by tjFree, and its sides. False: not this one, or not within
  * memory. */
 static bool transform(const struct task *task, const struct filemap *file, int op, unsigned char **out,
-                      unsigned long *len, struct notes_view *view)
+                      unsigned long *len, struct metadata_view *view)
 {
     tjhandle    tj = tjInitTransform();
     tjtransform how = {.op = op, .options = TJXOPT_PERFECT | TJXOPT_COPYNONE};
@@ -87,15 +87,15 @@ static bool transform(const struct task *task, const struct filemap *file, int o
     return is_done;
 }
 
-static enum err write_out(struct task *task, const unsigned char *file, size_t len, const struct notes *notes,
-                          const struct notes_view *view)
+static enum err write_out(struct task *task, const unsigned char *file, size_t len, const struct metadata *meta,
+                          const struct metadata_view *view)
 {
     size_t        skip = jpeg_skip_head(file, len);
     struct buf    head = {0};
     struct outlet outlet;
     enum err      e;
 
-    jpeg_write_notes(&head, notes, view, skip > JPEG_START);
+    jpeg_write_metadata(&head, meta, view, skip > JPEG_START);
     outlet_open(&outlet, task);
     e = outlet_write(&outlet, head.data, head.len);
     if (!e)
@@ -110,38 +110,38 @@ static enum err write_out(struct task *task, const unsigned char *file, size_t l
 
 /* False: not this one. */
 static bool move_blocks(struct task *task, const struct image_plan *plan, const struct filemap *file,
-                        struct notes *notes, enum err *e)
+                        struct metadata *meta, enum err *e)
 {
-    struct notes_view view = {0};
-    unsigned char    *out = NULL;
-    unsigned long     len = 0;
-    int               op;
+    struct metadata_view view = {0};
+    unsigned char       *out = NULL;
+    unsigned long        len = 0;
+    int                  op;
 
-    if (!join(plan, exif_orientation(&notes->exif), &op) || !transform(task, file, op, &out, &len, &view)) {
+    if (!join(plan, exif_orientation(&meta->exif), &op) || !transform(task, file, op, &out, &len, &view)) {
         tjFree(out);
         return false;
     }
     view.is_changed = view.is_moved = op != TJXOP_NONE;
-    notes_resolve(notes, !turns[op].xx, &view);
-    notes_renew(notes, IMAGE_JPEG, IMAGE_JPEG, &view);
+    metadata_resolution(meta, !turns[op].xx, &view);
+    metadata_update(meta, IMAGE_JPEG, IMAGE_JPEG, &view);
     if (task->args->integer[ARG_STRIP])
-        notes_strip(notes);
+        metadata_strip(meta);
     else if (jpeg_skip_head(out, len) == JPEG_START) /* CMYK and RGB have no JFIF to hold it */
-        exif_add_resolution(&notes->exif, &view);
-    *e = write_out(task, out, len, notes, &view);
+        exif_add_resolution(&meta->exif, &view);
+    *e = write_out(task, out, len, meta, &view);
     tjFree(out);
     return true;
 }
 
 bool lossless_try(struct task *task, const struct image_plan *plan, const struct filemap *file, enum err *e)
 {
-    struct notes notes = {0};
-    bool         is_done;
+    struct metadata meta = {0};
+    bool            is_done;
 
     if ((plan->format != IMAGE_SAME && plan->format != IMAGE_JPEG) || !isnan(task->args->real[ARG_QUALITY]))
         return false;
-    jpeg_read_notes(&notes, file->bytes, file->len);
-    is_done = move_blocks(task, plan, file, &notes, e);
-    notes_free(&notes);
+    jpeg_read_metadata(&meta, file->bytes, file->len);
+    is_done = move_blocks(task, plan, file, &meta, e);
+    metadata_free(&meta);
     return is_done;
 }

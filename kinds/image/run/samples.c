@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* samples.c - what the head of a file says about its samples, where libvips does not pass that on or misreads it. */
+/* samples.c - reads the sample format from a file's header, where libvips hides or misreads it. */
 #include "kinds/image/run/pipeline.h"
 
 #include <math.h>
@@ -11,22 +11,22 @@ enum { TAG_KIND = 254, TAG_BITS = 258, TAG_COMPRESSION = 259, TAG_COLOURS = 262,
 enum { TAG_PALETTE = 320, TAG_FORMAT = 339, TAG_LUMA = 529, TAG_SUBSAMPLING = 530, TAG_RANGES = 532 };
 enum { WHITE_IS_0, BLACK_IS_0, RGB, PALETTE, MASK, CMYK, YCBCR, CIE_LAB = 8, ICC_LAB, ITU_LAB };
 enum { OLD_JPEG = 6, JPEG, APERIO_JPEG_2000 = 33003, LAST_JPEG_2000 = 33005, JPEG_2000 = 34712 };
-enum { FORMAT_WHOLE = 1, FORMAT_SIGNED, FORMAT_FLOAT, FORMAT_COUNT };
+enum { FORMAT_UNSIGNED = 1, FORMAT_SIGNED, FORMAT_FLOAT, FORMAT_COUNT };
 
-static unsigned read_tag(const struct tiff *t, uint64_t dir, unsigned id, unsigned missing)
+static unsigned read_tag(const struct tiff *t, uint64_t dir, unsigned id, unsigned fallback)
 {
     struct tiff_tag tag;
 
-    return tiff_find(t, dir, id, &tag) ? (unsigned)tiff_number(t, &tag, 0) : missing;
+    return tiff_find(t, dir, id, &tag) ? (unsigned)tiff_number(t, &tag, 0) : fallback;
 }
 
-/* DNG, NEF and their like are TIFF files that begin with a small preview; CR2 has a mark. */
+/* DNG, NEF and similar raw files are TIFFs that start with a small preview; CR2 has a signature. */
 static bool is_raw(const struct tiff *t, uint64_t first)
 {
     return read_tag(t, first, TAG_KIND, 0) & 1 || (t->len > 10 && memcmp(t->bytes + 8, "CR", 2) == 0);
 }
 
-/* A palette of 1 bit may have any two colours. */
+/* A 1-bit palette may contain any two colours. */
 static bool is_black_and_white(const struct tiff *t, uint64_t first)
 {
     struct tiff_tag palette;
@@ -42,16 +42,16 @@ static bool is_black_and_white(const struct tiff *t, uint64_t first)
     return true;
 }
 
-/* Decoders of JPEG make RGB of YCbCr. So does libvips if the chroma is subsampled, or it refuses the file. */
+/* JPEG decoders convert YCbCr to RGB. With subsampled chroma, libvips also converts it or rejects the file. */
 static bool stays_ycbcr(const struct tiff *t, uint64_t first)
 {
-    unsigned how = read_tag(t, first, TAG_COMPRESSION, 1);
+    unsigned compression = read_tag(t, first, TAG_COMPRESSION, 1);
 
-    return read_tag(t, first, TAG_SUBSAMPLING, 2) == 1 && how != OLD_JPEG && how != JPEG && how != JPEG_2000 &&
-           (how < APERIO_JPEG_2000 || how > LAST_JPEG_2000);
+    return read_tag(t, first, TAG_SUBSAMPLING, 2) == 1 && compression != OLD_JPEG && compression != JPEG &&
+           compression != JPEG_2000 && (compression < APERIO_JPEG_2000 || compression > LAST_JPEG_2000);
 }
 
-/* Bands of data stay in a TIFF, and are left out of other formats where colours remain to be shown. */
+/* Data bands are kept in a TIFF. Other formats drop them, provided that colour bands remain. */
 static enum err check_bands(struct pipeline *p, unsigned colours, unsigned per_pixel)
 {
     unsigned count = colours <= BLACK_IS_0 || colours == PALETTE || colours == MASK ? 1 : colours == CMYK ? 4 : 3;
@@ -66,7 +66,7 @@ static enum err check_bands(struct pipeline *p, unsigned colours, unsigned per_p
                      per_pixel);
 }
 
-/* Refuses what libvips would refuse without a name, or misread. */
+/* Rejects files that libvips would misread, or reject without a useful message. */
 static enum err read_tiff(struct pipeline *p)
 {
     static const char *const names[FORMAT_COUNT] = {"", "", "signed ", "floating-point "};
@@ -80,11 +80,11 @@ static enum err read_tiff(struct pipeline *p)
         return fault_set(&p->task->why, ERR_BODY,
                          "not an image that can be read: it is a camera's raw file; export it as TIFF or JPEG first");
     bits = read_tag(&t, first, TAG_BITS, 1);
-    format = read_tag(&t, first, TAG_FORMAT, FORMAT_WHOLE);
+    format = read_tag(&t, first, TAG_FORMAT, FORMAT_UNSIGNED);
     colours = read_tag(&t, first, TAG_COLOURS, BLACK_IS_0);
     per_pixel = read_tag(&t, first, TAG_PER_PIXEL, 1);
     p->samples.bits = (int)bits;
-    p->samples.is_whole = format == FORMAT_WHOLE;
+    p->samples.is_whole = format == FORMAT_UNSIGNED;
     p->samples.is_negative = !p->samples.is_whole && colours == WHITE_IS_0;
     p->samples.is_bilevel = bits == 1 && per_pixel == 1 && (colours != PALETTE || is_black_and_white(&t, first));
     p->samples.is_ycbcr = colours == YCBCR && per_pixel > 1 && stays_ycbcr(&t, first);
@@ -115,7 +115,7 @@ enum err pipeline_samples(struct pipeline *p)
     return ERR_OK;
 }
 
-/* Replaces the values by the ratios of a tag, if the file has it. */
+/* Leaves `values` unchanged if the file lacks the tag. */
 static void read_ratios(const struct pipeline *p, unsigned id, double *values, unsigned count)
 {
     struct tiff     t;
@@ -128,7 +128,7 @@ static void read_ratios(const struct pipeline *p, unsigned id, double *values, u
             values[i] = tiff_ratio(&t, &tag, i);
 }
 
-/* By the weights of red, green and blue in the luma, and by the samples that stand for none and all of each band. */
+/* Uses the file's YCbCrCoefficients and ReferenceBlackWhite tags, or their defaults. */
 enum err pipeline_convert_ycbcr(struct pipeline *p)
 {
     double     w[3] = {0.299, 0.587, 0.114}, ranges[3][2] = {{0, 255}, {128, 255}, {128, 255}};

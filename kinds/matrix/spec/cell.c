@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cell.c - see the header. */
+/* cell.c - splits and parses the fields of CSV and similar tables. */
 #include "kinds/matrix/spec/cell.h"
 
 #include <string.h>
@@ -29,10 +29,9 @@ const char *cell_end(const char *p, const char *end, char separator)
     return p;
 }
 
-/* ---- what stands around a number ------------------------------------------------ */
+/* ---- blanks and quotes ---- */
 
-/* Blanks that spreadsheets and web pages put between digits and units: U+00A0 and U+202F in UTF-8, the first also in
- * the code pages of Windows. */
+/* Includes the no-break spaces of spreadsheets and web pages: U+00A0 and U+202F in UTF-8, and A0 in Windows-1252. */
 static const char *const blanks[] = {" ", "\t", "\xc2\xa0", "\xe2\x80\xaf", "\xa0"};
 #define BLANK_COUNT (sizeof blanks / sizeof *blanks)
 
@@ -78,7 +77,7 @@ void cell_trim(const char **p, const char **end)
     }
 }
 
-/* ---- the number --------------------------------------------------------------------- */
+/* ---- numbers ---- */
 
 static bool is_missing(const char *p, const char *end)
 {
@@ -88,11 +87,10 @@ static bool is_missing(const char *p, const char *end)
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
         if ((size_t)(end - p) == strlen(words[i]) && !strncasecmp(p, words[i], (size_t)(end - p)))
             return true;
-    return end - p > 2 && *p == '#' && (end[-1] == '!' || end[-1] == '?'); /* #DIV/0! and its like */
+    return end - p > 2 && *p == '#' && (end[-1] == '!' || end[-1] == '?'); /* #DIV/0! and similar */
 }
 
-/* What is no number: why not. */
-static enum cell judge_other(const char *p, const char *end)
+static enum cell classify_non_number(const char *p, const char *end)
 {
     bool has_digit = false;
 
@@ -107,8 +105,8 @@ static enum cell judge_other(const char *p, const char *end)
     return has_digit ? CELL_GROUPED : CELL_WORD;
 }
 
-/* Copies a number, with a point for its decimal mark (*mark; NULL: it has none). Returns the end of the copy, NULL: it
- * is none. "5." is one, "5," is not: the comma separates. */
+/* Copies a number, writing its decimal mark (*mark; NULL: none) as a point. Returns the end of the copy, or NULL if the
+ * text is not a number. "5." is a number; "5," is not, because that comma is a separator. */
 static char *copy_number(const char *p, const char *end, char *out, const char **mark)
 {
     const char *from = p;
@@ -144,14 +142,14 @@ static char *copy_number(const char *p, const char *end, char *out, const char *
     return p == end ? out : NULL;
 }
 
-/* 1,234 is a thousand to most, 0,5 is a half. */
+/* True if the mark could be a thousands separator, as in 1,234 but not in 0,5. */
 static bool may_be_group(const char *p, const char *mark, const char *end)
 {
     p += *p == '-' || *p == '+';
     return mark > p && mark - p <= 3 && *p != '0' && end - mark == 4 && skip_digits(mark + 1, end) == end;
 }
 
-enum cell cell_read(const char *p, const char *end, struct dialect *d, char room[CELL_MAX], const char **text_end,
+enum cell cell_read(const char *p, const char *end, struct dialect *d, char scratch[CELL_MAX], const char **text_end,
                     double *value)
 {
     const char *mark, *stop;
@@ -162,14 +160,14 @@ enum cell cell_read(const char *p, const char *end, struct dialect *d, char room
     cell_trim(&p, &end);
     if (p == end)
         return CELL_EMPTY;
-    stop = copy_number(p, end, room, &mark);
+    stop = copy_number(p, end, scratch, &mark);
     if (!stop)
-        return judge_other(p, end);
+        return classify_non_number(p, end);
     if (mark && d->decimal && *mark != d->decimal)
         return CELL_OTHER_MARK;
     if (mark && *mark == ',' && !d->decimal && is_quoted && d->separator != ';' && may_be_group(p, mark, end))
         return CELL_GROUPED;
-    if (!numtext_read(room, stop, value))
+    if (!numtext_read(scratch, stop, value))
         return CELL_BEYOND;
     if (mark) {
         d->decimal = *mark;

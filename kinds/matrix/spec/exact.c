@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exact.c - see the header. */
+/* exact.c - detects integers that float64 would round. */
 #include "kinds/matrix/spec/exact.h"
 
 #include <math.h>
@@ -9,22 +9,22 @@
 #define FLOAT_EXACT 0x1p53
 #define WHOLE_DIGITS 320 /* of the largest float64, and a NUL */
 
-/* Below 2^52 nothing but a whole number survives the way there and back. */
+/* Adding 2^52 rounds a smaller number to an integer, so only an integer is unchanged after subtracting it again. */
 static bool is_whole(double magnitude) { return magnitude >= 0x1p52 || magnitude + 0x1p52 - 0x1p52 == magnitude; }
 
 bool exact_add(struct exact *x, const double *numbers, size_t count)
 {
-    double most = 0;
+    double max = 0;
 
     for (size_t i = 0; i < count; i++) {
         double magnitude = fabs(numbers[i]);
 
-        most = magnitude > most ? magnitude : most;
+        max = magnitude > max ? magnitude : max;
     }
     for (size_t i = 0; i < count && x->is_whole; i++)
         x->is_whole = is_whole(fabs(numbers[i]));
-    x->most = most > x->most ? most : x->most;
-    return most >= FLOAT_EXACT && !x->is_rounded;
+    x->max = max > x->max ? max : x->max;
+    return max >= FLOAT_EXACT && !x->is_rounded;
 }
 
 void exact_read(struct exact *x, const char *text, const char *end, double value)
@@ -37,7 +37,7 @@ void exact_read(struct exact *x, const char *text, const char *end, double value
     while (text < end && (*text == '-' || *text == '+' || *text == '0'))
         text++;
     for (const char *p = text; p < end; p++)
-        if (*p < '0' || *p > '9') { /* written as a float, and so it is meant */
+        if (*p < '0' || *p > '9') { /* written as a float, so rounding is expected */
             x->is_whole = false;
             return;
         }
@@ -48,9 +48,9 @@ void exact_read(struct exact *x, const char *text, const char *end, double value
 
 enum exactness exact_product(const struct exact *a, const struct exact *b, uint64_t k)
 {
-    double bound = a->most * b->most * (double)k;
+    double bound = a->max * b->max * (double)k;
 
     if (!a->is_whole || !b->is_whole || bound < FLOAT_EXACT)
         return EXACT_IN_FLOATS;
-    return a->most < 0x1p63 && b->most < 0x1p63 && bound < 0x1p126 ? EXACT_IN_INTEGERS : EXACT_UNKNOWN;
+    return a->max < 0x1p63 && b->max < 0x1p63 && bound < 0x1p126 ? EXACT_IN_INTEGERS : EXACT_UNKNOWN;
 }

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exact.h - whole numbers that come as text and become float64: which of them are still the same, and whether a product
- * of them can be exact.
- *
- * Every whole number up to 2^53 is a float64; beyond that most are not.
- */
+/* exact.h - tracks whether integers sent as text survive the conversion to float64, and whether their product can be
+ * exact. float64 holds every integer up to 2^53, and few beyond. */
 #ifndef MILLRACE_MATRIX_EXACT_H
 #define MILLRACE_MATRIX_EXACT_H
 
@@ -11,26 +8,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The numbers of one operand so far. Begins as {.is_whole = true}; {0}: nothing is known of them. */
+/* Summary of an operand's numbers so far. Start with {.is_whole = true}; {0} means that nothing is known. */
 struct exact {
-    bool   is_whole;   /* all of them are */
-    bool   is_rounded; /* a whole number was written that float64 does not hold */
-    double most;       /* largest absolute value */
+    bool   is_whole;   /* all numbers are integers */
+    bool   is_rounded; /* the text had an integer that float64 cannot hold */
+    double max;        /* largest absolute value */
 };
 
-/* Adds numbers that were read. Returns whether exact_read is to look at their text. */
+/* Adds parsed numbers. Returns true if the caller must also pass their text to exact_read. */
 bool exact_add(struct exact *x, const double *numbers, size_t count);
 
-/* Looks at the text of one number, [text, end) in decimal notation with a point, and what it was read as. */
+/* Compares one number's text, [text, end) with a decimal point, to the value that was parsed from it. */
 void exact_read(struct exact *x, const char *text, const char *end, double value);
 
 enum exactness {
-    EXACT_IN_FLOATS,   /* or not a matter of whole numbers */
-    EXACT_IN_INTEGERS, /* sums may need more than 53 bits, and fit into 127; so does each number into 64 */
-    EXACT_UNKNOWN,     /* sums may need more than that */
+    EXACT_IN_FLOATS,   /* also if the operands are not all integers */
+    EXACT_IN_INTEGERS, /* sums may need 54 to 127 bits, and each number fits into 64 */
+    EXACT_UNKNOWN,     /* sums or numbers may need even more */
 };
 
-/* What a product of two such operands takes, with sums of k products. */
+/* Returns the arithmetic that an exact product needs, when each sum has k terms. */
 enum exactness exact_product(const struct exact *a, const struct exact *b, uint64_t k);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* format.c - see the header. */
+/* format.c - the table of file signatures. */
 #include "kinds/matrix/spec/format.h"
 
 #include <string.h>
@@ -9,7 +9,7 @@
 
 #define MAGIC(text) text, sizeof text - 1
 
-/* convert: a line that makes of it what is taken; all but NPY and ZIP. */
+/* convert: for FORMAT_OTHER, a command that converts the file to a supported format. */
 static const struct known {
     const char *magic;
     size_t      len;
@@ -52,7 +52,7 @@ enum format format_of(const char *start, size_t len)
         return k->format;
     for (size_t i = 0; i < KNOWN; i++)
         if (len < known[i].len && (!len || !memcmp(start, known[i].magic, len)))
-            return FORMAT_OPEN;
+            return FORMAT_UNDECIDED;
     return FORMAT_TEXT;
 }
 

@@ -79,15 +79,15 @@ static enum err json_end(void *ctx, struct args *args, struct taken *out, struct
 enum part_state { PART_NONE, PART_START, PART_NPY, PART_ARCHIVE, PART_TEXT, PART_OBJECT, PART_TABLE };
 
 struct form_intake {
-    struct gather   gather;
-    enum part_state state;
-    int             current;  /* operand whose part is being read */
-    struct buf      start;    /* of the part, until it tells what the part is; or all of the object */
-    struct binary   binary;   /* PART_NPY */
-    struct archive *archive;  /* PART_ARCHIVE; owned */
-    struct encoding encoding; /* of a text */
-    struct table    table;    /* PART_TABLE */
-    uint64_t        total;    /* bytes of all parts */
+    struct gather     gather;
+    enum part_state   state;
+    int               current;  /* operand whose part is being read */
+    struct buf        start;    /* of the part, until it tells what the part is; or all of the object */
+    struct npy_stream binary;   /* PART_NPY */
+    struct npz       *archive;  /* PART_ARCHIVE; owned */
+    struct encoding   encoding; /* of a text */
+    struct table      table;    /* PART_TABLE */
+    uint64_t          total;    /* bytes of all parts */
 };
 
 static void *form_begin(const struct limits *limits, const struct blobs_face *blobs)
@@ -100,10 +100,10 @@ static void *form_begin(const struct limits *limits, const struct blobs_face *bl
 
 static void forget_part(struct form_intake *f)
 {
-    binary_free(&f->binary);
-    archive_free(f->archive);
+    npy_stream_free(&f->binary);
+    npz_free(f->archive);
     table_free(&f->table);
-    f->binary = (struct binary){0};
+    f->binary = (struct npy_stream){0};
     f->archive = NULL;
     f->table = (struct table){0};
     f->start.len = 0;
@@ -157,10 +157,10 @@ static enum err read_text(void *ctx, const char *text, size_t len, struct fault 
 /* What comes out of an archive counts towards the limit of the form. */
 static enum err read_archive(struct form_intake *f, const char *bytes, size_t len, struct fault *why)
 {
-    uint64_t before = archive_unpacked(f->archive);
-    enum err e = archive_feed(f->archive, bytes, len, why);
+    uint64_t before = npz_unpacked(f->archive);
+    enum err e = npz_feed(f->archive, bytes, len, why);
 
-    f->total += archive_unpacked(f->archive) - before;
+    f->total += npz_unpacked(f->archive) - before;
     return e;
 }
 
@@ -168,7 +168,7 @@ static enum err read_archive(struct form_intake *f, const char *bytes, size_t le
 static enum err read_known(struct form_intake *f, const char *bytes, size_t len, struct fault *why)
 {
     if (f->state == PART_NPY)
-        return binary_feed(&f->binary, bytes, len, why);
+        return npy_stream_feed(&f->binary, bytes, len, why);
     if (f->state == PART_ARCHIVE)
         return read_archive(f, bytes, len, why);
     return encoding_feed(&f->encoding, bytes, len, read_text, f, why);
@@ -187,9 +187,9 @@ static enum err open_known(struct form_intake *f, enum format format, struct fau
     f->encoding = (struct encoding){0};
     f->state = format == FORMAT_NPY ? PART_NPY : format == FORMAT_ZIP ? PART_ARCHIVE : PART_TEXT;
     if (f->state == PART_NPY)
-        binary_begin(&f->binary, &f->gather, f->current);
+        npy_stream_begin(&f->binary, &f->gather, f->current);
     if (f->state == PART_ARCHIVE)
-        f->archive = archive_new(&f->gather, f->current);
+        f->archive = npz_new(&f->gather, f->current);
     return read_known(f, start, len, why);
 }
 
@@ -203,7 +203,7 @@ static enum err read_part(struct form_intake *f, const char *bytes, size_t len, 
         buf_append(&f->start, bytes++, 1);
         len--;
         format = format_of(f->start.data, f->start.len);
-        if (format != FORMAT_OPEN)
+        if (format != FORMAT_UNDECIDED)
             e = open_known(f, format, why);
     }
     return e || !len ? e : read_known(f, bytes, len, why);
@@ -232,9 +232,9 @@ static enum err close_part(struct form_intake *f, struct fault *why)
     if (f->state == PART_START)
         e = open_known(f, is_npy ? FORMAT_NPY : FORMAT_TEXT, &inner);
     if (!e && f->state == PART_NPY)
-        e = binary_end(&f->binary, &inner);
+        e = npy_stream_end(&f->binary, &inner);
     else if (!e && f->state == PART_ARCHIVE)
-        e = archive_end(f->archive, &inner);
+        e = npz_end(f->archive, &inner);
     else if (!e && f->state >= PART_TEXT)
         e = close_text(f, &inner);
     if (e)

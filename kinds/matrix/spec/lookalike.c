@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lookalike.c - see the header. */
+/* lookalike.c - heuristics for text that resembles a number. */
 #include "kinds/matrix/spec/lookalike.h"
 
 #include <stdint.h>
@@ -14,10 +14,10 @@
 
 enum character { SYMBOL, DIGIT, LETTER };
 
-/* Beyond ASCII, all else counts as a letter. The first range that holds a character decides. */
+/* Classifies non-ASCII characters. The first matching range wins; all other characters count as letters. */
 static const struct {
     uint32_t       from, to;
-    enum character is;
+    enum character type;
 } ranges[] = {
     {0xb5, 0xb5, LETTER},     /* micro */
     {0xbc, 0xbe, DIGIT},      /* fractions */
@@ -29,16 +29,16 @@ static const struct {
     {0x2100, 0x214f, LETTER}, /* ohm, numero */
     {0x2206, 0x2206, LETTER}, /* delta */
     {0x2000, 0x2bff, SYMBOL}, /* dashes, invisible marks, currencies, mathematics */
-    {0x3000, 0x3000, SYMBOL}, /* a wide blank */
-    {0xff10, 0xff19, DIGIT},  /* wide digits */
-    {0xfeff, 0xff20, SYMBOL}, /* a second byte-order mark, wide signs */
-    {0xffe0, 0xffe6, SYMBOL}, /* wide currencies */
+    {0x3000, 0x3000, SYMBOL}, /* full-width space */
+    {0xff10, 0xff19, DIGIT},  /* full-width digits */
+    {0xfeff, 0xff20, SYMBOL}, /* a second byte-order mark, full-width signs */
+    {0xffe0, 0xffe6, SYMBOL}, /* full-width currencies */
 };
 
 static bool is_letter(char c) { return (c | 0x20) >= 'a' && (c | 0x20) <= 'z'; }
 
-/* What the character at *p is; *p moves behind it. */
-static enum character take_character(const char **p, const char *end)
+/* Classifies the character at *p and moves *p past it. */
+static enum character next_character(const char **p, const char *end)
 {
     const char *at = *p;
     size_t      len = text_character(at, (size_t)(end - at));
@@ -53,12 +53,12 @@ static enum character take_character(const char **p, const char *end)
         code = code << 6 | ((unsigned char)at[i] & 0x3f);
     for (size_t i = 0; i < COUNT(ranges); i++)
         if (code >= ranges[i].from && code <= ranges[i].to)
-            return ranges[i].is;
+            return ranges[i].type;
     return LETTER;
 }
 
-/* Length of the first of these words that the text begins with, in letters of either case; 0: none. */
-static size_t find_start(const char *p, const char *end, const char *const *words, size_t count)
+/* The length of the first word that is a prefix of the text, ignoring case; 0: none. */
+static size_t match_prefix(const char *p, const char *end, const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if ((size_t)(end - p) >= strlen(words[i]) && !strncasecmp(p, words[i], strlen(words[i])))
@@ -72,20 +72,20 @@ static bool is_value_word(const char *p, const char *end)
                                         "<na>", "n.a.",  "#nv",      "missing", "nil",      "\\n", "undefined"};
 
     p += *p == '-' || *p == '+';
-    return p < end && find_start(p, end, words, COUNT(words)) == (size_t)(end - p);
+    return p < end && match_prefix(p, end, words, COUNT(words)) == (size_t)(end - p);
 }
 
-/* Whether [p, end) is a unit such as the nm of 450nm, and no suffix of a number such as 5k, 2j or 1f. */
+/* True if [p, end) is a unit, as in 450nm, rather than a number's suffix, as in 5k, 2j or 1f. */
 static bool is_unit(const char *p, const char *end)
 {
-    static const char *const of_numbers[] = {"usd", "eur", "gbp", "chf", "jpy", "bn", "mio", "im", "ll", "ul"};
+    static const char *const number_suffixes[] = {"usd", "eur", "gbp", "chf", "jpy", "bn", "mio", "im", "ll", "ul"};
     const char              *at = p;
 
     while (at < end && is_letter(*at))
         at++;
     if (at < end || p == end || (*p | 0x20) == 'x')
         return false;
-    return end - p == 1 ? strchr("hsgy", *p) != NULL : !find_start(p, end, of_numbers, COUNT(of_numbers));
+    return end - p == 1 ? strchr("hsgy", *p) != NULL : !match_prefix(p, end, number_suffixes, COUNT(number_suffixes));
 }
 
 /* Whether the text is a time, or a date of three parts such as 2020-01-31 or 31.1.2020. */
@@ -99,17 +99,17 @@ static bool is_date_or_time(const char *digits, const char *end)
            *second == *first && is_digit(second[1]);
 }
 
-/* digits: the first ones of a field. */
+/* Recognises names that start with a number. digits: the field's first digit. */
 static bool is_numbered_name(const char *digits, const char *end)
 {
     static const char *const ordinals[] = {"st", "nd", "rd", "th"};
     static const char *const periods[] = {"q", "h", "w", "m", "-q", "-h", "-w", " q", " h", "_q"};
     const char              *rest = skip_digits(digits, end);
-    size_t                   period = rest - digits == 4 ? find_start(rest, end, periods, COUNT(periods)) : 0;
+    size_t                   period = rest - digits == 4 ? match_prefix(rest, end, periods, COUNT(periods)) : 0;
 
     if (end - rest > 1 && (*rest == '/' || *rest == '_') && is_letter(rest[1]))
         return true;
-    return find_start(rest, end, ordinals, COUNT(ordinals)) || is_unit(rest, end) || is_date_or_time(digits, end) ||
+    return match_prefix(rest, end, ordinals, COUNT(ordinals)) || is_unit(rest, end) || is_date_or_time(digits, end) ||
            (period && rest + period < end && is_digit(rest[period]));
 }
 
@@ -124,29 +124,29 @@ bool lookalike_is_number(const char *p, const char *end)
         return true;
     if (*p == '#')
         return false;
-    p += find_start(p, end, prefixes, COUNT(prefixes));
+    p += match_prefix(p, end, prefixes, COUNT(prefixes));
     while (p < end) {
         const char    *at = p;
-        enum character is = take_character(&p, end);
+        enum character type = next_character(&p, end);
 
-        if (is != SYMBOL)
-            return is == DIGIT && !is_numbered_name(at, end);
+        if (type != SYMBOL)
+            return type == DIGIT && !is_numbered_name(at, end);
     }
     return false;
 }
 
 bool lookalike_is_title(const char *p, const char *end)
 {
-    int letters = 0, marks = 0; /* in a row; between the digits of one word */
+    int letters = 0, marks = 0; /* consecutive letters; separators between the digits of one word */
 
     for (const char *start = p; p < end && letters < 3 && marks < 2;) {
         const char    *at = p;
-        enum character is = take_character(&p, end);
+        enum character type = next_character(&p, end);
 
-        letters = is == LETTER ? letters + (int)(p - at) : 0; /* a character of three bytes may be a word */
-        if (is != DIGIT && at > start && p < end && is_digit(at[-1]) && is_digit(*p) && *at && strchr("-/.:", *at))
+        letters = type == LETTER ? letters + (int)(p - at) : 0; /* one CJK character can be a word */
+        if (type != DIGIT && at > start && p < end && is_digit(at[-1]) && is_digit(*p) && *at && strchr("-/.:", *at))
             marks += *at == ':' ? 2 : 1;
-        else if (is != DIGIT)
+        else if (type != DIGIT)
             marks = 0;
     }
     return letters >= 3 || marks >= 2;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lookalike.h - tells the name of a column from a number in a spelling that is not taken, such as 5%, $5, (5) or 1D3.
- * A row of those must not be skipped as a header. Pure; takes any bytes. */
+/* lookalike.h - distinguishes column names from numbers in an unsupported notation, such as 5%, $5, (5) or 1D3. A row
+ * of such numbers must not be skipped as a header. Pure; accepts any bytes. */
 #ifndef MILLRACE_MATRIX_LOOKALIKE_H
 #define MILLRACE_MATRIX_LOOKALIKE_H
 
 #include <stdbool.h>
 
-/* Whether the field [p, end) has a digit before its first letter, or is a word that programs write for a value. Common
- * names of that form are not: 1st, 2020Q1, #1, 1/s, 450nm, dates and times. */
+/* Returns true if the field [p, end) has a digit before its first letter, or is a word that programs write for a value.
+ * Common names of that form are excepted: 1st, 2020Q1, #1, 1/s, 450nm, dates and times. */
 bool lookalike_is_number(const char *p, const char *end);
 
-/* Whether a line that begins like a number may be a title all the same: it has a word, a date or a time. */
+/* True if a line that starts like a number may still be a title: it contains a word, a date or a time. */
 bool lookalike_is_title(const char *p, const char *end);
 
 #endif

@@ -48,9 +48,9 @@ void npy_write_header_of(char out[NPY_HEADER_BYTES], struct npy *n)
 /* ---- the literal -------------------------------------------------------- */
 
 struct cursor {
-    const char   *p, *end;
-    struct fault *why;
-    struct wire  *wire; /* how the numbers come; NULL: as they are used */
+    const char      *p, *end;
+    struct fault    *why;
+    struct npy_type *wire; /* how the numbers come; NULL: as they are used */
 };
 
 struct text {
@@ -132,8 +132,8 @@ static bool take_side(struct cursor *c, uint64_t *out)
 
 static enum err read_wire(struct cursor *c, struct text descr, struct npy *n)
 {
-    if (!wire_read(descr.at, descr.len, c->wire))
-        return fault_set(c->why, ERR_BODY, "the numbers of the NumPy file are '%.*s'; " WIRE_TAKEN,
+    if (!npy_type_read(descr.at, descr.len, c->wire))
+        return fault_set(c->why, ERR_BODY, "the numbers of the NumPy file are '%.*s'; " NPY_TYPES_SUPPORTED,
                          (int)(descr.len < SHOWN ? descr.len : SHOWN), descr.at);
     n->dtype = c->wire->dtype;
     return ERR_OK;
@@ -147,7 +147,7 @@ static enum err read_descr(struct cursor *c, struct npy *n)
 
     if (c->p < c->end && *c->p == '[')
         return fault_set(c->why, ERR_BODY, "the NumPy file has records of several fields; %s",
-                         c->wire ? WIRE_TAKEN : taken);
+                         c->wire ? NPY_TYPES_SUPPORTED : taken);
     if (!take_string(c, &descr))
         return malformed(c, "the type of the numbers");
     if (c->wire)
@@ -283,7 +283,7 @@ static enum err check_sides(const struct npy *n, struct fault *why)
     return ERR_OK;
 }
 
-enum err npy_read_any_header(const void *bytes, size_t len, struct npy *out, struct wire *wire, size_t *need,
+enum err npy_read_any_header(const void *bytes, size_t len, struct npy *out, struct npy_type *wire, size_t *need,
                              struct fault *why)
 {
     size_t     prefix = 0;

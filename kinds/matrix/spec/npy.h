@@ -41,7 +41,7 @@ void npy_write_header_of(char out[NPY_HEADER_BYTES], struct npy *n);
 enum err npy_read_header(const void *bytes, size_t len, struct npy *out, size_t *need, struct fault *why) MUST_CHECK;
 
 /* The same for files with numbers that are to be converted (npy_type.h): out->dtype is the type they are to have. */
-enum err npy_read_any_header(const void *bytes, size_t len, struct npy *out, struct wire *wire, size_t *need,
+enum err npy_read_any_header(const void *bytes, size_t len, struct npy *out, struct npy_type *wire, size_t *need,
                              struct fault *why) MUST_CHECK;
 
 /* Bytes of the numbers behind the header. */

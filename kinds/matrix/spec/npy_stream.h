@@ -1,36 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* npy_stream.h - an operand as a NumPy file, as it arrives: its header is collected, its numbers go on as they come, or as
- * the type that holds them (npy_type.h).
+/* npy_stream.h - reads an operand from a .npy file while it arrives. Numbers are passed on unchanged, or converted to a
+ * supported type (npy_type.h).
  *
- * binary_begin, then binary_feed, any number of times, binary_end, binary_free, also after an error. The faults name
- * the part of the form. ERR_BODY, ERR_SHAPE   what npy.h refuses; another length than the header says; a number that no
- * type here holds ERR_TOO_LARGE         more bytes than upload_max and what gather.h refuses
- */
+ * Call npy_stream_begin, npy_stream_feed any number of times, npy_stream_end, and npy_stream_free (also after an
+ * error). Error messages name the form part. Besides the errors of npy.h and gather.h:
+ *   ERR_BODY        the length differs from the header's, or a number fits no supported type
+ *   ERR_TOO_LARGE   more bytes than upload_max */
 #ifndef MILLRACE_MATRIX_NPY_STREAM_H
 #define MILLRACE_MATRIX_NPY_STREAM_H
 
 #include "kinds/matrix/spec/gather.h"
 #include "kinds/matrix/spec/npy.h"
 
-struct binary {
-    struct gather *gather;
-    int            operand;
-    bool           has_header;
-    struct buf     start; /* the header; then the bytes of a number that is not whole yet */
-    struct npy     npy;
-    struct wire    wire;
-    uint64_t       left; /* bytes of numbers that are still to come */
-    uint64_t       done; /* numbers that were converted */
+struct npy_stream {
+    struct gather  *gather;
+    int             operand;
+    bool            has_header;
+    struct buf      start; /* the header; later the bytes of an incomplete number */
+    struct npy      npy;
+    struct npy_type type;
+    uint64_t        left; /* bytes of numbers still to come */
+    uint64_t        done; /* numbers converted so far */
 };
 
 /* g is borrowed. */
-void binary_begin(struct binary *b, struct gather *g, int operand);
+void npy_stream_begin(struct npy_stream *s, struct gather *g, int operand);
 
-enum err binary_feed(struct binary *b, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
+enum err npy_stream_feed(struct npy_stream *s, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
-/* The file is over: the operand is closed. */
-enum err binary_end(struct binary *b, struct fault *why) MUST_CHECK;
+/* Call at the end of the file; closes the operand. */
+enum err npy_stream_end(struct npy_stream *s, struct fault *why) MUST_CHECK;
 
-void binary_free(struct binary *b);
+void npy_stream_free(struct npy_stream *s);
 
 #endif

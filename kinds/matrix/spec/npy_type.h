@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* npy_type.h - numbers of NumPy's other types, made into one of enum dtype that holds each of them exactly: bool, integers
- * of 8 to 64 bits with or without a sign, float16, and all of these and ours in big-endian order.
- *
- * Only uint64 may have numbers that fit none.
- */
+/* npy_type.h - converts NumPy's other element types losslessly to an enum dtype: bool, signed and unsigned integers of
+ * 8 to 64 bits, float16, and the big-endian form of every type. Only uint64 has values that do not fit. */
 #ifndef MILLRACE_MATRIX_NPY_TYPE_H
 #define MILLRACE_MATRIX_NPY_TYPE_H
 
@@ -12,22 +9,22 @@
 
 #include "kinds/matrix/spec/matrix.h"
 
-#define WIRE_TAKEN "taken are bool, integers of up to 64 bits, float16, float32 and float64"
+#define NPY_TYPES_SUPPORTED "taken are bool, integers of up to 64 bits, float16, float32 and float64"
 
-struct wire {
+struct npy_type {
     size_t     bytes; /* of a number */
-    enum dtype dtype; /* what it becomes */
-    char       kind;  /* as NumPy has it: b, i, u, f */
+    enum dtype dtype; /* the type after conversion */
+    char       kind;  /* NumPy's type character: b, i, u, f */
     bool       is_big_endian;
 };
 
-/* Reads NumPy's name of a type, such as "<u2"; false: it is none of these. */
-bool wire_read(const char *descr, size_t len, struct wire *out);
+/* Parses a NumPy type string such as "<u2"; false if it is not supported. */
+bool npy_type_read(const char *descr, size_t len, struct npy_type *out);
 
-/* Whether the numbers are used as they come. */
-bool wire_is_plain(const struct wire *w);
+/* True if the numbers need no conversion. */
+bool npy_type_is_plain(const struct npy_type *t);
 
-/* Converts count numbers into as many of w->dtype; returns how many fit: all, but for uint64. */
-size_t wire_convert(const struct wire *w, const char *from, size_t count, char *to);
+/* Converts count numbers to t->dtype. Returns how many were converted: fewer only if a uint64 does not fit. */
+size_t npy_type_convert(const struct npy_type *t, const char *from, size_t count, char *to);
 
 #endif

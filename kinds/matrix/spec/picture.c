@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* picture.c - a product of any size as a few numbers, for a heat map.
+/* picture.c - reduces a product of any size to a small grid, for a heat map.
  *
- * The product is divided into as many blocks as there are numbers in the picture. Up to MEAN_BYTES it is read as a
- * whole, and each number is the mean of its block; of a larger one a number from the middle of each block is read. Each
- * call does a small part of this, and gives a blank where that has made no text yet.
- */
+ * The product is divided into one block per grid cell. Up to MEAN_BYTES, a cell is the mean of its block; for a larger
+ * product it is the number in the block's middle. Each read does a small part of the work, and returns a space if that
+ * part produced no text. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,13 +17,13 @@
 struct picture {
     struct mosaic product;
     uint64_t      rows, cols; /* of the picture */
-    uint64_t      row;        /* of the picture: the next one */
+    uint64_t      row;        /* the picture's next row */
     bool          is_mean;
-    uint64_t      read;    /* MEAN: bytes of the window that were added up */
-    double       *sums;    /* owned. MEAN: of the blocks of this row */
+    uint64_t      read;    /* with is_mean: bytes of the window added up so far */
+    double       *sums;    /* owned; with is_mean: one per block of the current row */
     char         *numbers; /* owned */
-    struct buf    text;    /* owned: what was made, of which `given` bytes were handed out */
-    size_t        given;
+    struct buf    text;    /* owned: pending output, of which `sent` bytes were returned */
+    size_t        sent;
 };
 
 static double value_of(enum dtype type, const char *bytes)
@@ -46,8 +45,8 @@ static double value_of(enum dtype type, const char *bytes)
     }
 }
 
-/* Where block number i begins, of `count` that divide so many rows or columns. */
-static uint64_t edge(uint64_t i, uint64_t count, uint64_t size) { return i * size / count; }
+/* The start of block i, when `size` rows or columns are divided into `count` blocks. */
+static uint64_t block_start(uint64_t i, uint64_t count, uint64_t size) { return i * size / count; }
 
 static void put_number(struct picture *p, uint64_t col, double value)
 {
@@ -60,12 +59,13 @@ static void put_number(struct picture *p, uint64_t col, double value)
 
 static void end_row(struct picture *p) { buf_text(&p->text, ++p->row == p->rows ? "]]}" : "]"); }
 
-/* Adds up some more numbers; at the end of a row of blocks it is printed. */
+/* Adds the next numbers to their blocks' sums, and prints the means when a row of blocks is complete. */
 static bool add_up(struct picture *p, struct fault *why)
 {
     const struct mosaic *m = &p->product;
     size_t               bytes = dtype_bytes(m->layout.dtype);
-    uint64_t first = edge(p->row, p->rows, m->window.rows), last = edge(p->row + 1, p->rows, m->window.rows);
+    uint64_t             first = block_start(p->row, p->rows, m->window.rows),
+             last = block_start(p->row + 1, p->rows, m->window.rows);
     uint64_t left = last * m->row_bytes - p->read, col = p->read % m->row_bytes / bytes;
     int64_t  got = mosaic_read(m, p->read, p->numbers, left < NUMBERS_BYTES ? (size_t)left : NUMBERS_BYTES, why);
     uint64_t block = 0;
@@ -73,7 +73,7 @@ static bool add_up(struct picture *p, struct fault *why)
     if (got < 0)
         return false;
     for (const char *at = p->numbers; at < p->numbers + got; at += bytes) {
-        while (col >= edge(block + 1, p->cols, m->window.cols))
+        while (col >= block_start(block + 1, p->cols, m->window.cols))
             block++;
         p->sums[block] += value_of(m->layout.dtype, at);
         if (++col == m->window.cols)
@@ -83,7 +83,7 @@ static bool add_up(struct picture *p, struct fault *why)
     if (p->read < last * m->row_bytes)
         return true;
     for (uint64_t i = 0; i < p->cols; i++) {
-        uint64_t width = edge(i + 1, p->cols, m->window.cols) - edge(i, p->cols, m->window.cols);
+        uint64_t width = block_start(i + 1, p->cols, m->window.cols) - block_start(i, p->cols, m->window.cols);
 
         put_number(p, i, p->sums[i] / (double)(width * (last - first)));
         p->sums[i] = 0;
@@ -92,15 +92,14 @@ static bool add_up(struct picture *p, struct fault *why)
     return true;
 }
 
-/* The numbers in the middle of a row of blocks. */
 static bool pick_row(struct picture *p, struct fault *why)
 {
     const struct mosaic *m = &p->product;
     size_t               bytes = dtype_bytes(m->layout.dtype);
-    uint64_t             row = edge(2 * p->row + 1, 2 * p->rows, m->window.rows);
+    uint64_t             row = block_start(2 * p->row + 1, 2 * p->rows, m->window.rows);
 
     for (uint64_t i = 0; i < p->cols; i++) {
-        uint64_t col = edge(2 * i + 1, 2 * p->cols, m->window.cols);
+        uint64_t col = block_start(2 * i + 1, 2 * p->cols, m->window.cols);
 
         if (mosaic_read(m, row * m->row_bytes + col * bytes, p->numbers, bytes, why) < 0)
             return false;
@@ -116,8 +115,8 @@ static int64_t read_picture(void *stream, uint64_t offset, char *out, size_t len
     size_t          left;
 
     (void)offset;
-    if (p->given == p->text.len) {
-        p->given = p->text.len = 0;
+    if (p->sent == p->text.len) {
+        p->sent = p->text.len = 0;
         if (p->row == p->rows)
             return 0;
         if (!(p->is_mean ? add_up(p, why) : pick_row(p, why)))
@@ -125,10 +124,10 @@ static int64_t read_picture(void *stream, uint64_t offset, char *out, size_t len
         if (!p->text.len)
             buf_text(&p->text, " ");
     }
-    left = p->text.len - p->given;
+    left = p->text.len - p->sent;
     len = len < left ? len : left;
-    memcpy(out, p->text.data + p->given, len);
-    p->given += len;
+    memcpy(out, p->text.data + p->sent, len);
+    p->sent += len;
     return (int64_t)len;
 }
 

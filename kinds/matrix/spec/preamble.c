@@ -1,95 +1,95 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* preamble.c - the first line whose fields are all numbers decides what separates them: what makes most of them. */
+/* preamble.c - the first line that consists of numbers decides the separator: the one that yields the most numbers. */
 #include "kinds/matrix/spec/preamble.h"
 
 #include <string.h>
 
 #include "kinds/matrix/spec/lookalike.h"
 
-#define SHOWN 40 /* bytes of a field that a detail repeats */
+#define SHOWN 40 /* bytes of a field that an error message quotes */
 
 typedef unsigned long long ull;
 
 static const char separators[] = ";\t,| ";
 
-/* ---- one line ------------------------------------------------------------------ */
+/* ---- one line ---- */
 
-/* What its fields are; positions are counted from 1, 0: there is none. */
+/* Summary of a line's fields. Positions count from 1; 0 means none. */
 struct line {
-    uint64_t    fields;         /* all of them */
-    uint64_t    width;          /* up to the last field that is not empty */
-    uint64_t    numbers, words; /* how many */
-    uint64_t    names;          /* words that do not look like numbers */
-    uint64_t    bad;            /* the first field that is no number */
-    enum cell   bad_is;
+    uint64_t    fields; /* including empty ones */
+    uint64_t    width;  /* up to the last field that is not empty */
+    uint64_t    numbers, words;
+    uint64_t    names; /* words that do not look like numbers */
+    uint64_t    bad;   /* position of the first field that is not a number */
+    enum cell   bad_cell;
     const char *bad_from, *bad_to;
     bool        begins_with_name;
 };
 
-static void count_field(struct line *l, enum cell is, const char *p, const char *end)
+static void count_field(struct line *l, enum cell cell, const char *p, const char *end)
 {
-    bool is_name = is == CELL_WORD && !lookalike_is_number(p, end);
+    bool is_name = cell == CELL_WORD && !lookalike_is_number(p, end);
 
     l->fields++;
-    if (is != CELL_EMPTY)
+    if (cell != CELL_EMPTY)
         l->width = l->fields;
-    l->numbers += is != CELL_WORD && is != CELL_EMPTY && is != CELL_MISSING;
-    l->words += is == CELL_WORD;
+    l->numbers += cell != CELL_WORD && cell != CELL_EMPTY && cell != CELL_MISSING;
+    l->words += cell == CELL_WORD;
     l->names += is_name;
     if (l->fields == 1)
         l->begins_with_name = is_name;
-    if (is == CELL_NUMBER || l->bad)
+    if (cell == CELL_NUMBER || l->bad)
         return;
     l->bad = l->fields;
-    l->bad_is = is;
+    l->bad_cell = cell;
     l->bad_from = p;
     l->bad_to = end;
 }
 
-/* is_whole: the last field is. */
-static struct line read_line(const char *p, const char *end, char separator, bool is_whole)
+/* is_complete: the line is not truncated, so its last field counts. */
+static struct line read_line(const char *p, const char *end, char separator, bool is_complete)
 {
     struct dialect d = {.separator = separator};
     struct line    l = {0};
-    char           room[CELL_MAX];
+    char           space[CELL_MAX];
 
     for (; p <= end; p++) {
         const char *stop = cell_end(p, end, separator), *text_end;
         double      value;
-        enum cell   is;
+        enum cell   cell;
 
-        if (stop == end && !is_whole)
+        if (stop == end && !is_complete)
             break;
-        is = stop - p > CELL_MAX ? CELL_WORD : cell_read(p, stop, &d, room, &text_end, &value);
-        if (separator != ' ' || is != CELL_EMPTY)
-            count_field(&l, is, p, stop);
+        cell = stop - p > CELL_MAX ? CELL_WORD : cell_read(p, stop, &d, space, &text_end, &value);
+        if (separator != ' ' || cell != CELL_EMPTY)
+            count_field(&l, cell, p, stop);
         p = stop;
     }
     return l;
 }
 
-/* Nothing but numbers, and maybe empty fields behind them. */
+/* True if the line has only numbers, apart from empty fields at its end. */
 static bool is_row(const struct line *l) { return l->numbers && (!l->bad || l->bad > l->width); }
 
-/* ---- what separates the fields ----------------------------------------------------- */
+/* ---- detecting the separator ---- */
 
-/* Finds out by this line; false: it is no row of numbers. Behind a single number nothing separates. */
-static bool find_separator(struct preamble *p, const char *end, bool is_whole)
+/* Chooses the separator from the last line; none if it has one field. Returns false if it is not a row of numbers. */
+static bool find_separator(struct preamble *p, const char *end, bool is_complete)
 {
-    uint64_t most = 0;
+    uint64_t max_numbers = 0;
 
     for (const char *s = separators; *s; s++) {
-        struct line l = read_line(p->text.data + p->line, end, *s, is_whole);
+        struct line l = read_line(p->text.data + p->line, end, *s, is_complete);
 
-        if (!is_row(&l) || l.numbers <= most)
+        if (!is_row(&l) || l.numbers <= max_numbers)
             continue;
-        most = l.numbers;
+        max_numbers = l.numbers;
         p->dialect.separator = l.fields == 1 ? '\n' : *s;
     }
-    return most;
+    return max_numbers;
 }
 
-/* Whether a quote is open behind c. It opens at the start of a field only: 5" is five inches. */
+/* True if a quote is open after c. A quote opens only at the start of a field: 5" is five inches. */
 static bool follow_quotes(bool is_open, char before, char c)
 {
     static const char starts[] = "\n\r\";\t,| ";
@@ -101,10 +101,10 @@ static bool follow_quotes(bool is_open, char before, char c)
 
 size_t preamble_take(struct preamble *p, const char *text, size_t len, bool *is_found)
 {
-    size_t room = PREAMBLE_MAX - p->text.len, had = p->text.len;
+    size_t space = PREAMBLE_MAX - p->text.len, old_len = p->text.len;
 
     p->row += !p->row;
-    buf_append(&p->text, text, len < room ? len : room);
+    buf_append(&p->text, text, len < space ? len : space);
     *is_found = false;
     for (; p->scanned < p->text.len && !*is_found; p->scanned++) {
         const char *c = p->text.data + p->scanned;
@@ -113,29 +113,29 @@ size_t preamble_take(struct preamble *p, const char *text, size_t len, bool *is_
         p->is_in_quotes = follow_quotes(p->is_in_quotes, before, *c);
         if (p->is_in_quotes || (*c != '\n' && *c != '\r'))
             continue;
-        if (*c == '\r' || before != '\r') { /* else it is the second half of a line end */
+        if (*c == '\r' || before != '\r') { /* otherwise c is the LF of a CRLF */
             *is_found = find_separator(p, c, true);
             p->row += !*is_found;
         }
         if (!*is_found)
             p->line = p->scanned + 1;
     }
-    p->text.len = p->scanned; /* the rest is for the reader of numbers */
-    return p->text.len - had;
+    p->text.len = p->scanned; /* table.c reads the rest */
+    return p->text.len - old_len;
 }
 
 bool preamble_end(struct preamble *p)
 {
-    bool is_cut = p->text.len == PREAMBLE_MAX;
+    bool is_truncated = p->text.len == PREAMBLE_MAX;
 
-    if (p->text.len == p->line || (is_cut && p->line > PREAMBLE_MAX / 2)) /* too little of the row to tell */
+    if (p->text.len == p->line || (is_truncated && p->line > PREAMBLE_MAX / 2)) /* too little of the row to judge */
         return false;
-    return find_separator(p, p->text.data + p->text.len, !is_cut);
+    return find_separator(p, p->text.data + p->text.len, !is_truncated);
 }
 
-/* ---- what is wrong -------------------------------------------------------------------- */
+/* ---- errors ---- */
 
-enum err cell_refuse(enum cell is, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why)
+enum err cell_refuse(enum cell cell, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why)
 {
     static const char *const reasons[] = {
         [CELL_WORD] = "is not a number",
@@ -146,21 +146,20 @@ enum err cell_refuse(enum cell is, const char *p, const char *end, uint64_t row,
     };
 
     cell_trim(&p, &end);
-    if (is == CELL_EMPTY || is == CELL_NUMBER)
+    if (cell == CELL_EMPTY || cell == CELL_NUMBER)
         return fault_set(why, ERR_BODY, "row %llu, column %llu is empty; every field must have a number", (ull)row,
                          (ull)col);
     return fault_set(why, ERR_BODY, "row %llu, column %llu: '%.*s' %s", (ull)row, (ull)col,
-                     (int)(end - p < SHOWN ? end - p : SHOWN), p, reasons[is]);
+                     (int)(end - p < SHOWN ? end - p : SHOWN), p, reasons[cell]);
 }
 
-/* Lines above the numbers, one after the other. */
+/* An iterator over the lines above the numbers. */
 struct above {
     size_t      at;
     uint64_t    row;
     const char *start, *end;
 };
 
-/* False behind the last line. */
 static bool next_line(const struct preamble *p, size_t limit, struct above *a)
 {
     const char *text = p->text.data;
@@ -189,13 +188,13 @@ static bool is_comment(const struct above *a)
 /* width: of the first row of numbers. */
 static enum err check_line(const struct above *a, const struct line *l, uint64_t width, struct fault *why)
 {
-    bool is_of_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
-    bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_is == CELL_WORD && (l->names || !has_gap) &&
+    bool has_only_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
+    bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_cell == CELL_WORD && (l->names || !has_gap) &&
                                             lookalike_is_title(a->start, a->end));
 
-    if (!l->width || (is_title && l->width != width) || (is_of_words && l->names) || is_comment(a))
+    if (!l->width || (is_title && l->width != width) || (has_only_words && l->names) || is_comment(a))
         return ERR_OK;
-    if (is_of_words && l->bad_is == CELL_WORD) {
+    if (has_only_words && l->bad_cell == CELL_WORD) {
         const char *from = l->bad_from, *to = l->bad_to;
 
         cell_trim(&from, &to);
@@ -204,10 +203,10 @@ static enum err check_line(const struct above *a, const struct line *l, uint64_t
                          "with '# ' if it has names",
                          (ull)a->row, (ull)l->bad, (int)(to - from < SHOWN ? to - from : SHOWN), from);
     }
-    return cell_refuse(l->bad_is, l->bad_from, l->bad_to, a->row, l->bad, why);
+    return cell_refuse(l->bad_cell, l->bad_from, l->bad_to, a->row, l->bad, why);
 }
 
-/* Where the first row of numbers ends, as far as it is there. */
+/* The end of the first row of numbers, or of its buffered part. */
 static const char *line_end(const struct preamble *p)
 {
     const char *end = p->text.data + p->text.len;
@@ -217,14 +216,14 @@ static const char *line_end(const struct preamble *p)
     return end;
 }
 
-/* The line right above the numbers: it may tell that they are not what they seem. */
+/* Compares the first row of numbers with the line above it, which may reveal an index column or a decimal comma. */
 static enum err check_names(const struct preamble *p, const struct line *names, const struct line *numbers,
                             struct fault *why)
 {
     const char *start = p->text.data + p->line, *end = line_end(p);
     struct line as_one;
 
-    if (names->width > 1 && names->width == numbers->width && names->bad == 1 && names->bad_is == CELL_EMPTY)
+    if (names->width > 1 && names->width == numbers->width && names->bad == 1 && names->bad_cell == CELL_EMPTY)
         return fault_set(why, ERR_BODY,
                          "row %llu, column 1 is empty: without a name the column seems to number the rows; write the "
                          "table without it (pandas: index=False)",
@@ -242,7 +241,7 @@ static enum err check_names(const struct preamble *p, const struct line *names, 
                      (ull)p->row, (int)(end - start < SHOWN ? end - start : SHOWN), start);
 }
 
-/* The first line with a number tells where the fault is; its fields are those that make most numbers. */
+/* Reports the error in the first line that has a number, split by the separator that yields the most numbers. */
 static enum err refuse_all(const struct preamble *p, struct fault *why)
 {
     struct above a = {0};
@@ -257,7 +256,7 @@ static enum err refuse_all(const struct preamble *p, struct fault *why)
                 best = l;
         }
         if (best.numbers && best.bad && !is_comment(&a))
-            return cell_refuse(best.bad_is, best.bad_from, best.bad_to, a.row, best.bad, why);
+            return cell_refuse(best.bad_cell, best.bad_from, best.bad_to, a.row, best.bad, why);
     }
     return fault_set(why, ERR_BODY, "there is no row of numbers in %s",
                      p->text.len == PREAMBLE_MAX ? "the first MiB" : "this text");

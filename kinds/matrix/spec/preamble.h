@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* preamble.h - what stands above the numbers of a table (titles, names of the columns), and what its first row of
- * numbers says about the rest.
+/* preamble.h - handles the lines above a table's numbers (titles, column names), and detects the separator from the
+ * first row of numbers.
  *
- * Above the numbers there may be rows of words, blank rows, comments, and titles such as "Station;12" that begin with a
- * word and have another width than the table. Any other row that has a number beside a word or a gap is a row with a
- * fault, and so is one whose words are all numbers in another spelling (lookalike.h).
- */
+ * Allowed above the numbers are rows of words, blank rows, comments, and titles such as "Station;12" that start with a
+ * word and differ from the table in width. Any other row with a number next to a word or a gap is an error, and so is a
+ * row whose words are all numbers in an unsupported notation (lookalike.h). */
 #ifndef MILLRACE_MATRIX_PREAMBLE_H
 #define MILLRACE_MATRIX_PREAMBLE_H
 
@@ -15,32 +14,32 @@
 #include "common/err.h"
 #include "kinds/matrix/spec/cell.h"
 
-#define PREAMBLE_MAX (1 << 20) /* bytes above the numbers and of the start of their first row */
+#define PREAMBLE_MAX (1 << 20) /* bytes, including the start of the first row of numbers */
 
-/* A zeroed one is empty; buf_free(&text) ends it. */
+/* Starts zeroed. Free it with buf_free(&text). */
 struct preamble {
     struct buf     text;
-    size_t         line;    /* where the last line begins in it */
-    size_t         scanned; /* bytes that were looked at */
+    size_t         line;    /* offset of the last line in text */
+    size_t         scanned; /* bytes of text already scanned */
     bool           is_in_quotes;
     uint64_t       row;     /* of the last line, counted from 1 */
-    struct dialect dialect; /* once the numbers were found; they begin at line */
+    struct dialect dialect; /* set once the numbers are found; they start at `line` */
 };
 
-/* Takes text as far as it needs it and returns how much that was. *is_found: the numbers begin. With less than all, and
- * none found, it has PREAMBLE_MAX and wants no more. */
+/* Consumes text up to the end of the first row of numbers, and then sets *is_found. Returns the bytes consumed, which
+ * are also fewer than len when PREAMBLE_MAX is reached. */
 size_t preamble_take(struct preamble *p, const char *text, size_t len, bool *is_found);
 
-/* There is no more text, or no more of it is wanted: whether numbers begin in the last line. */
+/* Call at the end of the text or at PREAMBLE_MAX. Returns true if the last line starts the numbers. */
 bool preamble_end(struct preamble *p);
 
-/* Whether all above the numbers may be there; where none were found: says what is wrong. ERR_BODY. */
+/* Checks the lines above the numbers. If no numbers were found, explains why. ERR_BODY. */
 enum err preamble_check(const struct preamble *p, bool is_found, struct fault *why) MUST_CHECK;
 
-/* Whether the line right above the numbers seems to name all their columns but the first. After preamble_check. */
+/* True if the line above the numbers seems to name all columns but the first. Call after preamble_check. */
 bool preamble_lacks_name(const struct preamble *p);
 
-/* Says why a field is no number. ERR_BODY. */
-enum err cell_refuse(enum cell is, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why);
+/* Reports why a field is not a number. ERR_BODY. */
+enum err cell_refuse(enum cell cell, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table.c - see the header. */
+/* table.c - streaming parser for the rows of a table. */
 #include "kinds/matrix/spec/table.h"
 
 #include <string.h>
@@ -15,10 +15,10 @@ void table_begin(struct table *t, struct gather *g, int operand)
 void table_free(struct table *t)
 {
     buf_free(&t->preamble.text);
-    buf_free(&t->held);
+    buf_free(&t->partial);
 }
 
-/* ---- fields --------------------------------------------------------------------- */
+/* ---- fields ---- */
 
 static enum err push(struct table *t, double value, const char *text, const char *end, struct fault *why)
 {
@@ -42,8 +42,8 @@ static enum err push(struct table *t, double value, const char *text, const char
     return ERR_OK;
 }
 
-/* R and pandas write numbers for names where rows or columns have none. Only all of the table tells them from data. */
-static void follow_numbering(struct table *t, double value, const char *text, const char *end)
+/* R and pandas write an index for unnamed rows or columns. Only the whole table shows whether it is index or data. */
+static void track_numbering(struct table *t, double value, const char *text, const char *end)
 {
     if (t->may_number_rows && !t->numbers) {
         t->first_number = t->rows ? t->first_number : value;
@@ -79,7 +79,7 @@ static enum err check_commas(const struct table *t, struct fault *why)
                      "separators of thousands, or decimals with a point");
 }
 
-/* Says where a row or a field is missing in front of one that is there. */
+/* Reports an empty row or field that is followed by data. */
 static enum err refuse_gap(const struct table *t, struct fault *why)
 {
     if (t->gap_line)
@@ -87,39 +87,38 @@ static enum err refuse_gap(const struct table *t, struct fault *why)
     return cell_refuse(CELL_EMPTY, "", "", t->line, t->gap, why);
 }
 
-/* One whole field, the next of its line. */
-static enum err take_field(struct table *t, const char *p, const char *end, struct fault *why)
+static enum err add_field(struct table *t, const char *p, const char *end, struct fault *why)
 {
-    char        room[CELL_MAX];
+    char        space[CELL_MAX];
     const char *text_end = NULL;
     double      value = 0;
-    enum cell   is = CELL_WORD;
+    enum cell   cell = CELL_WORD;
 
     if (end - p > CELL_MAX)
-        end = p + CELL_MAX + 1; /* whatever the pieces, no more of it is known for certain */
+        end = p + CELL_MAX + 1; /* the same length however the text was split */
     else
-        is = cell_read(p, end, &t->dialect, room, &text_end, &value);
-    if (is == CELL_EMPTY && t->dialect.separator == ' ')
+        cell = cell_read(p, end, &t->dialect, space, &text_end, &value);
+    if (cell == CELL_EMPTY && t->dialect.separator == ' ')
         return ERR_OK;
     t->fields++;
-    if (is == CELL_EMPTY) {
+    if (cell == CELL_EMPTY) {
         t->gap = t->gap ? t->gap : t->fields;
         return ERR_OK;
     }
     if (t->gap_line || t->gap)
         return refuse_gap(t, why);
-    if (is != CELL_NUMBER)
-        return cell_refuse(is, p, end, t->line, t->fields, why);
+    if (cell != CELL_NUMBER)
+        return cell_refuse(cell, p, end, t->line, t->fields, why);
     if (t->rows && t->fields > t->cols && t->fields <= t->first_fields)
         return cell_refuse(CELL_EMPTY, "", "", t->first_line, t->cols + 1, why);
     if (t->rows && t->fields > t->cols)
         return fault_set(why, ERR_BODY, "row %llu, column %llu: the rows above have %llu column%s", (ull)t->line,
                          (ull)t->fields, (ull)t->cols, t->cols == 1 ? "" : "s");
-    follow_numbering(t, value, room, text_end);
-    return push(t, value, room, text_end, why);
+    track_numbering(t, value, space, text_end);
+    return push(t, value, space, text_end, why);
 }
 
-/* The line is over. One without numbers may be the last, or one that only looks like a row. */
+/* Ends a line. An empty one is remembered, because it is an error only if more numbers follow. */
 static enum err end_line(struct table *t, struct fault *why)
 {
     enum err e = ERR_OK;
@@ -142,34 +141,35 @@ static enum err end_line(struct table *t, struct fault *why)
     return e;
 }
 
-/* ---- pieces ----------------------------------------------------------------------- */
+/* ---- pieces ---- */
 
-/* The field [p, end) and the byte behind it. */
-static enum err take_ended(struct table *t, const char *p, const char *end, struct fault *why)
+/* Handles the field [p, end) and the separator or line end at `end`. */
+static enum err add_terminated_field(struct table *t, const char *p, const char *end, struct fault *why)
 {
-    enum err e = take_field(t, p, end, why);
+    enum err e = add_field(t, p, end, why);
 
-    t->is_behind_cr = *end == '\r';
+    t->is_after_cr = *end == '\r';
     return e || (*end != '\n' && *end != '\r') ? e : end_line(t, why);
 }
 
-/* Goes on with a field that an earlier piece began; *at moves behind what was taken. */
-static enum err resume(struct table *t, const char **at, const char *end, struct fault *why)
+/* Continues a field that an earlier piece started, and moves *at past the bytes consumed. */
+static enum err resume_field(struct table *t, const char **at, const char *end, struct fault *why)
 {
-    size_t had = t->held.len, room = CELL_MAX + 1 - had, len = (size_t)(end - *at) < room ? (size_t)(end - *at) : room;
-    const char *held_end, *stop;
+    size_t old_len = t->partial.len, space = CELL_MAX + 1 - old_len,
+           len = (size_t)(end - *at) < space ? (size_t)(end - *at) : space;
+    const char *partial_end, *stop;
     enum err    e;
 
-    buf_append(&t->held, *at, len);
-    held_end = t->held.data + t->held.len;
-    stop = cell_end(t->held.data, held_end, t->dialect.separator);
-    if (stop == held_end) {
+    buf_append(&t->partial, *at, len);
+    partial_end = t->partial.data + t->partial.len;
+    stop = cell_end(t->partial.data, partial_end, t->dialect.separator);
+    if (stop == partial_end) {
         *at += len;
-        return t->held.len <= CELL_MAX ? ERR_OK : take_field(t, t->held.data, held_end, why);
+        return t->partial.len <= CELL_MAX ? ERR_OK : add_field(t, t->partial.data, partial_end, why);
     }
-    *at += (size_t)(stop - t->held.data) + 1 - had;
-    e = take_ended(t, t->held.data, stop, why);
-    t->held.len = 0;
+    *at += (size_t)(stop - t->partial.data) + 1 - old_len;
+    e = add_terminated_field(t, t->partial.data, stop, why);
+    t->partial.len = 0;
     return e;
 }
 
@@ -180,30 +180,30 @@ static enum err read_numbers(struct table *t, const char *p, const char *end, st
     while (p < end && !e) {
         const char *stop;
 
-        if (t->held.len) {
-            e = resume(t, &p, end, why);
+        if (t->partial.len) {
+            e = resume_field(t, &p, end, why);
             continue;
         }
-        if (t->is_behind_cr && *p == '\n')
+        if (t->is_after_cr && *p == '\n')
             p++;
-        t->is_behind_cr = false;
+        t->is_after_cr = false;
         stop = cell_end(p, end, t->dialect.separator);
         if (stop < end) {
-            e = take_ended(t, p, stop, why);
+            e = add_terminated_field(t, p, stop, why);
             p = stop + 1;
         } else {
             size_t len = (size_t)(end - p);
 
             if (len > CELL_MAX)
-                return take_field(t, p, end, why);
-            buf_append(&t->held, p, len);
+                return add_field(t, p, end, why);
+            buf_append(&t->partial, p, len);
             p = end;
         }
     }
     return e;
 }
 
-/* What stands above the numbers is known, and so is the start of their first row. */
+/* Checks the preamble, then reads the buffered start of the first row. */
 static enum err begin_numbers(struct table *t, bool is_found, struct fault *why)
 {
     struct preamble *p = &t->preamble;
@@ -240,9 +240,9 @@ enum err table_end(struct table *t, struct fault *why)
     enum err e = t->has_begun ? ERR_OK : begin_numbers(t, preamble_end(&t->preamble), why);
 
     if (!e)
-        e = read_numbers(t, "\n", "\n" + 1, why); /* the last line may have no end */
-    if (!e && t->held.len)                        /* a quote that does not end */
-        e = cell_refuse(CELL_WORD, t->held.data, t->held.data + t->held.len - 1, t->line, t->fields + 1, why);
+        e = read_numbers(t, "\n", "\n" + 1, why); /* the last line may lack its line end */
+    if (!e && t->partial.len)                     /* an unclosed quote */
+        e = cell_refuse(CELL_WORD, t->partial.data, t->partial.data + t->partial.len - 1, t->line, t->fields + 1, why);
     if (!e)
         e = check_numbering(t, why);
     if (!e)

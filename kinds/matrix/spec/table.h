@@ -1,15 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* table.h - a matrix as CSV, TSV or any text with a row of numbers in each line, as it arrives, into float64.
+/* table.h - reads CSV, TSV or any text with a row of numbers per line into float64, while it arrives.
  *
- * What separates the fields and which decimal mark they have is found out (preamble.h, cell.h). Blank lines and empty
- * rows behind the numbers are left out. The text comes in pieces of any size and with the same end whatever the cuts;
- * no more of it is kept than PREAMBLE_MAX at the start, and one field.
+ * The separator and the decimal mark are detected (preamble.h, cell.h). Blank lines, and empty rows after the numbers,
+ * are skipped. The outcome does not depend on how the text is split into pieces. At most PREAMBLE_MAX bytes at the
+ * start, and later one field, are buffered.
  *
- * table_begin, then table_feed, any number of times, table_end, table_free, also after an error.
- *   ERR_BODY       a word or a gap among the numbers, rows of several lengths, no numbers; rows and columns are counted
- *                  from 1, as spreadsheets do; a first row or column that seems to number the others
- *   and what gather.h refuses
- */
+ * Call table_begin, table_feed any number of times, table_end, and table_free (also after an error). Besides the errors
+ * of gather.h, ERR_BODY: a word or gap among the numbers, rows of different lengths, no numbers, or a first row or
+ * column that looks like an index. Messages count rows and columns from 1, as spreadsheets do. */
 #ifndef MILLRACE_MATRIX_TABLE_H
 #define MILLRACE_MATRIX_TABLE_H
 
@@ -22,28 +20,28 @@
 struct table {
     struct gather  *gather;
     int             operand;
-    bool            has_begun; /* the numbers */
+    bool            has_begun; /* the preamble is over */
     struct preamble preamble;
     struct dialect  dialect;
-    struct buf      held;                     /* a field that is not whole yet */
-    bool            is_behind_cr;             /* a line feed that comes now belongs to the line end before */
+    struct buf      partial;                  /* a field that continues in the next piece */
+    bool            is_after_cr;              /* an LF that comes next belongs to the previous line end */
     uint64_t        line;                     /* of the text, counted from 1 */
     uint64_t        rows, cols;               /* so far; cols: of the first row */
-    uint64_t        first_line, first_fields; /* of that row; the last fields may be empty */
-    uint64_t        fields, numbers;          /* of the line at hand */
-    uint64_t        gap;                      /* field of the line at hand that is empty; 0: none */
-    uint64_t        gap_line;                 /* an empty row that may be one within the table; 0: none */
-    bool            may_number_rows;          /* the first column has no name, and counts from 0 or 1 so far */
+    uint64_t        first_line, first_fields; /* of the first row; its last fields may be empty */
+    uint64_t        fields, numbers;          /* in the current line */
+    uint64_t        gap;                      /* first empty field of the current line; 0: none */
+    uint64_t        gap_line;                 /* an empty row, an error if numbers follow; 0: none */
+    bool            may_number_rows;          /* so far the unnamed first column counts up from 0 or 1 */
     double          first_number;             /* of that column */
-    bool            may_number_columns;       /* the first row is 0,1,2.., and all below it has fractions so far */
+    bool            may_number_columns;       /* so far the first row is 0,1,2.. and no other has an integer */
 };
 
-/* g is borrowed. The operand is opened. */
+/* Opens the operand. g is borrowed. */
 void table_begin(struct table *t, struct gather *g, int operand);
 
 enum err table_feed(struct table *t, const char *text, size_t len, struct fault *why) MUST_CHECK;
 
-/* The text is over: the operand is closed. */
+/* Call at the end of the text; closes the operand. */
 enum err table_end(struct table *t, struct fault *why) MUST_CHECK;
 
 void table_free(struct table *t);

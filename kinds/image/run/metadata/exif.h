@@ -1,29 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* exif.h - EXIF: what cameras write about an image, as a TIFF file without pixels. Pure; takes any bytes.
+/* exif.h - reads and updates EXIF, which has the format of a TIFF file without pixels.
  *
- * It is changed in place: maker notes have offsets that count from the start, and nobody but the maker can correct
- * them. */
+ * EXIF is edited in place, because maker notes contain absolute offsets that only the maker's software can adjust. */
 #ifndef MILLRACE_IMAGE_EXIF_H
 #define MILLRACE_IMAGE_EXIF_H
 
 #include "kinds/image/run/metadata/metadata.h"
 
-/* 1 (upright) to 8; 1 if it gives none. */
+/* Returns 1 (upright) to 8; 1 if the tag is missing. */
 int exif_orientation(const struct buf *exif);
 
 struct resolution exif_resolution(const struct buf *exif);
 
-/* Corrects sizes, resolution and orientation. If the pixels have changed, removes thumbnails and all other pictures. */
-void exif_renew(struct buf *exif, const struct notes_view *view);
+/* Updates size, resolution and orientation. If the pixels have changed, removes thumbnails and other previews. */
+void exif_update(struct buf *exif, const struct metadata_view *view);
 
-/* Adds the view's resolution to EXIF that lacks it, or makes EXIF for it. After exif_renew. */
-void exif_add_resolution(struct buf *exif, const struct notes_view *view);
+/* Adds the view's resolution if the EXIF lacks one, creating the EXIF if needed. Call after exif_update. */
+void exif_add_resolution(struct buf *exif, const struct metadata_view *view);
 
-/* The tags of a TIFF file as EXIF, XMP and so on. */
-void exif_read_tiff(struct notes *notes, const unsigned char *file, size_t len);
+/* Splits the tags of a TIFF file into EXIF, XMP, IPTC and resources. */
+void exif_read_tiff(struct metadata *meta, const unsigned char *file, size_t len);
 
-/* Adds the notes to a TIFF file that has its pixels' tags alone; its resolution becomes that of their EXIF. tail: what
- * follows the file, whose header is changed. False if that is no TIFF file. */
-bool exif_write_tiff(struct buf *tail, unsigned char *file, size_t len, const struct notes *notes);
+/* Adds metadata to a TIFF file that has only pixel tags; the resolution comes from the EXIF. Changes the file's header,
+ * and fills `tail` with bytes to append to the file. Returns false if the file is not a TIFF. */
+bool exif_write_tiff(struct buf *tail, unsigned char *file, size_t len, const struct metadata *meta);
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* jpeg.c - see the header.
- *
- * A file is a row of segments, FF, a code, and two bytes of length (which count themselves), until the scan begins. */
+/* jpeg.c - reads and writes JPEG segments. Up to the scan, a file is a sequence of segments: FF, a code, a two-byte
+ * length that includes itself, and the content. */
 #include "kinds/image/run/metadata/jpeg.h"
 
 #include <stdint.h>
@@ -24,20 +23,20 @@ enum {
 };
 
 #define SEGMENT_MAX 65533 /* bytes of a segment's content */
-#define NOTE_MAX 32768    /* of an unknown segment; a longer one is part of a picture that goes on in the next */
-#define PROFILE_HEAD 14   /* its mark, the number of the part, and how many there are */
+#define UNKNOWN_MAX 32768 /* a longer unknown segment is assumed to be an image that continues in the next one */
+#define PROFILE_HEAD 14   /* the signature, the part's number and the number of parts */
 
 struct segment {
-    size_t at, end; /* from its FF to its last byte, exclusive */
+    size_t at, end; /* from the FF to the end, exclusive */
     int    code;
 };
 
-/* The next segment after s->end; false where the scan or anything unexpected begins. */
+/* Advances to the segment after s->end. Returns false at the scan or at anything unexpected. */
 static bool next_segment(const unsigned char *file, size_t len, struct segment *s)
 {
     size_t at = s->end;
 
-    while (at + 1 < len && file[at] == 0xff && file[at + 1] == 0xff) /* filling */
+    while (at + 1 < len && file[at] == 0xff && file[at + 1] == 0xff) /* padding */
         at++;
     if (at + 4 > len || file[at] != 0xff || file[at + 1] < 0xc0 || file[at + 1] == CODE_SCAN)
         return false;
@@ -56,18 +55,18 @@ size_t jpeg_length(const unsigned char *bytes, size_t len)
         return 0;
     while (next_segment(bytes, len, &s))
         ;
-    for (size_t at = s.end; at + 2 <= len; at++) /* within a scan, an FF that is no mark has a 0 after it */
+    for (size_t at = s.end; at + 2 <= len; at++) /* in a scan, an FF that is not a marker is followed by 0 */
         if (bytes[at] == 0xff && bytes[at + 1] == CODE_END)
             return at + 2;
     return len;
 }
 
-/* ---- what the segments hold ----------------------------------------------- */
+/* ---- types of segments ---- */
 
 enum content {
-    OWN,      /* for other JPEG files as it is */
-    OLD,      /* the same, until the pixels change: it shows or signs them */
-    OBSOLETE, /* an encoder writes it anew, or it leads to images after the first, which are not kept */
+    NATIVE,    /* copied unchanged into a JPEG */
+    OF_PIXELS, /* shows or signs the pixels, so copied only if they are unchanged */
+    OBSOLETE,  /* the encoder rewrites it, or it points to further images, which are dropped */
     DENSITY,
     EXIF,
     XMP,
@@ -75,45 +74,45 @@ enum content {
     PROFILE
 };
 
-#define MARK(text) text, sizeof(text) - 1
+#define SIGNATURE(text) text, sizeof(text) - 1
 
-static const struct mark {
+static const struct signature {
     const char  *text;
     size_t       len;
     int          code;
     enum content content;
-} marks[] = {
-    {MARK("JFIF\0"), CODE_APP0, DENSITY},
-    {MARK(""), CODE_APP0, OLD}, /* JFXX, a thumbnail, and what cameras had before EXIF */
-    {MARK("Exif\0\0"), CODE_APP1, EXIF},
-    {MARK("http://ns.adobe.com/xap/1.0/\0"), CODE_APP1, XMP},
-    {MARK("http://ns.adobe.com/xmp/extension/\0"), CODE_APP1, OLD}, /* may hold the image before it was edited */
-    {MARK("FLIR\0"), CODE_APP1, OLD},                               /* the image in degrees */
-    {MARK("ICC_PROFILE\0"), CODE_APP2, PROFILE},
-    {MARK("MPF\0"), CODE_APP2, OBSOLETE},
-    {MARK("FPXR\0"), CODE_APP2, OLD},
-    {MARK(""), CODE_APP11, OLD}, /* a second layer of the image, or a signature */
-    {MARK("Photoshop 3.0\0"), CODE_APP13, RESOURCES},
-    {MARK("Adobe"), CODE_APP14, OBSOLETE},
+} signatures[] = {
+    {SIGNATURE("JFIF\0"), CODE_APP0, DENSITY},
+    {SIGNATURE(""), CODE_APP0, OF_PIXELS}, /* JFXX thumbnails, and camera formats older than EXIF */
+    {SIGNATURE("Exif\0\0"), CODE_APP1, EXIF},
+    {SIGNATURE("http://ns.adobe.com/xap/1.0/\0"), CODE_APP1, XMP},
+    {SIGNATURE("http://ns.adobe.com/xmp/extension/\0"), CODE_APP1, OF_PIXELS}, /* may hold the unedited image */
+    {SIGNATURE("FLIR\0"), CODE_APP1, OF_PIXELS},                               /* thermal image */
+    {SIGNATURE("ICC_PROFILE\0"), CODE_APP2, PROFILE},
+    {SIGNATURE("MPF\0"), CODE_APP2, OBSOLETE},
+    {SIGNATURE("FPXR\0"), CODE_APP2, OF_PIXELS},
+    {SIGNATURE(""), CODE_APP11, OF_PIXELS}, /* a second layer of the image, or a signature */
+    {SIGNATURE("Photoshop 3.0\0"), CODE_APP13, RESOURCES},
+    {SIGNATURE("Adobe"), CODE_APP14, OBSOLETE},
 };
 
-static const struct mark *find_mark(const unsigned char *file, const struct segment *s)
+static const struct signature *find_signature(const unsigned char *file, const struct segment *s)
 {
-    for (size_t i = 0; i < sizeof marks / sizeof *marks; i++)
-        if (s->code == marks[i].code && s->end - s->at >= 4 + marks[i].len &&
-            memcmp(file + s->at + 4, marks[i].text, marks[i].len) == 0)
-            return &marks[i];
+    for (size_t i = 0; i < sizeof signatures / sizeof *signatures; i++)
+        if (s->code == signatures[i].code && s->end - s->at >= 4 + signatures[i].len &&
+            memcmp(file + s->at + 4, signatures[i].text, signatures[i].len) == 0)
+            return &signatures[i];
     return NULL;
 }
 
-static bool is_note(const struct segment *s)
+static bool is_metadata(const struct segment *s)
 {
     return s->code == CODE_COMMENT || (s->code >= CODE_APP0 && s->code <= CODE_APP15);
 }
 
-/* ---- reading ------------------------------------------------------------- */
+/* ---- reading ---- */
 
-static void read_density(struct notes *notes, const unsigned char *content, size_t len)
+static void read_density(struct metadata *meta, const unsigned char *content, size_t len)
 {
     double unit;
     int    x, y;
@@ -124,76 +123,77 @@ static void read_density(struct notes *notes, const unsigned char *content, size
     x = content[8] << 8 | content[9];
     y = content[10] << 8 | content[11];
     if (x && y && unit)
-        notes->resolution = (struct resolution){unit * x, unit * y, true};
-    else if (x && y && x != y) /* 1:1 is JFIF's way to say nothing */
-        notes->resolution = (struct resolution){x, y, false};
+        meta->resolution = (struct resolution){unit * x, unit * y, true};
+    else if (x && y && x != y) /* in JFIF, 1:1 means unknown */
+        meta->resolution = (struct resolution){x, y, false};
 }
 
-static void read_segment(struct notes *notes, const unsigned char *file, const struct segment *s)
+static void read_segment(struct metadata *meta, const unsigned char *file, const struct segment *s)
 {
-    const struct mark   *mark = find_mark(file, s);
-    enum content         content = mark ? mark->content : OWN;
-    size_t               head = 4 + (mark ? mark->len : 0);
-    const unsigned char *bytes = file + s->at + head;
-    size_t               len = s->end - s->at - head;
+    const struct signature *sig = find_signature(file, s);
+    enum content            content = sig ? sig->content : NATIVE;
+    size_t                  head = 4 + (sig ? sig->len : 0);
+    const unsigned char    *bytes = file + s->at + head;
+    size_t                  len = s->end - s->at - head;
 
     switch (content) {
-    case OWN:
-    case OLD:
-        notes_add(&notes->own, file + s->at, s->end - s->at);
+    case NATIVE:
+    case OF_PIXELS:
+        metadata_add(&meta->native, file + s->at, s->end - s->at);
         break;
     case OBSOLETE:
         break;
     case DENSITY:
-        read_density(notes, file + s->at + 4, s->end - s->at - 4);
+        read_density(meta, file + s->at + 4, s->end - s->at - 4);
         break;
     case EXIF:
-        notes_set_exif(notes, bytes, len);
+        metadata_set_exif(meta, bytes, len);
         break;
     case XMP:
-        if (!notes->xmp.len)
-            notes_add(&notes->xmp, bytes, len);
+        if (!meta->xmp.len)
+            metadata_add(&meta->xmp, bytes, len);
         break;
-    case RESOURCES: /* a long row is cut into segments */
-        notes_add(&notes->resources, bytes, len);
+    case RESOURCES: /* may be split over several segments */
+        metadata_add(&meta->resources, bytes, len);
         break;
     case PROFILE:
         if (len > 2) /* the parts are in order */
-            notes_add(&notes->profile, bytes + 2, len - 2);
+            metadata_add(&meta->profile, bytes + 2, len - 2);
         break;
     }
 }
 
-void jpeg_read_notes(struct notes *notes, const unsigned char *file, size_t len)
+void jpeg_read_metadata(struct metadata *meta, const unsigned char *file, size_t len)
 {
     struct segment s = {.end = JPEG_START};
 
     while (next_segment(file, len, &s))
-        if (is_note(&s))
-            read_segment(notes, file, &s);
+        if (is_metadata(&s))
+            read_segment(meta, file, &s);
 }
 
-void jpeg_renew_own(struct buf *own)
+void jpeg_filter_native(struct buf *native)
 {
-    unsigned char *file = (unsigned char *)own->data;
+    unsigned char *file = (unsigned char *)native->data;
     struct segment s = {.end = 0};
     size_t         kept = 0;
-    bool           goes_on = false;
+    bool           continues = false;
 
-    while (next_segment(file, own->len, &s)) {
-        const struct mark *mark = find_mark(file, &s);
-        bool               is_rest = goes_on && s.code != CODE_COMMENT;
+    while (next_segment(file, native->len, &s)) {
+        const struct signature *sig = find_signature(file, &s);
+        bool                    is_rest = continues && s.code != CODE_COMMENT;
 
-        goes_on = s.code != CODE_COMMENT && s.end - s.at > NOTE_MAX;
-        if (is_rest || goes_on || (mark && mark->content == OLD) || pictures_within(file + s.at + 4, s.end - s.at - 4))
+        continues = s.code != CODE_COMMENT && s.end - s.at > UNKNOWN_MAX;
+        if (is_rest || continues || (sig && sig->content == OF_PIXELS) ||
+            previews_within(file + s.at + 4, s.end - s.at - 4))
             continue;
         memmove(file + kept, file + s.at, s.end - s.at);
         kept += s.end - s.at;
     }
-    own->len = kept;
+    native->len = kept;
 }
 
-/* ---- writing ------------------------------------------------------------- */
+/* ---- writing ---- */
 
 size_t jpeg_skip_head(const unsigned char *file, size_t len)
 {
@@ -205,63 +205,62 @@ size_t jpeg_skip_head(const unsigned char *file, size_t len)
     return end < len ? end : len;
 }
 
-static void add_segment(struct buf *out, int code, const char *mark, size_t mark_len, const void *bytes, size_t len)
+static void add_segment(struct buf *out, int code, const char *sig, size_t sig_len, const void *bytes, size_t len)
 {
-    size_t        whole = 2 + mark_len + len;
-    unsigned char head[4] = {0xff, (unsigned char)code, (unsigned char)(whole >> 8), (unsigned char)whole};
+    size_t        total = 2 + sig_len + len;
+    unsigned char head[4] = {0xff, (unsigned char)code, (unsigned char)(total >> 8), (unsigned char)total};
 
-    if (!len || mark_len + len > SEGMENT_MAX)
+    if (!len || sig_len + len > SEGMENT_MAX)
         return;
     buf_append(out, head, sizeof head);
-    buf_append(out, mark, mark_len);
+    buf_append(out, sig, sig_len);
     buf_append(out, bytes, len);
 }
 
-static void add_density(struct buf *out, const struct notes_view *view)
+static void add_density(struct buf *out, const struct metadata_view *view)
 {
     unsigned      density[2];
     unsigned char fields[9] = {1, 1}; /* version 1.1, the unit, the densities, and no thumbnail */
 
-    fields[2] = notes_density(view, 1, UINT16_MAX, density);
+    fields[2] = metadata_density(view, 1, UINT16_MAX, density);
     for (int i = 0; i < 2; i++) {
         fields[3 + 2 * i] = (unsigned char)(density[i] >> 8);
         fields[4 + 2 * i] = (unsigned char)density[i];
     }
-    add_segment(out, CODE_APP0, MARK("JFIF\0"), fields, sizeof fields);
+    add_segment(out, CODE_APP0, SIGNATURE("JFIF\0"), fields, sizeof fields);
 }
 
-/* A row that goes on in the next segment where one ends. */
-static void add_row(struct buf *out, int code, const char *mark, size_t mark_len, const struct buf *row)
+static void add_split(struct buf *out, int code, const char *sig, size_t sig_len, const struct buf *b)
 {
-    size_t most = SEGMENT_MAX - mark_len;
+    size_t max = SEGMENT_MAX - sig_len;
 
-    for (size_t at = 0; at < row->len; at += most)
-        add_segment(out, code, mark, mark_len, row->data + at, row->len - at < most ? row->len - at : most);
+    for (size_t at = 0; at < b->len; at += max)
+        add_segment(out, code, sig, sig_len, b->data + at, b->len - at < max ? b->len - at : max);
 }
 
 static void add_profile(struct buf *out, const struct buf *profile)
 {
-    size_t most = SEGMENT_MAX - PROFILE_HEAD, parts = (profile->len + most - 1) / most;
-    char   mark[PROFILE_HEAD] = "ICC_PROFILE";
+    size_t max = SEGMENT_MAX - PROFILE_HEAD, parts = (profile->len + max - 1) / max;
+    char   sig[PROFILE_HEAD] = "ICC_PROFILE";
 
     if (parts > 255)
         return;
     for (size_t i = 0; i < parts; i++) {
-        mark[12] = (char)(i + 1);
-        mark[13] = (char)parts;
-        add_segment(out, CODE_APP2, mark, sizeof mark, profile->data + i * most,
-                    i + 1 < parts ? most : profile->len - i * most);
+        sig[12] = (char)(i + 1);
+        sig[13] = (char)parts;
+        add_segment(out, CODE_APP2, sig, sizeof sig, profile->data + i * max,
+                    i + 1 < parts ? max : profile->len - i * max);
     }
 }
 
-void jpeg_write_notes(struct buf *out, const struct notes *notes, const struct notes_view *view, bool has_jfif)
+void jpeg_write_metadata(struct buf *out, const struct metadata *meta, const struct metadata_view *view, bool has_jfif)
 {
     buf_append(out, "\xff\xd8", JPEG_START);
     if (has_jfif)
         add_density(out, view);
-    add_segment(out, CODE_APP1, MARK("Exif\0\0"), notes->exif.data, notes->exif.len);
-    add_segment(out, CODE_APP1, MARK("http://ns.adobe.com/xap/1.0/\0"), notes->xmp.data, notes->xmp.len);
-    add_row(out, CODE_APP13, MARK("Photoshop 3.0\0"), &notes->resources);
-    add_profile(out, &notes->profile);
-    buf_append(out, notes->own.data, notes->own.len);
+    add_segment(out, CODE_APP1, SIGNATURE("Exif\0\0"), meta->exif.data, meta->exif.len);
+    add_segment(out, CODE_APP1, SIGNATURE("http://ns.adobe.com/xap/1.0/\0"), meta->xmp.data, meta->xmp.len);
+    add_split(out, CODE_APP13, SIGNATURE("Photoshop 3.0\0"), &meta->resources);
+    add_profile(out, &meta->profile);
+    buf_append(out, meta->native.data, meta->native.len);
 }

@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* jpeg.h - the segments of a JPEG file in front of its pixels. Pure; takes any bytes. */
+/* jpeg.h - the segments that precede the pixels of a JPEG file. */
 #ifndef MILLRACE_IMAGE_JPEG_H
 #define MILLRACE_IMAGE_JPEG_H
 
 #include "kinds/image/run/metadata/metadata.h"
 
-#define JPEG_START 2 /* bytes that every file begins with */
+#define JPEG_START 2 /* bytes of the start-of-image marker */
 
-/* From the start of an image to the end of it; 0 if none begins here. len if it is cut short. */
+/* Returns the length of the JPEG image that starts at `bytes`: 0 if none does, len if it is truncated. */
 size_t jpeg_length(const unsigned char *bytes, size_t len);
 
-/* Sets all of notes, the profile too. */
-void jpeg_read_notes(struct notes *notes, const unsigned char *file, size_t len);
+/* Reads all metadata, including the ICC profile. */
+void jpeg_read_metadata(struct metadata *meta, const unsigned char *file, size_t len);
 
-/* Removes the segments from own that show or describe the old image. */
-void jpeg_renew_own(struct buf *own);
+/* Removes the segments that show or describe the old image. */
+void jpeg_filter_native(struct buf *native);
 
-/* Where the segments begin that an encoder wrote for decoders: after those that jpeg_write_notes replaces. */
+/* Returns the offset of the first segment after those that jpeg_write_metadata replaces. */
 size_t jpeg_skip_head(const unsigned char *file, size_t len);
 
-/* Appends the start of a file, up to the segments for decoders. has_jfif: its colours are those of JFIF. What is too
- * long for a segment is left out. */
-void jpeg_write_notes(struct buf *out, const struct notes *notes, const struct notes_view *view, bool has_jfif);
+/* Appends the start marker and the metadata segments. has_jfif: the colours conform to JFIF. Omits metadata that is too
+ * long for a segment. */
+void jpeg_write_metadata(struct buf *out, const struct metadata *meta, const struct metadata_view *view, bool has_jfif);
 
 #endif

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* metadata.h - what an image file says beside its pixels, on the way into another file. Pure; takes any bytes.
+/* metadata.h - carries an image's metadata from the input file to the output file.
+ * All code in this folder is pure and accepts any bytes.
  *
- *   notes_read -> notes_renew -> jpeg_write_notes, png_write_notes, webp_wrap or exif_write_tiff -> notes_free
+ *   metadata_read -> metadata_update -> {jpeg,png}_write_metadata, webp_wrap or exif_write_tiff -> metadata_free
  *
- * Everything is kept byte for byte, except what describes the pixels as they were: sizes, resolution, orientation, and
- * pictures of the old image, which may show what is not to be seen any more. notes_renew corrects or removes those.
- */
+ * Everything is kept byte for byte, except what describes the old pixels: size, resolution, orientation, and previews,
+ * which may show what the user wanted to remove. metadata_update corrects or removes those. */
 #ifndef MILLRACE_IMAGE_METADATA_H
 #define MILLRACE_IMAGE_METADATA_H
 
@@ -15,58 +15,59 @@
 #include "common/buf.h"
 #include "kinds/image/spec/ops.h"
 
-#define NOTES_PART_MAX (8 << 20) /* bytes of each part below; what is beyond is left out */
+#define METADATA_PART_MAX (8 << 20) /* bytes of each buffer below; further data is dropped */
 
-/* Pixels per inch. Without a unit, only the shape of a pixel. Zeroed: the file gives none. */
+/* Pixels per inch; without a unit, only the pixel aspect ratio. Zeroed if the file has none. */
 struct resolution {
     double x, y;
     bool   has_unit;
 };
 
-struct notes {
+struct metadata {
     struct buf exif;      /* a TIFF file without pixels */
-    struct buf xmp;       /* a packet of XML */
-    struct buf iptc;      /* a row of data sets */
-    struct buf resources; /* Photoshop's, one of which may hold IPTC too */
-    struct buf profile;   /* of the colours. notes_read takes that of a JPEG alone */
-    struct buf own;       /* what only files of the same format can have: segments of a JPEG, chunks of a PNG */
+    struct buf xmp;       /* XML */
+    struct buf iptc;      /* a sequence of data sets */
+    struct buf resources; /* Photoshop image resources, which may also contain IPTC */
+    struct buf profile;   /* ICC profile; metadata_read sets it only for JPEG */
+    struct buf native;    /* JPEG segments or PNG chunks that only the same format can hold */
 
-    struct resolution resolution; /* of JFIF or pHYs; see notes_resolve */
+    struct resolution resolution; /* from JFIF or pHYs; see metadata_resolution */
 };
 
-/* The new image. */
-struct notes_view {
+/* The output image. */
+struct metadata_view {
     int    width, height;
-    double x_dpi, y_dpi;  /* 0: it has no resolution */
-    bool   is_unitless;   /* they give the shape of a pixel alone */
-    bool   is_moved;      /* what the image shows lies elsewhere in it, or is gone */
-    bool   is_scaled;     /* a pixel stands for another length */
-    bool   is_changed;    /* its pixels are others */
-    bool   is_recoloured; /* a profile, or none, tells its colours now, whatever a PNG had for it */
+    double x_dpi, y_dpi;  /* 0: no resolution */
+    bool   is_unitless;   /* x_dpi and y_dpi give only the pixel aspect ratio */
+    bool   is_moved;      /* the content has moved within the image, or was cut off */
+    bool   is_scaled;     /* a pixel covers a different length */
+    bool   is_changed;    /* the pixels have changed */
+    bool   is_recoloured; /* a PNG's colour chunks no longer apply */
 };
 
-/* Adds what a file of this format says; notes begins zeroed. */
-void notes_read(struct notes *notes, enum image_format from, const unsigned char *file, size_t len);
+/* *meta must start zeroed. */
+void metadata_read(struct metadata *meta, enum image_format from, const unsigned char *file, size_t len);
 
-/* Gives the view the resolution that the file has in its head or in EXIF. is_on_side: after a quarter turn. */
-void notes_resolve(const struct notes *notes, bool is_on_side, struct notes_view *view);
+/* Sets the view's resolution from the file's header or EXIF. is_on_side: the image was rotated by a quarter turn. */
+void metadata_resolution(const struct metadata *meta, bool is_on_side, struct metadata_view *view);
 
-/* The resolution as two whole numbers from 1 to most, in pixels per unit; an inch is per_inch units. If it has no unit,
- * or does not fit, they give the shape of a pixel alone, and the result is false. */
-bool notes_density(const struct notes_view *view, double per_inch, double most, unsigned out[2]);
+/* Converts the resolution to two integers from 1 to max, in pixels per unit; an inch is per_inch units. If it has no
+ * unit or does not fit, returns false and the integers give only the pixel aspect ratio. */
+bool metadata_density(const struct metadata_view *view, double per_inch, double max, unsigned out[2]);
 
-/* Adds bytes to a part, unless that gets too long. */
-void notes_add(struct buf *part, const void *bytes, size_t len);
+/* Appends bytes to a part, unless the part would exceed METADATA_PART_MAX. */
+void metadata_add(struct buf *part, const void *bytes, size_t len);
 
-/* Takes these bytes for EXIF, with or without the mark that JPEG puts in front, unless there is some already. */
-void notes_set_exif(struct notes *notes, const unsigned char *bytes, size_t len);
+/* Sets the EXIF unless it is already set. The bytes may start with JPEG's "Exif" signature. */
+void metadata_set_exif(struct metadata *meta, const unsigned char *bytes, size_t len);
 
-/* from, to: the formats of the old file and the new one. */
-void notes_renew(struct notes *notes, enum image_format from, enum image_format to, const struct notes_view *view);
+/* from, to: the formats of the input and the output. */
+void metadata_update(struct metadata *meta, enum image_format from, enum image_format to,
+                     const struct metadata_view *view);
 
-/* Leaves the profile alone. */
-void notes_strip(struct notes *notes);
+/* Removes everything but the ICC profile and the resolution. */
+void metadata_strip(struct metadata *meta);
 
-void notes_free(struct notes *notes);
+void metadata_free(struct metadata *meta);
 
 #endif

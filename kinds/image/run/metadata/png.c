@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* png.c - see the header.
- *
- * A file is a signature and a row of chunks: length, name, bytes, check sum. A small fourth letter of the name says
- * that a chunk may be copied into a file with other pixels. */
+/* png.c - reads and writes PNG chunks. A file is a signature and a sequence of chunks: length, name, data, CRC. If the
+ * fourth letter of its name is lower case, a chunk may be copied into a file with different pixels. */
 #include "kinds/image/run/metadata/png.h"
 
 #include <stdint.h>
@@ -14,13 +12,13 @@
 
 #define SIGNATURE 8
 #define CHUNK_HEAD 8
-#define CHUNK_SUM 4
-#define SMALL 0x20 /* this bit tells a small letter */
+#define CHUNK_CRC 4
+#define LOWER_CASE 0x20 /* the bit that marks a lower-case letter */
 #define METRES_PER_INCH 0.0254
 
-#define PROFILE_HEAD "icc\0" /* its name; the NUL that ends this string stands for deflate */
+#define PROFILE_HEAD "icc\0" /* the profile's name; the string's final NUL selects deflate */
 
-#define XMP_HEAD "XML:com.adobe.xmp\0\0\0\0" /* its name, not compressed, in no language, without a translation */
+#define XMP_HEAD "XML:com.adobe.xmp\0\0\0\0" /* keyword; uncompressed, no language, no translation */
 #define XMP_HEAD_LEN 22
 
 static size_t get(const unsigned char *at)
@@ -32,12 +30,12 @@ bool png_next(const unsigned char *file, size_t len, struct png_chunk *c)
 {
     size_t at = c->end;
 
-    if (at > len || len - at < CHUNK_HEAD + CHUNK_SUM || get(file + at) > len - at - CHUNK_HEAD - CHUNK_SUM)
+    if (at > len || len - at < CHUNK_HEAD + CHUNK_CRC || get(file + at) > len - at - CHUNK_HEAD - CHUNK_CRC)
         return false;
     c->at = at;
     c->bytes = file + at + CHUNK_HEAD;
     c->len = get(file + at);
-    c->end = at + CHUNK_HEAD + c->len + CHUNK_SUM;
+    c->end = at + CHUNK_HEAD + c->len + CHUNK_CRC;
     return true;
 }
 
@@ -48,35 +46,35 @@ static bool begins(const struct png_chunk *c, const char *text, size_t len)
     return c->len >= len && memcmp(c->bytes, text, len) == 0;
 }
 
-/* ---- reading ------------------------------------------------------------- */
+/* ---- reading ---- */
 
-/* What tells colours, beside a profile. */
+/* The chunks other than iCCP that describe colours. */
 static bool is_colour(const struct png_chunk *c)
 {
     return png_is(c, "gAMA") || png_is(c, "cHRM") || png_is(c, "sRGB") || png_is(c, "cICP");
 }
 
-static void read_resolution(struct notes *notes, const struct png_chunk *c)
+static void read_resolution(struct metadata *meta, const struct png_chunk *c)
 {
     double unit;
 
     if (c->len != 9 || !get(c->bytes) || !get(c->bytes + 4))
         return;
     unit = c->bytes[8] == 1 ? METRES_PER_INCH : 1;
-    notes->resolution =
+    meta->resolution =
         (struct resolution){unit * (double)get(c->bytes), unit * (double)get(c->bytes + 4), c->bytes[8] == 1};
 }
 
-/* packed: a stream of zlib. A profile begins with its length. */
+/* packed: a zlib stream. An ICC profile starts with its own length. */
 static void unpack_profile(struct buf *profile, const unsigned char *packed, size_t packed_len)
 {
     unsigned char head[4] = {0};
     uLongf        len = sizeof head;
     int           rc = uncompress(head, &len, packed, packed_len);
 
-    if (rc != Z_BUF_ERROR || get(head) <= sizeof head || get(head) > NOTES_PART_MAX)
+    if (rc != Z_BUF_ERROR || get(head) <= sizeof head || get(head) > METADATA_PART_MAX)
         return;
-    len = get(head) + 3; /* some writers fill it up to a multiple of 4 */
+    len = get(head) + 3; /* some writers pad the profile to a multiple of 4 */
     if (uncompress((unsigned char *)buf_reserve(profile, len), &len, packed, packed_len) == Z_OK)
         profile->len += len;
 }
@@ -95,52 +93,52 @@ void png_read_profile(struct buf *profile, const unsigned char *file, size_t len
     }
 }
 
-void png_read_notes(struct notes *notes, const unsigned char *file, size_t len)
+void png_read_metadata(struct metadata *meta, const unsigned char *file, size_t len)
 {
     struct png_chunk c = {.end = SIGNATURE};
 
     while (png_next(file, len, &c)) {
         if (png_is(&c, "eXIf"))
-            notes_set_exif(notes, c.bytes, c.len);
-        else if (png_is(&c, "iTXt") && begins(&c, XMP_HEAD, XMP_HEAD_LEN) && !notes->xmp.len)
-            notes_add(&notes->xmp, c.bytes + XMP_HEAD_LEN, c.len - XMP_HEAD_LEN);
+            metadata_set_exif(meta, c.bytes, c.len);
+        else if (png_is(&c, "iTXt") && begins(&c, XMP_HEAD, XMP_HEAD_LEN) && !meta->xmp.len)
+            metadata_add(&meta->xmp, c.bytes + XMP_HEAD_LEN, c.len - XMP_HEAD_LEN);
         else if (png_is(&c, "pHYs"))
-            read_resolution(notes, &c);
-        else if (is_colour(&c) || c.bytes[-1] & SMALL)
-            notes_add(&notes->own, file + c.at, c.end - c.at);
+            read_resolution(meta, &c);
+        else if (is_colour(&c) || c.bytes[-1] & LOWER_CASE)
+            metadata_add(&meta->native, file + c.at, c.end - c.at);
     }
 }
 
-/* Texts that show the old image, beside those that previews.h finds. */
-static bool is_old(const struct png_chunk *c)
+/* Recognises text chunks that contain the old image, by their keyword or by previews.h. */
+static bool shows_old_image(const struct png_chunk *c)
 {
     static const char *const names[] = {
-        "Raw profile type ",      /* ImageMagick's way for EXIF and its like, compressed */
-        "XML:com.adobe.xmp",      /* the same for XMP: read_notes takes the one that is not compressed */
-        "mxfile", "mxGraphModel", /* the drawing itself, of draw.io */
+        "Raw profile type ",      /* ImageMagick's compressed EXIF and similar */
+        "XML:com.adobe.xmp",      /* compressed XMP; png_read_metadata extracts only the uncompressed form */
+        "mxfile", "mxGraphModel", /* the source of a draw.io diagram */
         "application/vnd.excalidraw+json"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (begins(c, names[i], strlen(names[i])))
             return true;
-    return pictures_within(c->bytes, c->len);
+    return previews_within(c->bytes, c->len);
 }
 
-void png_renew_own(struct buf *own, const struct notes_view *view)
+void png_filter_native(struct buf *native, const struct metadata_view *view)
 {
     struct png_chunk c = {.end = 0};
     size_t           kept = 0;
 
-    while (png_next((unsigned char *)own->data, own->len, &c)) {
-        if (is_colour(&c) ? view->is_recoloured : is_old(&c))
+    while (png_next((unsigned char *)native->data, native->len, &c)) {
+        if (is_colour(&c) ? view->is_recoloured : shows_old_image(&c))
             continue;
-        memmove(own->data + kept, own->data + c.at, c.end - c.at);
+        memmove(native->data + kept, native->data + c.at, c.end - c.at);
         kept += c.end - c.at;
     }
-    own->len = kept;
+    native->len = kept;
 }
 
-/* ---- writing ------------------------------------------------------------- */
+/* ---- writing ---- */
 
 static void put(struct buf *out, size_t value)
 {
@@ -177,19 +175,19 @@ static void add_profile(struct buf *out, const struct buf *profile)
     buf_free(&packed);
 }
 
-void png_write_notes(struct buf *out, const struct notes *notes)
+void png_write_metadata(struct buf *out, const struct metadata *meta)
 {
-    add_profile(out, &notes->profile);
-    buf_append(out, notes->own.data, notes->own.len);
-    add_chunk(out, "eXIf", "", 0, &notes->exif);
-    add_chunk(out, "iTXt", XMP_HEAD, XMP_HEAD_LEN, &notes->xmp);
+    add_profile(out, &meta->profile);
+    buf_append(out, meta->native.data, meta->native.len);
+    add_chunk(out, "eXIf", "", 0, &meta->exif);
+    add_chunk(out, "iTXt", XMP_HEAD, XMP_HEAD_LEN, &meta->xmp);
 }
 
-static void add_resolution(struct buf *out, const struct notes_view *view)
+static void add_resolution(struct buf *out, const struct metadata_view *view)
 {
     struct buf    bytes = {0};
     unsigned      density[2];
-    unsigned char is_metric = notes_density(view, METRES_PER_INCH, INT32_MAX, density);
+    unsigned char is_metric = metadata_density(view, METRES_PER_INCH, INT32_MAX, density);
 
     if (!is_metric && density[0] == density[1])
         return;
@@ -200,9 +198,9 @@ static void add_resolution(struct buf *out, const struct notes_view *view)
     buf_free(&bytes);
 }
 
-/* libvips 8.16 adds an eXIf of its own, which hides ours, and writes the horizontal resolution for both directions. */
-size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, const struct buf *notes,
-                        const struct notes_view *view)
+/* libvips 8.16 adds its own eXIf, which hides ours, and writes the horizontal resolution for both directions. */
+size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, const struct buf *meta,
+                        const struct metadata_view *view)
 {
     struct png_chunk c = {.end = SIGNATURE};
 
@@ -211,7 +209,7 @@ size_t png_rewrite_head(struct buf *out, const unsigned char *file, size_t len, 
             return c.at;
         if (png_is(&c, "IHDR")) {
             buf_append(out, file, c.end);
-            buf_append(out, notes->data, notes->len);
+            buf_append(out, meta->data, meta->len);
             add_resolution(out, view);
         } else if (!png_is(&c, "eXIf") && !png_is(&c, "pHYs")) {
             buf_append(out, file + c.at, c.end - c.at);

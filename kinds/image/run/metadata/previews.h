@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* previews.h - pictures that hide in notes: whole JPEG files, and files written as text. Pure; takes any bytes. */
+/* previews.h - finds images embedded in metadata: JPEG files, and files encoded as text. */
 #ifndef MILLRACE_IMAGE_PREVIEWS_H
 #define MILLRACE_IMAGE_PREVIEWS_H
 
@@ -8,14 +8,13 @@
 
 #include "common/buf.h"
 
-/* Whether bytes hold a JPEG file, or so much base64 or hex that it could be one. */
-bool pictures_within(const void *bytes, size_t len);
+/* True if the bytes contain a JPEG file, or enough base64 or hex to encode an image. */
+bool previews_within(const void *bytes, size_t len);
 
-/* Whether text has so much base64 or hex in it. */
-bool pictures_as_text(const char *text, size_t len);
+/* True if the text contains enough base64 or hex to encode an image. */
+bool previews_in_text(const char *text, size_t len);
 
-/* Fills JPEG files from this offset on with zeros, or cuts them off where they are the last bytes; fills files written
- * as text with blanks. */
-void pictures_wipe(struct buf *b, size_t from);
+/* From this offset on, overwrites encoded files with spaces and JPEG files with zeros. A JPEG at the end is cut off. */
+void previews_wipe(struct buf *b, size_t from);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* resources.c - see the header. A block is "8BIM", a number, a name (a byte of length, and letters), the length of its
- * bytes, and those. Name and bytes are each filled up to an even length. */
+/* resources.c - filters Photoshop resource blocks. A block is "8BIM", a number, a name with a length byte, the data's
+ * length, and the data. Name and data are each padded to an even length. */
 #include "kinds/image/run/metadata/resources.h"
 
 #include <stdbool.h>
@@ -15,7 +15,7 @@
 enum { IPTC = 1028, OLD_THUMBNAIL = 1033, THUMBNAIL = 1036, EXIF = 1058, EXIF_MORE, XMP };
 
 struct block {
-    size_t   at, end; /* of all of it */
+    size_t   at, end; /* the whole block */
     unsigned number;
 };
 
@@ -28,7 +28,7 @@ static uint64_t get(const unsigned char *bytes, int count)
     return value;
 }
 
-/* The block after b->end; false behind the last one, and where something else begins. */
+/* Advances to the block after b->end. Returns false after the last block or at malformed data. */
 static bool next_block(const struct buf *resources, struct block *b)
 {
     const unsigned char *bytes = (const unsigned char *)resources->data + b->end;
@@ -45,20 +45,20 @@ static bool next_block(const struct buf *resources, struct block *b)
     return true;
 }
 
-/* Copies of EXIF and XMP tell of the old image too, and nobody reads them in these files. */
-static bool is_old(const struct buf *resources, const struct block *b)
+/* Copies of EXIF and XMP also describe the old image, and no program reads them in JPEG or TIFF files. */
+static bool shows_old_image(const struct buf *resources, const struct block *b)
 {
     return b->number == OLD_THUMBNAIL || b->number == THUMBNAIL || (b->number >= EXIF && b->number <= XMP) ||
-           pictures_within(resources->data + b->at, b->end - b->at);
+           previews_within(resources->data + b->at, b->end - b->at);
 }
 
-void resources_renew(struct buf *resources)
+void resources_update(struct buf *resources)
 {
     struct block b = {.end = 0};
     size_t       kept = 0;
 
     while (next_block(resources, &b)) {
-        if (is_old(resources, &b))
+        if (shows_old_image(resources, &b))
             continue;
         memmove(resources->data + kept, resources->data + b.at, b.end - b.at);
         kept += b.end - b.at;
@@ -67,7 +67,7 @@ void resources_renew(struct buf *resources)
         memmove(resources->data + kept, resources->data + b.end, resources->len - b.end);
         resources->len -= b.end - kept;
     }
-    pictures_wipe(resources, kept); /* what is no block */
+    previews_wipe(resources, kept); /* the remainder that is not a block */
 }
 
 void resources_add_iptc(struct buf *resources, const struct buf *iptc)

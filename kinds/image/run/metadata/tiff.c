@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tiff.c - see the header.
+/* tiff.c - parses and builds TIFF directories.
  *
- * A file is a header with the offset of the first directory. A directory is a count, entries of 12 bytes (id, type,
- * count, and the value or its offset) and the offset of the next directory. BigTIFF has the same with wider numbers. */
+ * The header holds the offset of the first directory. A directory is a count, 12-byte entries (id, type, count, and the
+ * value or its offset) and the offset of the next directory. BigTIFF is the same with wider numbers. */
 #include "kinds/image/run/metadata/tiff.h"
 
 #include <stdlib.h>
@@ -11,30 +11,30 @@
 #define HEAD 8
 #define ENTRY 12
 
-/* Of each type: the bytes of a value, and of the numbers in it, which the order of bytes concerns. */
+/* For each type: the size of a value, and of the numbers in it, which are the unit of byte swapping. */
 static const struct {
     unsigned char value, number;
 } types[] = {{0, 0}, {1, 1}, {1, 1}, {2, 2}, {4, 4}, {8, 4}, {1, 1}, {1, 1}, {2, 2}, {4, 4},
              {8, 4}, {4, 4}, {8, 8}, {4, 4}, {0, 0}, {0, 0}, {8, 8}, {8, 8}, {8, 8}};
 
-#define TYPES_OLD 14 /* the later ones are BigTIFF's */
+#define CLASSIC_TYPES 14 /* the later types exist only in BigTIFF */
 
 uint64_t tiff_get(const struct tiff *t, size_t at, int bytes)
 {
     uint64_t value = 0;
 
     for (int i = 0; i < bytes; i++)
-        value = value << 8 | t->bytes[at + (size_t)(t->is_big ? i : bytes - 1 - i)];
+        value = value << 8 | t->bytes[at + (size_t)(t->is_big_endian ? i : bytes - 1 - i)];
     return value;
 }
 
-void tiff_put(unsigned char *to, bool is_big, uint64_t value, int bytes)
+void tiff_put(unsigned char *to, bool is_big_endian, uint64_t value, int bytes)
 {
     for (int i = 0; i < bytes; i++, value >>= 8)
-        to[is_big ? bytes - 1 - i : i] = (unsigned char)value;
+        to[is_big_endian ? bytes - 1 - i : i] = (unsigned char)value;
 }
 
-/* ---- reading ------------------------------------------------------------- */
+/* ---- reading ---- */
 
 bool tiff_open(struct tiff *t, const void *bytes, size_t len, uint64_t *first)
 {
@@ -43,36 +43,36 @@ bool tiff_open(struct tiff *t, const void *bytes, size_t len, uint64_t *first)
     *t = (struct tiff){.bytes = bytes, .len = len};
     if (len < HEAD || (t->bytes[0] != 'M' && t->bytes[0] != 'I') || t->bytes[0] != t->bytes[1])
         return false;
-    t->is_big = t->bytes[0] == 'M';
+    t->is_big_endian = t->bytes[0] == 'M';
     version = tiff_get(t, 2, 2);
-    t->is_wide = version == 43;
-    if ((version != 42 && version != 43) || (t->is_wide && len < (size_t)2 * HEAD))
+    t->is_bigtiff = version == 43;
+    if ((version != 42 && version != 43) || (t->is_bigtiff && len < (size_t)2 * HEAD))
         return false;
-    *first = t->is_wide ? tiff_get(t, HEAD, 8) : tiff_get(t, 4, 4);
+    *first = t->is_bigtiff ? tiff_get(t, HEAD, 8) : tiff_get(t, 4, 4);
     return true;
 }
 
 bool tiff_enter(const struct tiff *t, uint64_t offset, struct tiff_dir *dir)
 {
-    int width = t->is_wide ? 8 : 2;
+    int width = t->is_bigtiff ? 8 : 2;
 
     if (!offset || offset > t->len || t->len - offset < (size_t)width)
         return false;
     dir->left = tiff_get(t, offset, width);
     dir->at = offset + (size_t)width;
-    return dir->left <= UINT16_MAX; /* libtiff takes no more of a BigTIFF either */
+    return dir->left <= UINT16_MAX; /* libtiff has this limit for BigTIFF too */
 }
 
 bool tiff_next(const struct tiff *t, struct tiff_dir *dir, struct tiff_tag *tag)
 {
-    size_t   entry = t->is_wide ? 20 : ENTRY, room = t->is_wide ? 8 : 4;
+    size_t   entry = t->is_bigtiff ? 20 : ENTRY, width = t->is_bigtiff ? 8 : 4;
     uint64_t size, offset;
 
     if (!dir->left || t->len - dir->at < entry)
         return false;
     *tag = (struct tiff_tag){.id = (unsigned)tiff_get(t, dir->at, 2),
                              .type = (unsigned)tiff_get(t, dir->at + 2, 2),
-                             .count = tiff_get(t, dir->at + 4, (int)room),
+                             .count = tiff_get(t, dir->at + 4, (int)width),
                              .entry = dir->at};
     dir->left--;
     dir->at += entry;
@@ -80,7 +80,7 @@ bool tiff_next(const struct tiff *t, struct tiff_dir *dir, struct tiff_tag *tag)
     if (!size || tag->count > t->len / size)
         return true;
     size *= tag->count;
-    offset = size <= room ? dir->at - room : tiff_get(t, dir->at - room, (int)room);
+    offset = size <= width ? dir->at - width : tiff_get(t, dir->at - width, (int)width);
     if (offset <= t->len && size <= t->len - offset) {
         tag->at = offset;
         tag->len = size;
@@ -118,7 +118,7 @@ double tiff_ratio(const struct tiff *t, const struct tiff_tag *tag, uint64_t ind
     return (double)tiff_get(t, at, 4) / (double)tiff_get(t, at + 4, 4);
 }
 
-/* ---- writing ------------------------------------------------------------- */
+/* ---- writing ---- */
 
 static bool is_directory(unsigned id)
 {
@@ -127,7 +127,7 @@ static bool is_directory(unsigned id)
 
 void tiff_add(struct tiff_list *list, const struct tiff *from, const struct tiff_tag *tag)
 {
-    if (!tag->len || (tag->type >= TYPES_OLD && !is_directory(tag->id)) || list->count == TIFF_TAGS_MAX ||
+    if (!tag->len || (tag->type >= CLASSIC_TYPES && !is_directory(tag->id)) || list->count == TIFF_TAGS_MAX ||
         tag->len > TIFF_VALUES_MAX - list->len)
         return;
     for (int i = 0; i < list->count; i++)
@@ -137,13 +137,13 @@ void tiff_add(struct tiff_list *list, const struct tiff *from, const struct tiff
     list->len += tag->len;
 }
 
-void tiff_add_bytes(struct tiff_list *list, struct tiff *as, unsigned id, enum tiff_type type, const void *bytes,
+void tiff_add_bytes(struct tiff_list *list, struct tiff *source, unsigned id, enum tiff_type type, const void *bytes,
                     size_t len)
 {
     struct tiff_tag tag = {.id = id, .type = type, .count = len / types[type].value, .len = len};
 
-    *as = (struct tiff){.bytes = bytes, .len = len};
-    tiff_add(list, as, &tag);
+    *source = (struct tiff){.bytes = bytes, .len = len};
+    tiff_add(list, source, &tag);
 }
 
 static int compare(const void *a, const void *b)
@@ -153,73 +153,76 @@ static int compare(const void *a, const void *b)
     return x->tag.id < y->tag.id ? -1 : x->tag.id > y->tag.id;
 }
 
-/* Room for so many bytes, zeroed, at an even offset, as the format asks for. */
-static size_t add_room(struct buf *out, size_t start, size_t len)
+/* Appends len zeros at an even file offset, as TIFF requires. Returns their position in `out`. */
+static size_t append_zeros(struct buf *out, size_t start, size_t len)
 {
-    size_t filling = (start + out->len) & 1;
+    size_t padding = (start + out->len) & 1;
 
-    memset(buf_reserve(out, filling + len), 0, filling + len);
-    out->len += filling + len;
+    memset(buf_reserve(out, padding + len), 0, padding + len);
+    out->len += padding + len;
     return out->len - len;
 }
 
-static void copy_value(unsigned char *to, bool is_big, const struct tiff_source *source)
+static void copy_value(unsigned char *to, bool is_big_endian, const struct tiff_source *source)
 {
     const struct tiff_tag *tag = &source->tag;
     size_t                 size = types[tag->type].number;
 
-    if (size == 1 || source->from->is_big == is_big)
+    if (size == 1 || source->from->is_big_endian == is_big_endian)
         memcpy(to, source->from->bytes + tag->at, tag->len);
     else
         for (size_t at = 0; at < tag->len; at += size)
-            tiff_put(to + at, is_big, tiff_get(source->from, tag->at + at, (int)size), (int)size);
+            tiff_put(to + at, is_big_endian, tiff_get(source->from, tag->at + at, (int)size), (int)size);
 }
 
-/* Directories within the file that source is from. */
-static uint32_t write_inner(struct buf *out, size_t start, bool is_big, const struct tiff_source *source, int depth);
+static uint32_t write_subdirectory(struct buf *out, size_t start, bool is_big_endian, const struct tiff_source *source,
+                                   int depth);
 
-static uint32_t write_dir(struct buf *out, size_t start, bool is_big, struct tiff_list *list, int depth)
+static uint32_t write_dir(struct buf *out, size_t start, bool is_big_endian, struct tiff_list *list, int depth)
 {
     size_t at, entry;
 
     qsort(list->tags, (size_t)list->count, sizeof *list->tags, compare);
-    at = add_room(out, start, 2 + (size_t)list->count * ENTRY + 4);
-    tiff_put((unsigned char *)out->data + at, is_big, (uint64_t)list->count, 2);
+    at = append_zeros(out, start, 2 + (size_t)list->count * ENTRY + 4);
+    tiff_put((unsigned char *)out->data + at, is_big_endian, (uint64_t)list->count, 2);
     entry = at + 2;
     for (int i = 0; i < list->count; i++, entry += ENTRY) {
         const struct tiff_source *source = &list->tags[i];
-        bool                      is_inner = is_directory(source->tag.id);
+        bool                      is_subdirectory = is_directory(source->tag.id);
         size_t                    value = entry + 8;
 
-        if (is_inner || source->tag.len > 4) {
-            uint32_t offset = is_inner ? write_inner(out, start, is_big, source, depth)
-                                       : (uint32_t)(start + (value = add_room(out, start, source->tag.len)));
+        if (is_subdirectory || source->tag.len > 4) {
+            uint32_t offset = is_subdirectory ? write_subdirectory(out, start, is_big_endian, source, depth)
+                                              : (uint32_t)(start + (value = append_zeros(out, start, source->tag.len)));
 
-            tiff_put((unsigned char *)out->data + entry + 8, is_big, offset, 4);
+            tiff_put((unsigned char *)out->data + entry + 8, is_big_endian, offset, 4);
         }
-        if (!is_inner)
-            copy_value((unsigned char *)out->data + value, is_big, source);
-        tiff_put((unsigned char *)out->data + entry, is_big, source->tag.id, 2);
-        tiff_put((unsigned char *)out->data + entry + 2, is_big, is_inner ? TIFF_LONG : source->tag.type, 2);
-        tiff_put((unsigned char *)out->data + entry + 4, is_big, is_inner ? 1 : source->tag.count, 4);
+        if (!is_subdirectory)
+            copy_value((unsigned char *)out->data + value, is_big_endian, source);
+        tiff_put((unsigned char *)out->data + entry, is_big_endian, source->tag.id, 2);
+        tiff_put((unsigned char *)out->data + entry + 2, is_big_endian, is_subdirectory ? TIFF_LONG : source->tag.type,
+                 2);
+        tiff_put((unsigned char *)out->data + entry + 4, is_big_endian, is_subdirectory ? 1 : source->tag.count, 4);
     }
     return (uint32_t)(start + at);
 }
 
-static uint32_t write_inner(struct buf *out, size_t start, bool is_big, const struct tiff_source *source, int depth)
+static uint32_t write_subdirectory(struct buf *out, size_t start, bool is_big_endian, const struct tiff_source *source,
+                                   int depth)
 {
-    struct tiff_list list = {.len = out->len < TIFF_VALUES_MAX ? out->len : TIFF_VALUES_MAX}; /* shared by all */
+    /* shared limit */
+    struct tiff_list list = {.len = out->len < TIFF_VALUES_MAX ? out->len : TIFF_VALUES_MAX};
     struct tiff_dir  dir;
     struct tiff_tag  tag;
 
     if (tiff_enter(source->from, tiff_number(source->from, &source->tag, 0), &dir))
         while (tiff_next(source->from, &dir, &tag))
-            if (!is_directory(tag.id) || depth == 0) /* a directory may name itself */
+            if (!is_directory(tag.id) || depth == 0) /* a directory may point to itself */
                 tiff_add(&list, source->from, &tag);
-    return write_dir(out, start, is_big, &list, depth + 1);
+    return write_dir(out, start, is_big_endian, &list, depth + 1);
 }
 
-uint32_t tiff_write(struct buf *out, size_t start, bool is_big, struct tiff_list *list)
+uint32_t tiff_write(struct buf *out, size_t start, bool is_big_endian, struct tiff_list *list)
 {
-    return write_dir(out, start, is_big, list, 0);
+    return write_dir(out, start, is_big_endian, list, 0);
 }

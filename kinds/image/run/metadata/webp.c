@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* webp.c - see the header.
- *
- * A file is "RIFF", its length behind that, "WEBP", and chunks: name, length, bytes, filled up to an even length. With
- * notes it needs the chunk VP8X as the first one, which has a bit for each kind of them. */
+/* webp.c - reads and writes WebP chunks. A file is "RIFF", the remaining length, "WEBP", and chunks: name, length, and
+ * data padded to an even length. A file with metadata must start with a VP8X chunk, which has a flag for each type. */
 #include "kinds/image/run/metadata/webp.h"
 
 #include <stdint.h>
@@ -10,7 +8,7 @@
 
 #define HEAD 12
 #define CHUNK_HEAD 8
-#define EXTENDED_LEN 18 /* of VP8X, whole */
+#define EXTENDED_LEN 18 /* of the whole VP8X chunk */
 
 enum { HAS_XMP = 4, HAS_EXIF = 8, HAS_ALPHA = 16, HAS_PROFILE = 32 };
 
@@ -26,10 +24,10 @@ static void put(unsigned char *at, size_t value, int bytes)
 }
 
 struct chunk {
-    size_t at, end, len; /* of all of it, and of what it holds */
+    size_t at, end, len; /* at, end: the whole chunk; len: its data */
 };
 
-/* The chunk behind c->end, which begins as HEAD. */
+/* Advances to the chunk after c->end, which starts at HEAD. */
 static bool next_chunk(const unsigned char *file, size_t len, struct chunk *c)
 {
     size_t left = len > c->end ? len - c->end : 0;
@@ -42,20 +40,20 @@ static bool next_chunk(const unsigned char *file, size_t len, struct chunk *c)
     return true;
 }
 
-static bool is(const unsigned char *file, const struct chunk *c, const char *name)
+static bool has_name(const unsigned char *file, const struct chunk *c, const char *name)
 {
     return memcmp(file + c->at, name, 4) == 0;
 }
 
-void webp_read_notes(struct notes *notes, const unsigned char *file, size_t len)
+void webp_read_metadata(struct metadata *meta, const unsigned char *file, size_t len)
 {
     struct chunk c = {.end = HEAD};
 
     while (next_chunk(file, len, &c)) {
-        if (is(file, &c, "EXIF"))
-            notes_set_exif(notes, file + c.at + CHUNK_HEAD, c.len);
-        else if (is(file, &c, "XMP ") && !notes->xmp.len)
-            notes_add(&notes->xmp, file + c.at + CHUNK_HEAD, c.len);
+        if (has_name(file, &c, "EXIF"))
+            metadata_set_exif(meta, file + c.at + CHUNK_HEAD, c.len);
+        else if (has_name(file, &c, "XMP ") && !meta->xmp.len)
+            metadata_add(&meta->xmp, file + c.at + CHUNK_HEAD, c.len);
     }
 }
 
@@ -73,7 +71,7 @@ static void add_chunk(struct buf *out, const char *name, const struct buf *bytes
         buf_append(out, "", 1);
 }
 
-/* The pixels: one chunk, or two if there is transparency. flags: HAS_ALPHA or 0. */
+/* Finds the pixel chunks: one, or two with transparency. *flags: HAS_ALPHA or 0. */
 static bool find_pixels(const unsigned char *file, size_t len, struct webp_pixels *out, unsigned *flags)
 {
     struct chunk c = {.end = HEAD};
@@ -81,13 +79,14 @@ static bool find_pixels(const unsigned char *file, size_t len, struct webp_pixel
     *out = (struct webp_pixels){0};
     *flags = 0;
     while (next_chunk(file, len, &c)) {
-        if (is(file, &c, "ALPH")) {
+        if (has_name(file, &c, "ALPH")) {
             out->at = c.at;
             *flags = HAS_ALPHA;
-        } else if (is(file, &c, "VP8 ") || is(file, &c, "VP8L")) {
+        } else if (has_name(file, &c, "VP8 ") || has_name(file, &c, "VP8L")) {
             if (!out->at)
                 out->at = c.at;
-            if (is(file, &c, "VP8L") && c.len > 4 && file[c.at + CHUNK_HEAD + 4] & 16) /* behind 8 + 14 + 14 bits */
+            if (has_name(file, &c, "VP8L") && c.len > 4 &&
+                file[c.at + CHUNK_HEAD + 4] & 16) /* after 8 + 14 + 14 bits */
                 *flags = HAS_ALPHA;
             out->len = c.end - out->at;
             return true;
@@ -96,22 +95,22 @@ static bool find_pixels(const unsigned char *file, size_t len, struct webp_pixel
     return false;
 }
 
-bool webp_wrap(struct buf *head, struct buf *tail, const unsigned char *file, size_t len, const struct notes *notes,
-               const struct notes_view *view, struct webp_pixels *pixels)
+bool webp_wrap(struct buf *head, struct buf *tail, const unsigned char *file, size_t len, const struct metadata *meta,
+               const struct metadata_view *view, struct webp_pixels *pixels)
 {
     unsigned char extended[HEAD + EXTENDED_LEN] = "RIFF....WEBPVP8X\x0a";
     unsigned      flags;
 
     if (!find_pixels(file, len, pixels, &flags))
         return false;
-    flags |= (notes->profile.len ? HAS_PROFILE : 0) | (notes->exif.len ? HAS_EXIF : 0) | (notes->xmp.len ? HAS_XMP : 0);
+    flags |= (meta->profile.len ? HAS_PROFILE : 0) | (meta->exif.len ? HAS_EXIF : 0) | (meta->xmp.len ? HAS_XMP : 0);
     extended[HEAD + CHUNK_HEAD] = (unsigned char)flags;
     put(extended + HEAD + CHUNK_HEAD + 4, (size_t)view->width - 1, 3);
     put(extended + HEAD + CHUNK_HEAD + 7, (size_t)view->height - 1, 3);
     buf_append(head, extended, flags ? sizeof extended : HEAD);
-    add_chunk(head, "ICCP", &notes->profile);
-    add_chunk(tail, "EXIF", &notes->exif);
-    add_chunk(tail, "XMP ", &notes->xmp);
+    add_chunk(head, "ICCP", &meta->profile);
+    add_chunk(tail, "EXIF", &meta->exif);
+    add_chunk(tail, "XMP ", &meta->xmp);
     put((unsigned char *)head->data + 4, head->len + pixels->len + tail->len - CHUNK_HEAD, 4);
     return true;
 }

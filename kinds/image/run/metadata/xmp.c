@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* xmp.c - see the header. A property is name="value" or <name>value</name>, as its writer likes it. */
+/* xmp.c - edits XMP without an XML parser. A property may be written as name="value" or as <name>value</name>. */
 #include "kinds/image/run/metadata/xmp.h"
 
 #include <string.h>
@@ -8,7 +8,7 @@
 
 #define DIGITS_MAX 10
 
-/* The digits of the value that begins at this offset; 0 if it is anything else. */
+/* Returns 0 if the value at this offset is not a number. */
 static size_t count_digits(const struct buf *xmp, size_t at)
 {
     size_t end = at;
@@ -18,7 +18,7 @@ static size_t count_digits(const struct buf *xmp, size_t at)
     return end < xmp->len && end - at <= DIGITS_MAX && strchr("\"'<", xmp->data[end]) ? end - at : 0;
 }
 
-/* Copies the packet once, however often it has the property. */
+/* Sets every occurrence of the property, copying the packet only once. */
 static void set_number(struct buf *xmp, const char *name, int value)
 {
     struct buf  out = {0};
@@ -27,7 +27,7 @@ static void set_number(struct buf *xmp, const char *name, int value)
 
     while (at < xmp->len && (found = memmem(xmp->data + at, xmp->len - at, name, name_len))) {
         at = (size_t)(found - xmp->data) + name_len;
-        if (at + 2 < xmp->len && xmp->data[at] == '=') /* and a quotation mark */
+        if (at + 2 < xmp->len && xmp->data[at] == '=') /* a quotation mark follows */
             at++;
         old = count_digits(xmp, ++at);
         if (!old)
@@ -43,19 +43,19 @@ static void set_number(struct buf *xmp, const char *name, int value)
     *xmp = out;
 }
 
-static void blank_pictures(struct buf *xmp)
+static void blank_previews(struct buf *xmp)
 {
     size_t end;
 
     for (size_t at = 0; at < xmp->len; at = end + 1) {
         for (end = at; end < xmp->len && !strchr("<>\"'", xmp->data[end]);)
             end++;
-        if (pictures_as_text(xmp->data + at, end - at))
+        if (previews_in_text(xmp->data + at, end - at))
             memset(xmp->data + at, ' ', end - at);
     }
 }
 
-/* Areas with the names of what they show, people for the most part. */
+/* Regions label parts of the image, mostly with the names of people. */
 static void blank_regions(struct buf *xmp)
 {
     static const struct {
@@ -74,7 +74,7 @@ static void blank_regions(struct buf *xmp)
     }
 }
 
-void xmp_renew(struct buf *xmp, const struct notes_view *view)
+void xmp_update(struct buf *xmp, const struct metadata_view *view)
 {
     set_number(xmp, "tiff:Orientation", 1);
     set_number(xmp, "tiff:ImageWidth", view->width);
@@ -82,7 +82,7 @@ void xmp_renew(struct buf *xmp, const struct notes_view *view)
     set_number(xmp, "exif:PixelXDimension", view->width);
     set_number(xmp, "exif:PixelYDimension", view->height);
     if (view->is_changed)
-        blank_pictures(xmp);
+        blank_previews(xmp);
     if (view->is_moved)
         blank_regions(xmp);
 }
