@@ -187,7 +187,7 @@ UNSTARTABLE = {
     "./windows.sh": ("#!/bin/sh\r\necho\r\n", "carriage return"),
     "./text.sh": ("echo\n", "chmod +x"),
     "./alpine": (TRUE.replace(b"/ld-linux", b"/ld-other", 1), "/ld-other"),
-    "./vax": (TRUE[:18] + bytes([75, 0]) + TRUE[20:], f"no program for Linux on {os.uname().machine}"),
+    "./vax": (TRUE[:18] + bytes([75, 0]) + TRUE[20:], f"not a program for Linux on {os.uname().machine}"),
     "sent.sh": ("#!/bin/sh\n", "Write ./sent.sh"),
     "./unsent.sh": (None, "--with"),
     "/home/ann/tool": (None, "does not see this path"),

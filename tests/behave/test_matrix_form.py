@@ -182,13 +182,13 @@ def test_parts_that_are_no_operands_are_refused(probe):
     file = to_file(a)
     for part, detail in ((b"", "part A is empty"), (file[:5], "part A is cut short within its NumPy header"),
                          (file[:100], "part A is cut short within its NumPy header"),
-                         (file[:-1], "part A is cut short: 2 x 3 of f4 are 24 bytes behind the header"),
-                         (file[:128], "part A is cut short: 2 x 3 of f4 are 24 bytes behind the header"),
-                         (file + b"x", "part A is too long: 2 x 3 of f4 are 24 bytes behind the header"),
+                         (file[:-1], "part A is cut short: 2 x 3 of f4 are 24 bytes after the header"),
+                         (file[:128], "part A is cut short: 2 x 3 of f4 are 24 bytes after the header"),
+                         (file + b"x", "part A is too long: 2 x 3 of f4 are 24 bytes after the header"),
                          (b"one,2,3", "part A: row 1, column 1: 'one' is not a number"),
-                         (to_file(a.astype(">f2"))[:-1], "part A is cut short: 2 x 3 of f2 are 12 bytes behind the header"),
-                         (to_file(a.astype(complex)), "part A: the numbers of the NumPy file are '<c16'; taken are bool, "
-                          "integers of up to 64 bits, float16, float32 and float64"),
+                         (to_file(a.astype(">f2"))[:-1], "part A is cut short: 2 x 3 of f2 are 12 bytes after the header"),
+                         (to_file(a.astype(complex)), "part A: the numbers of the NumPy file are '<c16'; use bool, "
+                          "integers of up to 64 bits, float16, float32 or float64"),
                          (to_file(numpy.array([[1, 2], [3, 2**63]], dtype="<u8")), "part A: row 1, column 1 is beyond "
                           "int64, the largest integers here"),
                          (to_file(numpy.array([[1, 2**63], [3, 4]], dtype=">u8", order="F")), "part A: row 0, column 1 is "

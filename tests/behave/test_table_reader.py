@@ -234,7 +234,7 @@ def test_rows_may_be_longer_than_what_is_looked_at_first(probe):
     (b"MATLAB 5.0 MAT-file Platform: posix", "a MATLAB file", "scipy.io.loadmat("),
     (b"\x89HDF\r\n", "an HDF5 file", "writematrix("),
     (b"%%MatrixMarket matrix coordinate\n1 1 1\n1 1 5\n", "a Matrix Market file", "scipy.io.mmread("),
-    (b"\x1f\x8b\x08", "a file that gzip has packed", "gunzip "),
+    (b"\x1f\x8b\x08", "a gzip file", "gunzip "),
 ])
 def test_formats_that_are_not_taken_are_named_with_a_way_to_convert_them(probe, start, name, command):
     _, detail = read(probe, start)

@@ -110,14 +110,14 @@ static void explain_file(const char *path, int error, struct fault *out)
     (void)uname(&host);
     if (error == EACCES && statvfs(path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
         fault_set(out, ERR_COMMAND,
-                  "it lies on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
+                  "it is on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
     else if (error == EACCES && access(path, X_OK))
         fault_set(out, ERR_COMMAND,
                   "it is not executable. Run chmod +x on it, or put its interpreter before it in the command");
     else if (strncmp(head, "#!", 2) == 0)
         explain_script(head + 2, out);
     else if (error == ENOEXEC)
-        fault_set(out, ERR_COMMAND, "it is no program for Linux on %s. Build it for that system", host.machine);
+        fault_set(out, ERR_COMMAND, "it is not a program for Linux on %s. Build it for that system", host.machine);
     else if (find_loader(path, head))
         fault_set(out, ERR_COMMAND,
                   "it needs the loader %s, which this worker lacks or may not run. Link it statically", head);

@@ -62,7 +62,7 @@ static enum err list_entry(struct filelist *f, int folder, const char *name, con
     if (!S_ISDIR(s.st_mode))
         return f->is_in_use ? ERR_OK : refuse_file(f, path, "is neither a file nor a folder");
     if (depth == DEPTH_MAX)
-        return refuse_file(f, path, "lies too deep");
+        return refuse_file(f, path, "is nested too deeply");
     inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (inner < 0)
         return f->is_in_use ? ERR_OK : refuse_file(f, path, "cannot be read");

@@ -45,7 +45,7 @@ static enum err open_cache(char path[FOLDER_PATH_BYTES], int *fd, struct fault *
     if (fstat(*fd, &s) == 0 && s.st_uid == geteuid() && !(s.st_mode & (S_IRWXG | S_IRWXO)))
         return ERR_OK;
     close(*fd);
-    return fault_set(why, ERR_IO, "the folder %.200s belongs to others, too; programs are not kept there", path);
+    return fault_set(why, ERR_IO, "the folder %.200s is not private to this user; remove it or set TMPDIR", path);
 }
 
 /* ---- unpacking ---- */
@@ -78,7 +78,7 @@ static enum err unpack_program(const char *id, int fd, uint64_t bytes, int root,
     enum err           e = unpack(fd, bytes, root, false, &(struct unpack_check){&s, add_to_sum, matches_id}, why);
 
     sha256_free(s.sum);
-    return e == ERR_DIGEST ? fault_set(why, ERR_IO, "the program is not the one with the id %s", id) : e;
+    return e == ERR_DIGEST ? fault_set(why, ERR_IO, "the program does not match its id %s", id) : e;
 }
 
 /* ---- lookup and eviction ---- */
@@ -197,7 +197,7 @@ static enum err add_program(int cache, const char *path, const char *id, int fd,
     if (!e && renameat2(cache, strrchr(f.path, '/') + 1, cache, id, RENAME_NOREPLACE) == 0)
         folder_leave(&f);
     else if (!e && errno != EEXIST) /* EEXIST: another slot was faster */
-        e = refuse(why, "naming the folder", f.path);
+        e = refuse(why, "renaming the folder", f.path);
     if (root >= 0)
         close(root);
     if (sum >= 0)

@@ -103,7 +103,7 @@ const char *const sandbox_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
-    return fault_set(why, ERR_IO, "the room of the program: %s %.300s: %s", what, path, strerror(errno));
+    return fault_set(why, ERR_IO, "setting up the sandbox: %s %.300s: %s", what, path, strerror(errno));
 }
 
 static void make_parents(char *path)
@@ -131,9 +131,9 @@ static enum err bind_at(const char *root, const char *from, const char *to, stru
 
     snprintf(path, sizeof path, "%s%s", root, to);
     if (stat(from, &s))
-        return refuse(why, "looking at", from);
+        return refuse(why, "checking", from);
     make_mount_point(path, S_ISDIR(s.st_mode));
-    return mount(from, path, NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "showing", to) : ERR_OK;
+    return mount(from, path, NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "mounting", to) : ERR_OK;
 }
 
 /* Makes a host path visible in the new root; a symlink stays a symlink. Skips paths that are missing or visible. */
@@ -207,7 +207,7 @@ static enum err expose_extras(const struct sandbox *box, const char *root, bool 
         e = expose(root, from, why);
         snprintf(path, sizeof path, "%s%s", root, from);
         if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only))
-            e = refuse(why, "shutting", from);
+            e = refuse(why, "write-protecting", from);
     }
     return e;
 }
@@ -256,7 +256,7 @@ static enum err make_writable(const struct sandbox *box, const char *root, int h
         snprintf(from, sizeof from, "/proc/self/fd/%d", folders[i]);
         if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, options)
                            : mount(from, path, NULL, MS_BIND, NULL))
-            return refuse(why, "opening", mount_points[i]);
+            return refuse(why, "mounting", mount_points[i]);
     }
     return ERR_OK;
 }
@@ -271,8 +271,9 @@ static enum err make_read_only(const char *root, struct fault *why)
         snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
         make_mount_point(path, true);
     }
-    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &read_only, sizeof read_only) ? refuse(why, "shutting", "it")
-                                                                                     : ERR_OK;
+    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &read_only, sizeof read_only)
+               ? refuse(why, "write-protecting", "its root")
+               : ERR_OK;
 }
 
 /* ---- setup and processes ---- */
@@ -435,7 +436,7 @@ pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
     set_up_init(box, uid, gid, failed);
     pid = fork();
     if (pid < 0) {
-        refuse(&why, "a process for", "the program");
+        refuse(&why, "forking", "the program");
         (void)!write(failed, &why, sizeof why);
         _exit(EXIT_FAILURE);
     }

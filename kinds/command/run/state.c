@@ -115,13 +115,12 @@ static enum err write_tar(const struct checkpoint_files *io, const struct fileli
 
     if (file.output_fd < 0) {
         io->commit(io->ctx, 0, NULL);
-        return fault_set(why, ERR_DISK_FULL, "there is no place now where the state of a program can be kept");
+        return fault_set(why, ERR_DISK_FULL, "there is no space to save the program's state");
     }
     outlet_open(&outlet, &file);
     e = filelist_archive(f, folder, put, &outlet);
     if (e == ERR_RESULT_LARGE)
-        fault_set(why, e, "the state folder has more than %llu bytes, which is the most that is kept",
-                  (unsigned long long)io->bytes_max);
+        fault_set(why, e, "the state folder exceeds the limit of %llu bytes", (unsigned long long)io->bytes_max);
     else if (e && file.why.err)
         *why = file.why;
     if (e)

@@ -137,8 +137,7 @@ enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct
         }
     }
     if (!e && !check->is_valid(check->ctx))
-        e = fault_set(why, ERR_DIGEST, "an archive of %llu bytes has another checksum than it should",
-                      (unsigned long long)bytes);
+        e = fault_set(why, ERR_DIGEST, "an archive of %llu bytes has the wrong checksum", (unsigned long long)bytes);
     if (!e)
         e = untar_end(tar, why);
     if (u.file >= 0)

@@ -24,12 +24,11 @@ enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT };
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
     [ROW_ENV] = {"env", PARAM_TEXT, 1, 64, false, NAN, "", "the environment; the first one that the key may use"},
-    [ROW_NAME] = {"name", PARAM_TEXT, 1, NAME_MAX_BYTES, false, NAN, "", "what the program finds its input called"},
-    [ROW_ARG] = {"arg", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, true, NAN, "",
-                 "what is run, and its arguments, in order"},
+    [ROW_NAME] = {"name", PARAM_TEXT, 1, NAME_MAX_BYTES, false, NAN, "", "file name of the input"},
+    [ROW_ARG] = {"arg", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, true, NAN, "", "the program and its arguments, in order"},
     [ROW_BLOB] = {"blob", PARAM_LIST, 38, 37 + NAME_MAX_BYTES, false, NAN, "",
                   "ID/FILE: a blob as one more input file"},
-    [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: the files in {out} are a tar even if it is one"},
+    [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: return {out} as a tar even if it has one file"},
     {.type = PARAM_END},
 };
 
@@ -154,7 +153,7 @@ void sent_free(struct sent *s)
 
 static enum err refuse_refs(struct fault *why)
 {
-    return fault_set(why, ERR_BODY, "the input's references do not say where its files lie");
+    return fault_set(why, ERR_BODY, "the input's blob references are malformed");
 }
 
 /* [NAME, NUMBER] with 0 <= NUMBER < end. */
@@ -279,7 +278,7 @@ static enum err refer_program(const struct args *args, const struct blobs_face *
     if (!program)
         return ERR_OK;
     if (program[strspn(program, "0123456789abcdef")])
-        return fault_set(why, ERR_PARAM, "program is to be the id that PUT /programs answered");
+        return fault_set(why, ERR_PARAM, "program must be an id returned by PUT /programs");
     blob_name_digest(name, program);
     json_object_set_new(doc, "program", json_integer((json_int_t)json_array_size(blobs)));
     if (add_blob(blobs, face, name, why))
@@ -299,7 +298,7 @@ static enum err refer_named(const struct args *args, const struct blobs_face *fa
         snprintf(name, sizeof name, "%s", blob);
         job_id_lower(name);
         if (!job_id_is_valid(name) || blob[JOB_ID_BYTES - 1] != '/')
-            return fault_set(why, ERR_PARAM, "blob is to be ID/FILE, with the id of an uploaded blob, not '%.60s'",
+            return fault_set(why, ERR_PARAM, "blob must be ID/FILE, with the id of an uploaded blob, not '%.60s'",
                              blob);
         if (!named)
             json_object_set_new(doc, "named", named = json_array());
@@ -329,8 +328,7 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
     text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
     input->refs.len = 0;
     if (!e && strlen(text) >= MSG_REFS_BYTES)
-        e = fault_set(why, ERR_PARAM, "there are too many input files: their names have %d bytes at most",
-                      MSG_REFS_BYTES);
+        e = fault_set(why, ERR_PARAM, "too many input files: their names may total %d bytes", MSG_REFS_BYTES);
     if (!e && (json_array_size(blobs) || json_object_size(doc) > 1))
         buf_text(&input->refs, text);
     free(text);
@@ -354,7 +352,7 @@ static enum err check(const struct args *args, const struct input *in, const str
     if (e)
         return e;
     if (!first || !*first)
-        return fault_set(why, ERR_PARAM, "the first arg is what is run; it cannot be empty");
+        return fault_set(why, ERR_PARAM, "the first arg names the program; it cannot be empty");
     if (output && (strcmp(output, "tar") != 0 || !sent_mentions(args, SENT_OUT)))
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
     e = sent_read(args, in, &sent, why);

@@ -182,8 +182,8 @@ static enum err convert_to_16_bits(struct pipeline *p)
     white = find_white(p->image->BandFmt, ends[1]);
     if (!white || ends[0] < -white / OVERSHOOT)
         return fault_set(&p->task->why, ERR_BODY,
-                         "the image has %s samples from %g to %g, and nothing says which of them is white: scale them "
-                         "to 0 to %s, or have a TIFF made by operations other than gray, sharpen and a slanted rotate",
+                         "the image has %s samples from %g to %g, and the value of white is unknown: scale them "
+                         "to 0 to %s, or request a TIFF and avoid gray, sharpen and a slanted rotate",
                          vips_enum_nick(VIPS_TYPE_BAND_FORMAT, p->image->BandFmt), ends[0], ends[1],
                          vips_band_format_isint(p->image->BandFmt) ? "65535" : "1");
     e = stretch(p, white);
@@ -242,7 +242,7 @@ static enum err read_png_profile(struct pipeline *p)
     if (!profile.len) {
         if (gamma_is_hdr(p->file->bytes, p->file->len) && !pipeline_keeps_gamma(p))
             return fault_set(&p->task->why, ERR_BODY,
-                             "the image is an HDR one (PQ or HLG), which only its cICP chunk tells: keep it a PNG, "
+                             "the image is HDR (PQ or HLG), which only a cICP chunk can record: keep it a PNG, "
                              "without gray and strip, or export it as SDR first");
         buf_append(&profile, made, gamma_profile(p->file->bytes, p->file->len, made));
         p->has_made_profile = profile.len > 0;

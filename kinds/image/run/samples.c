@@ -61,8 +61,8 @@ static enum err check_bands(struct pipeline *p, unsigned colours, unsigned per_p
         (p->to == IMAGE_TIFF ? pipeline_keeps_samples(p) && colours <= RGB : colours > BLACK_IS_0))
         return e;
     return fault_set(&p->task->why, ERR_BODY,
-                     "the image has %u bands, and some are neither colour nor alpha: take out those to be shown (vips "
-                     "extract_band), or have a TIFF made by operations other than gray, sharpen and a slanted rotate",
+                     "the image has %u bands, and some are neither colour nor alpha: extract the colour bands (vips "
+                     "extract_band), or request a TIFF and avoid gray, sharpen and a slanted rotate",
                      per_pixel);
 }
 

@@ -32,7 +32,7 @@ static const struct known {
     {MAGIC("%%MatrixMarket"), FORMAT_OTHER, "a Matrix Market file",
      PYTHON "import numpy, scipy.io, scipy.sparse; numpy.save(\"FILE.npy\", "
             "scipy.sparse.coo_matrix(scipy.io.mmread(\"FILE.mtx\")).toarray())'"},
-    {MAGIC("\x1f\x8b"), FORMAT_OTHER, "a file that gzip has packed", "gunzip FILE.gz"},
+    {MAGIC("\x1f\x8b"), FORMAT_OTHER, "a gzip file", "gunzip FILE.gz"},
 };
 #define KNOWN (sizeof known / sizeof *known)
 
@@ -61,7 +61,6 @@ enum err format_refuse(const char *start, size_t len, struct fault *why)
     const struct known *k = find(start, len);
 
     if (!k)
-        return fault_set(why, ERR_BODY, "taken are .npy, .npz, CSV and TSV");
-    return fault_set(why, ERR_BODY, "this is %s; taken are .npy, .npz, CSV and TSV. To convert it: %s", k->name,
-                     k->convert);
+        return fault_set(why, ERR_BODY, "use .npy, .npz, CSV or TSV");
+    return fault_set(why, ERR_BODY, "this is %s; use .npy, .npz, CSV or TSV. To convert it: %s", k->name, k->convert);
 }

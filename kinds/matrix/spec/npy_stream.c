@@ -18,8 +18,8 @@ static uint64_t file_bytes(const struct npy_stream *s) { return s->npy.rows * s-
 
 static enum err refuse_length(const struct npy_stream *s, const char *what, struct fault *why)
 {
-    return fault_set(why, ERR_BODY, "part %c %s: %llu x %llu of %c%zu are %llu bytes behind the header", letter(s),
-                     what, (ull)s->npy.rows, (ull)s->npy.cols, s->type.kind, s->type.bytes, (ull)file_bytes(s));
+    return fault_set(why, ERR_BODY, "part %c %s: %llu x %llu of %c%zu are %llu bytes after the header", letter(s), what,
+                     (ull)s->npy.rows, (ull)s->npy.cols, s->type.kind, s->type.bytes, (ull)file_bytes(s));
 }
 
 /* ---- the header ---- */
@@ -33,7 +33,7 @@ static enum err open_numbers(struct npy_stream *s, struct fault *why)
     s->has_header = true;
     s->left = file_bytes(s);
     if (max && (bytes > max || s->left > max))
-        return fault_set(why, ERR_TOO_LARGE, "part %c has %llu bytes of numbers; at most %llu are taken", letter(s),
+        return fault_set(why, ERR_TOO_LARGE, "part %c has %llu bytes of numbers; the limit is %llu", letter(s),
                          (ull)(bytes > s->left ? bytes : s->left), (ull)max);
     if (!npy_type_is_plain(&s->type)) {
         npy_write_header_of(header, &s->npy);

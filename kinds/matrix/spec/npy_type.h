@@ -9,7 +9,7 @@
 
 #include "kinds/matrix/spec/matrix.h"
 
-#define NPY_TYPES_SUPPORTED "taken are bool, integers of up to 64 bits, float16, float32 and float64"
+#define NPY_TYPES_SUPPORTED "use bool, integers of up to 64 bits, float16, float32 or float64"
 
 struct npy_type {
     size_t     bytes; /* of a number */

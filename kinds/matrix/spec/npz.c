@@ -99,14 +99,12 @@ static enum err refuse_member(const struct npz *a, const char *name, size_t len,
 {
     if (starts_with(name, len, "[Content_Types].xml") || starts_with(name, len, "_rels/") ||
         starts_with(name, len, "xl/") || starts_with(name, len, "docProps/") || starts_with(name, len, "mimetype"))
-        return fault_set(
-            why, ERR_BODY,
-            "part %c: this is a workbook of Excel or LibreOffice; taken are .npy, .npz, CSV and TSV. Save the "
-            "sheet as CSV, or: python3 -c 'import pandas; pandas.read_excel(\"FILE.xlsx\", "
-            "header=None).to_csv(\"FILE.csv\", header=False, index=False)'",
-            'A' + a->operand);
-    return fault_set(why, ERR_BODY,
-                     "part %c: this is a zip archive with '%.*s'; taken are archives of NumPy arrays (.npz)",
+        return fault_set(why, ERR_BODY,
+                         "part %c: this is a workbook of Excel or LibreOffice; use .npy, .npz, CSV or TSV. Save the "
+                         "sheet as CSV, or: python3 -c 'import pandas; pandas.read_excel(\"FILE.xlsx\", "
+                         "header=None).to_csv(\"FILE.csv\", header=False, index=False)'",
+                         'A' + a->operand);
+    return fault_set(why, ERR_BODY, "part %c: this is a zip archive with '%.*s'; use a NumPy archive (.npz)",
                      'A' + a->operand, (int)(len < SHOWN ? len : SHOWN), name);
 }
 
@@ -146,7 +144,7 @@ static enum err open_member(struct npz *a, struct fault *why)
     if (flags & FLAG_STREAMED)
         return refuse(a, "does not say how long its members are; save it again with numpy.savez into a file", why);
     if (method != METHOD_STORED && method != METHOD_DEFLATED)
-        return refuse(a, "is packed in a way that NumPy does not use", why);
+        return refuse(a, "uses a compression that NumPy does not use", why);
     a->left = packed_size(&a->header);
     a->expected_crc = (uint32_t)read_le(h + CRC, 4);
     a->is_deflated = a->is_used && method == METHOD_DEFLATED;

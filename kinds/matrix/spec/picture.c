@@ -165,7 +165,7 @@ static enum err open_picture(const struct result_face *face, const char *rows, c
 }
 
 static const struct schema picture_schema[] = {
-    {"Picture", "A product of any size as a few numbers: `reduce=N`.",
+    {"Picture", "A product reduced to a small grid: `reduce=N`.",
      (const struct schema_field[]){
          {"rows", "integer", "Of the product, or of the window."},
          {"cols", "integer", ""},

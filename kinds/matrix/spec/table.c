@@ -75,7 +75,7 @@ static enum err check_commas(const struct table *t, struct fault *why)
     if (!t->dialect.decimal || t->dialect.is_decimal_sure)
         return ERR_OK;
     return fault_set(why, ERR_BODY,
-                     "every comma has three digits behind it, so it may be read in two ways; write numbers without "
+                     "every comma has three digits after it, so it may be read in two ways; write numbers without "
                      "separators of thousands, or decimals with a point");
 }
 
