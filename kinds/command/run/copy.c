@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/folder.h"
 
 /* An earlier mtime means "no time", as in reproducible archives; zip could not store it. */
 #define YEAR_1981 347155200
@@ -115,9 +116,7 @@ static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
 
 static enum err refuse(struct fault *why, const char *name)
 {
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "copying %.200s of the program to the private folder: %s", name, strerror(errno));
+    return fault_set(why, disk_err(), "copying %.200s of the program to the private folder: %s", name, strerror(errno));
 }
 
 enum err copy_folder(const char *from, int to, struct fault *why)

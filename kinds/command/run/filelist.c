@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/folder.h"
 
 #define DEPTH_MAX 32
 #define FILES_MAX 100000
@@ -24,8 +25,6 @@ static enum err refuse_file(const struct filelist *f, const char *path, const ch
 {
     return fault_set(f->why, ERR_COMMAND, "the %s: %.*s %s", f->what, SHOWN_MAX, path, what);
 }
-
-/* ---- listing ---- */
 
 static enum err add_name(struct filelist *f, const char *path, const struct stat *s)
 {
@@ -63,7 +62,7 @@ static enum err list_entry(struct filelist *f, int folder, const char *name, con
         return f->is_in_use ? ERR_OK : refuse_file(f, path, "is neither a file nor a folder");
     if (depth == DEPTH_MAX)
         return refuse_file(f, path, "is nested too deeply");
-    inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    inner = openat(folder, name, OPEN_FOLDER);
     if (inner < 0)
         return f->is_in_use ? ERR_OK : refuse_file(f, path, "cannot be read");
     e = list_folder(f, inner, path, depth + 1);
@@ -107,8 +106,6 @@ enum err filelist_read(struct filelist *f, int folder)
     return e;
 }
 
-/* ---- reading and archiving ---- */
-
 /* Follows no symlink in any part of the path: we are outside the sandbox, and a program that is still running may have
  * replaced a folder with a symlink since it was listed. */
 static int open_below(int folder, const char *path)
@@ -120,7 +117,7 @@ static int open_below(int folder, const char *path)
     if (!slash)
         return openat(folder, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     snprintf(name, sizeof name, "%.*s", (int)(slash - path), path);
-    inner = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    inner = openat(folder, name, OPEN_FOLDER);
     if (inner < 0)
         return -1;
     fd = open_below(inner, slash + 1);

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #define PREFIX "millrace-run-"
-#define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 static const char *base(void)
 {
@@ -123,11 +122,11 @@ void folder_remove(struct folder *f)
 
 /* ---- making --------------------------------------------------------------------- */
 
+enum err disk_err(void) { return errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO; }
+
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "%s the private folder %s: %s", what, path, strerror(errno));
+    return fault_set(why, disk_err(), "%s the private folder %s: %s", what, path, strerror(errno));
 }
 
 /* Opens the folder and locks it. False: it is locked already, or went away meanwhile. */

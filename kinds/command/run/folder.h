@@ -8,6 +8,8 @@
 #ifndef MILLRACE_COMMAND_FOLDER_H
 #define MILLRACE_COMMAND_FOLDER_H
 
+#include <fcntl.h>
+
 #include "common/err.h"
 
 #define FOLDER_PATH_BYTES 512
@@ -15,11 +17,15 @@
 #define FOLDER_OUT "out"
 #define FOLDER_TMP "tmp"
 #define FOLDER_STATE ".state" /* programs that start in the folder may make one called "state" */
+#define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 struct folder {
     char path[FOLDER_PATH_BYTES];
     int  fd; /* owned; holds the lock, as do the copies that a fork makes of it */
 };
+
+/* ERR_DISK_FULL or ERR_IO, according to errno. */
+enum err disk_err(void);
 
 /* Makes one with the folders in, out, tmp and .state. ERR_DISK_FULL, ERR_IO. */
 enum err folder_make(struct folder *f, struct fault *why) MUST_CHECK;

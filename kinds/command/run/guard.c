@@ -54,9 +54,7 @@ static void close_end(int *fd)
 
 static enum err refuse(struct fault *why, const char *what)
 {
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "%s: %s", what, strerror(errno));
+    return fault_set(why, disk_err(), "%s: %s", what, strerror(errno));
 }
 
 /* Descriptors 0 to 3 are the program's; all else is closed by the exec. Ours are above 2, and what is at 3 comes last.

@@ -29,14 +29,16 @@ static const struct version {
 };
 
 /* Files from which libraries learn the machine's CPUs and memory. */
-static const char *const machine_info[] = {"/proc/cpuinfo",
-                                           "/proc/loadavg",
-                                           "/proc/meminfo",
-                                           "/proc/stat",
-                                           "/sys/fs/cgroup/cpu.max",
-                                           "/sys/fs/cgroup/cpu/cpu.cfs_period_us",
-                                           "/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
-                                           NULL};
+static const char *const machine_info[] = {
+    "/proc/cpuinfo",
+    "/proc/loadavg",
+    "/proc/meminfo",
+    "/proc/stat",
+    "/sys/fs/cgroup/cpu.max",
+    "/sys/fs/cgroup/cpu/cpu.cfs_period_us",
+    "/sys/fs/cgroup/cpu/cpu.cfs_quota_us",
+    NULL,
+};
 
 /* Skips a path that does not exist or that the executor cannot reach. */
 static enum err allow(int ruleset, const char *path, uint64_t rights, struct fault *why)

@@ -69,13 +69,16 @@ struct run {
 
 /* ---- starting the program ---- */
 
-static char *join(const char *name, const char *value)
+/* The result is owned. */
+static char *PRINTF_LIKE(1, 2) text_of(const char *format, ...)
 {
-    char *text;
+    struct buf text = {0};
+    va_list    args;
 
-    if (asprintf(&text, "%s=%s", name, value) < 0)
-        abort();
-    return text;
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    return buf_detach(&text);
 }
 
 static bool is_listed(char *const *environment, const char *name)
@@ -105,7 +108,7 @@ static char **add_landlock_variables(char **at, char *const *listed, const char 
     snprintf(zsh, sizeof zsh, "%s/" FOLDER_TMP "/zsh", home);
     for (int i = 0; i < LANDLOCK_VARIABLES; i++)
         if (!is_listed(listed, rows[i][0]))
-            *at++ = join(rows[i][0], rows[i][1]);
+            *at++ = text_of("%s=%s", rows[i][0], rows[i][1]);
     return at;
 }
 
@@ -121,17 +124,16 @@ static char **make_environment(const struct run *r, const char *home)
     while (listed && listed[count])
         count++;
     at = environment = xcalloc(count + 6 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
-    *at++ = join("HOME", home);
-    if (asprintf(at++, "TMPDIR=%s/" FOLDER_TMP, home) < 0 ||
-        asprintf(at++, "MILLRACE_STATE=%s/" FOLDER_STATE, home) < 0)
-        abort();
+    *at++ = text_of("HOME=%s", home);
+    *at++ = text_of("TMPDIR=%s/" FOLDER_TMP, home);
+    *at++ = text_of("MILLRACE_STATE=%s/" FOLDER_STATE, home);
     if (!is_listed(listed, "PATH"))
-        *at++ = join("PATH", path && *path ? path : PATH_DEFAULT);
+        *at++ = text_of("PATH=%s", path && *path ? path : PATH_DEFAULT);
     if (!is_listed(listed, "LANG"))
-        *at++ = join("LANG", lang && *lang ? lang : LANG_DEFAULT);
+        *at++ = text_of("LANG=%s", lang && *lang ? lang : LANG_DEFAULT);
     for (int i = 0; i < THREAD_VARIABLES; i++)
-        if (!is_listed(listed, thread_variables[i]) && asprintf(at++, "%s=%d", thread_variables[i], threads) < 0)
-            abort();
+        if (!is_listed(listed, thread_variables[i]))
+            *at++ = text_of("%s=%d", thread_variables[i], threads);
     if (has_landlock(r))
         at = add_landlock_variables(at, listed, home);
     for (size_t i = 0; i < count; i++)
@@ -142,15 +144,12 @@ static char **make_environment(const struct run *r, const char *home)
 /* Substitutes paths for {in}, {out} and {state}. The result is owned. */
 static char **make_argv(const struct run *r, const char *home)
 {
-    const struct launch *l = r->launch;
-    bool                 is_file_in = r->command->input == INPUT_FILE, is_file_out = r->command->output == OUTPUT_FILE;
-    char                *in, *out, *state, **argv;
+    bool   is_file = r->command->input == INPUT_FILE;
+    char  *in = text_of("%s/" FOLDER_IN "%s%s", home, is_file ? "/" : "", is_file ? r->launch->files->name : "");
+    char  *out = text_of("%s/" FOLDER_OUT "%s", home, r->command->output == OUTPUT_FILE ? "/" LAUNCH_RESULT : "");
+    char  *state = text_of("%s/" FOLDER_STATE, home);
+    char **argv = r->launch->argv(r->launch, r->task->args, &(struct places){in, out, state});
 
-    if (asprintf(&in, "%s/" FOLDER_IN "%s%s", home, is_file_in ? "/" : "", is_file_in ? l->files->name : "") < 0 ||
-        asprintf(&out, "%s/" FOLDER_OUT "%s", home, is_file_out ? "/" LAUNCH_RESULT : "") < 0 ||
-        asprintf(&state, "%s/" FOLDER_STATE, home) < 0)
-        abort();
-    argv = l->argv(l, r->task->args, &(struct places){in, out, state});
     free(in);
     free(out);
     free(state);
@@ -169,31 +168,34 @@ static uint64_t process_memory(const struct run *r)
 
 static enum err start(struct run *r)
 {
+    const struct launch  *l = r->launch;
     const struct command *c = r->command;
-    const char           *home = sandbox_has_namespaces(r->launch->sandbox) ? SANDBOX_HOME : r->folder.path;
+    const char           *home = sandbox_has_namespaces(l->sandbox) ? SANDBOX_HOME : r->folder.path;
     char                **argv = make_argv(r, home), **environment = make_environment(r, home);
-    struct sandbox        sandbox = r->launch->sandbox ? *r->launch->sandbox : (struct sandbox){0};
-    struct guard_order    order = {.folder = &r->folder,
-                                   .files = r->launch->files,
-                                   .file_count = r->launch->file_count,
-                                   .sandbox = r->launch->sandbox ? &sandbox : NULL,
-                                   .is_stdin = c->input == INPUT_STDIN,
-                                   .is_stdout = c->output == OUTPUT_STDOUT,
-                                   .argv = argv,
-                                   .envp = environment,
-                                   .walls = {.has_network = c->has_network,
-                                             .memory_max = process_memory(r),
-                                             .file_max = r->task->output_max,
-                                             .keepers = {getppid(), getpid()},
-                                             .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0}};
-    enum err              e = ERR_OK;
+    struct sandbox        sandbox = l->sandbox ? *l->sandbox : (struct sandbox){0};
+    struct guard_order    order = {
+           .folder = &r->folder,
+           .files = l->files,
+           .file_count = l->file_count,
+           .sandbox = l->sandbox ? &sandbox : NULL,
+           .is_stdin = c->input == INPUT_STDIN,
+           .is_stdout = c->output == OUTPUT_STDOUT,
+           .argv = argv,
+           .envp = environment,
+           .walls = {.has_network = c->has_network,
+                     .memory_max = process_memory(r),
+                     .file_max = r->task->output_max,
+                     .keepers = {getppid(), getpid()},
+                     .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0},
+    };
+    enum err e = ERR_OK;
 
     sandbox.folder = &r->folder;
     sandbox.memory_max = r->memory_max;
-    if (r->launch->environment)
-        order.warm = r->warm = warm_find(r->launch->environment, argv);
-    if (r->launch->prepare)
-        e = r->launch->prepare(r->launch, &r->folder, &r->task->why);
+    if (l->environment)
+        order.warm = r->warm = warm_find(l->environment, argv);
+    if (l->prepare)
+        e = l->prepare(l, &r->folder, &r->task->why);
     if (!e)
         e = state_restore(&r->state, r->task->checkpoint_files, &r->folder, &r->task->why);
     if (!e && order.walls.listener_flags)
@@ -287,17 +289,12 @@ static enum err check_memory(struct run *r)
                                      : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
 }
 
-static void PRINTF_LIKE(2, 3) note(struct run *r, const char *format, ...)
+/* Adds a line (taken) to the program's output. */
+static void note(struct run *r, char *line)
 {
-    struct buf line = {0};
-    va_list    args;
-
-    va_start(args, format);
-    buf_vprintf(&line, format, args);
-    va_end(args);
-    publish_output(r, line.data, line.len, false);
-    tail_add(&r->tail, line.data, line.len);
-    buf_free(&line);
+    publish_output(r, line, strlen(line), false);
+    tail_add(&r->tail, line, strlen(line));
+    free(line);
 }
 
 /* Called when the program itself has exited. Its leftover processes matter only if a result or state will be read. */
@@ -312,7 +309,7 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
     if (report->status && !has_paused)
         return;
     if (has_paused || r->command->output != OUTPUT_STDOUT) {
-        l->folder = openat(r->folder.fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        l->folder = openat(r->folder.fd, name, OPEN_FOLDER);
         if (!sandbox_has_namespaces(r->launch->sandbox))
             (void)!realpath(r->folder.path, home);
         snprintf(l->path, sizeof l->path, "%.4000s/%s/", home, name);
@@ -330,21 +327,24 @@ static void check_leftovers(struct run *r)
 
     if (verdict == LEFTOVERS_IDLE)
         note(r,
-             "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
-             "script with `wait`\n",
-             l->name);
+             text_of(
+                 "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
+                 "script with `wait`\n",
+                 l->name));
     if (verdict == LEFTOVERS_TOO_MANY)
         note(r,
-             "millrace: killed more than %d processes that the program had left running. If the result needs them, "
-             "end the script with `wait`\n",
-             LEFTOVERS_MAX);
+             text_of(
+                 "millrace: killed more than %d processes that the program had left running. If the result needs them, "
+                 "end the script with `wait`\n",
+                 LEFTOVERS_MAX));
     if (verdict != LEFTOVERS_WAIT) {
         l->ancestor = 0;
         guard_finish(&r->guard);
         return;
     }
     if (!r->is_wait_reported && waited_ms >= 1000) {
-        note(r, "millrace: the program has ended, but '%s' is still running and may add to the result\n", l->name);
+        note(r, text_of("millrace: the program has ended, but '%s' is still running and may add to the result\n",
+                        l->name));
         r->is_wait_reported = true;
     }
     r->leftovers_ms = now_ms + (waited_ms < LEFTOVERS_MS ? waited_ms + 1 : LEFTOVERS_MS);
@@ -466,13 +466,13 @@ static enum err check_exit_status(struct run *r, const struct guard_report *repo
 
 static enum err collect_output_folder(struct run *r)
 {
-    int      fd = openat(r->folder.fd, FOLDER_OUT, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int      fd = openat(r->folder.fd, FOLDER_OUT, OPEN_FOLDER);
     int      inner;
     enum err e;
 
     if (fd < 0)
         return fault_set(&r->task->why, ERR_COMMAND, "the output folder: %s", strerror(errno));
-    inner = openat(fd, LAUNCH_RESULT, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    inner = openat(fd, LAUNCH_RESULT, OPEN_FOLDER);
     if (inner >= 0 && r->launch->may_be_folder) { /* the program created a folder in place of the output file */
         close(fd);
         fd = inner;

@@ -13,7 +13,6 @@
 #define MILLRACE_COMMAND_LEFTOVERS_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

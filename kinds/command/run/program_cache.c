@@ -14,20 +14,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/buf.h"
 #include "common/sha256.h"
 #include "kinds/command/run/unpack.h"
 
 #define ORPHAN_S 60 /* age of an abandoned temporary folder; a live one is locked sooner */
 #define FILES "files"
 #define BYTES "bytes"
-#define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "%s %.200s of a program: %s", what, path, strerror(errno));
+    return fault_set(why, disk_err(), "%s %.200s of a program: %s", what, path, strerror(errno));
 }
 
 /* Opens the cache folder, which must be private to our user. *fd is owned. */

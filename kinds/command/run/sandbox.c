@@ -19,8 +19,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/buf.h"
-
 #define PATH_BYTES 4096
 
 /* From /etc and /var, only what libraries and interpreters need, often through a symlink from /usr: private keys are

@@ -28,20 +28,13 @@ static char **make_argv(const struct launch *l, const struct args *args, const s
     return sent_argv(args, places);
 }
 
-static enum err refuse(struct fault *why, const char *what)
-{
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "the private folder: %s: %s", what, strerror(errno));
-}
-
 static enum err prepare(const struct launch *l, const struct folder *folder, struct fault *why)
 {
     const struct job *j = l->ctx;
 
     if (mkdirat(folder->fd, SANDBOX_WORK, S_IRWXU) ||
         (j->makes_folder && mkdirat(folder->fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
-        return refuse(why, "making a folder");
+        return fault_set(why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
     return ERR_OK;
 }
 
@@ -54,11 +47,13 @@ static struct guard_file *make_files(const struct task *task, const struct sent 
         const struct sent_file *f = &sent->files[i];
         bool                    is_blob = f->blob >= 0;
 
-        files[i] = (struct guard_file){.name = f->name,
-                                       .bytes = is_blob ? NULL : (const char *)task->input + f->offset,
-                                       .fd = is_blob ? task->blob_fds[f->blob] : -1,
-                                       .offset = f->offset,
-                                       .size = f->size < 0 ? task->blob_bytes[f->blob] : (uint64_t)f->size};
+        files[i] = (struct guard_file){
+            .name = f->name,
+            .bytes = is_blob ? NULL : (const char *)task->input + f->offset,
+            .fd = is_blob ? task->blob_fds[f->blob] : -1,
+            .offset = f->offset,
+            .size = f->size < 0 ? task->blob_bytes[f->blob] : (uint64_t)f->size,
+        };
     }
     return files;
 }
@@ -67,14 +62,16 @@ static struct guard_file *make_files(const struct task *task, const struct sent 
 static struct command as_command(const struct task *task, const struct command *environment, const struct sent *sent,
                                  bool has_in, bool has_out)
 {
-    return (struct command){.name = (char *)args_rest(task->args, "arg"),
-                            .input = !has_in           ? sent->is_folder ? INPUT_DIRECTORY : INPUT_STDIN
-                                     : sent->is_folder ? INPUT_DIRECTORY
-                                                       : INPUT_FILE,
-                            .output = has_out ? OUTPUT_FILE : OUTPUT_STDOUT,
-                            .environment = environment->environment,
-                            .memory_max = environment->memory_max,
-                            .has_network = environment->has_network};
+    return (struct command){
+        .name = (char *)args_rest(task->args, "arg"),
+        .input = sent->is_folder ? INPUT_DIRECTORY
+                 : has_in        ? INPUT_FILE
+                                 : INPUT_STDIN,
+        .output = has_out ? OUTPUT_FILE : OUTPUT_STDOUT,
+        .environment = environment->environment,
+        .memory_max = environment->memory_max,
+        .has_network = environment->has_network,
+    };
 }
 
 static enum err launch(struct task *task, const struct job *j, const struct command *environment)
@@ -85,18 +82,20 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
                               .program = j->program.lock >= 0 ? j->program.path : NULL,
                               .interpreter = environment->argv[0],
                               .folders = environment->folders};
-    struct launch  launch = {.command = &command,
-                             .files = make_files(task, &j->sent),
-                             .file_count = j->sent.count,
-                             .sandbox = &sandbox,
-                             .environment = environment,
-                             .may_be_folder = true,
-                             .wants_tar = sent_wants_tar(task->args),
-                             .ctx = j,
-                             .argv = make_argv,
-                             .prepare = prepare};
-    char          *path;
-    enum err       e;
+    struct launch  launch = {
+         .command = &command,
+         .files = make_files(task, &j->sent),
+         .file_count = j->sent.count,
+         .sandbox = &sandbox,
+         .environment = environment,
+         .may_be_folder = true,
+         .wants_tar = sent_wants_tar(task->args),
+         .ctx = j,
+         .argv = make_argv,
+         .prepare = prepare,
+    };
+    char    *path;
+    enum err e;
 
     if (asprintf(&path, "%.*s" PATH_REST, (int)(strrchr(environment->argv[0], '/') - environment->argv[0]),
                  environment->argv[0]) < 0)

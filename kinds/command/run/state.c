@@ -15,8 +15,6 @@
 #include "kinds/command/spec/fill.h"
 #include "kinds/raw.h"
 
-/* ---- restoring ---- */
-
 struct digest {
     struct checksum *sum;
     const char      *expected;
@@ -39,10 +37,7 @@ static bool has_expected_sum(void *ctx)
 }
 
 /* The program may have replaced the folder with a symlink, which must not be followed. */
-static int open_folder(const struct state *s)
-{
-    return openat(s->home->fd, FOLDER_STATE, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-}
+static int open_folder(const struct state *s) { return openat(s->home->fd, FOLDER_STATE, OPEN_FOLDER); }
 
 /* The fingerprint of an empty folder is "". */
 static enum err list_files(int folder, struct filelist *f, char fingerprint[CHECKSUM_BYTES])
@@ -99,8 +94,6 @@ enum err state_restore(struct state *s, struct checkpoint_files *io, const struc
     close(folder);
     return e;
 }
-
-/* ---- saving ---- */
 
 bool state_is_due(const struct state *s) { return s->io && atomic_load(s->io->is_requested); }
 

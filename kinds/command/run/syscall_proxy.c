@@ -360,8 +360,7 @@ enum err syscall_proxy_open(struct syscall_proxy *p, const struct folder *folder
     if (p->home && mkdirat(folder->fd, SHM_FOLDER, S_IRWXU) == 0)
         p->shm = openat(folder->fd, SHM_FOLDER, O_PATH | O_CLOEXEC);
     if (p->shm < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
-        return fault_set(why, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
-                         "preparing the program's /dev/shm: %s", strerror(errno));
+        return fault_set(why, disk_err(), "preparing the program's /dev/shm: %s", strerror(errno));
     p->fd = pair[0];
     p->program_end = pair[1];
     return ERR_OK;

@@ -12,15 +12,13 @@
 
 #include "common/buf.h"
 #include "common/sys/untar.h"
+#include "kinds/command/run/folder.h"
 
 #define CHUNK_BYTES (256UL * 1024)
-#define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
-    enum err e = errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO;
-
-    return fault_set(why, e, "%s %.200s: %s", what, path, strerror(errno));
+    return fault_set(why, disk_err(), "%s %.200s: %s", what, path, strerror(errno));
 }
 
 struct unpacking {

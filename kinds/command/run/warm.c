@@ -27,8 +27,6 @@ static struct {
     const struct command *environment;
 } current = {{0, -1}, NULL};
 
-/* ---- which programs qualify ---- */
-
 static const char *base_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -52,8 +50,6 @@ static const struct language *language_of_call(const struct command *environment
         return language;
     return strlen(argv[1]) == 2 && strchr(language->options, argv[1][1]) && argv[2] ? language : NULL;
 }
-
-/* ---- starting and stopping ---- */
 
 static void stop(void)
 {

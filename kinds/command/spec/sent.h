@@ -18,7 +18,6 @@
 #define SENT_IN "{in}"
 #define SENT_OUT "{out}"
 #define SENT_STATE "{state}"
-#define SENT_DIGEST_BYTES 65 /* the id of a program and a NUL */
 
 struct sent_file {
     char    *name;   /* owned */

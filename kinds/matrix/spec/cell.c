@@ -29,8 +29,6 @@ const char *cell_end(const char *p, const char *end, char separator)
     return p;
 }
 
-/* ---- blanks and quotes ---- */
-
 /* Includes the no-break spaces of spreadsheets and web pages: U+00A0 and U+202F in UTF-8, and A0 in Windows-1252. */
 static const char *const blanks[] = {" ", "\t", "\xc2\xa0", "\xe2\x80\xaf", "\xa0"};
 #define BLANK_COUNT (sizeof blanks / sizeof *blanks)
@@ -76,8 +74,6 @@ void cell_trim(const char **p, const char **end)
         trim_blanks(p, end);
     }
 }
-
-/* ---- numbers ---- */
 
 static bool is_missing(const char *p, const char *end)
 {

@@ -7,7 +7,6 @@
 #define MILLRACE_MATRIX_CELL_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #define CELL_MAX 4096 /* bytes of a field; every float64, and every midpoint of two, needs under 1,100 */
 

@@ -22,8 +22,6 @@ static enum err refuse_length(const struct npy_stream *s, const char *what, stru
                      (ull)s->npy.rows, (ull)s->npy.cols, s->type.kind, s->type.bytes, (ull)file_bytes(s));
 }
 
-/* ---- the header ---- */
-
 /* Called when the header is complete. */
 static enum err open_numbers(struct npy_stream *s, struct fault *why)
 {
@@ -65,8 +63,6 @@ static enum err read_header(struct npy_stream *s, const char *bytes, size_t len,
     s->start.len = 0;
     return e;
 }
-
-/* ---- the numbers ---- */
 
 static enum err convert(struct npy_stream *s, const char *bytes, size_t count, struct fault *why)
 {
