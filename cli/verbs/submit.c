@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/client/bulk.h"
+#include "cli/client/job_batch.h"
 #include "cli/client/fetch.h"
 #include "cli/client/jobs.h"
 #include "cli/program/send.h"
@@ -153,7 +153,7 @@ static enum outcome put_input(const struct line *line, json_t *job)
     return o;
 }
 
-static enum outcome submit_array(const struct line *line, struct bulk *b)
+static enum outcome submit_array(const struct line *line, struct job_batch *b)
 {
     json_t      *job = json_object(), *params = json_object();
     int64_t      from, to;
@@ -161,16 +161,16 @@ static enum outcome submit_array(const struct line *line, struct bulk *b)
 
     json_object_set_new(job, "kind", json_string(line->operands[0]));
     json_object_set_new(job, "params", params);
-    if (bulk_range(line_text(line, ARRAY_OPTION, ""), &from, &to) && put_params(line, params))
+    if (job_batch_range(line_text(line, ARRAY_OPTION, ""), &from, &to) && put_params(line, params))
         o = put_input(line, job);
     if (!o)
-        o = bulk_array(b, job, from, to);
+        o = job_batch_array(b, job, from, to);
     json_decref(job);
     return o;
 }
 
 /* A line with an array is cut into calls as one of the command line is. */
-static enum outcome submit_line(struct bulk *b, const char *text, size_t len)
+static enum outcome submit_line(struct job_batch *b, const char *text, size_t len)
 {
     json_t      *job = memmem(text, len, "\"array\"", 7) ? verbatim_load(text, len, NULL) : NULL;
     json_t      *array = json_object_get(job, "array");
@@ -180,16 +180,16 @@ static enum outcome submit_line(struct bulk *b, const char *text, size_t len)
 
     if (b->number == 1 && !b->count && memchr(text, 0, len))
         o = give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
-    else if (range && !bulk_range(range, &from, &to))
+    else if (range && !job_batch_range(range, &from, &to))
         o = EXIT_LOCAL;
     else
-        o = range ? bulk_array(b, job, from, to) : bulk_add(b, text, len);
+        o = range ? job_batch_array(b, job, from, to) : job_batch_add(b, text, len);
     json_decref(job);
     return o;
 }
 
 /* Submits the whole lines of text, and removes them. searched: so many of its first bytes have no line end. */
-static enum outcome submit_lines(struct bulk *b, struct buf *text, size_t searched)
+static enum outcome submit_lines(struct job_batch *b, struct buf *text, size_t searched)
 {
     size_t       at = 0;
     enum outcome o = EXIT_OK;
@@ -210,7 +210,7 @@ static enum outcome submit_lines(struct bulk *b, struct buf *text, size_t search
     return o;
 }
 
-static enum outcome submit_stream(int fd, const char *name, struct bulk *b)
+static enum outcome submit_stream(int fd, const char *name, struct job_batch *b)
 {
     struct encoding encoding = {0};
     struct buf      text = {0};
@@ -236,7 +236,7 @@ static enum outcome submit_stream(int fd, const char *name, struct bulk *b)
     return o;
 }
 
-static enum outcome submit_file(const char *name, struct bulk *b)
+static enum outcome submit_file(const char *name, struct job_batch *b)
 {
     int          fd = strcmp(name, "-") ? open(name, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     enum outcome o = fd < 0 ? give_up(EXIT_LOCAL, "%s: %s", name, strerror(errno)) : submit_stream(fd, name, b);
@@ -250,14 +250,14 @@ static enum outcome run_many(struct cli *cli)
 {
     const struct line *line = &cli->line;
     const char        *file = line_text(line, JOBS_OPTION, NULL);
-    struct bulk        b;
+    struct job_batch   b;
     enum outcome       o, worst;
 
     if (file && (line->operand_count || line_has(line, ARRAY_OPTION) || line_has(line, FILE_OPTION)))
         return give_up(EXIT_USAGE, "with --jobs, the file says all of each job");
-    bulk_init(&b, cli, line_text(line, GROUP_OPTION, NULL), line_text(line, IDEMPOTENCY_OPTION, NULL));
+    job_batch_init(&b, cli, line_text(line, GROUP_OPTION, NULL), line_text(line, IDEMPOTENCY_OPTION, NULL));
     o = file ? submit_file(file, &b) : submit_array(line, &b);
-    worst = bulk_end(&b);
+    worst = job_batch_end(&b);
     return o > worst ? o : worst;
 }
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.h - many jobs, some thousand in each call (docs/guide/http.md, "Many jobs in one call").
+/* job_batch.h - many jobs, some thousand in each call (docs/guide/http.md, "Many jobs in one call").
  *
- *   bulk_init   bulk_add or bulk_array, any number of times   bulk_end
+ *   job_batch_init   job_batch_add or job_batch_array, any number of times   job_batch_end
  *
  * Ids, or with --json answers, are printed as they come. A call that fails is repeated as every other, also at another
  * gateway, and makes no job twice. What is refused is complained of, and the others go on.
  * Jobs that meet a limit of the key are sent again until they fit.
  */
-#ifndef MILLRACE_CLI_BULK_H
-#define MILLRACE_CLI_BULK_H
+#ifndef MILLRACE_CLI_JOB_BATCH_H
+#define MILLRACE_CLI_JOB_BATCH_H
 
 #include <jansson.h>
 
@@ -16,7 +16,7 @@
 #include "common/buf.h"
 #include "common/job/job.h"
 
-struct bulk {
+struct job_batch {
     struct cli  *cli;
     const char  *key;    /* borrowed */
     struct buf   path;   /* up to the number of the first job */
@@ -29,16 +29,16 @@ struct bulk {
 };
 
 /* group: id of the one that all of them join, NULL: none. key: NULL for a new one. */
-void bulk_init(struct bulk *b, struct cli *cli, const char *group, const char *key);
+void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key);
 
 /* Each returns EXIT_OK where it is worth to go on. */
-enum outcome bulk_add(struct bulk *b, const char *line, size_t len);             /* one job; without its line end */
-enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to); /* sets "array" in it */
+enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len);             /* one job; without its line end */
+enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to); /* sets "array" in it */
 
 /* Sends the rest. Returns the worst of all outcomes. */
-enum outcome bulk_end(struct bulk *b);
+enum outcome job_batch_end(struct job_batch *b);
 
 /* "A-B"; false after a complaint. */
-bool bulk_range(const char *text, int64_t *from, int64_t *to);
+bool job_batch_range(const char *text, int64_t *from, int64_t *to);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.c - see the header. */
-#include "cli/client/bulk.h"
+/* job_batch.c - see the header. */
+#include "cli/client/job_batch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,9 +20,9 @@
 #define PAUSE_MS 100         /* before jobs are sent again that the gateway could not take; then twice as long */
 #define PAUSE_MAX_MS 3000
 
-void bulk_init(struct bulk *b, struct cli *cli, const char *group, const char *key)
+void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key)
 {
-    *b = (struct bulk){.cli = cli, .number = 1, .most = JOBS_MAX};
+    *b = (struct job_batch){.cli = cli, .number = 1, .most = JOBS_MAX};
     job_id_new(b->own_key);
     b->key = key ? key : b->own_key;
     if (group) {
@@ -66,7 +66,7 @@ static bool has_trouble(const struct buf *answers, char *reason, size_t room)
 }
 
 /* refused: how many of this call were before it. */
-static void show(struct bulk *b, const json_t *answer, int *refused)
+static void show(struct job_batch *b, const json_t *answer, int *refused)
 {
     const json_t *error = json_object_get(answer, "error");
 
@@ -82,7 +82,7 @@ static void show(struct bulk *b, const json_t *answer, int *refused)
 }
 
 /* Waits as the error of a line says. */
-static enum outcome wait_for_room(struct bulk *b, const json_t *error)
+static enum outcome wait_for_room(struct job_batch *b, const json_t *error)
 {
     char    reason[REASON_BYTES];
     int64_t until, left;
@@ -98,7 +98,7 @@ static enum outcome wait_for_room(struct bulk *b, const json_t *error)
 
 /* Shows the answers for count jobs, up to the first that met a limit. EXIT_AWAY: not all have an answer. EXIT_REFUSED:
  * not one of so many was taken, and the next would not be either. */
-static enum outcome show_all(struct bulk *b, const struct buf *answers, int count)
+static enum outcome show_all(struct job_batch *b, const struct buf *answers, int count)
 {
     const char *at = answers->data, *end = answers->data + answers->len;
     int64_t     until = b->number + count;
@@ -129,7 +129,7 @@ static enum outcome show_all(struct bulk *b, const struct buf *answers, int coun
 /* ---- calls -------------------------------------------------------------------------- */
 
 /* Sends the lines until the gateways take them, or patience is over. */
-static enum outcome send_all(struct bulk *b, const char *lines, size_t len, struct transfer *t)
+static enum outcome send_all(struct job_batch *b, const char *lines, size_t len, struct transfer *t)
 {
     int64_t until = mono_ms() + line_count(&b->cli->line, OPTION_PATIENCE, 10) * 1000, pause = PAUSE_MS;
 
@@ -149,7 +149,7 @@ static enum outcome send_all(struct bulk *b, const char *lines, size_t len, stru
 }
 
 /* One call, for lines with count jobs. *done: so many of the first need not be sent again. */
-static enum outcome call(struct bulk *b, const char *lines, size_t len, int count, int *done)
+static enum outcome call(struct job_batch *b, const char *lines, size_t len, int count, int *done)
 {
     struct transfer t;
     int64_t         first = b->number;
@@ -174,7 +174,7 @@ static const char *skip_lines(const char *at, int count)
     return at;
 }
 
-static enum outcome flush(struct bulk *b)
+static enum outcome flush(struct job_batch *b)
 {
     const char  *at = b->lines.data;
     enum outcome o = EXIT_OK;
@@ -190,14 +190,14 @@ static enum outcome flush(struct bulk *b)
     return o;
 }
 
-enum outcome bulk_add(struct bulk *b, const char *line, size_t len)
+enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len)
 {
     buf_append(&b->lines, line, len);
     buf_text(&b->lines, "\n");
     return ++b->count < JOBS_MAX && b->lines.len < BYTES_MAX ? EXIT_OK : flush(b);
 }
 
-enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to)
+enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to)
 {
     enum outcome o = flush(b);
 
@@ -213,7 +213,7 @@ enum outcome bulk_array(struct bulk *b, json_t *line, int64_t from, int64_t to)
     return o;
 }
 
-enum outcome bulk_end(struct bulk *b)
+enum outcome job_batch_end(struct job_batch *b)
 {
     if (b->worst <= EXIT_REFUSED)
         flush(b);
@@ -222,7 +222,7 @@ enum outcome bulk_end(struct bulk *b)
     return b->worst;
 }
 
-bool bulk_range(const char *text, int64_t *from, int64_t *to)
+bool job_batch_range(const char *text, int64_t *from, int64_t *to)
 {
     if (amount_read_range(text, from, to))
         return true;
