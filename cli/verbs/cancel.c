@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cancel.c - millrace cancel ID..., or with options: jobs that nobody wants any more, queued or running. */
-#include "cli/client/many.h"
+#include "cli/client/bulk.h"
 
-static const struct option options[] = {MANY_ROWS, {0}};
-static const struct many   all = {"DELETE", "/jobs", "cancelled"};
+static const struct option options[] = {BULK_ROWS, {0}};
+static const struct bulk   all = {"DELETE", "/jobs", "cancelled"};
 
 static enum outcome cancel(struct cli *cli, const char *id) { return job_change(cli, "DELETE", id, ""); }
 
-static enum outcome run(struct cli *cli) { return many_run(cli, &all, cancel); }
+static enum outcome run(struct cli *cli) { return bulk_run(cli, &all, cancel); }
 
 const struct verb verb_cancel = {
     .name = "cancel",

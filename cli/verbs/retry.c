@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* retry.c - millrace retry ID..., or with options: failed jobs once more, with the input they had. */
-#include "cli/client/many.h"
+#include "cli/client/bulk.h"
 
-static const struct option options[] = {MANY_ROWS, {0}};
-static const struct many   all = {"POST", "/jobs/retry", "retried"};
+static const struct option options[] = {BULK_ROWS, {0}};
+static const struct bulk   all = {"POST", "/jobs/retry", "retried"};
 
 static enum outcome retry(struct cli *cli, const char *id) { return job_change(cli, "POST", id, "/retry"); }
 
-static enum outcome run(struct cli *cli) { return many_run(cli, &all, retry); }
+static enum outcome run(struct cli *cli) { return bulk_run(cli, &all, retry); }
 
 const struct verb verb_retry = {
     .name = "retry",

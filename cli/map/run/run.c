@@ -39,7 +39,7 @@ void run_ended(void *ctx, size_t index, const struct ending *end)
     struct run              *run = ctx;
     const struct run_config *c = run->config;
 
-    silence_heard(run);
+    blocked_reset(run);
     run->ended++;
     run->failed += !end->is_done;
     progress_ended(c->progress, end->is_done);
@@ -106,7 +106,7 @@ static void sweep(struct run *run, int64_t now)
     run->swept_ms = now;
     for (unsigned i = 0; i < run->config->jobs; i++)
         slot_sweep(&run->slots[i], now);
-    silence_sweep(run, now);
+    blocked_check(run, now);
     if (!run->batch.count)
         commit(run); /* failures wait no longer, either */
 }
@@ -219,7 +219,7 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
     run.batch = (struct batch){.plan = config->plan, .state = config->state, .ended = run_ended, .ctx = &run};
     http_set_patience(config->http, config->patience_ms, notice, &troubled);
     open_slots(&run);
-    silence_heard(&run);
+    blocked_reset(&run);
     heed_signals(&run); /* one may have come while the plan was made */
     while (goes_on(&run))
         go_round(&run);
@@ -230,7 +230,7 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
         follow_close(&run);
     fetched_end(&run);
     follow_free(&run);
-    silence_free(&run);
+    blocked_free(&run);
     progress_show(config->progress, mono_ms(), true);
     http_set_patience(config->http, 0, NULL, NULL);
     *has_begun = run.has_begun;

@@ -75,7 +75,7 @@ struct run {
     struct early   *early;
     size_t          early_count, early_cap;
 
-    /* ---- map/run/silence.c */
+    /* ---- map/run/blocked.c */
     struct transfer ask_why;
     bool            is_asking_why;
     int64_t         ask_why_ms; /* mono: not before */
@@ -112,11 +112,11 @@ void follow_close(struct run *run); /* nothing more will come */
 void follow_cancel(struct run *run);
 void follow_free(struct run *run);
 
-/* map/run/silence.c */
-void silence_heard(struct run *run); /* a file ended, or the run begins */
-void silence_sweep(struct run *run,
+/* map/run/blocked.c */
+void blocked_reset(struct run *run); /* a file ended, or the run begins */
+void blocked_check(struct run *run,
                    int64_t     now); /* where nothing ends for a while, says it if no worker takes the kind */
-void silence_free(struct run *run);
+void blocked_free(struct run *run);
 
 /* map/run/fetched.c: the fleet need not keep a result that is safely on disk */
 void fetched_add(struct run *run, const char *id);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* many.c - see the header. */
-#include "cli/client/many.h"
+/* bulk.c - see the header. */
+#include "cli/client/bulk.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -37,13 +37,13 @@ static enum outcome wait_act(struct cli *cli, json_t **act)
     return o;
 }
 
-static enum outcome act_on_all(struct cli *cli, const struct many *what, struct buf *path)
+static enum outcome act_on_all(struct cli *cli, const struct bulk *what, struct buf *path)
 {
     struct transfer t;
     json_t         *act;
     enum outcome    o;
 
-    if (line_has(&cli->line, MANY_DRY_RUN))
+    if (line_has(&cli->line, BULK_DRY_RUN))
         query_put(path, "dry_run", "1");
     transfer_init(&t, what->method, "%.*s", (int)path->len, path->data);
     o = call_json(cli, &t, &act);
@@ -59,7 +59,7 @@ static enum outcome act_on_all(struct cli *cli, const struct many *what, struct 
     return EXIT_OK;
 }
 
-enum outcome many_run(struct cli *cli, const struct many *what, enum outcome (*each)(struct cli *cli, const char *id))
+enum outcome bulk_run(struct cli *cli, const struct bulk *what, enum outcome (*each)(struct cli *cli, const char *id))
 {
     struct buf   path = {0};
     int          conditions;
@@ -71,7 +71,7 @@ enum outcome many_run(struct cli *cli, const struct many *what, enum outcome (*e
         o = give_up(EXIT_USAGE, "ids, or options that say which jobs; not both");
     else if (conditions)
         o = act_on_all(cli, what, &path);
-    else if (!cli->line.operand_count || line_has(&cli->line, MANY_DRY_RUN))
+    else if (!cli->line.operand_count || line_has(&cli->line, BULK_DRY_RUN))
         o = give_up(EXIT_USAGE, "say which jobs: %sby options such as --state or --kind",
                     each ? "by their ids, or " : "");
     else

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* silence.c - while no file ends: whether the fleet says why. One job stands for all, which are of one kind. */
+/* blocked.c - while no file ends: whether the fleet says why. One job stands for all, which are of one kind. */
 #include "cli/map/core/record.h"
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
@@ -27,9 +27,9 @@ static void on_record(struct transfer *t)
     json_decref(doc);
 }
 
-void silence_heard(struct run *run) { run->ask_why_ms = mono_ms() + QUIET_MS; }
+void blocked_reset(struct run *run) { run->ask_why_ms = mono_ms() + QUIET_MS; }
 
-void silence_sweep(struct run *run, int64_t now)
+void blocked_check(struct run *run, int64_t now)
 {
     const struct slot *slot = slot_in_fleet(run);
 
@@ -44,7 +44,7 @@ void silence_sweep(struct run *run, int64_t now)
     http_start(run->config->http, &run->ask_why);
 }
 
-void silence_free(struct run *run)
+void blocked_free(struct run *run)
 {
     if (run->is_asking_why)
         http_abort(run->config->http, &run->ask_why);
