@@ -12,8 +12,8 @@ target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c verbs/*.c map/run/*.c)
-add_executable(millrace main.c line.c help.c interrupt.c ${sources} map/map.c place/place.c place/kubectl.c
-    program/send.c)
+add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} map/map.c place/place.c
+    place/kubectl.c program/send.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)

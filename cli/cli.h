@@ -12,17 +12,10 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "common/err.h"
+#include "cli/messages.h"
 
 struct http;
 struct cli;
-
-/* How a verb ends: the exit status of the program. */
-enum outcome {
-#define EXIT(name, status, sentence) EXIT_##name = status,
-#include "cli/exits.def"
-#undef EXIT
-};
 
 enum option_type {
     OPTION_FLAG,
@@ -64,10 +57,9 @@ struct verb {
 #include "cli/verbs.def"
 #undef VERB
 
-extern const struct verb *const verbs[];          /* ends with NULL */
-extern const struct option      common_options[]; /* taken before the verb, too */
+extern const struct option common_options[]; /* taken before the verb, too */
 
-const struct verb *verb_find(const char *name); /* NULL: there is none */
+const struct verb *verb_find(const struct verb *const *verbs, const char *name); /* NULL: there is none */
 
 /* ---- the command line ------------------------------------------------------ */
 
@@ -80,6 +72,7 @@ struct given {
 };
 
 struct line {
+    const struct verb *const *verbs; /* the table that main passed to line_parse; ends with NULL */
     const struct verb *verb; /* NULL: none was given */
     const char       **operands;
     int                operand_count;
@@ -90,7 +83,7 @@ struct line {
 };
 
 /* Reads argv into out, which line_free ends. False: why says what is wrong with it. */
-bool line_parse(int argc, char **argv, struct line *out, struct fault *why) MUST_CHECK;
+bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct line *out, struct fault *why) MUST_CHECK;
 void line_free(struct line *line);
 
 bool        line_has(const struct line *line, int option);
@@ -109,13 +102,7 @@ struct cli {
     bool         is_json;
 };
 
-/* Writes "millrace: ..." and a newline to stderr. Control characters become '?'. */
-void complain(const char *fmt, ...) PRINTF_LIKE(1, 2);
-
-/* complain and return how, so that a verb ends in `return give_up(EXIT_LOCAL, ...)`. */
-enum outcome give_up(enum outcome how, const char *fmt, ...) PRINTF_LIKE(2, 3);
-
 /* help.c */
-void help_print(FILE *to, const struct verb *verb); /* NULL: of the whole program */
+void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb); /* verb NULL: of the program */
 
 #endif

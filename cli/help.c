@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* help.c - what --help and the verb help print, from the tables. */
-#include <string.h>
-
 #include "cli/cli.h"
 
 static void print_options(FILE *to, const struct option *table)
@@ -15,7 +13,7 @@ static void print_options(FILE *to, const struct option *table)
     }
 }
 
-static void print_program(FILE *to)
+static void print_program(FILE *to, const struct verb *const *verbs)
 {
     fputs("usage: millrace [OPTION...] VERB [OPERAND...]\n\n"
           "The client of a Millrace gateway. `millrace help VERB` says more about one.\n\n",
@@ -31,10 +29,10 @@ static void print_program(FILE *to)
 #undef EXIT
 }
 
-void help_print(FILE *to, const struct verb *verb)
+void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb)
 {
     if (!verb) {
-        print_program(to);
+        print_program(to, verbs);
         return;
     }
     fprintf(to, "usage: millrace %s%s%s%s\n\n%s.\n", verb->name, verb->options ? " [OPTION...]" : "",
@@ -50,11 +48,11 @@ void help_print(FILE *to, const struct verb *verb)
 static enum outcome run(struct cli *cli)
 {
     const char        *name = cli->line.operand_count ? cli->line.operands[0] : NULL;
-    const struct verb *verb = name ? verb_find(name) : NULL;
+    const struct verb *verb = name ? verb_find(cli->line.verbs, name) : NULL;
 
     if (name && !verb)
         return give_up(EXIT_USAGE, "'%.40s' is no verb; see millrace help", name);
-    help_print(stdout, verb);
+    help_print(stdout, cli->line.verbs, verb);
     return EXIT_OK;
 }
 

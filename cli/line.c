@@ -154,6 +154,13 @@ static bool take_letter(struct parser *p, const char *word, struct fault *why)
     return option < 0 ? refuse_option(p->line, word, why) : take_option(p, option, word[2] ? word + 2 : NULL, why);
 }
 
+const struct verb *verb_find(const struct verb *const *verbs, const char *name)
+{
+    while (*verbs && strcmp((*verbs)->name, name) != 0)
+        verbs++;
+    return *verbs;
+}
+
 static bool take_operand(struct parser *p, const char *word, struct fault *why)
 {
     struct line *line = p->line;
@@ -162,7 +169,7 @@ static bool take_operand(struct parser *p, const char *word, struct fault *why)
         line->operands[line->operand_count++] = word;
         return true;
     }
-    line->verb = verb_find(word);
+    line->verb = verb_find(line->verbs, word);
     if (!line->verb)
         fault_set(why, ERR_PARAM, "'%.40s' is no verb; see millrace help", word);
     return line->verb;
@@ -185,12 +192,12 @@ static bool check_operands(const struct line *line, struct fault *why)
     return false;
 }
 
-bool line_parse(int argc, char **argv, struct line *out, struct fault *why)
+bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct line *out, struct fault *why)
 {
     struct parser p = {argc, 1, argv, out, false};
     bool          is_fine = true;
 
-    *out = (struct line){.operands = xcalloc((size_t)argc + 1, sizeof *out->operands)};
+    *out = (struct line){.verbs = verbs, .operands = xcalloc((size_t)argc + 1, sizeof *out->operands)};
     while (is_fine && p.at < argc) {
         const char *word = argv[p.at++];
 

@@ -2,7 +2,6 @@
 /* main.c - millrace, the client of a gateway: reads the command line and hands over to a verb. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,61 +10,17 @@
 #include "cli/client/http.h"
 #include "cli/interrupt.h"
 #include "cli/client/localkey.h"
-#include "common/buf.h"
-#include "common/text.h"
+#include "cli/messages.h"
 #include "common/textfile.h"
 
-const struct verb *const verbs[] = {
+static const struct verb *const verbs[] = {
 #define VERB(name) &verb_##name,
 #include "cli/verbs.def"
 #undef VERB
     NULL,
 };
 
-const struct verb *verb_find(const char *name)
-{
-    for (const struct verb *const *v = verbs; *v; v++)
-        if (!strcmp((*v)->name, name))
-            return *v;
-    return NULL;
-}
-
-static void complain_about(const char *fmt, va_list args)
-{
-    struct buf line = {0};
-
-    buf_vprintf(&line, fmt, args);
-    text_tame(line.data, line.len);
-    fprintf(stderr, "millrace: %.*s\n", (int)line.len, line.data);
-    buf_free(&line);
-}
-
-void complain(const char *fmt, ...)
-{
-    va_list args;
-
-    va_start(args, fmt);
-    complain_about(fmt, args);
-    va_end(args);
-}
-
-enum outcome give_up(enum outcome how, const char *fmt, ...)
-{
-    va_list args;
-
-    va_start(args, fmt);
-    complain_about(fmt, args);
-    va_end(args);
-    return how;
-}
-
 /* ---- the gateway ------------------------------------------------------------ */
-
-static void notice(void *ctx, const char *reason)
-{
-    (void)ctx;
-    complain("%s; trying again", reason);
-}
 
 /* An empty variable counts as absent. */
 static const char *variable(const char *name, const char *fallback)
@@ -89,7 +44,7 @@ static enum outcome connect_gateway(struct cli *cli)
     config.proxy = variable("MILLRACE_PROXY", NULL);
     if (!config.key && !config.proxy) /* the key of this machine must not leave it */
         config.key = text = local_key(config.url);
-    config.notice = isatty(STDERR_FILENO) ? notice : NULL;
+    config.notice = isatty(STDERR_FILENO) ? notice_retry : NULL;
     if (config.key && !text && config.key[0] == '@') {
         if (textfile_read_key(config.key + 1, &text, &why))
             return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
@@ -112,11 +67,11 @@ static enum outcome run(struct cli *cli)
         return EXIT_OK;
     }
     if (line_has(&cli->line, OPTION_HELP)) {
-        help_print(stdout, verb);
+        help_print(stdout, verbs, verb);
         return EXIT_OK;
     }
     if (!verb) {
-        help_print(stderr, NULL);
+        help_print(stderr, verbs, NULL);
         return EXIT_USAGE;
     }
     o = verb->is_offline ? EXIT_OK : connect_gateway(cli);
@@ -140,7 +95,7 @@ int main(int argc, char **argv)
 
     fill_standard();
     interrupt_init();
-    if (line_parse(argc, argv, &cli.line, &why)) {
+    if (line_parse(verbs, argc, argv, &cli.line, &why)) {
         cli.is_json = line_has(&cli.line, OPTION_JSON);
         o = run(&cli);
     } else {

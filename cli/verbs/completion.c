@@ -25,7 +25,7 @@ static void put_options(const struct option *table)
     }
 }
 
-static void put_verbs(void)
+static void put_verbs(const struct verb *const *verbs)
 {
     for (const struct verb *const *v = verbs; *v; v++)
         if (!(*v)->is_hidden)
@@ -50,7 +50,7 @@ static void put_bash_values(const struct verb *v)
     }
 }
 
-static void put_bash_operands(const struct verb *v)
+static void put_bash_operands(const struct verb *const *verbs, const struct verb *v)
 {
     printf("    %s) options='", v->name);
     put_options(v->options);
@@ -58,11 +58,11 @@ static void put_bash_operands(const struct verb *v)
     if (v->completes == OPERAND_WORD)
         printf("%s", v->words);
     if (v->completes == OPERAND_VERB)
-        put_verbs();
+        put_verbs(verbs);
     printf("' files=%d ;;\n", v->completes == OPERAND_FILE);
 }
 
-static void print_bash(void)
+static void print_bash(const struct verb *const *verbs)
 {
     puts("# bash completion of millrace, printed by: millrace completion bash\n"
          "_millrace_files() { # a line each: names have blanks\n"
@@ -91,11 +91,11 @@ static void print_bash(void)
         put_bash_values(*v);
     puts("    esac\n    case $verb in");
     fputs("    '') operands='", stdout);
-    put_verbs();
+    put_verbs(verbs);
     puts("' ;;");
     for (const struct verb *const *v = verbs; *v; v++)
         if (!(*v)->is_hidden)
-            put_bash_operands(*v);
+            put_bash_operands(verbs, *v);
     fputs("    esac\n    if [[ $word == -* ]]; then\n        COMPREPLY=($(compgen -W \"$options", stdout);
     put_options(common_options);
     puts("\" -- \"$word\"))\n"
@@ -146,7 +146,7 @@ static void put_zsh_options(const struct option *table)
     }
 }
 
-static void put_zsh_verb(const struct verb *v)
+static void put_zsh_verb(const struct verb *const *verbs, const struct verb *v)
 {
     printf("    %s) _arguments", v->name);
     put_zsh_options(v->options);
@@ -157,13 +157,13 @@ static void put_zsh_verb(const struct verb *v)
         printf(" \\\n        '1:what:(%s)'", v->words);
     if (v->completes == OPERAND_VERB) {
         fputs(" \\\n        '1:verb:(", stdout);
-        put_verbs();
+        put_verbs(verbs);
         fputs(")'", stdout);
     }
     puts(" ;;");
 }
 
-static void print_zsh(void)
+static void print_zsh(const struct verb *const *verbs)
 {
     puts("#compdef millrace\n"
          "# zsh completion of millrace, printed by: millrace completion zsh\n"
@@ -186,7 +186,7 @@ static void print_zsh(void)
          "    case $words[1] in");
     for (const struct verb *const *v = verbs; *v; v++)
         if (!(*v)->is_hidden)
-            put_zsh_verb(*v);
+            put_zsh_verb(verbs, *v);
     puts("    esac\n}\n"
          "if [[ $funcstack[1] == _millrace ]]; then _millrace \"$@\"; else compdef _millrace millrace; fi");
 }
@@ -220,7 +220,7 @@ static void put_fish_options(const char *condition, const struct option *table)
     }
 }
 
-static void put_fish_verb(const struct verb *v)
+static void put_fish_verb(const struct verb *const *verbs, const struct verb *v)
 {
     char condition[80];
 
@@ -235,18 +235,18 @@ static void put_fish_verb(const struct verb *v)
         printf("complete -c millrace%s -a '%s'\n", condition, v->words);
     if (v->completes == OPERAND_VERB) {
         printf("complete -c millrace%s -a '", condition);
-        put_verbs();
+        put_verbs(verbs);
         puts("'");
     }
 }
 
-static void print_fish(void)
+static void print_fish(const struct verb *const *verbs)
 {
     puts("# fish completion of millrace, printed by: millrace completion fish\ncomplete -c millrace -f");
     put_fish_options("", common_options);
     for (const struct verb *const *v = verbs; *v; v++)
         if (!(*v)->is_hidden)
-            put_fish_verb(*v);
+            put_fish_verb(verbs, *v);
 }
 
 /* ---- the verb ---------------------------------------------------------------- */
@@ -255,12 +255,12 @@ static enum outcome run(struct cli *cli)
 {
     static const struct {
         const char *name;
-        void (*print)(void);
+        void (*print)(const struct verb *const *verbs);
     } shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
 
     for (size_t i = 0; i < sizeof shells / sizeof *shells; i++)
         if (!strcmp(cli->line.operands[0], shells[i].name)) {
-            shells[i].print();
+            shells[i].print(cli->line.verbs);
             return EXIT_OK;
         }
     return give_up(EXIT_USAGE, "'%.40s' is no shell that millrace knows; bash, zsh and fish are",

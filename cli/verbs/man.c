@@ -28,7 +28,6 @@ static void put_verb(const struct verb *v)
 
 static enum outcome run(struct cli *cli)
 {
-    (void)cli;
     man_begin("millrace", 1, "the client of a Millrace gateway");
     puts(".SH SYNOPSIS\n.B millrace\n[\\fIOPTION\\fR...] \\fIVERB\\fR [\\fIOPERAND\\fR...]\n"
          ".SH DESCRIPTION\n"
@@ -39,7 +38,7 @@ static enum outcome run(struct cli *cli)
          ".SH OPTIONS\nThese are taken before the verb or behind it.");
     put_options(common_options);
     puts(".SH VERBS");
-    for (const struct verb *const *v = verbs; *v; v++)
+    for (const struct verb *const *v = cli->line.verbs; *v; v++)
         if (!(*v)->is_hidden)
             put_verb(*v);
     puts(".SH EXIT STATUS");
