@@ -1,14 +1,13 @@
-# The client. A verb is a file in verbs/ and a line in verbs.def.
-# map/core needs no gateway: a library, which the unit tests link too. map/run is the rest of `millrace map`.
+# The command-line client. map/core needs no gateway, so it is a library that the unit tests link too.
 set(core target plan nameset names choice walk journal state batch record halt joblog progress html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
 add_library(map_core STATIC query.c replace.c ${core})
 target_link_libraries(map_core PUBLIC ground PkgConfig::jansson)
-# What place does without kubectl, likewise.
+# Likewise the parts of `millrace place` that need no kubectl.
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c
     place/explain.c table.c)
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
-# The packer of --with, likewise.
+# Likewise the packer behind --with.
 add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c verbs/*.c map/run/*.c)
@@ -17,7 +16,7 @@ add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} m
 target_link_libraries(millrace PRIVATE map_core place_core pack_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)
-# The shells' completion comes from the same tables.
+# The program prints its own shell completion scripts.
 set(printed ${CMAKE_CURRENT_BINARY_DIR})
 add_custom_command(OUTPUT ${printed}/millrace.bash ${printed}/_millrace ${printed}/millrace.fish
     COMMAND millrace completion bash > ${printed}/millrace.bash

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* replace.h - a file that is whole takes the place of an older one. */
+/* replace.h - atomically replaces a file with a complete new one. */
 #ifndef MILLRACE_CLI_REPLACE_H
 #define MILLRACE_CLI_REPLACE_H
 
-/* Renames whole to place. A plain file that is there gives its mode, and its owner where that is allowed. 0, or errno;
- * then whole stays. */
-int replace_file(const char *whole, const char *place);
+/* Renames source to target. If target is a regular file, its mode and, where permitted, its owner are kept. Returns 0,
+ * or an errno and leaves source in place. */
+int replace_file(const char *source, const char *target);
 
 #endif

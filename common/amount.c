@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* amount.c - see the header. The arithmetic is in integers, bytes or nanoseconds, so that 0.1h is exactly 360 s. */
+/* amount.c - parses and formats amounts in integer bytes or nanoseconds, so that 0.1h is exactly 360 s. */
 #include "common/amount.h"
 
 #include <ctype.h>
@@ -12,7 +12,7 @@ __extension__ typedef unsigned __int128 wide;
 
 #define DIGITS "0123456789"
 #define MANTISSA_MAX ((wide)1 << 66) /* later digits are dropped; ten times this, times any scale, is below CEILING */
-#define CEILING ((wide)1 << 120)     /* amounts stop growing here */
+#define CEILING ((wide)1 << 120)     /* sums saturate here */
 #define EXPONENT_DIGITS_MAX 3
 #define SECOND_NS UINT64_C(1000000000)
 #define DURATION_UNITS "a bare number counts %s; ms, s, m, h and d may follow it"
@@ -29,7 +29,7 @@ static const struct {
     [UNIT_HOURS] = {"hours", 3600 * SECOND_NS},
 };
 
-/* The largest first. The first name is the one that is printed. */
+/* Tables list the largest suffix first. names[0] is used for output. */
 struct suffix {
     uint64_t    scale;
     const char *names[6];
@@ -57,7 +57,7 @@ static const struct suffix durations[] = {
 struct number {
     wide digits;
     long exponent;
-    bool is_cut; /* the true value is a little larger */
+    bool is_truncated; /* nonzero digits were dropped */
 };
 
 static bool is_size(enum unit unit) { return unit == UNIT_BYTES || unit == UNIT_MIB; }
@@ -77,7 +77,7 @@ enum unit unit_named(const char *name)
     return UNIT_COUNT;
 }
 
-/* ---- reading: each take_ function moves *at past what it has read ------------------------------------------------ */
+/* Each take_ function advances *at past what it has parsed. */
 
 static size_t take_digits(const char **at, bool is_fraction, struct number *n)
 {
@@ -88,7 +88,7 @@ static size_t take_digits(const char **at, bool is_fraction, struct number *n)
             n->digits = n->digits * 10 + (unsigned)(**at - '0');
             n->exponent -= is_fraction;
         } else {
-            n->is_cut |= **at != '0';
+            n->is_truncated |= **at != '0';
             n->exponent += !is_fraction;
         }
     }
@@ -124,7 +124,7 @@ static bool take_number(const char **at, struct number *out)
     return count;
 }
 
-/* Looks from this row on. Durations heed the case: 5M may mean months, or be a size in the wrong place. */
+/* Searches from row on. Durations are case-sensitive: 5M could mean months, or be a misplaced size. */
 static const struct suffix *take_suffix(const char **at, const struct suffix *row, bool is_any_case)
 {
     const char *word = *at + (**at == ' ');
@@ -148,11 +148,11 @@ static void add_scaled(struct number *sum, struct number n, uint64_t scale)
     for (; n.exponent > 0 && n.digits < CEILING; n.exponent--)
         n.digits *= 10;
     for (; n.exponent < 0; n.exponent++) {
-        n.is_cut |= n.digits % 10 != 0;
+        n.is_truncated |= n.digits % 10 != 0;
         n.digits /= 10;
     }
     sum->digits = sum->digits + n.digits < CEILING ? sum->digits + n.digits : CEILING;
-    sum->is_cut |= n.is_cut;
+    sum->is_truncated |= n.is_truncated;
 }
 
 /* Reads all of text as bytes, nanoseconds or a count. */
@@ -186,7 +186,7 @@ bool amount_read(const char *text, enum unit unit, int64_t *out)
 
     if (!read_sum(text, unit, &sum, &has_suffix))
         return false;
-    has_fraction = sum.is_cut || sum.digits % scale;
+    has_fraction = sum.is_truncated || sum.digits % scale;
     value = sum.digits / scale + has_fraction;
     if (value > INT64_MAX || (has_fraction && !(is_size(unit) && has_suffix)))
         return false;
@@ -216,8 +216,6 @@ bool amount_read_range(const char *text, int64_t *from, int64_t *to)
     return *from <= *to && *to <= ARRAY_MAX;
 }
 
-/* ---- writing ---------------------------------------------------------------------------------------------------- */
-
 struct amount_text amount_format(int64_t value, enum unit unit)
 {
     const struct suffix *row = suffixes_of(unit);
@@ -233,9 +231,9 @@ struct amount_text amount_format(int64_t value, enum unit unit)
     return out;
 }
 
-struct amount_text amount_wanted(enum unit unit, int64_t least, int64_t most)
+struct amount_text amount_wanted(enum unit unit, int64_t min, int64_t max)
 {
-    struct amount_text from = amount_format(least, unit), to = amount_format(most, unit), out;
+    struct amount_text from = amount_format(min, unit), to = amount_format(max, unit), out;
     const char        *name = units[unit].name;
 
     if (unit == UNIT_COUNT)
@@ -250,10 +248,10 @@ struct amount_text amount_wanted(enum unit unit, int64_t least, int64_t most)
     return out;
 }
 
-struct amount_text amount_wanted_seconds(double least, double most)
+struct amount_text amount_wanted_seconds(double min, double max)
 {
-    struct amount_text from = amount_format((int64_t)(least * 1000), UNIT_MS), out;
-    struct amount_text to = amount_format((int64_t)(most * 1000), UNIT_MS);
+    struct amount_text from = amount_format((int64_t)(min * 1000), UNIT_MS), out;
+    struct amount_text to = amount_format((int64_t)(max * 1000), UNIT_MS);
 
     snprintf(out.text, sizeof out.text, "a duration from %.24s to %.24s (" DURATION_UNITS ")", from.text, to.text,
              units[UNIT_SECONDS].name);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* base64.c - see the header. */
+/* base64.c - base64 with padding. */
 #include "common/base64.h"
 
 #include <stdint.h>

@@ -7,10 +7,10 @@
 
 #include "common/buf.h"
 
-/* Appends the text of the bytes. */
+/* Appends the encoding of bytes. */
 void base64_put(struct buf *out, const void *bytes, size_t len);
 
-/* Appends the bytes of the text, which ends with a NUL. False: it is no such text; some may have been appended. */
+/* Appends the decoded bytes of a C string. Returns false if it is not base64; out may then have grown. */
 bool base64_read(const char *text, struct buf *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* encoding.c - see the header. */
+/* encoding.c - detects UTF-16 and converts it to UTF-8, as a stream. */
 #include "common/encoding.h"
 
 #include <string.h>
@@ -7,14 +7,12 @@
 #include "common/buf.h"
 #include "common/text.h"
 
-#define PIECE_BYTES 4096 /* of UTF-8 that are passed on at one time */
-#define UNIT_BYTES_MAX 6 /* that one unit of UTF-16 can add: a replacement and a character */
+#define PIECE_BYTES 4096 /* of UTF-8 per callback */
+#define UNIT_BYTES_MAX 6 /* output of one UTF-16 unit: U+FFFD and a character */
 #define REPLACEMENT 0xfffd
 
-/* ---- which it is ------------------------------------------------------------ */
-
-/* Decides by the first bytes, at least two unless there are no more; returns how many of them are a mark. */
-static size_t decide(struct encoding *e)
+/* Detects the encoding from the first bytes. Returns the length of the byte-order mark. */
+static size_t detect(struct encoding *e)
 {
     const unsigned char *b = e->held;
     size_t               len = e->held_len;
@@ -31,9 +29,7 @@ static size_t decide(struct encoding *e)
     return encoding_mark_len((const char *)b, len);
 }
 
-/* ---- UTF-16 -------------------------------------------------------------------- */
-
-/* Appends what one more unit completes. Half a surrogate pair becomes U+FFFD. */
+/* Appends the character that this UTF-16 unit completes. An unpaired surrogate becomes U+FFFD. */
 static char *put_unit(struct encoding *e, char *out, unsigned unit)
 {
     unsigned high = e->high;
@@ -69,25 +65,22 @@ static enum err convert(struct encoding *e, const char *bytes, size_t len, encod
     return err || out == text ? err : to(ctx, text, (size_t)(out - text), why);
 }
 
-/* ---- the way of the text ----------------------------------------------------------- */
-
-static enum err pass_on(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx,
-                        struct fault *why)
+static enum err emit(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx, struct fault *why)
 {
     if (!len)
         return ERR_OK;
     return e->is == ENCODING_BYTES ? to(ctx, bytes, len, why) : convert(e, bytes, len, to, ctx, why);
 }
 
-/* The start is there, or as much of it as there will be. */
+/* Detects the encoding and emits the buffered first bytes. */
 static enum err begin(struct encoding *e, encoding_fn *to, void *ctx, struct fault *why)
 {
-    size_t mark = decide(e), len = e->held_len - mark;
+    size_t mark = detect(e), len = e->held_len - mark;
     char   start[ENCODING_START];
 
     memcpy(start, e->held + mark, len);
     e->held_len = 0;
-    return pass_on(e, start, len, to, ctx, why);
+    return emit(e, start, len, to, ctx, why);
 }
 
 enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encoding_fn *to, void *ctx, struct fault *why)
@@ -100,7 +93,7 @@ enum err encoding_feed(struct encoding *e, const char *bytes, size_t len, encodi
         if (e->held_len == ENCODING_START)
             err = begin(e, to, ctx, why);
     }
-    return err || e->is == ENCODING_UNKNOWN ? err : pass_on(e, bytes, len, to, ctx, why);
+    return err || e->is == ENCODING_UNKNOWN ? err : emit(e, bytes, len, to, ctx, why);
 }
 
 enum err encoding_end(struct encoding *e, encoding_fn *to, void *ctx, struct fault *why)

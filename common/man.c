@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* man.c - see the header. */
+/* man.c - prints roff. */
 #include "common/man.h"
 
 #include <ctype.h>

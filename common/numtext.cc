@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// numtext.cc - the one C++ file: see numtext.h.
+// numtext.cc - converts between numbers and text. C++ because of fast_float and std::to_chars.
 #include "common/numtext.h"
 
 #include <charconv>
@@ -7,8 +7,8 @@
 #include <fast_float/fast_float.h>
 #include <system_error>
 
-// Older releases of fast_float answer infinity and zero beyond the range without an error, newer ones with one:
-// what the number became tells either way.
+// Only newer releases of fast_float report an error for out-of-range numbers; older ones return infinity or zero.
+// Checking the value works with both.
 static const char *scan(const char *text, const char *end, double *out)
 {
     auto [stop, error] = fast_float::from_chars(text, end, *out);
@@ -23,7 +23,7 @@ const char *numtext_scan(const char *text, const char *end, double *out) { retur
 
 static bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-// [text, stop) was taken, and *stop is a comma: what fast_float takes and JSON does not.
+// Rejects forms that fast_float accepts but JSON does not. [text, stop) is a parsed number, and *stop is a comma.
 static bool is_json(const char *text, const char *stop)
 {
     text += *text == '-';

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schema.h - what a JSON document contains, as rows. The API description (api/openapi/openapi.c) is made of them.
+/* schema.h - describes the fields of a JSON document. The OpenAPI description is generated from these tables.
  *
- * A type is a word: text, id, time, integer, number, flag, file or any, or the name of a schema. To it may be added:
+ * A type is text, id, time, integer, number, flag, file, any, or the name of a schema. Types can be combined:
  *
  *   TYPE[]   a list
  *   TYPE{}   an object with any names
@@ -14,7 +14,7 @@
 struct schema_field {
     const char *name; /* ends with "?" if the field may be absent */
     const char *type;
-    const char *help; /* one sentence; "" where the name says it */
+    const char *help; /* one sentence; "" if the name is enough */
 };
 
 struct schema {

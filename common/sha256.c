@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sha256.c - libcrypto, which uses what the CPU has for it. */
+/* sha256.c - wraps libcrypto, which uses the CPU's SHA instructions. */
 #include "common/sha256.h"
 
 #include <openssl/evp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sha256.h - SHA-256 of bytes that come in pieces: what a program that a client sends is called by. */
+/* sha256.h - incremental SHA-256. The digest of a program's archive is the program's id. */
 #ifndef MILLRACE_SHA256_H
 #define MILLRACE_SHA256_H
 
@@ -12,7 +12,7 @@ struct sha256;
 struct sha256 *sha256_new(void);
 void           sha256_add(struct sha256 *s, const void *bytes, size_t len);
 
-/* Of all that was added; then only sha256_free is allowed. */
+/* Writes the digest. Only sha256_free may follow. */
 void sha256_hex(struct sha256 *s, char out[SHA256_HEX_BYTES]);
 void sha256_free(struct sha256 *s); /* accepts NULL */
 

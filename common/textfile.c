@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* textfile.c - see the header. */
+/* textfile.c - reads text files and normalises their encoding and line ends. */
 #include "common/textfile.h"
 
 #include <errno.h>
@@ -14,8 +14,6 @@
 #define CHUNK_BYTES 65536 /* what a pipe holds */
 #define KEY_FILE_MAX 65536
 #define BLANKS " \t\r\n\v\f"
-
-/* ---- encodings ------------------------------------------------------------------ */
 
 static void decode(struct buf *text)
 {
@@ -72,14 +70,12 @@ enum err textfile_check(const struct buf *text, const char *name, struct fault *
     return ERR_OK;
 }
 
-/* ---- files ------------------------------------------------------------------------ */
-
 static enum err refuse(const char *name, const char *what, struct fault *why)
 {
     return fault_set(why, ERR_CONFIG, "%.180s: %s", name, what);
 }
 
-/* Whether the key's line is there as a whole, in whatever encoding. */
+/* True once text holds a complete non-blank line, in any encoding. */
 static bool has_line(const struct buf *text)
 {
     for (size_t i = 0, seen = 0; i < text->len; i++) {
@@ -90,7 +86,7 @@ static bool has_line(const struct buf *text)
     return false;
 }
 
-/* Appends what fd gives, up to its end or until is_enough. Returns errno, EFBIG beyond max, or 0. */
+/* Reads fd until its end, or until is_enough. Returns 0 or an errno: EFBIG beyond max bytes. */
 static int append_all(int fd, size_t max, bool (*is_enough)(const struct buf *text), struct buf *out)
 {
     for (;;) {
@@ -110,7 +106,7 @@ static int append_all(int fd, size_t max, bool (*is_enough)(const struct buf *te
 
 int read_to_end(int fd, size_t max, struct buf *out) { return append_all(fd, max, NULL, out); }
 
-/* Callers take the text as a C string, so they would never see what follows a NUL. */
+/* Callers treat the text as a C string, and would miss whatever follows a NUL. */
 static enum err check_no_nul(const struct buf *text, const char *name, struct fault *why)
 {
     int line = 1;
@@ -162,8 +158,6 @@ enum err textfile_read_key(const char *path, char **key, struct fault *why)
     buf_free(&text);
     return fault ? refuse(path, strerror(fault), why) : ERR_OK;
 }
-
-/* ---- lines and words ----------------------------------------------------------------- */
 
 static char *trim(char *text)
 {

@@ -1,49 +1,42 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* textfile.h - lists, keys and JSON that people write, read the same however they were saved.
+/* textfile.h - reads lists, keys and JSON that people write, however their editor saved them.
  *
- * Editors and spreadsheets save the same text in many ways: with a byte-order mark, as UTF-16, with the line ends of
- * Windows or of an old Mac, with blanks at the ends of lines and empty lines between them. What comes out is UTF-8
- * without a mark, with '\n' as the line end:
- *
- *   textfile_read(path, max, &text, &why)      all of a file
- *   text_next_line(&rest, &number)             .. line by line, or
- *   text_next_word(&rest)                      .. word by word
- */
+ * The input may have a byte-order mark (BOM), be UTF-16, or have CRLF or CR line ends. The output is UTF-8 without a
+ * BOM, with '\n' line ends. Read a file with textfile_read, then split it with text_next_line or text_next_word. */
 #ifndef MILLRACE_TEXTFILE_H
 #define MILLRACE_TEXTFILE_H
 
 #include "common/buf.h"
 
-/* Reads the file into out, which is empty, with a NUL behind it that is not counted; the caller frees it in any case.
- * ERR_CONFIG, with the path: it cannot be read, has more than max bytes, or has a NUL. */
+/* Reads the file into the empty buffer out, and adds a NUL that len does not count. The caller frees out, also on
+ * failure. ERR_CONFIG: the file is unreadable, exceeds max bytes, or contains a NUL. */
 enum err textfile_read(const char *path, size_t max, struct buf *out, struct fault *why) MUST_CHECK;
 
-/* The same of a descriptor, which stays open; name: for the sentence. */
+/* The same for a descriptor, which stays open. name is used in error messages. */
 enum err textfile_read_from(int fd, const char *name, size_t max, struct buf *out, struct fault *why) MUST_CHECK;
 
-/* Appends the bytes that fd gives, as they are. Returns 0, or an errno: EFBIG beyond max. */
+/* Appends the raw bytes of fd. Returns 0 or an errno: EFBIG beyond max bytes. */
 int read_to_end(int fd, size_t max, struct buf *out);
 
-/* Reads the key in a file: its first line that is not empty, without blanks around it. Reads no further, so that a pipe
- * may stay open. *key: owned; "" where all lines are. ERR_CONFIG: the file cannot be read. */
+/* Sets *key (owned) to the file's first non-blank line, trimmed, or to "". Stops reading there, so a pipe may stay
+ * open. ERR_CONFIG: the file is unreadable. */
 enum err textfile_read_key(const char *path, char **key, struct fault *why) MUST_CHECK;
 
-/* For JSON: ERR_CONFIG with the line where text is not UTF-8. */
+/* Returns ERR_CONFIG, with the line number, if text is not UTF-8. */
 enum err textfile_check(const struct buf *text, const char *name, struct fault *why) MUST_CHECK;
 
-/* Makes UTF-8 without a mark of text, which has a NUL behind it then. */
+/* Normalises text in place as textfile_read does. */
 void textfile_plain(struct buf *text);
 
-/* For JSON lines that end with CR alone: makes a '\n' of the blank before each '{' that follows a '}' and a CR. Any
- * other CR stays, because JSON allows it within a line. Only a '{' at `from` or behind it is looked at, so the byte
+/* For JSON lines that end with a lone CR: where whitespace with a CR separates '}' from '{', turns its last byte into
+ * '\n'. Other CRs stay, because JSON allows them within a line. Checks each '{' from offset `from` on, so the byte
  * before `from` may change. */
 void textfile_split_objects(struct buf *text, size_t from);
 
-/* The next line that is not empty, without blanks around it; NULL behind the last. Both are made of *rest, which is
- * changed. *number: 0 to begin with, then that of the line. */
+/* Returns the next non-blank line of *rest, trimmed in place, or NULL at the end. *number counts lines; start at 0. */
 char *text_next_line(char **rest, int *number);
 
-/* The next word of a list: commas, blanks and line ends stand between words, any number of them. */
+/* Returns the next word of *rest, or NULL. Any run of commas and whitespace separates words. */
 char *text_next_word(char **rest);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verbatim.c - see the header. Jansson still checks the syntax: this only adds and removes quotes around numbers. */
+/* verbatim.c - adds and removes quotes around JSON numbers. Jansson still checks the syntax. */
 #include "common/verbatim.h"
 
 #include <ctype.h>
@@ -16,7 +16,7 @@ static bool is_nul_escape(const char *at, const char *end)
     return (size_t)(end - at) >= NUL_ESCAPE_LEN && memcmp(at, NUL_ESCAPE, NUL_ESCAPE_LEN) == 0;
 }
 
-/* The end of the string whose opening quote is at `at`. Sets *has_nul if it has one. */
+/* Returns the end of the string that opens at `at`. Sets *has_nul if the string contains an escaped NUL. */
 static const char *skip_string(const char *at, const char *end, bool *has_nul)
 {
     for (at++; at < end && *at != '"'; at++)
@@ -57,7 +57,8 @@ static bool is_exact(const char *at, const char *end)
     return end - at <= EXACT_LEN_MAX && skip_digits(at + is_negative, end) == end && !(is_negative && at[1] == '0');
 }
 
-/* Copies the text with its numbers quoted. False: none needs it, or a string has a NUL, which Jansson is to refuse. */
+/* Copies the text with inexact numbers quoted. False if there are none, or if a string has a NUL, which Jansson must
+ * refuse. */
 static bool quote_numbers(const char *at, const char *end, struct buf *out)
 {
     const char *copied = at;
@@ -87,7 +88,7 @@ json_t *verbatim_load(const char *text, size_t len, json_error_t *error)
     if (len && quote_numbers(text, text + len, &quoted))
         document = json_loadb(quoted.data, quoted.len, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
     buf_free(&quoted);
-    /* Also after a failure, so that the error quotes what the user wrote. */
+    /* After a failure, parses the original text, so that the error quotes what the user wrote. */
     return document ? document : json_loadb(text, len, JSON_REJECT_DUPLICATES, error);
 }
 

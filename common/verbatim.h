@@ -12,7 +12,7 @@
 
 #include "common/buf.h"
 
-/* As json_loadb with JSON_REJECT_DUPLICATES. Owned; NULL with error. */
+/* Like json_loadb with JSON_REJECT_DUPLICATES. Returns an owned document, or NULL and sets error. */
 json_t *verbatim_load(const char *text, size_t len, json_error_t *error);
 
 /* JSON_REAL for a number that is kept as text. value is not NULL. */

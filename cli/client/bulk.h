@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.h - verbs that do something with the jobs that are named, or with all that fit. */
+/* bulk.h - retry, cancel and forget: by job id, or as a bulk operation on all jobs that match a filter. */
 #ifndef MILLRACE_CLI_BULK_H
 #define MILLRACE_CLI_BULK_H
 
@@ -7,16 +7,14 @@
 #include "cli/client/jobs.h"
 
 enum { BULK_DRY_RUN = FILTER_COUNT };
-#define BULK_ROWS                                                                                                      \
-    FILTER_ROWS, [BULK_DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "only count the jobs that fit", 0, 0, NULL}
+#define BULK_ROWS FILTER_ROWS, [BULK_DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "only count the jobs", 0, 0, NULL}
 
 struct bulk {
     const char *method, *path;
-    const char *done; /* "retried" */
+    const char *done; /* for the report, such as "retried" */
 };
 
-/* Either for_each_operand with each (NULL: the verb takes no ids), or with options the same done with all jobs that
- * fit. */
+/* With filter options, runs the bulk operation. With ids, calls each for every id (NULL: the verb accepts no ids). */
 enum outcome bulk_run(struct cli *cli, const struct bulk *what, enum outcome (*each)(struct cli *cli, const char *id));
 
 #endif

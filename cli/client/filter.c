@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* filter.c - see the header. */
+/* filter.c - turns filter options into query parameters. */
 #include "cli/client/filter.h"
 
 #include "cli/query.h"

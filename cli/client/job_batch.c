@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_batch.c - see the header. */
+/* job_batch.c - submits jobs as lines of NDJSON, and prints the result of each. */
 #include "cli/client/job_batch.h"
 
 #include <inttypes.h>
@@ -13,16 +13,16 @@
 #include "common/clock.h"
 #include "common/verbatim.h"
 
-#define JOBS_MAX 10000 /* in a call: its answer has less than 1 MB if none is refused */
+#define JOBS_MAX 10000 /* per request; keeps the response below 1 MB unless jobs are refused */
 #define JOBS_MIN 100
-#define BYTES_MAX (4u << 20) /* of its lines, but for the last one */
-#define COMPLAINTS_MAX 10    /* for each call */
-#define PAUSE_MS 100         /* before jobs are sent again that the gateway could not take; then twice as long */
+#define BYTES_MAX (4u << 20) /* per request; the last line may exceed it */
+#define COMPLAINTS_MAX 10    /* per request */
+#define PAUSE_MS 100         /* before the first retry after a 5xx; doubles each time */
 #define PAUSE_MAX_MS 3000
 
 void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key)
 {
-    *b = (struct job_batch){.cli = cli, .number = 1, .most = JOBS_MAX};
+    *b = (struct job_batch){.cli = cli, .number = 1, .limit = JOBS_MAX};
     job_id_new(b->own_key);
     b->key = key ? key : b->own_key;
     if (group) {
@@ -33,9 +33,7 @@ void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, con
     buf_append(&b->path, "", 1);
 }
 
-/* ---- answers --------------------------------------------------------------------- */
-
-/* The next line of an answer as JSON, owned; NULL behind the last, or where it is none. */
+/* Parses the next line of a response. Owned; NULL at the end, or if the line is not JSON. */
 static json_t *next_answer(const char **at, const char *end)
 {
     const char *line = *at, *line_end = memchr(line, '\n', (size_t)(end - line));
@@ -46,8 +44,8 @@ static json_t *next_answer(const char **at, const char *end)
     return json_loadb(line, (size_t)(line_end - line), 0, NULL);
 }
 
-/* The gateway could not take some: all of them are to be sent again. */
-static bool has_trouble(const struct buf *answers, char *reason, size_t room)
+/* True if any job got a 5xx. The whole batch must then be sent again. */
+static bool has_server_error(const struct buf *answers, char *reason, size_t size)
 {
     const char *at = answers->data, *end = answers->data + answers->len;
     bool        is_found = false;
@@ -58,14 +56,14 @@ static bool has_trouble(const struct buf *answers, char *reason, size_t room)
 
         is_found = count_of(error, "status") >= 500;
         if (is_found)
-            snprintf(reason, room, "%" PRId64 " %s: %s", count_of(error, "status"), text_of(error, "code"),
+            snprintf(reason, size, "%" PRId64 " %s: %s", count_of(error, "status"), text_of(error, "code"),
                      text_of(error, "detail"));
         json_decref(answer);
     }
     return is_found;
 }
 
-/* refused: how many of this call were before it. */
+/* refused counts the refused jobs of this request. */
 static void show(struct job_batch *b, const json_t *answer, int *refused)
 {
     const json_t *error = json_object_get(answer, "error");
@@ -81,8 +79,8 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
         print_line(text_of(answer, "id"));
 }
 
-/* Waits as the error of a line says. */
-static enum outcome wait_for_room(struct job_batch *b, const json_t *error)
+/* Waits for the retry_after of a 429 error. */
+static enum outcome wait_for_quota(struct job_batch *b, const json_t *error)
 {
     char    reason[REASON_BYTES];
     int64_t until, left;
@@ -96,8 +94,8 @@ static enum outcome wait_for_room(struct job_batch *b, const json_t *error)
     return interrupt_count() ? give_up(EXIT_INTERRUPTED, "interrupted before job %" PRId64, b->number) : EXIT_OK;
 }
 
-/* Shows the answers for count jobs, up to the first that met a limit. EXIT_AWAY: not all have an answer. EXIT_REFUSED:
- * not one of so many was taken, and the next would not be either. */
+/* Prints the results of count jobs, up to the first 429. EXIT_AWAY: results are missing. EXIT_REFUSED: a full batch was
+ * refused, so the next one would be too. */
 static enum outcome show_all(struct job_batch *b, const struct buf *answers, int count)
 {
     const char *at = answers->data, *end = answers->data + answers->len;
@@ -113,7 +111,7 @@ static enum outcome show_all(struct job_batch *b, const struct buf *answers, int
     if (refused > COMPLAINTS_MAX)
         complain("%d more jobs were refused", refused - COMPLAINTS_MAX);
     if (answer && b->number < until) {
-        enum outcome o = wait_for_room(b, json_object_get(answer, "error"));
+        enum outcome o = wait_for_quota(b, json_object_get(answer, "error"));
 
         json_decref(answer);
         return o;
@@ -122,13 +120,11 @@ static enum outcome show_all(struct job_batch *b, const struct buf *answers, int
     if (refused == JOBS_MAX)
         return EXIT_REFUSED;
     if (b->number != until)
-        return give_up(EXIT_AWAY, "%s did not answer as a gateway does that takes many jobs", http_url(b->cli->http));
+        return give_up(EXIT_AWAY, "%s is not a gateway that accepts batches of jobs", http_url(b->cli->http));
     return ferror(stdout) ? EXIT_LOCAL : EXIT_OK;
 }
 
-/* ---- calls -------------------------------------------------------------------------- */
-
-/* Sends the lines until the gateways take them, or patience is over. */
+/* Sends the lines, and retries after a 5xx until --patience runs out. */
 static enum outcome send_all(struct job_batch *b, const char *lines, size_t len, struct transfer *t)
 {
     int64_t until = mono_ms() + line_count(&b->cli->line, OPTION_PATIENCE, 10) * 1000, pause = PAUSE_MS;
@@ -139,7 +135,7 @@ static enum outcome send_all(struct job_batch *b, const char *lines, size_t len,
         t->idempotency = b->key;
         t->body = lines;
         t->body_len = len;
-        if (http_do(b->cli->http, t) || !has_trouble(&t->answer, t->reason, sizeof t->reason))
+        if (http_do(b->cli->http, t) || !has_server_error(&t->answer, t->reason, sizeof t->reason))
             return t->outcome;
         if (mono_ms() + pause > until || interrupt_count())
             return t->outcome = interrupt_count() ? EXIT_INTERRUPTED : EXIT_AWAY;
@@ -148,8 +144,8 @@ static enum outcome send_all(struct job_batch *b, const char *lines, size_t len,
     }
 }
 
-/* One call, for lines with count jobs. *done: so many of the first need not be sent again. */
-static enum outcome call(struct job_batch *b, const char *lines, size_t len, int count, int *done)
+/* Submits count jobs in one request. The first *done of them need not be sent again. */
+static enum outcome send_batch(struct job_batch *b, const char *lines, size_t len, int count, int *done)
 {
     struct transfer t;
     int64_t         first = b->number;
@@ -161,8 +157,8 @@ static enum outcome call(struct job_batch *b, const char *lines, size_t len, int
         o = show_all(b, &t.answer, count);
     transfer_free(&t);
     *done = (int)(b->number - first);
-    b->most = *done < count ? *done + JOBS_MIN : 2 * b->most;
-    b->most = b->most < JOBS_MAX ? b->most : JOBS_MAX;
+    b->limit = *done < count ? *done + JOBS_MIN : 2 * b->limit;
+    b->limit = b->limit < JOBS_MAX ? b->limit : JOBS_MAX;
     b->worst = b->worst > o ? b->worst : o;
     return o;
 }
@@ -180,10 +176,10 @@ static enum outcome flush(struct job_batch *b)
     enum outcome o = EXIT_OK;
 
     for (int done = 0; b->count && !o; b->count -= done) {
-        int count = b->count < b->most ? b->count : b->most;
+        int count = b->count < b->limit ? b->count : b->limit;
 
         at = skip_lines(at, done);
-        o = call(b, at, (size_t)(skip_lines(at, count) - at), count, &done);
+        o = send_batch(b, at, (size_t)(skip_lines(at, count) - at), count, &done);
     }
     b->count = 0;
     b->lines.len = 0;
@@ -202,12 +198,12 @@ enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, in
     enum outcome o = flush(b);
 
     for (int done = 0; from <= to && !o; from += done) {
-        int64_t    last = to - from < b->most ? to : from + b->most - 1;
+        int64_t    last = to - from < b->limit ? to : from + b->limit - 1;
         struct buf text = {0};
 
         json_object_set_new(line, "array", json_sprintf("%" PRId64 "-%" PRId64, from, last));
         verbatim_put(line, &text);
-        o = call(b, text.data, text.len, (int)(last - from + 1), &done);
+        o = send_batch(b, text.data, text.len, (int)(last - from + 1), &done);
         buf_free(&text);
     }
     return o;
@@ -226,6 +222,6 @@ bool job_batch_range(const char *text, int64_t *from, int64_t *to)
 {
     if (amount_read_range(text, from, to))
         return true;
-    complain("'%.60s' is no range; one is 1-1000, and the largest number is %d", text, ARRAY_MAX);
+    complain("'%.60s' is not a range such as 1-1000; the largest number is %d", text, ARRAY_MAX);
     return false;
 }

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_batch.h - many jobs, some thousand in each call (docs/guide/http.md, "Many jobs in one call").
+/* job_batch.h - submits thousands of jobs per request (docs/guide/http.md, "Many jobs in one call").
  *
- *   job_batch_init   job_batch_add or job_batch_array, any number of times   job_batch_end
+ *   job_batch_init -> any number of job_batch_add or job_batch_array -> job_batch_end
  *
- * Ids, or with --json answers, are printed as they come. A call that fails is repeated as every other, also at another
- * gateway, and makes no job twice. What is refused is complained of, and the others go on.
- * Jobs that meet a limit of the key are sent again until they fit.
- */
+ * Prints the ids (with --json, the results) as they arrive. A failed request is retried, also at another gateway, and
+ * creates no job twice. A refused job is reported and skipped. Jobs over the key's quota are resent until they fit. */
 #ifndef MILLRACE_CLI_JOB_BATCH_H
 #define MILLRACE_CLI_JOB_BATCH_H
 
@@ -19,26 +17,26 @@
 struct job_batch {
     struct cli  *cli;
     const char  *key;    /* borrowed */
-    struct buf   path;   /* up to the number of the first job */
-    struct buf   lines;  /* that were not sent yet */
-    int          count;  /* of these */
-    int64_t      number; /* of their first */
-    int          most;   /* jobs in the next call: few while a limit lets few in */
+    struct buf   path;   /* the URL path, without the number of the first job */
+    struct buf   lines;  /* jobs not yet sent */
+    int          count;  /* jobs in lines */
+    int64_t      number; /* of the first job in lines */
+    int          limit;  /* jobs in the next request; shrinks after a 429 */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };
 
-/* group: id of the one that all of them join, NULL: none. key: NULL for a new one. */
+/* group: the id of the group that the jobs join, or NULL. key: the Idempotency-Key, or NULL for a random one. */
 void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key);
 
-/* Each returns EXIT_OK where it is worth to go on. */
-enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len);             /* one job; without its line end */
-enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to); /* sets "array" in it */
+/* Both return EXIT_OK if the caller should continue. line is one job; job_batch_array sets its field "array". */
+enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len); /* without a newline */
+enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to);
 
-/* Sends the rest. Returns the worst of all outcomes. */
+/* Sends the remaining jobs. Returns the worst outcome of all requests. */
 enum outcome job_batch_end(struct job_batch *b);
 
-/* "A-B"; false after a complaint. */
+/* Parses "A-B". Prints an error and returns false if it is malformed. */
 bool job_batch_range(const char *text, int64_t *from, int64_t *to);
 
 #endif

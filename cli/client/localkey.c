@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* localkey.c - see the header. */
+/* localkey.c - finds the key file of a local fleet. */
 #include "cli/client/localkey.h"
 
 #include <stdbool.h>
@@ -11,15 +11,14 @@
 
 #include "common/textfile.h"
 
-/* The port in the URL of a gateway on this machine, len characters of it. NULL: it is elsewhere, or there are several
- * gateways. */
+/* Returns the port (*len characters) if url names a single gateway on this machine, else NULL. */
 static const char *port_of(const char *url, size_t *len)
 {
     static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
-    bool                     is_secure = strncmp(url, "https://", 8) == 0;
-    const char              *host = url + (is_secure ? 8 : 7);
+    bool                     is_https = strncmp(url, "https://", 8) == 0;
+    const char              *host = url + (is_https ? 8 : 7);
 
-    for (size_t i = 0; i < sizeof names / sizeof *names && (is_secure || !strncmp(url, "http://", 7)); i++) {
+    for (size_t i = 0; i < sizeof names / sizeof *names && (is_https || !strncmp(url, "http://", 7)); i++) {
         const char *rest = host + strlen(names[i]);
 
         if (strncmp(host, names[i], strlen(names[i])) != 0)
@@ -30,13 +29,13 @@ static const char *port_of(const char *url, size_t *len)
             return NULL;
         if (*len)
             return rest;
-        *len = is_secure ? 3 : 2;
-        return is_secure ? "443" : "80";
+        *len = is_https ? 3 : 2;
+        return is_https ? "443" : "80";
     }
     return NULL;
 }
 
-static bool is_ours_alone(const char *path)
+static bool is_private(const char *path)
 {
     struct stat s;
 
@@ -56,7 +55,7 @@ char *local_key(const char *url)
         return NULL;
     if (asprintf(&path, "%s%s/millrace/%.*s.key", is_set ? config : home, is_set ? "" : "/.config", (int)len, port) < 0)
         abort();
-    if (is_ours_alone(path) && textfile_read_key(path, &key, &why))
+    if (is_private(path) && textfile_read_key(path, &key, &why))
         key = NULL;
     free(path);
     return key;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* localkey.h - the key that a fleet of this user on this machine has written for his clients.
+/* localkey.h - the API key of a fleet that this user runs on this machine.
  *
- * `./run up` takes programs only from who shows a key, since every other user of the machine could else run code as
- * this one. It writes the key to $XDG_CONFIG_HOME/millrace/PORT.key (else ~/.config), which only this user can read. */
+ * `./run up` requires a key for sent programs, or other users of the machine could run code as this user. It writes the
+ * key to $XDG_CONFIG_HOME/millrace/PORT.key (default ~/.config), readable only by this user. */
 #ifndef MILLRACE_CLI_LOCALKEY_H
 #define MILLRACE_CLI_LOCALKEY_H
 
-/* The key for the gateway at this url; owned. NULL: it is not on this machine, or there is none. */
+/* Returns the key for the gateway at url; owned. NULL if the gateway is remote or has no key file. */
 char *local_key(const char *url);
 
 #endif

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stream.c - see the header. */
+/* stream.c - parses server-sent events. */
 #include "cli/client/stream.h"
 
 #include <string.h>
 
-/* lines: of one event; they are cut apart. */
-static void take_event(struct stream *s, char *lines)
+/* Parses the lines of one event, in place. */
+static void parse_event(struct stream *s, char *lines)
 {
     const char *type = "", *text = "", *line;
     json_t     *data;
@@ -24,15 +24,15 @@ static void take_event(struct stream *s, char *lines)
     json_decref(data);
 }
 
-/* An event that has arrived in part stays in the answer, which the next attempt empties. */
+/* A partial event stays in t->answer, which a reconnect clears. */
 static void on_arrived(struct transfer *t)
 {
     char *rest = t->answer.data, *end;
 
-    t->reason[0] = '\0'; /* of an earlier attempt */
+    t->reason[0] = '\0'; /* clears the error of an earlier attempt */
     while ((end = memmem(rest, t->answer.len, "\n\n", 2))) {
         *end = '\0';
-        take_event(t->ctx, rest);
+        parse_event(t->ctx, rest);
         t->answer.len -= (size_t)(end + 2 - rest);
         rest = end + 2;
     }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* stream.h - reads the server-sent events of GET /events.
  *
- * stream_init, then http_start and http_run of its call. A connection that breaks is made again as for any call, and
- * continues after the last event. So does a call that has ended (its gateway stopped) and is started again.
- */
+ * Call stream_init, then http_start and http_run with stream.call. A broken connection is retried and resumes after the
+ * last event. So does a transfer that is started again after its gateway has shut down. */
 #ifndef MILLRACE_CLI_STREAM_H
 #define MILLRACE_CLI_STREAM_H
 
@@ -11,17 +10,17 @@
 
 #include "cli/client/http.h"
 
-/* Called from http_run; must not start or end a call. data is borrowed. */
+/* Called from http_run; must not start or end a transfer. data is borrowed. */
 typedef void stream_fn(void *ctx, const char *type, json_t *data);
 
 struct stream {
     struct transfer call;        /* the caller frees it */
-    char            last_id[48]; /* "" until the gateway has said where the stream begins */
+    char            last_id[48]; /* "" until the gateway has sent the first id */
     stream_fn      *on_event;
     void           *ctx;
 };
 
-/* path: with its query. s must stay where it is. */
+/* path includes the query string. s must not move afterwards. */
 void stream_init(struct stream *s, const char *path, stream_fn *on_event, void *ctx);
 
 #endif

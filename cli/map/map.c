@@ -347,7 +347,7 @@ static enum outcome send_program(struct map *m)
     struct map_options *o = &m->options;
     const char * not [] = {o->dataset, o->output, NULL};
     const struct sent_program program = {.with = o->with,
-                                         .not = not,
+                                         .skipped = not,
                                          .environment = o->environment,
                                          .arguments = m->cli->line.program,
                                          .is_dry = o->is_dry};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ignore.c - see the header. A pattern is compared part by part: "**" stands for any number of them. */
+/* ignore.c - matches .gitignore patterns one path component ("part") at a time; "**" matches any number of parts. */
 #include "cli/program/ignore.h"
 
 #include <fnmatch.h>
@@ -11,9 +11,9 @@
 #include "common/textfile.h"
 
 #define FILE_MAX (1 << 20)
-#define PART_BYTES 256 /* a longer one names no file */
+#define PART_BYTES 256 /* no file name is longer */
 
-/* Without blanks at the end, unless a backslash escapes them. */
+/* Length of the line without unescaped trailing spaces. */
 static size_t length_of(const char *line)
 {
     size_t end = strcspn(line, "\r\n"), len = 0;
@@ -36,7 +36,7 @@ void ignore_add(struct ignore *i, const char *line, const char *base)
     if (!len || *line == '#')
         return;
     if (*line == '!') {
-        rule.is_taken_back = true;
+        rule.is_negated = true;
         line++, len--;
     }
     if (len && line[len - 1] == '/') {
@@ -71,7 +71,7 @@ enum err ignore_read(struct ignore *i, const char *file, const char *base, struc
     return e;
 }
 
-/* The "]" that closes the set that begins at this "["; NULL if there is none. */
+/* Returns the "]" that closes the "[" at `at`, or NULL. */
 static const char *end_of_set(const char *at)
 {
     at += 1 + (at[1] == '!' || at[1] == '^');
@@ -86,7 +86,7 @@ static const char *end_of_set(const char *at)
     return *at ? at : NULL;
 }
 
-/* Up to the first slash that is not in a set. NULL: a set is not closed, and for git the pattern matches nothing. */
+/* Returns the first slash outside brackets, or the end. NULL if a bracket is unclosed: git then matches nothing. */
 static const char *end_of_part(const char *at)
 {
     for (; *at && *at != '/'; at++) {
@@ -98,7 +98,7 @@ static const char *end_of_part(const char *at)
     return at;
 }
 
-/* Compares the first parts of both. Returns the rest of the pattern if they match, else NULL. */
+/* If the first parts of pattern and path match, returns the rest of the pattern, else NULL. */
 static const char *match_part(const char *pattern, const char *path)
 {
     const char *end = end_of_part(pattern);
@@ -119,7 +119,7 @@ static const char *next_part(const char *path)
     return path + (*path == '/');
 }
 
-/* After a mismatch only the last "**" takes one more part, so the time is at most the product of both lengths. */
+/* Only the last "**" backtracks, so the time is at most the product of both lengths. */
 static bool is_match(const char *pattern, const char *path)
 {
     const char *after_stars = NULL, *retry = NULL;
@@ -146,7 +146,7 @@ static bool is_match(const char *pattern, const char *path)
     return !*pattern;
 }
 
-static bool fits(const struct ignore_rule *r, const char *path, bool is_folder)
+static bool rule_matches(const struct ignore_rule *r, const char *path, bool is_folder)
 {
     size_t      base = strlen(r->base);
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
@@ -159,8 +159,8 @@ static bool fits(const struct ignore_rule *r, const char *path, bool is_folder)
 bool ignore_has(const struct ignore *i, const char *path, bool is_folder)
 {
     for (size_t n = i->count; n-- > 0;)
-        if (fits(&i->rules[n], path, is_folder))
-            return !i->rules[n].is_taken_back;
+        if (rule_matches(&i->rules[n], path, is_folder))
+            return !i->rules[n].is_negated;
     return false;
 }
 

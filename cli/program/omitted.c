@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* omitted.c - see the header. */
+/* omitted.c - lists omitted files by reason. */
 #include "cli/program/omitted.h"
 
 #include <stdlib.h>

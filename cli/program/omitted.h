@@ -11,7 +11,7 @@
 enum omission_reason { OMITTED_IGNORED, OMITTED_FOLDER_LINK, OMITTED_SPECIAL, OMITTED_REASONS };
 
 struct omission {
-    char                *name; /* owned: as the program would see it; a folder ends with a slash */
+    char                *name; /* owned: the path in the archive; a folder ends with a slash */
     enum omission_reason reason;
 };
 
@@ -22,8 +22,8 @@ struct omitted {
 
 void omitted_add(struct omitted *o, const char *name, enum omission_reason reason);
 
-/* Appends the line, without a line end; nothing if nothing is missing. Names for which is_sent is true do not count:
- * another path has brought them in. */
+/* Appends the report without a newline, or nothing if no file was omitted. Skips names for which is_sent is true:
+ * another --with path included them. */
 void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const char *name), const void *ctx,
                    struct buf *line);
 

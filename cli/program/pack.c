@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack.c - see the header. First the names, then in their order the files. */
+/* pack.c - collects the file names of a program, sorts them, then writes the tar. */
 #include "cli/program/pack.h"
 
 #include <dirent.h>
@@ -19,15 +19,15 @@
 #define DEPTH_MAX 64
 #define YEAR_2000 946684800
 
-/* Their tools compare the times of files. The Python client has the same list. */
+/* Files of build tools that compare timestamps. The Python client has the same list. */
 static const char *const build_files[] = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"};
 
 struct entry {
-    char           *name; /* owned: in the program; that of an empty folder ends with a slash */
-    char           *path; /* owned: here */
+    char           *name; /* owned: in the archive; an empty folder ends with a slash */
+    char           *path; /* owned: on disk */
     uint64_t        size;
     bool            is_executable;
-    struct timespec modified; /* here */
+    struct timespec modified; /* on disk */
     uint32_t        mtime;    /* in the archive */
 };
 
@@ -39,11 +39,11 @@ struct packing {
     struct ignore      ignore;
     struct omitted     omitted;
     const char *const *paths, *const *skipped;
-    size_t        skipped_count; /* how often one of those folders was met */
+    size_t        skipped_count; /* times that a skipped folder was found */
     struct fault *why;
 };
 
-static enum err refuse(struct packing *p, const char *path)
+static enum err io_error(struct packing *p, const char *path)
 {
     return fault_set(p->why, ERR_IO, "%.300s: %s", path, strerror(errno));
 }
@@ -56,8 +56,6 @@ static char *join(const char *folder, const char *name)
         abort();
     return path;
 }
-
-/* ---- what there is ------------------------------------------------------------------- */
 
 static void append(struct packing *p, struct entry entry)
 {
@@ -78,7 +76,7 @@ static enum err add_file(struct packing *p, const char *path, const char *name, 
     return ERR_OK;
 }
 
-static bool is_at(const struct stat *s, const char *path)
+static bool is_same_file(const struct stat *s, const char *path)
 {
     struct stat other;
 
@@ -88,7 +86,7 @@ static bool is_at(const struct stat *s, const char *path)
 static bool is_skipped(const struct packing *p, const struct stat *s)
 {
     for (const char *const *skipped = p->skipped; skipped && *skipped; skipped++)
-        if (is_at(s, *skipped))
+        if (is_same_file(s, *skipped))
             return true;
     return false;
 }
@@ -103,18 +101,18 @@ static void omit(struct packing *p, const char *name, bool is_folder, enum omiss
 
 static enum err add_folder(struct packing *p, const char *path, const char *name, const char *from_top, int depth);
 
-/* from_top: the folder as .gitignore files see it. */
+/* from_top: the folder's path as .gitignore rules see it. */
 static enum err add_entry(struct packing *p, const char *folder, const char *file, const char *name,
                           const char *from_top, int depth)
 {
     char       *path = join(folder, file), *inner = join(name, file), *seen = join(from_top, file);
     struct stat s, target;
-    bool        is_there = lstat(path, &s) == 0, has_target = is_there && stat(path, &target) == 0;
+    bool        exists = lstat(path, &s) == 0, has_target = exists && stat(path, &target) == 0;
     bool        leads_to_folder = has_target && S_ISDIR(target.st_mode);
     enum err    e = ERR_OK;
 
-    if (!is_there)
-        e = refuse(p, path);
+    if (!exists)
+        e = io_error(p, path);
     else if (strcmp(file, ".git") == 0 || (S_ISDIR(s.st_mode) && strcmp(file, "__pycache__") == 0))
         e = ERR_OK;
     else if (leads_to_folder && is_skipped(p, &target))
@@ -142,14 +140,14 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     enum err       e = ERR_OK;
 
     if (!stream)
-        e = depth > DEPTH_MAX ? fault_set(p->why, ERR_PARAM, "%.300s lies too deep", path) : refuse(p, path);
+        e = depth > DEPTH_MAX ? fault_set(p->why, ERR_PARAM, "%.300s is nested too deeply", path) : io_error(p, path);
     if (stream)
         e = ignore_read(&p->ignore, ignored, base, p->why);
     while (stream && !e && (entry = readdir(stream)))
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             e = add_entry(p, path, entry->d_name, name, from_top, depth);
-    /* Not one that only holds the outputs of map: it appears with the first run, and would make --resume see another
-     * program. */
+    /* Adds an empty folder, unless it only holds the output of `map`. That output appears during the first run, and
+     * --resume would then see a different program. */
     if (*name && met == p->count + p->skipped_count)
         append(p, (struct entry){.name = join(name, ""), .path = xstrdup(path)});
     if (stream)
@@ -159,27 +157,25 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     return e;
 }
 
-/* ---- where it lies --------------------------------------------------------------------- */
-
-/* Bytes of the absolute path that lead to the repository in which it lies; all of them: it is in none. */
-static size_t top_of(const char *path)
+/* Length of the prefix of the absolute path that is the repository's root; the full length outside a repository. */
+static size_t root_length(const char *path)
 {
     for (size_t len = strlen(path); len; len = (size_t)((const char *)memrchr(path, '/', len) - path)) {
         char       *git;
         struct stat s;
-        bool        is_there;
+        bool        exists;
 
         if (asprintf(&git, "%.*s/.git", (int)len, path) < 0)
             abort();
-        is_there = stat(git, &s) == 0;
+        exists = stat(git, &s) == 0;
         free(git);
-        if (is_there)
+        if (exists)
             return len;
     }
     return strlen(path);
 }
 
-/* Reads the .gitignore files above the working folder. *seen: that folder as seen from the top; owned. */
+/* Reads the .gitignore files above the working directory. *seen: its path relative to the root; owned. */
 static enum err read_above(struct packing *p, char **seen)
 {
     char    *real = realpath(".", NULL);
@@ -187,8 +183,8 @@ static enum err read_above(struct packing *p, char **seen)
     enum err e = ERR_OK;
 
     if (!real)
-        return refuse(p, ".");
-    top = top_of(real);
+        return io_error(p, ".");
+    top = root_length(real);
     for (size_t at = top; !e && real[at]; at += 1 + strcspn(real + at + 1, "/")) {
         char *file, *base;
 
@@ -205,7 +201,7 @@ static enum err read_above(struct packing *p, char **seen)
     return e;
 }
 
-/* As the program finds it: "./a//b" is "a/b", "." and "a/.." nothing, "../b" and "/a/b" are "b". */
+/* The name in the archive: "./a//b" gives "a/b", "." and "a/.." give "", "../b" and "/a/b" give "b". */
 static char *name_of(const char *path)
 {
     struct buf  name = {0};
@@ -238,8 +234,8 @@ static enum err add_path(struct packing *p, const char *path)
     enum err    e;
 
     if (stat(path, &s)) {
-        e = refuse(p, path);
-    } else if (S_ISREG(s.st_mode)) { /* named, so it is meant, whatever .gitignore says */
+        e = io_error(p, path);
+    } else if (S_ISREG(s.st_mode)) { /* a file named explicitly overrides .gitignore */
         e = add_file(p, path, name, &s);
     } else if (!S_ISDIR(s.st_mode)) {
         e = fault_set(p->why, ERR_PARAM, "%.300s is neither a file nor a folder", path);
@@ -253,8 +249,6 @@ static enum err add_path(struct packing *p, const char *path)
     free(name);
     return e;
 }
-
-/* ---- times ---------------------------------------------------------------------------------- */
 
 static bool has_build_file(const struct packing *p)
 {
@@ -275,8 +269,8 @@ static int by_time(const void *a, const void *b)
     return x.tv_sec != y.tv_sec ? (x.tv_sec > y.tv_sec) - (x.tv_sec < y.tv_sec) : (int)(x.tv_nsec - y.tv_nsec);
 }
 
-/* Gives the files times in the order of their own, a second apart, so that make rebuilds what it would rebuild here.
- * The real times would make a new program of every change that was undone, and a tar has only whole seconds. */
+/* Assigns timestamps a second apart in the order of the real ones, so that make rebuilds what it would rebuild here.
+ * Real times would change the program's hash after an undone edit, and tar stores only whole seconds. */
 static void order_times(struct packing *p)
 {
     uint32_t mtime = YEAR_2000;
@@ -288,8 +282,6 @@ static void order_times(struct packing *p)
     }
 }
 
-/* ---- the archive ---------------------------------------------------------------------------- */
-
 static enum err put(void *ctx, const void *bytes, size_t len)
 {
     buf_append(ctx, bytes, len);
@@ -300,7 +292,7 @@ static enum err put_file(struct packing *p, const struct entry *entry, struct bu
 {
     int      fd = open(entry->path, O_RDONLY | O_CLOEXEC);
     uint64_t left = entry->size;
-    enum err e = fd < 0 ? refuse(p, entry->path)
+    enum err e = fd < 0 ? io_error(p, entry->path)
                         : tar_begin_file(entry->name, left, entry->is_executable, entry->mtime, put, out);
 
     while (!e && left) {
@@ -309,7 +301,7 @@ static enum err put_file(struct packing *p, const struct entry *entry, struct bu
         if (got < 0 && errno == EINTR)
             continue;
         if (got <= 0)
-            e = got ? refuse(p, entry->path)
+            e = got ? io_error(p, entry->path)
                     : fault_set(p->why, ERR_IO, "%.300s changed while it was read", entry->path);
         out->len += got > 0 ? (size_t)got : 0;
         left -= got > 0 ? (uint64_t)got : 0;
@@ -324,7 +316,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
 }
 
-/* The entries are sorted. */
+/* The entries must be sorted by name. */
 static const struct entry *find(const struct packing *p, const char *name)
 {
     return p->count ? bsearch(&(struct entry){.name = (char *)name}, p->entries, p->count, sizeof *p->entries, by_name)
@@ -333,8 +325,8 @@ static const struct entry *find(const struct packing *p, const char *name)
 
 static bool is_folder(const char *name) { return name[strlen(name) - 1] == '/'; }
 
-/* A file with the name of one of the folders in this name; NULL if there is none. */
-static const struct entry *find_in_the_way(const struct packing *p, const char *name)
+/* Returns a file that has the same name as a parent folder of name, or NULL. */
+static const struct entry *find_conflict(const struct packing *p, const char *name)
 {
     char               *folder = xstrdup(name), *slash;
     const struct entry *found = NULL;
@@ -347,7 +339,7 @@ static const struct entry *find_in_the_way(const struct packing *p, const char *
     return found;
 }
 
-static enum err refuse_both(struct packing *p, const struct entry *one, const struct entry *other)
+static enum err refuse_conflict(struct packing *p, const struct entry *one, const struct entry *other)
 {
     return fault_set(p->why, ERR_PARAM,
                      "%.200s and %.200s would have the same name, %.200s; start in a folder above both, and name them "
@@ -357,19 +349,19 @@ static enum err refuse_both(struct packing *p, const struct entry *one, const st
 
 static enum err put_entry(struct packing *p, size_t index, struct buf *out)
 {
-    const struct entry *entry = &p->entries[index], *other = find_in_the_way(p, entry->name);
+    const struct entry *entry = &p->entries[index], *other = find_conflict(p, entry->name);
     struct stat         s;
 
     if (other)
-        return refuse_both(p, other, entry);
+        return refuse_conflict(p, other, entry);
     if (!index || strcmp(entry->name, entry[-1].name) != 0)
         return is_folder(entry->name) ? tar_put_folder(entry->name, put, out) : put_file(p, entry, out);
-    if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_at(&s, entry[-1].path)))
+    if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_same_file(&s, entry[-1].path)))
         return ERR_OK;
-    return refuse_both(p, &entry[-1], entry);
+    return refuse_conflict(p, &entry[-1], entry);
 }
 
-/* Whether what one path left out was brought in by another. */
+/* True if a name that one path omitted was included by another. */
 static bool is_sent(const void *ctx, const char *name)
 {
     const struct packing *p = ctx;

@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack.h - files and folders of this machine as the tar of a program, the same one as long as they are the same.
+/* pack.h - packs local files and folders into the tar of a program. The same files always give the same tar.
  *
- * docs/guide/sending-files.md has the rules. The Python client follows them too (files.py), and
- * tests/unit/test_packers.py holds both to one table.
- */
+ * docs/guide/sending-files.md has the rules. tests/unit/test_packers.py checks this packer and the Python client's
+ * (files.py) against the same cases. */
 #ifndef MILLRACE_CLI_PACK_H
 #define MILLRACE_CLI_PACK_H
 
 #include "common/buf.h"
 
-#define PACK_MAX (UINT64_C(1) << 30) /* bytes of all files: somebody meant another folder */
+#define PACK_MAX (UINT64_C(1) << 30) /* total bytes; more suggests the wrong folder */
 
-/* paths: NULL behind the last. skipped: folders that are left out, the same. Appends the tar to out, and to notice a
- * line for the user if something else was left out. ERR_IO, ERR_PARAM, ERR_TOO_LARGE. */
+/* Appends the tar of paths to out, without the folders in skipped; both lists end with NULL. If anything else was
+ * omitted, appends a line for the user to notice. ERR_IO, ERR_PARAM, ERR_TOO_LARGE. */
 enum err pack(const char *const *paths, const char *const *skipped, struct buf *out, struct buf *notice,
               struct fault *why) MUST_CHECK;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* send.c - see the header. */
+/* send.c - packs a program and uploads it. */
 #include "cli/program/send.h"
 
 #include <jansson.h>
@@ -11,15 +11,15 @@
 #include "cli/query.h"
 #include "common/sha256.h"
 
-/* Whether the fleet has the program; asking keeps it there. */
-static enum outcome ask(struct cli *cli, const char *id, bool *is_there)
+/* Checks whether the fleet has the program. The request also delays the program's expiry. */
+static enum outcome check_stored(struct cli *cli, const char *id, bool *is_stored)
 {
     struct transfer t;
     enum outcome    o;
 
     transfer_init(&t, "GET", "/programs/%s", id);
     o = http_do(cli->http, &t);
-    *is_there = o == EXIT_OK;
+    *is_stored = o == EXIT_OK;
     if (o == EXIT_REFUSED && t.status == 404)
         o = EXIT_OK;
     if (o)
@@ -49,8 +49,8 @@ enum outcome program_send_files(struct cli *cli, const struct sent_program *prog
     struct buf     tar = {0}, notice = {0};
     struct fault   why;
     struct sha256 *sum;
-    enum err       e = pack(program->with, program->not, &tar, &notice, &why);
-    bool           is_there = program->is_dry;
+    enum err       e = pack(program->with, program->skipped, &tar, &notice, &why);
+    bool           is_stored = program->is_dry;
     enum outcome   o;
 
     if (notice.len)
@@ -63,9 +63,9 @@ enum outcome program_send_files(struct cli *cli, const struct sent_program *prog
         sha256_hex(sum, id);
         sha256_free(sum);
     }
-    if (!o && !is_there)
-        o = ask(cli, id, &is_there);
-    if (!o && !is_there)
+    if (!o && !is_stored)
+        o = check_stored(cli, id, &is_stored);
+    if (!o && !is_stored)
         o = upload(cli, &tar);
     buf_free(&tar);
     return o;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* send.h - a program of this machine, made known to the fleet: what verbs with --with and "--" have in common. */
+/* send.h - uploads a local program to the fleet, for the verbs that accept --with and "--". */
 #ifndef MILLRACE_CLI_SEND_H
 #define MILLRACE_CLI_SEND_H
 
@@ -7,20 +7,19 @@
 #include "common/buf.h"
 #include "common/sha256.h"
 
-/* What the command line says of it. Borrowed. */
+/* A program as given on the command line. All fields are borrowed; the lists end with NULL. */
 struct sent_program {
-    const char *const *with;        /* files and folders; NULL behind the last. NULL: none */
-    const char *const * not ;       /* folders that do not belong to it; the same */
-    const char        *environment; /* NULL: the gateway's choice */
-    const char *const *arguments;   /* what is run, and its arguments; NULL behind the last */
-    bool               is_dry;      /* nothing is sent */
+    const char *const *with;        /* files and folders, or NULL */
+    const char *const *skipped;     /* folders to leave out, or NULL */
+    const char        *environment; /* NULL: the gateway's default */
+    const char *const *arguments;   /* the command and its arguments */
+    bool               is_dry;      /* upload nothing */
 };
 
-/* Sends its files, at least one, if the fleet lacks them. id: what jobs call them by. Complains where that fails. */
+/* Uploads the files (at least one) unless the fleet has them, and sets the program's id. Prints any error. */
 enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES]);
 
-/* Sends the program if the fleet lacks it, and appends what a job of it is posted to, below /jobs/: "run?program=..".
- * Complains where it cannot be had. */
+/* Does the same if there are files, and appends the job's path below /jobs/ to target: "run?program=..". */
 enum outcome program_send(struct cli *cli, const struct sent_program *program, struct buf *target);
 
 #endif

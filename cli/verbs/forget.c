@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* forget.c - millrace forget with options: ended jobs, deleted with their results. */
+/* forget.c - millrace forget: deletes the ended jobs that match a filter, and their results. */
 #include "cli/client/bulk.h"
 
 static const struct option options[] = {BULK_ROWS, {0}};
@@ -11,7 +11,7 @@ const struct verb verb_forget = {
     .name = "forget",
     .operands = "",
     .summary = "Delete ended jobs with their results",
-    .text = "The options say which. Jobs that have not ended stay.\n",
+    .text = "The options select the jobs. Jobs that have not ended are kept.\n",
     .options = options,
     .run = run,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pause.c - millrace pause KIND... and resume KIND...: whether jobs of a kind begin to run. */
+/* pause.c - millrace pause KIND... and resume KIND...: stops or allows the start of jobs of a kind. */
 #include "cli/client/jobs.h"
 #include "cli/query.h"
 
@@ -38,8 +38,8 @@ static enum outcome run_resume(struct cli *cli) { return for_each_operand(cli, 0
 const struct verb verb_pause = {
     .name = "pause",
     .operands = "KIND...",
-    .summary = "Let no job of a kind begin to run",
-    .text = "Jobs that run end, and new ones are accepted. It lasts until somebody resumes the kind.\n",
+    .summary = "Stop starting jobs of a kind",
+    .text = "Running jobs finish. New jobs are accepted, and wait until `millrace resume KIND`.\n",
     .operands_min = 1,
     .operands_max = -1,
     .run = run_pause,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run.c - millrace run [--with PATH..] -- PROGRAM ARGUMENT..: a program of this machine, on the fleet. */
+/* run.c - millrace run [--with PATH..] -- PROGRAM ARGUMENT..: runs a local program on the fleet. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,7 +20,7 @@ static const struct option options[] = {
     {0},
 };
 
-/* "/jobs/run?..": owned by the caller also where it fails. */
+/* Builds "/jobs/run?..". The caller frees path, also on failure. */
 static enum outcome make_path(struct cli *cli, struct buf *path)
 {
     const struct line  *line = &cli->line;
@@ -42,7 +42,7 @@ static enum outcome make_path(struct cli *cli, struct buf *path)
     return o;
 }
 
-/* A program that reads nothing is not to wait for a person at the terminal. */
+/* A terminal is not used as input by default: the upload would wait for the user to type. */
 static const char *input_of(const struct line *line)
 {
     const char *file = line_text(line, FILE_OPTION, NULL);
@@ -60,10 +60,7 @@ static enum outcome submit(struct cli *cli, json_t **job)
 
     *job = NULL;
     if (!o) {
-        transfer_init(&t, "POST", "/");
-        buf_free(&t.path);
-        t.path = path;
-        path = (struct buf){0};
+        transfer_init(&t, "POST", "%s", path.data);
         t.body_file = input_of(&cli->line);
         t.content_type = t.body_file ? "application/octet-stream" : NULL;
         o = job_submit(cli, &t, 0, job);
@@ -79,7 +76,7 @@ static enum outcome run(struct cli *cli)
     enum outcome o;
 
     if (!cli->line.program || !*cli->line.program)
-        return give_up(EXIT_USAGE, "what is run stands behind \"--\", as in: -- python3 fit.py {in} {out}");
+        return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
     o = submit(cli, &job);
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);
@@ -93,7 +90,7 @@ static enum outcome run(struct cli *cli)
 const struct verb verb_run = {
     .name = "run",
     .operands = "-- PROGRAM ARGUMENT...",
-    .summary = "Run a program of this machine on the fleet",
+    .summary = "Run a local program on the fleet",
     .text =
         "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
         "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"

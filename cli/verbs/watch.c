@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* watch.c - millrace watch: a line for each new state of a job, as it happens. */
+/* watch.c - millrace watch: prints a line for each state change of a job. */
 #include <string.h>
 #include <strings.h>
 
@@ -9,7 +9,7 @@
 #include "cli/client/stream.h"
 #include "common/job/job.h"
 
-#define LOOK_MS 200 /* how soon it notices that it is done */
+#define POLL_MS 200 /* interval between checks for the end */
 
 enum { KIND_OPTION, GROUP_OPTION };
 
@@ -22,9 +22,9 @@ static const struct option options[] = {
 struct watch {
     struct cli    *cli;
     struct stream  stream;
-    const char    *id;        /* of the one job that is watched; NULL: of many */
+    const char    *id;        /* the watched job; NULL: all that match the options */
     enum job_state state;     /* of that job, as last shown */
-    bool           is_unsure; /* it may have ended without an event */
+    bool           is_unsure; /* the job may have ended without an event */
 };
 
 static void show(struct watch *w, const json_t *event)
@@ -56,8 +56,8 @@ static void on_event(void *ctx, const char *type, json_t *data)
     }
 }
 
-/* Shows the end of the one job, if its record has it. */
-static enum outcome look_up(struct watch *w)
+/* Fetches the watched job's record, and prints its state if the job has ended. */
+static enum outcome check_record(struct watch *w)
 {
     json_t      *record, *event;
     enum outcome o;
@@ -75,15 +75,15 @@ static enum outcome look_up(struct watch *w)
     return EXIT_OK;
 }
 
-/* A gateway that stops ends the stream in good order: it goes on at the next one. */
-static enum outcome start_again(struct watch *w)
+/* A gateway that shuts down closes the stream cleanly. Reconnects, possibly to another gateway. */
+static enum outcome reconnect(struct watch *w)
 {
     struct transfer *call = &w->stream.call;
 
     if (call->outcome)
         return give_up(call->outcome, "%s", call->reason);
     if (strcmp(call->type, call->accept) != 0)
-        return give_up(EXIT_AWAY, "%s answered, and not as a gateway does", http_url(w->cli->http));
+        return give_up(EXIT_AWAY, "%s answered, but is not a gateway", http_url(w->cli->http));
     http_start(w->cli->http, call);
     return EXIT_OK;
 }
@@ -94,15 +94,15 @@ static enum outcome follow(struct watch *w)
 
     http_start(w->cli->http, &w->stream.call);
     while (!o && !ferror(stdout)) {
-        http_run(w->cli->http, LOOK_MS);
+        http_run(w->cli->http, POLL_MS);
         if (interrupt_count())
             return EXIT_INTERRUPTED;
         if (job_state_is_terminal(w->state))
             return w->state == JOB_COMPLETED ? EXIT_OK : EXIT_JOB;
         if (!w->stream.call.exchange)
-            o = start_again(w);
-        else if (w->id && w->is_unsure && *w->stream.last_id) /* once the stream has begun, no end falls between */
-            o = look_up(w);
+            o = reconnect(w);
+        else if (w->id && w->is_unsure && *w->stream.last_id) /* the stream has begun, so no later end is missed */
+            o = check_record(w);
     }
     return o;
 }
@@ -138,7 +138,7 @@ const struct verb verb_watch = {
     .summary = "Print each new state of a job as it happens",
     .text =
         "A line has the time, the id, the kind and the state. With an ID it shows that job and its tiles, and ends\n"
-        "with the job: 0 if it completed, else 1. Without, it goes on until Ctrl-C (130).\n",
+        "with the job: 0 if it completed, else 1. Without an ID, it runs until Ctrl-C (130).\n",
     .options = options,
     .operands_max = 1,
     .completes = OPERAND_JOB,

@@ -28,8 +28,8 @@ static enum outcome run(struct cli *cli) { return for_each_operand(cli, 0, show)
 const struct verb verb_why = {
     .name = "why",
     .operands = "ID...",
-    .summary = "Say what jobs wait for, or how they ended",
-    .text = "Of a job in its queue: how many are ahead of it, and when it should start.\n",
+    .summary = "Explain what jobs wait for, or how they ended",
+    .text = "For a queued job, shows how many jobs are ahead of it and when it should start.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* senders.c - who has sent a blob that is stored once for all: an empty file NAME.by-HASH for each sender.
+/* senders.c - records which senders uploaded a deduplicated blob, as one empty file NAME.by-HASH per sender.
  *
- * Another one, NAME.by-, says that senders are recorded at all: release 0.2.0 recorded none. The files are not
- * synced, so a power failure may undo the last seconds. */
+ * The file NAME.by- marks that senders are recorded at all: release 0.2.0 recorded none. The files are not synced, so a
+ * power failure may lose the last seconds. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 
 #include "common/blob/blob_impl.h"
 
-/* The operator chooses the names of senders, so a checksum that only guards against accidents will do. */
+/* The operator chooses the senders' names, so a non-cryptographic checksum is enough. */
 static void sender_path(char out[PATH_BYTES], const char *name, const char *sender)
 {
     char             suffix[sizeof SENDER_SUFFIX + CHECKSUM_BYTES] = SENDER_SUFFIX;

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space.c - how much room a shared directory has left, and removing blobs to get more. */
+/* space.c - measures the free space of a shared blob directory, and deletes blobs to gain more. */
 #include <sys/statvfs.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
 
-#define RESERVE_SHARE 8 /* of the disk or the quota, within these bounds: */
+#define RESERVE_SHARE 8 /* the reserve is 1/8 of the disk or quota, within these bounds */
 #define RESERVE_MIN (INT64_C(1) << 20)
 #define RESERVE_MAX (INT64_C(256) << 20)
 #define AMPLE_BYTES (INT64_C(8) << 30) /* more than is written within AMPLE_MS */
 #define AMPLE_MS 250
 
-/* ---- measuring --------------------------------------------------------------------- */
-
-/* Asking a file system over the network takes a round trip, so an answer that leaves no doubt is used for a while. */
+/* statvfs on a network file system costs a round trip, so a result with ample free space is cached. */
 static void measure_disk(struct blob_store *b, int64_t bytes)
 {
     struct statvfs st;
@@ -22,7 +20,7 @@ static void measure_disk(struct blob_store *b, int64_t bytes)
     if (now_ms - b->disk.measured_ms < AMPLE_MS && b->disk.free - AMPLE_BYTES > bytes)
         return;
     b->disk.measured_ms = now_ms;
-    b->disk.size = b->disk.free = INT64_MAX / 2; /* unless the file system tells */
+    b->disk.size = b->disk.free = INT64_MAX / 2; /* assumed if the file system reports no size */
     if (fstatvfs(b->dir.fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)b->disk.size / st.f_frsize)
         return;
     b->disk.size = (int64_t)(st.f_blocks * st.f_frsize);
@@ -55,8 +53,6 @@ struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
     }
     return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0)};
 }
-
-/* ---- removing ---------------------------------------------------------------------- */
 
 struct purge {
     struct pool_job   job;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* account.c - amqp://user:password@host:port/vhost?heartbeat=10, as RabbitMQ's clients write it; amqps:// with TLS.
+/* account.c - parses amqp://user:password@host:port/vhost?heartbeat=10, and amqps:// for TLS.
  *
- * The library's own reader takes no options, and no %-escape of a letter beyond ASCII.
- */
+ * librabbitmq's own parser accepts no options, and no %-escapes of non-ASCII characters. */
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,13 +11,13 @@
 
 #define NAME "MILLRACE_AMQP_URL"
 
-/* What the URLs of other clients have. Those that have no effect say what we decide ourselves. The files and the name
- * for TLS are those of RabbitMQ's own URLs. */
+/* URL options of common AMQP clients. NO_EFFECT options are accepted and ignored, because Millrace chooses those values
+ * itself. The TLS options are named as in RabbitMQ's own URLs. */
 enum effect { NO_EFFECT, HEARTBEAT, CONNECT_TIMEOUT, VERIFY, TEXT };
 static const struct option {
     const char *name;
     enum effect effect;
-    size_t      at; /* of TEXT: its place in the account */
+    size_t      at; /* for TEXT: offset of the field in struct account */
 } options[] = {
     {"heartbeat", HEARTBEAT, 0},
     {"connection_timeout", CONNECT_TIMEOUT, 0},
@@ -47,19 +46,19 @@ static const struct option *find_option(const char *p, size_t len)
     return NULL;
 }
 
-/* An owned copy without %-escapes; NULL when it is malformed. */
+/* Returns an owned copy with %-escapes decoded, or NULL if they are malformed. */
 static char *copy_part(const char *p, const char *end)
 {
-    size_t room = (size_t)(end - p) + 1;
-    char  *text = xmalloc(room);
+    size_t size = (size_t)(end - p) + 1;
+    char  *text = xmalloc(size);
 
-    if (url_unescape(p, end, text, room))
+    if (url_unescape(p, end, text, size))
         return text;
     free(text);
     return NULL;
 }
 
-/* The value in [p, end) of an option that takes a number. */
+/* Parses the value [p, end) of a numeric option. */
 static enum err read_number(const struct option *option, const char *p, const char *end, struct account *out,
                             struct fault *why)
 {
@@ -83,7 +82,7 @@ static enum err read_text(const struct option *option, const char *p, const char
     return *text && **text ? ERR_OK : fault_set(why, ERR_CONFIG, NAME ": %s has no value", option->name);
 }
 
-/* NAME=VALUE of the query, in [p, end). */
+/* Parses one NAME=VALUE of the query string. */
 static enum err read_option(const char *p, const char *end, struct account *out, struct fault *why)
 {
     const char          *equals = memchr(p, '=', (size_t)(end - p)), *name_end = equals ? equals : end;
@@ -92,10 +91,10 @@ static enum err read_option(const char *p, const char *end, struct account *out,
 
     if (!option)
         return fault_set(why, ERR_CONFIG,
-                         NAME ": '%.*s' is no option; heartbeat and connection_timeout are, and with amqps:// "
-                              "cacertfile, certfile, keyfile and server_name_indication",
+                         NAME ": unknown option '%.*s'; use heartbeat, connection_timeout, or with amqps:// "
+                              "cacertfile, certfile, keyfile or server_name_indication",
                          name_end - p < 40 ? (int)(name_end - p) : 40, p);
-    if (!out->is_tls && (option->effect == TEXT || option->effect == VERIFY)) /* who writes it expects encryption */
+    if (!out->is_tls && (option->effect == TEXT || option->effect == VERIFY)) /* the user expects encryption */
         return fault_set(why, ERR_CONFIG, NAME ": %s needs a URL that begins with amqps://", option->name);
     switch (option->effect) {
     case TEXT:
@@ -127,7 +126,7 @@ static enum err read_options(const char *p, struct account *out, struct fault *w
     return e;
 }
 
-/* user, or user:password; end NULL: there is neither. */
+/* Parses "user" or "user:password". end is NULL if the URL has neither. */
 static bool read_login(const char *p, const char *end, struct account *out)
 {
     const char *colon = end ? memchr(p, ':', (size_t)(end - p)) : NULL;
@@ -137,7 +136,7 @@ static bool read_login(const char *p, const char *end, struct account *out)
     return out->user && out->password;
 }
 
-/* Begins behind the scheme; what is not said is as with every client. */
+/* p points after the scheme. Missing parts get the usual AMQP defaults. */
 static bool read_parts(const char *p, const char *query, struct account *out)
 {
     const char *slash = memchr(p, '/', (size_t)(query - p)), *end = slash ? slash : query, *at = NULL;
@@ -185,7 +184,7 @@ struct tls_files account_files(const struct account *a, const struct tls_files *
 
     if (a->authorities)
         files.authorities = a->authorities;
-    if (a->certificate || a->key) { /* one belongs to the other */
+    if (a->certificate || a->key) { /* certificate and key are overridden as a pair */
         files.certificate = a->certificate;
         files.key = a->key;
     }

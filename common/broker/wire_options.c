@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wire_options.c - the options of a job (common/job/job_options.h) as headers of its message. */
+/* wire_options.c - converts job options (common/job/job_options.h) to and from AMQP headers. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +23,7 @@ int wire_put_options(const struct msg *m, amqp_table_entry_t *entries)
     return count;
 }
 
-/* The value as text, owned; NULL: it is neither text nor a whole number. */
+/* Returns the value as an owned string, or NULL if it is neither text nor an integer. */
 static char *text_of(const amqp_field_value_t *v)
 {
     char    number[24];

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle.c - see the header. */
+/* bundle.c - encodes and decodes the body of a bundle. */
 #include "common/job/bundle.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMS_BYTES_MAX 65536 /* as in a header */
+#define PARAMS_BYTES_MAX 65536 /* the limit of the AMQP header */
 #define DAY_MS INT64_C(86400000)
-#define JOB_TYPE "application/octet-stream" /* of all inputs that gateways send */
+#define JOB_TYPE "application/octet-stream" /* gateways send all inputs with this type */
 
 void bundle_queue(const char *kind, char out[KIND_BYTES]) { snprintf(out, KIND_BYTES, "%s" BUNDLE_SUFFIX, kind); }
 
@@ -40,7 +40,7 @@ bool bundle_suits(const struct msg *a, const struct msg *b)
 
 void bundle_add(struct buf *body, const struct msg *job)
 {
-    struct msg common = *job; /* borrows its texts */
+    struct msg common = *job; /* borrows the strings */
     struct buf packed = {0};
 
     common.kind[0] = common.content_type[0] = common.copy[0] = 0;
@@ -61,7 +61,7 @@ void bundle_free(struct msg **jobs, size_t count)
     free(jobs);
 }
 
-/* The length at *at, which moves on to what has it. */
+/* Parses the length line at *at, and advances *at to the packed job. */
 static bool read_length(const char **at, const char *end, size_t *out)
 {
     size_t length = 0;
@@ -75,12 +75,12 @@ static bool read_length(const char **at, const char *end, size_t *out)
     return length > 0;
 }
 
-/* Gives a job what the bundle says for all. */
-static void complete(struct msg *job, const struct msg *bundle, const char *kind)
+/* Copies the fields that the bundle holds for all of its jobs. */
+static void inherit(struct msg *job, const struct msg *bundle, const char *kind)
 {
     const char *sender = bundle->options[JOB_OPTION_sender];
 
-    if (job->created_ms > bundle->created_ms + DAY_MS) /* anybody may have written it */
+    if (job->created_ms > bundle->created_ms + DAY_MS) /* the value is untrusted */
         job->created_ms = bundle->created_ms + DAY_MS;
     snprintf(job->kind, sizeof job->kind, "%s", kind);
     strcpy(job->content_type, JOB_TYPE);
@@ -105,13 +105,11 @@ enum err bundle_read(const struct msg *bundle, const char *kind, struct msg ***o
         e = msg_unpack(at, length, &jobs[n], why);
         if (e)
             break;
-        if (*jobs[n]->refs || strlen(jobs[n]->params) > PARAMS_BYTES_MAX) { /* or its own message would be refused */
-            n++;
+        inherit(jobs[n++], bundle, kind);
+        /* A message with this job alone would be refused. */
+        if (*jobs[n - 1]->refs || strlen(jobs[n - 1]->params) > PARAMS_BYTES_MAX)
             e = fault_set(why, ERR_UNDECODABLE, "job %zu of the bundle has an input elsewhere, or too many params",
                           n - 1);
-            break;
-        }
-        complete(jobs[n++], bundle, kind);
         at += length;
     }
     if (e) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* checkpoint.c - see the header. The count of writes is the same before and after a read that saw one whole. */
+/* checkpoint.c - a seqlock: a read is consistent if the write count was even and did not change meanwhile. */
 #include "common/job/checkpoint.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_options.c - see the header. */
+/* job_options.c - validates and formats job options. */
 #include "common/job/job_options.h"
 
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 #include "common/text.h"
 
 #define DIGITS_MAX 18
-#define SHOWN_MAX 40 /* bytes of a refused value that the detail repeats */
+#define SHOWN_MAX 40 /* bytes of a refused value quoted in the error */
 
 const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #define TEXT(row, at_most, text) {.name = #row, .least = 1, .most = at_most, .help = text},
@@ -31,7 +31,7 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #undef TEXT
 };
 
-/* The other numbers are counts. */
+/* Numeric options that are not listed here are counts. */
 static const enum unit units[JOB_OPTION_COUNT] = {[JOB_OPTION_delay] = UNIT_SECONDS, [JOB_OPTION_memory] = UNIT_BYTES};
 
 enum job_option job_option_find(const char *name)

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_options.h - options that every job takes, whatever its kind: the rows of job_options.def.
+/* job_options.h - the options that jobs of every kind accept, generated from job_options.def.
  *
- * An option travels as a header of the message, not in its params: a worker of an older release refuses a parameter
- * that it does not know, and ignores a header. The record has it under the same name. From the request to the record it
- * is text; that of a number or a time has digits alone.
- */
+ * An option is sent as an AMQP header, not in params: older workers refuse unknown parameters but ignore unknown
+ * headers. The record stores it under the same name. Values are always strings; numbers and times are plain digits. */
 #ifndef MILLRACE_JOB_OPTIONS_H
 #define MILLRACE_JOB_OPTIONS_H
 
@@ -34,34 +32,34 @@ enum job_option {
 struct job_option_row {
     const char *name;
     bool        is_number, is_time; /* a time is a number, too */
-    bool        is_ours;            /* the gateway sets it: no parameter of a request */
-    bool        is_need;            /* for kinds that run programs */
-    int64_t     least, most;        /* of a text: bytes */
-    const char *words;              /* that it takes, with | between; NULL: any text */
+    bool        is_ours;            /* set by the gateway, not by a request */
+    bool        is_need;            /* only for kinds that run programs */
+    int64_t     least, most;        /* for a text: its length in bytes */
+    const char *words;              /* allowed values, separated by |; NULL: any text */
     const char *help;
 };
 extern const struct job_option_row job_options[JOB_OPTION_COUNT];
 
-/* The option of this name, or JOB_OPTION_COUNT. Also finds ours. */
+/* Returns the option with this name, including those that the gateway sets, or JOB_OPTION_COUNT. */
 enum job_option job_option_find(const char *name);
 
-/* Whether value is one that the option takes: a number within its bounds, one of its words, or well-formed UTF-8 of one
- * byte at least, without control characters. ERR_PARAM. */
+/* ERR_PARAM unless value is valid for the option: a number within its bounds, one of its words, or non-empty UTF-8
+ * without control characters. */
 enum err job_option_check(enum job_option option, const char *value, struct fault *why) MUST_CHECK;
 
-/* The same for a value of a request, which may write a size as 2G, a duration as 5m, and a time as RFC 3339 has it:
- * *value, owned, becomes the plain number. */
+/* Checks a value from a request, which may be a size like 2G, a duration like 5m or an RFC 3339 time. Replaces *value
+ * (owned) with the plain number. */
 enum err job_option_read(enum job_option option, char **value, struct fault *why) MUST_CHECK;
 
-/* Slots of a worker that a job with these options takes (NULL: not given). slot_bytes: memory that one of its slots
- * gives; not above 0: not known. */
+/* Returns how many slots a job with these options (NULL: not given) occupies. slot_bytes: memory per slot; <= 0 if
+ * unknown. */
 int64_t job_options_slots(const char *cores, const char *memory, int64_t slot_bytes);
 
 /* Appends a value as JSON: a string or a number. */
 void job_option_put(struct buf *out, enum job_option option, const char *value);
 
-/* Appends what the client has asked for (not NULL, not ours) as a JSON object of strings; nothing where there is
- * nothing. Returns whether there was something. */
+/* Appends the options that the client set as a JSON object of strings. Returns false, and appends nothing, if there are
+ * none. */
 bool job_options_pack(struct buf *out, char *const values[JOB_OPTION_COUNT]);
 
 #endif

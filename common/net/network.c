@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* network.c - see the header. */
+/* network.c - parses, formats and matches IP addresses. */
 #include "common/net/network.h"
 
 #include <arpa/inet.h>
@@ -75,7 +75,7 @@ bool network_has(const struct network *network, const struct address *address)
 
 bool address_is_special(const struct address *address)
 {
-    /* The registries of special addresses of IANA; the last three carry an IPv4 address, which may be any of these. */
+    /* IANA's special-purpose ranges. The last three embed an IPv4 address, which could be in any of the others. */
     static const char *const special[] = {
         "0.0.0.0/8",      "10.0.0.0/8",   "100.64.0.0/10",  "127.0.0.0/8",    "169.254.0.0/16", "172.16.0.0/12",
         "192.0.0.0/24",   "192.0.2.0/24", "192.88.99.0/24", "192.168.0.0/16", "198.18.0.0/15",  "198.51.100.0/24",

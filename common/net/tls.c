@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls.c - see the header. */
+/* tls.c - a non-blocking TLS client on OpenSSL. */
 #include "common/net/tls.h"
 
 #include <errno.h>
@@ -17,19 +17,17 @@
 struct tls {
     SSL *ssl;
     bool read_wants_write, write_wants_write;
-    bool has_heard; /* something came after the handshake */
+    bool has_received; /* data arrived after the handshake */
     char host[256];
     char reason[512];
 };
 
-/* ---- files ---- */
-
-/* OpenSSL would ask for the password of a key on the terminal. */
-static int no_password(char *out, int room, int is_writing, void *ctx)
+/* Keeps OpenSSL from prompting for a key's password on the terminal. */
+static int no_password(char *out, int size, int is_writing, void *ctx)
 {
     (void)is_writing;
     (void)ctx;
-    if (room > 0)
+    if (size > 0)
         *out = 0;
     return -1;
 }
@@ -71,7 +69,7 @@ static enum err make_context(const struct tls_files *files, SSL_CTX **out, struc
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
     SSL_CTX_set_mode(context,
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
-    /* Messages of our protocols have their lengths, so an end of the stream cannot pass for the end of one. */
+    /* AMQP and RESP messages carry their lengths, so truncation is detected without close_notify. */
     SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_default_passwd_cb(context, no_password);
@@ -94,10 +92,8 @@ enum err tls_check(const struct tls_files *files, struct fault *why)
     return e;
 }
 
-/* ---- a connection ---- */
-
-/* The certificate must be for host; a name is also said to the server, which may have several. */
-static bool expect(SSL *ssl, const char *host)
+/* Requires a certificate for host. A host name, unlike an IP address, is also sent as SNI. */
+static bool expect_host(SSL *ssl, const char *host)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
 
@@ -118,7 +114,7 @@ enum err tls_open(const struct tls_files *files, const char *host, int fd, struc
     snprintf(t->host, sizeof t->host, "%s", host);
     t->ssl = SSL_new(context);
     SSL_CTX_free(context); /* the connection has its own reference */
-    if (!t->ssl || !expect(t->ssl, host) || !SSL_set_fd(t->ssl, fd)) {
+    if (!t->ssl || !expect_host(t->ssl, host) || !SSL_set_fd(t->ssl, fd)) {
         tls_free(t);
         ERR_clear_error();
         return fault_set(why, ERR_CONFIG, "no certificate can be for the host '%s'", host);
@@ -136,13 +132,11 @@ void tls_free(struct tls *t)
     free(t);
 }
 
-/* ---- reasons ---- */
-
-static void explain_certificate(struct tls *t, long verdict)
+static void explain_certificate(struct tls *t, long result)
 {
     const char *advice = "";
 
-    switch (verdict) {
+    switch (result) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         advice = ": renew it on the server";
         break;
@@ -164,7 +158,7 @@ static void explain_certificate(struct tls *t, long verdict)
         break;
     }
     snprintf(t->reason, sizeof t->reason, "the server's certificate is refused for '%s': %s%s", t->host,
-             X509_verify_cert_error_string(verdict), advice);
+             X509_verify_cert_error_string(result), advice);
 }
 
 #define ADVICE_WANTED ": the server may want a certificate; MILLRACE_TLS_CLIENT_CERT_FILE names the file with ours"
@@ -190,22 +184,20 @@ static const char *advice_of(int reason)
 static void explain(struct tls *t, int system_error)
 {
     unsigned long error = ERR_peek_last_error();
-    long          verdict = SSL_get_verify_result(t->ssl);
+    long          result = SSL_get_verify_result(t->ssl);
     const char   *text = ERR_reason_error_string(error);
 
-    if (ERR_GET_REASON(error) == SSL_R_CERTIFICATE_VERIFY_FAILED && verdict != X509_V_OK)
-        explain_certificate(t, verdict);
+    if (ERR_GET_REASON(error) == SSL_R_CERTIFICATE_VERIFY_FAILED && result != X509_V_OK)
+        explain_certificate(t, result);
     else if (text)
         snprintf(t->reason, sizeof t->reason, "encryption failed: %s%s", text, advice_of(ERR_GET_REASON(error)));
-    else /* with TLS 1.3 a server refuses a client after the handshake, and its reset may overtake the reason */
+    else /* TLS 1.3 rejects a client after the handshake, and the reset may arrive before the alert */
         snprintf(t->reason, sizeof t->reason, "%s%s", system_error ? strerror(system_error) : "closed by the peer",
-                 SSL_is_init_finished(t->ssl) && !t->has_heard ? ADVICE_WANTED : "");
+                 SSL_is_init_finished(t->ssl) && !t->has_received ? ADVICE_WANTED : "");
 }
 
-/* ---- reading and writing ---- */
-
-/* What n, the answer of SSL_read or SSL_write, means in terms of recv. */
-static ssize_t settle(struct tls *t, int n, bool *wants_write)
+/* Translates n, the result of SSL_read or SSL_write, to the conventions of recv. */
+static ssize_t translate(struct tls *t, int n, bool *wants_write)
 {
     int system_error = errno;
     int error = n > 0 ? SSL_ERROR_NONE : SSL_get_error(t->ssl, n);
@@ -225,14 +217,14 @@ static ssize_t settle(struct tls *t, int n, bool *wants_write)
     return -1;
 }
 
-ssize_t tls_read(struct tls *t, void *out, size_t room)
+ssize_t tls_read(struct tls *t, void *out, size_t size)
 {
     ssize_t n;
 
     errno = 0;
-    ERR_clear_error(); /* of others in this process */
-    n = settle(t, SSL_read(t->ssl, out, room < INT_MAX ? (int)room : INT_MAX), &t->read_wants_write);
-    t->has_heard |= n > 0;
+    ERR_clear_error(); /* other OpenSSL users in this process may have left errors */
+    n = translate(t, SSL_read(t->ssl, out, size < INT_MAX ? (int)size : INT_MAX), &t->read_wants_write);
+    t->has_received |= n > 0;
     return n;
 }
 
@@ -242,7 +234,7 @@ ssize_t tls_write(struct tls *t, const void *bytes, size_t len)
 
     errno = 0;
     ERR_clear_error();
-    n = settle(t, SSL_write(t->ssl, bytes, len < INT_MAX ? (int)len : INT_MAX), &t->write_wants_write);
+    n = translate(t, SSL_write(t->ssl, bytes, len < INT_MAX ? (int)len : INT_MAX), &t->write_wants_write);
     if (n)
         return n;
     snprintf(t->reason, sizeof t->reason, "closed by the peer"); /* in the handshake */

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* url.c - see the header. */
+/* url.c - parses parts of URLs. */
 #include "common/net/url.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
-bool url_unescape(const char *p, const char *end, char *out, size_t room)
+bool url_unescape(const char *p, const char *end, char *out, size_t size)
 {
-    while (p < end && room > 1) {
+    while (p < end && size > 1) {
         if (*p == '%') {
             char hex[3] = {0};
 
@@ -22,7 +22,7 @@ bool url_unescape(const char *p, const char *end, char *out, size_t room)
         } else {
             *out++ = *p++;
         }
-        room--;
+        size--;
     }
     *out = 0;
     return p == end;
@@ -42,7 +42,7 @@ int url_number(const char *p, const char *end, int max)
     return n <= max ? n : -1;
 }
 
-bool url_host(const char *p, const char *end, char *host, size_t room, int *port)
+bool url_host(const char *p, const char *end, char *host, size_t size, int *port)
 {
     const char *host_end, *rest;
 
@@ -58,7 +58,7 @@ bool url_host(const char *p, const char *end, char *host, size_t room, int *port
             host_end = end;
         rest = host_end;
     }
-    if (!url_unescape(p, host_end, host, room))
+    if (!url_unescape(p, host_end, host, size))
         return false;
     if (rest == end)
         return true;

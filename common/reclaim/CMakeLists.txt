@@ -1,3 +1,3 @@
-# For gateways and workers: room for a blob, at the cost of fetched results.
+# For gateways and workers: frees disk space by deleting fetched results.
 add_library(reclaim STATIC reclaim.c)
 target_link_libraries(reclaim PUBLIC store blob ground)

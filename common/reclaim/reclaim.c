@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reclaim.c - see the header. */
+/* reclaim.c - alternates between asking the store for blobs to delete and deleting them. */
 #include "common/reclaim/reclaim.h"
 
 #include <stdlib.h>
@@ -11,14 +11,14 @@ struct reclaiming {
     struct store      *store;
     struct blob_store *blobs;
     int64_t            needed, wanted;
-    bool               has_asked; /* for fetched results; before that, only for blobs that are spent */
+    bool               has_asked; /* for fetched results; the first request only lists unused blobs */
     bool               has_dropped, has_more;
     struct blob_usage  removed;
     reclaim_fn        *done;
     void              *ctx;
 };
 
-static void ask(struct reclaiming *r);
+static void release_more(struct reclaiming *r);
 
 static void finish(struct reclaiming *r)
 {
@@ -29,10 +29,10 @@ static void finish(struct reclaiming *r)
     free(r);
 }
 
-static void go_on(struct reclaiming *r)
+static void continue_or_finish(struct reclaiming *r)
 {
     if ((r->has_more || !r->has_asked) && blob_lack(r->blobs, r->wanted).with_reserve)
-        ask(r);
+        release_more(r);
     else
         finish(r);
 }
@@ -46,10 +46,10 @@ static void on_purged(void *ctx, enum err e, struct blob_usage removed)
     if (e)
         finish(r);
     else
-        go_on(r);
+        continue_or_finish(r);
 }
 
-static void on_given_up(void *ctx, const struct store_reply *reply)
+static void on_released(void *ctx, const struct store_reply *reply)
 {
     struct reclaiming *r = ctx;
     const char       **names;
@@ -61,7 +61,7 @@ static void on_given_up(void *ctx, const struct store_reply *reply)
     r->has_more = reply->has_more;
     r->has_dropped |= reply->has_more;
     if (!reply->item_count) {
-        go_on(r);
+        continue_or_finish(r);
         return;
     }
     names = xcalloc(reply->item_count, sizeof *names);
@@ -71,12 +71,12 @@ static void on_given_up(void *ctx, const struct store_reply *reply)
     free((void *)names);
 }
 
-static void ask(struct reclaiming *r)
+static void release_more(struct reclaiming *r)
 {
     int64_t needed = r->needed ? blob_lack(r->blobs, r->needed).bytes : 0;
 
     r->has_asked = true;
-    store_reclaim_disk(r->store, needed, blob_lack(r->blobs, r->wanted).with_reserve, on_given_up, r);
+    store_reclaim_disk(r->store, needed, blob_lack(r->blobs, r->wanted).with_reserve, on_released, r);
 }
 
 void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done, void *ctx)
@@ -85,5 +85,5 @@ void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int6
 
     *r = (struct reclaiming){
         .store = store, .blobs = blobs, .needed = needed, .wanted = wanted, .done = done, .ctx = ctx};
-    store_reclaim_disk(store, 0, 0, on_given_up, r);
+    store_reclaim_disk(store, 0, 0, on_released, r);
 }

@@ -1,23 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reclaim.h - makes room in a shared blob directory by removing results that their clients have fetched.
+/* reclaim.h - frees space in a shared blob directory by deleting results that their clients have fetched.
  *
- *   delete what is spent already -> measure -> the store gives up the oldest results -> delete -> measure -> ..
+ *   delete unused blobs -> measure -> the store releases the oldest results -> delete them -> measure -> ..
  *
- * The store decides, because only it knows whether a job uses a result as its input. */
+ * The store chooses, because only it knows whether a job uses a result as its input. */
 #ifndef MILLRACE_RECLAIM_H
 #define MILLRACE_RECLAIM_H
 
 #include "common/blob/blob.h"
 #include "common/store/store.h"
 
-/* has_dropped: fetched results were given up for this call. blob_lack tells whether there is room now. */
+/* has_dropped: this call deleted fetched results. Use blob_lack to check whether there is enough space now. */
 typedef void reclaim_fn(void *ctx, bool has_dropped);
 
-/* Removes fetched results until `wanted` more bytes fit beside the reserve of the directory (blob_lack), or none is
- * left. Of these bytes, `needed` are of no use unless all fit: if they cannot, nothing is removed.
+/* Deletes fetched results until `wanted` more bytes fit besides the directory's reserve (blob_lack), or none is left.
+ * `needed` is the part of `wanted` that is useless unless all of it fits: if it cannot fit, nothing is deleted.
  *
- * done is called once, also when the store or the blobs close, and from inside the call only if the store is closed
- * already. It may be NULL. */
+ * done (may be NULL) is called once, even if the store or the blobs close; synchronously only if the store is
+ * closed. */
 void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done,
              void *ctx);
 

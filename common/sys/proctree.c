@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proctree.c - see the header. */
+/* proctree.c - reads process trees and their resource usage from /proc. */
 #include "common/sys/proctree.h"
 
 #include <dirent.h>
@@ -39,7 +39,7 @@ void proctree_children(struct buf *pids, pid_t pid)
         closedir(threads);
 }
 
-/* Resident bytes, with those of files, or without: then shared memory is missing, too. */
+/* Resident bytes. Without with_files, file-backed pages and shared memory are excluded. */
 static uint64_t resident(pid_t pid, bool with_files)
 {
     char     path[64];
@@ -55,12 +55,12 @@ static uint64_t resident(pid_t pid, bool with_files)
     return (pages - (with_files ? 0 : shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-/* Its share of what it has in memory, but for files. */
-static uint64_t share(pid_t pid)
+/* Proportional set size in bytes, without file-backed pages. */
+static uint64_t proportional(pid_t pid)
 {
     char     path[64], line[128];
     uint64_t kib, sum = 0;
-    bool     is_told = false;
+    bool     has_pss = false;
     FILE    *f;
 
     snprintf(path, sizeof path, "/proc/%d/smaps_rollup", (int)pid);
@@ -68,12 +68,12 @@ static uint64_t share(pid_t pid)
     while (f && fgets(line, sizeof line, f)) {
         if (sscanf(line, "Pss_Anon: %" SCNu64, &kib) != 1 && sscanf(line, "Pss_Shmem: %" SCNu64, &kib) != 1)
             continue;
-        is_told = true;
+        has_pss = true;
         sum += kib * 1024;
     }
     if (f)
         fclose(f);
-    return is_told ? sum : resident(pid, false); /* another user's, or an old kernel */
+    return has_pss ? sum : resident(pid, false); /* another user's process, or an old kernel */
 }
 
 static uint64_t sum_of(const struct buf *pids, bool is_exact)
@@ -83,13 +83,13 @@ static uint64_t sum_of(const struct buf *pids, bool is_exact)
 
     for (size_t at = 0; at < pids->len; at += sizeof pid) {
         memcpy(&pid, pids->data + at, sizeof pid);
-        sum += is_exact ? share(pid) : resident(pid, true);
+        sum += is_exact ? proportional(pid) : resident(pid, true);
     }
     return sum;
 }
 
 /* Appends top and all its descendants. */
-static void append_family(struct buf *pids, int top)
+static void append_tree(struct buf *pids, int top)
 {
     int pid = top;
 
@@ -100,7 +100,7 @@ static void append_family(struct buf *pids, int top)
     }
 }
 
-/* CPU time of a process and of its children that were waited for, in ms; -1: it is gone. */
+/* CPU time in ms of a process and its reaped children; -1 if the process is gone. */
 static int64_t cpu_of(pid_t pid)
 {
     char    path[64], text[1024];
@@ -116,7 +116,7 @@ static int64_t cpu_of(pid_t pid)
     fclose(f);
     text[len] = 0;
     if (!strrchr(text, ')') ||
-        sscanf(strrchr(text, ')') + 1, /* behind a name that may have anything in it */
+        sscanf(strrchr(text, ')') + 1, /* the command name may contain any character */
                " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &user,
                &system, &child_user, &child_system) != 4)
         return -1;
@@ -127,10 +127,10 @@ bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
 {
     struct buf pids = {0};
     int64_t    cpu = 0, memory = 0;
-    bool       is_there = cpu_of(top) >= 0;
+    bool       exists = cpu_of(top) >= 0;
     int        pid;
 
-    append_family(&pids, top);
+    append_tree(&pids, top);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
         int64_t used;
 
@@ -140,7 +140,7 @@ bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
         memory += bytes ? (int64_t)resident(pid, false) : 0;
     }
     buf_free(&pids);
-    if (!is_there)
+    if (!exists)
         return false;
     *cpu_ms = cpu;
     if (bytes)
@@ -153,7 +153,7 @@ uint64_t proctree_memory(pid_t top, uint64_t enough)
     struct buf pids = {0};
     uint64_t   sum;
 
-    append_family(&pids, top);
+    append_tree(&pids, top);
     sum = sum_of(&pids, false);
     if (sum >= enough)
         sum = sum_of(&pids, true);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proctree.h - a process and all that descend from it, as /proc shows them at one moment. */
+/* proctree.h - a process and its descendants, as /proc shows them at one moment. */
 #ifndef MILLRACE_PROCTREE_H
 #define MILLRACE_PROCTREE_H
 
@@ -9,15 +9,15 @@
 
 #include "common/buf.h"
 
-/* Appends the children of pid, each as an int; none where it has ended. */
+/* Appends the children of pid, each as an int; none if pid has exited. */
 void proctree_children(struct buf *pids, pid_t pid);
 
-/* Bytes that top and its descendants take together and no file could give back: what they share counts once. A sum that
- * is surely below `enough` may be too high; it costs much less. */
+/* Returns the memory of top and its descendants in bytes, without file-backed pages; shared pages count once. If a
+ * cheap overestimate is already below `enough`, returns that estimate. */
 uint64_t proctree_memory(pid_t top, uint64_t enough);
 
-/* CPU time in ms of top, its descendants, and those of them that have ended and were waited for; bytes (may be NULL):
- * what they have in memory beside files, each by itself. False: top is gone. */
+/* Sets the CPU time of top and its descendants, including reaped ones. bytes (may be NULL): the sum of their anonymous
+ * resident memory. Returns false if top is gone. */
 bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes);
 
 #endif

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ringbuf.h - the last bytes that one process has written, in memory that it shares with another.
+/* ringbuf.h - a ring buffer in memory that two processes share, with one writer and one reader.
  *
- * One writer, one reader. The writer never waits and does not know how far the reader is: what is not read in time is
- * overwritten, and the reader learns how much that was. Neither trusts the other: whatever stands in the shared memory,
- * both stay within the room that they were told by other means.
- */
+ * The writer never waits: it overwrites unread bytes, and the reader learns how many it lost. Neither side trusts the
+ * other. Each passes the capacity itself, and stays within it whatever the shared memory contains. */
 #ifndef MILLRACE_RINGBUF_H
 #define MILLRACE_RINGBUF_H
 
@@ -13,17 +11,17 @@
 #include <stdint.h>
 
 struct ringbuf {
-    _Atomic uint64_t begun, ended; /* bytes since ringbuf_clear: of which the writing has begun; that are there */
-    char             bytes[];      /* of a number that both sides know: room */
+    _Atomic uint64_t begun, ended; /* byte counts since ringbuf_clear: writing started, writing finished */
+    char             bytes[];      /* capacity bytes */
 };
 
-/* Only while nobody writes. */
-void ringbuf_clear(struct ringbuf *t);
+/* Must not run during a write. */
+void ringbuf_clear(struct ringbuf *ring);
 
-void ringbuf_write(struct ringbuf *t, size_t room, const void *bytes, size_t len);
+void ringbuf_write(struct ringbuf *ring, size_t capacity, const void *bytes, size_t len);
 
-/* Copies what was written from *from on to out, and of that only the last `most` bytes (at most half the room: the
- * writer needs the time for the other half to spoil what is copied). *from: where that begins. Returns how many. */
-size_t ringbuf_read(const struct ringbuf *t, size_t room, size_t most, uint64_t *from, char *out);
+/* Copies the bytes from offset *from on to out, but only the last max. Sets *from to the offset of the first byte
+ * copied, and returns their number. max <= capacity / 2, so that the writer rarely overwrites bytes during the copy. */
+size_t ringbuf_read(const struct ringbuf *ring, size_t capacity, size_t max, uint64_t *from, char *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sandbox_mode.c - see the header. */
+/* sandbox_mode.c - probes for namespaces and Landlock. */
 #include "common/sys/sandbox_mode.h"
 
 #include <errno.h>
@@ -26,12 +26,12 @@ pid_t namespaces_fork(void)
     return (pid_t)syscall(SYS_clone, flags, NULL, NULL, NULL, NULL);
 }
 
-/* Each call that a job's mounts need: gVisor has mount, but no mount_setattr. */
+/* Tries each call that the sandbox's mounts need: gVisor has mount, but no mount_setattr. */
 static bool can_mount(void)
 {
     struct mount_attr change = {.attr_set = MOUNT_ATTR_NOSUID};
 
-    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 && mount("room", "/", "tmpfs", 0, NULL) == 0 &&
+    return mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 && mount("probe", "/", "tmpfs", 0, NULL) == 0 &&
            mount_setattr(AT_FDCWD, "/", 0, &change, sizeof change) == 0;
 }
 
@@ -61,14 +61,14 @@ enum sandbox_mode sandbox_mode_find(struct fault *why)
                                                                                               : SANDBOX_NONE;
 }
 
-const char *sandbox_mode_variable(enum sandbox_mode way) { return variables[way]; }
+const char *sandbox_mode_variable(enum sandbox_mode mode) { return variables[mode]; }
 
 enum sandbox_mode sandbox_mode_chosen(void)
 {
     const char *value = getenv(VARIABLE);
 
-    for (int way = 0; value && way < SANDBOX_MODE_COUNT; way++)
-        if (strcmp(value, strchr(variables[way], '=') + 1) == 0)
-            return (enum sandbox_mode)way;
+    for (int mode = 0; value && mode < SANDBOX_MODE_COUNT; mode++)
+        if (strcmp(value, strchr(variables[mode], '=') + 1) == 0)
+            return (enum sandbox_mode)mode;
     return SANDBOX_NAMESPACES;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sandbox_mode.h - how this host keeps the programs that clients send apart, without any privilege. */
+/* sandbox_mode.h - how this host can isolate clients' programs without privileges. */
 #ifndef MILLRACE_SANDBOX_MODE_H
 #define MILLRACE_SANDBOX_MODE_H
 
@@ -8,7 +8,7 @@
 
 #include "common/err.h"
 
-/* The best first. */
+/* Strongest first. */
 enum sandbox_mode {
     SANDBOX_NAMESPACES, /* user, mount, pid and ipc */
     SANDBOX_LANDLOCK,
@@ -16,17 +16,17 @@ enum sandbox_mode {
     SANDBOX_MODE_COUNT
 };
 
-/* As fork does, but into new namespaces. -1: errno. */
+/* Like fork, but the child starts in new namespaces. Returns -1 and sets errno on failure. */
 pid_t namespaces_fork(void);
 
-/* Tries what this host allows. why: set unless it is namespaces. */
+/* Returns the strongest mode that this host allows. Sets why unless that is SANDBOX_NAMESPACES. */
 enum sandbox_mode sandbox_mode_find(struct fault *why);
 
-/* The worker decides once, and passes it to its executors as this "NAME=VALUE": a failure of the moment must not
- * weaken a jail. */
-const char *sandbox_mode_variable(enum sandbox_mode way);
+/* Returns "NAME=VALUE" for an executor's environment. The worker probes only once, so that a transient failure cannot
+ * weaken a sandbox. */
+const char *sandbox_mode_variable(enum sandbox_mode mode);
 
-/* In an executor: what its worker has decided. */
+/* In an executor: returns the mode that the worker chose. */
 enum sandbox_mode sandbox_mode_chosen(void);
 
 #endif

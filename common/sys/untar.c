@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* untar.c - one block after the other. An entry whose contents describe the next one (a long name, PAX) is kept in
- * `notes` until it is whole. */
+/* untar.c - a streaming tar parser. Metadata entries (long names, PAX records) are buffered in `meta` until they are
+ * complete, and apply to the next entry. */
 #include "common/sys/untar.h"
 
 #include <stdlib.h>
@@ -11,9 +11,9 @@
 #include "common/sys/untar_tree.h"
 
 #define ENTRIES_MAX 100000
-#define PATH_BYTES 4096      /* as the kernel takes them */
-#define NOTES_MAX (64 << 10) /* bytes of a long name or of PAX records */
-#define SHOWN_MAX 120        /* bytes of a name that a sentence repeats */
+#define PATH_BYTES 4096     /* the kernel's limit */
+#define META_MAX (64 << 10) /* bytes of a long name or of PAX records */
+#define SHOWN_MAX 120       /* bytes of a name quoted in an error */
 
 struct header {
     char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100], magic[8];
@@ -22,27 +22,27 @@ struct header {
 _Static_assert(sizeof(struct header) == TAR_BLOCK, "the fields fill the block");
 
 struct untar {
-    const struct untar_face *face;
+    const struct untar_face *callbacks;
     void                    *ctx;
-    char                     block[TAR_BLOCK]; /* the header that is arriving */
+    char                     block[TAR_BLOCK]; /* the header being received */
     size_t                   have;
-    uint64_t                 left;    /* bytes of the contents of this entry that are still to come */
-    size_t                   padding; /* behind them */
-    bool                     is_file; /* the contents are a file's; else they go into notes, or nowhere */
-    char                     note;    /* type of the entry whose contents are notes; 0: none */
-    struct buf               notes;
-    char                    *path, *target; /* owned: of the next entry, as notes said; NULL */
-    uint64_t                 size;          /* the same; UINT64_MAX: they said nothing */
+    uint64_t                 left;      /* remaining bytes of the entry's contents */
+    size_t                   padding;   /* after the contents */
+    bool                     is_file;   /* the contents belong to a file */
+    char                     meta_type; /* type of the current metadata entry, or 0 */
+    struct buf               meta;
+    char                    *path, *target; /* owned: from metadata, for the next entry; or NULL */
+    uint64_t                 size;          /* from metadata, or UINT64_MAX */
     size_t                   count;
     struct untar_tree        tree;
-    bool                     has_ended; /* by a block of zeros */
+    bool                     has_ended; /* a block of zeros was read */
 };
 
-struct untar *untar_new(const struct untar_face *face, void *ctx)
+struct untar *untar_new(const struct untar_face *callbacks, void *ctx)
 {
     struct untar *u = xcalloc(1, sizeof *u);
 
-    u->face = face;
+    u->callbacks = callbacks;
     u->ctx = ctx;
     u->size = UINT64_MAX;
     return u;
@@ -52,16 +52,14 @@ void untar_free(struct untar *u)
 {
     if (!u)
         return;
-    buf_free(&u->notes);
+    buf_free(&u->meta);
     untar_tree_free(&u->tree);
     free(u->path);
     free(u->target);
     free(u);
 }
 
-/* ---- fields ---------------------------------------------------------------------- */
-
-/* Octal digits, or behind a set first bit a big-endian number. False: neither. */
+/* Parses octal digits or, if the first bit is set, a big-endian number. */
 static bool read_number(const char *field, size_t len, uint64_t *out)
 {
     uint64_t value = 0;
@@ -84,29 +82,25 @@ static bool read_number(const char *field, size_t len, uint64_t *out)
     return i == len || !field[i] || field[i] == ' ';
 }
 
-/* The sum of all bytes, with blanks where it stands. */
-static bool has_its_sum(const struct header *h)
+/* The checksum is the sum of all bytes, counting its own field as spaces. */
+static bool has_valid_checksum(const struct header *h)
 {
     const unsigned char *bytes = (const unsigned char *)h;
     const size_t         from = offsetof(struct header, sum), to = from + sizeof h->sum;
-    uint64_t             said, sum = 0;
+    uint64_t             stored, sum = 0;
 
     for (size_t i = 0; i < sizeof *h; i++)
         sum += i >= from && i < to ? ' ' : bytes[i];
-    return read_number(h->sum, sizeof h->sum, &said) && said == sum;
+    return read_number(h->sum, sizeof h->sum, &stored) && stored == sum;
 }
-
-static char *copy_field(const char *field, size_t len) { return strndup(field, strnlen(field, len)); }
-
-/* ---- names ------------------------------------------------------------------------ */
 
 static enum err refuse(const char *path, const char *what, struct fault *why)
 {
     return fault_set(why, ERR_BODY, "the archive has '%.*s', %s", SHOWN_MAX, path, what);
 }
 
-/* Takes out "." and doubled slashes, in place. False: it is absolute, has "..", or is too long. */
-static bool tidy_path(char *path)
+/* Removes "." and doubled slashes in place. Returns false if the path is absolute, contains "..", or is too long. */
+static bool normalize_path(char *path)
 {
     char *to = path;
 
@@ -130,11 +124,9 @@ static bool tidy_path(char *path)
     return true;
 }
 
-/* ---- what is no tar ------------------------------------------------------------------- */
-
 #define REPACK "unpack it, and send a plain tar of its files (tar -cf)"
 
-/* start: the first bytes of the body. */
+/* Explains why the body is not a tar archive, judging by its first bytes. */
 static enum err refuse_body(const char *start, size_t len, struct fault *why)
 {
     static const struct {
@@ -153,17 +145,15 @@ static enum err refuse_body(const char *start, size_t len, struct fault *why)
 
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
         if (len >= strlen(formats[i].magic) && memcmp(start, formats[i].magic, strlen(formats[i].magic)) == 0)
-            return fault_set(why, ERR_BODY, "the body is no tar archive, but %s", formats[i].what);
-    return fault_set(why, ERR_BODY, "the body is no tar archive%s; a single file is sent with ?name=FILE",
+            return fault_set(why, ERR_BODY, "the body is not a tar archive, but %s", formats[i].what);
+    return fault_set(why, ERR_BODY, "the body is not a tar archive%s; a single file is sent with ?name=FILE",
                      len < TAR_BLOCK ? ", or one that is cut short" : "");
 }
 
-/* ---- what describes the next entry --------------------------------------------------- */
-
-/* "LEN KEY=VALUE\n", again and again. */
+/* Parses records of the form "LEN KEY=VALUE\n". */
 static enum err read_pax(struct untar *u, struct fault *why)
 {
-    char *at = u->notes.data, *end = at + u->notes.len;
+    char *at = u->meta.data, *end = at + u->meta.len;
 
     while (at < end) {
         char         *key;
@@ -190,31 +180,29 @@ static enum err read_pax(struct untar *u, struct fault *why)
     return ERR_OK;
 }
 
-static enum err take_notes(struct untar *u, struct fault *why)
+static enum err apply_meta(struct untar *u, struct fault *why)
 {
-    char     note = u->note;
+    char     meta_type = u->meta_type;
     enum err e = ERR_OK;
 
-    buf_append(&u->notes, "", 1);
-    u->notes.len--;
-    if (note == 'x') {
+    buf_append(&u->meta, "", 1);
+    u->meta.len--;
+    if (meta_type == 'x') {
         e = read_pax(u, why);
-    } else if (note == 'L') {
+    } else if (meta_type == 'L') {
         free(u->path);
-        u->path = xstrdup(u->notes.data);
-    } else if (note == 'K') {
+        u->path = xstrdup(u->meta.data);
+    } else if (meta_type == 'K') {
         free(u->target);
-        u->target = xstrdup(u->notes.data);
+        u->target = xstrdup(u->meta.data);
     }
-    u->notes.len = 0;
-    u->note = 0;
+    u->meta.len = 0;
+    u->meta_type = 0;
     return e;
 }
 
-/* Whether the contents of such an entry are about the next one. */
-static bool is_note(char type) { return type && strchr("xgLK", type); }
-
-/* ---- entries -------------------------------------------------------------------------- */
+/* True for entry types whose contents describe the next entry. */
+static bool is_meta(char type) { return type && strchr("xgLK", type); }
 
 static enum err fill_entry(struct untar *u, const struct header *h, struct untar_entry *out, struct fault *why)
 {
@@ -227,7 +215,7 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
         out->type = out->path[strlen(out->path) - 1] == '/' ? UNTAR_FOLDER : UNTAR_FILE;
         break;
     case '1':
-        out->type = UNTAR_TWIN;
+        out->type = UNTAR_HARD_LINK;
         break;
     case '2':
         out->type = UNTAR_LINK;
@@ -238,18 +226,18 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
     default:
         return refuse(out->path, "which is neither a file, a folder nor a link", why);
     }
-    if (!tidy_path(u->path))
+    if (!normalize_path(u->path))
         return refuse(out->path, "a name that is absolute, has '..' in it, or is too long", why);
-    if (out->type == UNTAR_TWIN && (!tidy_path(u->target) || !*u->target))
+    if (out->type == UNTAR_HARD_LINK && (!normalize_path(u->target) || !*u->target))
         return refuse(out->path, "a link that leads out of the folder", why);
-    out->target = out->type == UNTAR_LINK || out->type == UNTAR_TWIN ? u->target : NULL;
+    out->target = out->type == UNTAR_LINK || out->type == UNTAR_HARD_LINK ? u->target : NULL;
     out->is_executable = read_number(h->mode, sizeof h->mode, &mode) && mode & 0111;
     out->mtime = read_number(h->mtime, sizeof h->mtime, &mtime) && mtime <= UINT32_MAX ? (uint32_t)mtime : 0;
     return ERR_OK;
 }
 
-/* The names of the entry: as notes said, else those of the header. */
-static void take_names(struct untar *u, const struct header *h)
+/* Takes path and link target from the header, unless metadata has set them. */
+static void read_names(struct untar *u, const struct header *h)
 {
     struct buf path = {0};
     bool       has_prefix = memcmp(h->magic, "ustar\0", 6) == 0 && h->prefix[0];
@@ -262,10 +250,10 @@ static void take_names(struct untar *u, const struct header *h)
         u->path = buf_detach(&path);
     }
     if (!u->target)
-        u->target = copy_field(h->link, sizeof h->link);
+        u->target = strndup(h->link, sizeof h->link);
 }
 
-static void forget_names(struct untar *u)
+static void clear_names(struct untar *u)
 {
     free(u->path);
     free(u->target);
@@ -279,9 +267,9 @@ static enum err enter(struct untar *u, const struct untar_entry *entry, struct f
 
     if (flaw)
         return refuse(entry->path, flaw, why);
-    if (entry->type == UNTAR_TWIN && strcmp(entry->path, entry->target) == 0) /* GNU tar, for a file named twice */
+    if (entry->type == UNTAR_HARD_LINK && strcmp(entry->path, entry->target) == 0) /* GNU tar, for a file named twice */
         return ERR_OK;
-    return u->face->begin ? u->face->begin(u->ctx, entry, why) : ERR_OK;
+    return u->callbacks->begin ? u->callbacks->begin(u->ctx, entry, why) : ERR_OK;
 }
 
 static enum err begin_entry(struct untar *u, const struct header *h, uint64_t size, struct fault *why)
@@ -289,7 +277,7 @@ static enum err begin_entry(struct untar *u, const struct header *h, uint64_t si
     struct untar_entry entry = {0};
     enum err           e;
 
-    take_names(u, h);
+    read_names(u, h);
     entry.path = u->path;
     if (!*entry.path)
         return refuse("", "an entry without a name", why);
@@ -299,12 +287,12 @@ static enum err begin_entry(struct untar *u, const struct header *h, uint64_t si
     u->is_file = !e && entry.type == UNTAR_FILE;
     entry.size = u->is_file ? size : 0;
     if (!u->is_file)
-        u->left = u->padding = 0; /* whatever is said of the size: there are no contents */
+        u->left = u->padding = 0; /* only files have contents, whatever the size field holds */
     if (!e && !*entry.path && entry.type != UNTAR_FOLDER)
-        e = refuse(".", "which is no name of a file", why);
+        e = refuse(".", "which is not a valid file name", why);
     if (!e && *entry.path)
         e = enter(u, &entry, why);
-    forget_names(u);
+    clear_names(u);
     return e;
 }
 
@@ -313,12 +301,12 @@ static enum err end_contents(struct untar *u, struct fault *why)
     bool was_file = u->is_file;
 
     u->is_file = false;
-    if (u->note)
-        return take_notes(u, why);
-    return was_file && u->face->end ? u->face->end(u->ctx, why) : ERR_OK;
+    if (u->meta_type)
+        return apply_meta(u, why);
+    return was_file && u->callbacks->end ? u->callbacks->end(u->ctx, why) : ERR_OK;
 }
 
-static enum err take_header(struct untar *u, struct fault *why)
+static enum err read_header(struct untar *u, struct fault *why)
 {
     const struct header *h = (const struct header *)u->block;
     static const char    zeros[TAR_BLOCK];
@@ -329,32 +317,32 @@ static enum err take_header(struct untar *u, struct fault *why)
         u->has_ended = true;
         return ERR_OK;
     }
-    if (!has_its_sum(h) || !read_number(h->size, sizeof h->size, &size))
-        return u->count ? fault_set(why, ERR_BODY, "the archive is damaged behind its entry number %zu", u->count)
+    if (!has_valid_checksum(h) || !read_number(h->size, sizeof h->size, &size))
+        return u->count ? fault_set(why, ERR_BODY, "the archive is damaged after entry number %zu", u->count)
                         : refuse_body(u->block, sizeof u->block, why);
-    if (u->size != UINT64_MAX && !is_note(h->type))
+    if (u->size != UINT64_MAX && !is_meta(h->type))
         size = u->size;
     if (size > INT64_MAX)
         return refuse(h->name, "with a size that no file has", why);
     u->left = size;
     u->padding = (size_t)((TAR_BLOCK - size % TAR_BLOCK) % TAR_BLOCK);
-    u->note = is_note(h->type) ? h->type : 0;
-    if (u->note && size > NOTES_MAX)
-        return fault_set(why, ERR_BODY, "the archive has a name or PAX records of more than %d bytes", NOTES_MAX);
-    if (!u->note)
+    u->meta_type = is_meta(h->type) ? h->type : 0;
+    if (u->meta_type && size > META_MAX)
+        return fault_set(why, ERR_BODY, "the archive has a name or PAX records of more than %d bytes", META_MAX);
+    if (!u->meta_type)
         e = begin_entry(u, h, size, why);
     return e || u->left ? e : end_contents(u, why);
 }
 
-static enum err take_contents(struct untar *u, const char *bytes, size_t len, struct fault *why)
+static enum err read_contents(struct untar *u, const char *bytes, size_t len, struct fault *why)
 {
     enum err e = ERR_OK;
 
     u->left -= len;
-    if (u->note)
-        buf_append(&u->notes, bytes, len);
-    else if (u->is_file && u->face->bytes)
-        e = u->face->bytes(u->ctx, bytes, len, why);
+    if (u->meta_type)
+        buf_append(&u->meta, bytes, len);
+    else if (u->is_file && u->callbacks->bytes)
+        e = u->callbacks->bytes(u->ctx, bytes, len, why);
     return e || u->left ? e : end_contents(u, why);
 }
 
@@ -367,7 +355,7 @@ enum err untar_feed(struct untar *u, const char *bytes, size_t len, struct fault
 
         if (u->left) {
             part = part < u->left ? part : (size_t)u->left;
-            e = take_contents(u, bytes, part, why);
+            e = read_contents(u, bytes, part, why);
         } else if (u->padding) {
             part = part < u->padding ? part : u->padding;
             u->padding -= part;
@@ -376,7 +364,7 @@ enum err untar_feed(struct untar *u, const char *bytes, size_t len, struct fault
             memcpy(u->block + u->have, bytes, part);
             u->have = (u->have + part) % sizeof u->block;
             if (!u->have)
-                e = take_header(u, why);
+                e = read_header(u, why);
         }
         bytes += part;
         len -= part;
@@ -388,7 +376,7 @@ enum err untar_end(const struct untar *u, struct fault *why)
 {
     if (u->have && !u->count)
         return refuse_body(u->block, u->have, why);
-    if (u->left || u->have || u->note)
+    if (u->left || u->have || u->meta_type)
         return fault_set(why, ERR_BODY, "the archive is cut short");
     return u->count ? ERR_OK : fault_set(why, ERR_BODY, "the archive has no files");
 }

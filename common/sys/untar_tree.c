@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* untar_tree.c - see the header. A node is found by its parent and the last part of its path. */
+/* untar_tree.c - keeps the nodes in a search tree, keyed by parent and name. */
 #include "common/sys/untar_tree.h"
 
 #include <limits.h>
@@ -16,7 +16,7 @@ struct node {
     const struct node *parent; /* NULL at the top */
     const char        *name;   /* without a NUL; in the same allocation */
     size_t             len;
-    enum untar_type    type;  /* never UNTAR_TWIN */
+    enum untar_type    type;  /* never UNTAR_HARD_LINK */
     int                climb; /* of a link: the number of ".." that its target begins with */
     bool               has_children;
 };
@@ -32,7 +32,7 @@ static int compare(const void *a, const void *b)
     return memcmp(one->name, other->name, one->len);
 }
 
-/* The child that the first part of path names; NULL if there is none. */
+/* Returns the child named by the first component of path, or NULL. */
 static struct node *find_child(const struct untar_tree *t, const struct node *parent, const char *path)
 {
     struct node **found =
@@ -41,7 +41,7 @@ static struct node *find_child(const struct untar_tree *t, const struct node *pa
     return found ? *found : NULL;
 }
 
-/* Adds that child, as a folder. */
+/* Adds a folder named by the first component of path. */
 static struct node *add_child(struct untar_tree *t, struct node *parent, const char *path)
 {
     size_t       len = strcspn(path, "/");
@@ -65,7 +65,7 @@ static const struct node *find(const struct untar_tree *t, const char *path)
     return node;
 }
 
-/* ".." may stand only in front: a part before it could be a link, whose parent is somewhere else. */
+/* Counts the leading ".." of a link target. A later ".." is refused: the component before it could be a link. */
 static int climb_of(const char *target)
 {
     int  climb = 0;
@@ -84,7 +84,7 @@ static int climb_of(const char *target)
     return climb;
 }
 
-/* Gives the path the type and climb of `as`, and makes the folders above it. */
+/* Creates path and its parent folders, with the type and climb of `as`. Returns NULL, or the reason for refusal. */
 static const char *put(struct untar_tree *t, const char *path, struct node as)
 {
     struct node *node = NULL;
@@ -116,14 +116,14 @@ const char *untar_tree_add(struct untar_tree *t, const struct untar_entry *entry
 {
     const struct node *original;
 
-    if (entry->type != UNTAR_TWIN)
+    if (entry->type != UNTAR_HARD_LINK)
         return put(
             t, entry->path,
             (struct node){.type = entry->type, .climb = entry->type == UNTAR_LINK ? climb_of(entry->target) : 0});
     original = find(t, entry->target);
     if (!original || original->type == UNTAR_FOLDER)
         return "a hard link to no earlier file; make the archive with tar --hard-dereference";
-    /* A hard link to a symbolic link is a symbolic link, whose target now counts from another folder. */
+    /* A hard link to a symbolic link is a symbolic link, whose target is now relative to another folder. */
     return put(t, entry->path, *original);
 }
 

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* untar_tree.h - the tree that the entries of a tar would make, kept in memory.
+/* untar_tree.h - an in-memory model of the tree that a tar archive would unpack to.
  *
- * Whether an entry can be unpacked depends on those before it. With this tree the gateway, which only reads an archive,
- * refuses the same ones as a worker that unpacks it.
- */
+ * Whether an entry is valid depends on earlier entries. The model lets the gateway, which only reads an archive, refuse
+ * the same archives as a worker that unpacks them. */
 #ifndef MILLRACE_UNTAR_TREE_H
 #define MILLRACE_UNTAR_TREE_H
 
 #include "common/sys/untar.h"
 
-/* A zeroed one is empty. */
+/* A zeroed struct is an empty tree. */
 struct untar_tree {
-    void  *nodes; /* owned; of tsearch */
+    void  *nodes; /* owned: the root for tsearch */
     size_t count;
 };
 

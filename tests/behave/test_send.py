@@ -128,7 +128,7 @@ def test_nothing_is_sent_if_a_gitignore_cannot_be_read(fleet, here, folder, text
 
 
 def test_what_is_wrong_is_said_before_anything_is_sent(fleet, here):
-    assert "stands behind" in millrace(fleet, here, "run", status=2)
+    assert "give the command after" in millrace(fleet, here, "run", status=2)
     assert "No such file" in millrace(fleet, here, "run", "--with", "no.py", "--", "true", status=5)
     assert "no-key" in millrace(fleet, here, "run", "--with", "fit.py", "--", "true", key=None, status=3)
     assert "ZeroDivisionError" in millrace(fleet, here, "run", "--", "python3", "-c", "1/0", status=1)

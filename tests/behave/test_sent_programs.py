@@ -122,7 +122,7 @@ def test_an_entry_that_leads_elsewhere_is_refused(fleet, entry, words):
 
 def test_what_is_no_archive_is_refused(fleet):
     whole = tar(("fit.py", b"x" * 5000))
-    refused(send(fleet, b"print(1)\n" * 100), 400, "bad-body", "no tar archive")
+    refused(send(fleet, b"print(1)\n" * 100), 400, "bad-body", "not a tar archive")
     refused(send(fleet, b"print(1)\n"), 400, "bad-body", "cut short")
     refused(send(fleet, whole[:2000]), 400, "bad-body", "cut short")
     refused(send(fleet, tar()), 400, "bad-body", "no files")

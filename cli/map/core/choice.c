@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* choice.c - see the header. */
+/* choice.c - matches file names against --include and --exclude. */
 #include "cli/map/core/choice.h"
 
 #include <fnmatch.h>
@@ -8,7 +8,7 @@
 
 #define PATTERN_BYTES 4096 /* as long as a path can be */
 
-static const char *last_part(const char *name)
+static const char *base_name(const char *name)
 {
     const char *slash = strrchr(name, '/');
 
@@ -25,28 +25,27 @@ bool choice_put(struct buf *out, const char *word, const char *pattern)
     return true;
 }
 
-/* Copies the pattern of the line at *at, if the line begins with word; *at goes to the next line. False: it does not.
- */
-static bool take_line(const char **at, const char *word, char pattern[PATTERN_BYTES])
+/* Moves *at to the next line. If the current line begins with word, copies its pattern and returns true. */
+static bool read_line(const char **at, const char *word, char pattern[PATTERN_BYTES])
 {
     size_t len = strcspn(*at, "\n"), word_len = strlen(word);
-    bool   is_it =
+    bool   has_word =
         len > word_len && len - word_len <= PATTERN_BYTES && !strncmp(*at, word, word_len) && (*at)[word_len] == ' ';
 
-    if (is_it) {
+    if (has_word) {
         memcpy(pattern, *at + word_len + 1, len - word_len - 1);
         pattern[len - word_len - 1] = '\0';
     }
     *at += len + ((*at)[len] == '\n');
-    return is_it;
+    return has_word;
 }
 
 static bool matches(const char *pattern, const char *name)
 {
-    return !fnmatch(pattern, strchr(pattern, '/') ? name : last_part(name), FNM_CASEFOLD);
+    return !fnmatch(pattern, strchr(pattern, '/') ? name : base_name(name), FNM_CASEFOLD);
 }
 
-/* count: lines that begin with word. */
+/* Sets *count to the number of lines that begin with word. */
 static bool any_matches(const char *choice, const char *word, const char *name, int *count)
 {
     char pattern[PATTERN_BYTES];
@@ -54,7 +53,7 @@ static bool any_matches(const char *choice, const char *word, const char *name, 
 
     *count = 0;
     while (*choice)
-        if (take_line(&choice, word, pattern)) {
+        if (read_line(&choice, word, pattern)) {
             ++*count;
             answer |= matches(pattern, name);
         }
@@ -76,7 +75,7 @@ void choice_renew(const char *before, const char *now, struct buf *out)
 
 static bool is_litter(const char *name)
 {
-    return !strcasecmp(last_part(name), "Thumbs.db") || !strcasecmp(last_part(name), "desktop.ini");
+    return !strcasecmp(base_name(name), "Thumbs.db") || !strcasecmp(base_name(name), "desktop.ini");
 }
 
 bool choice_keeps_times(const char *choice) { return !strncmp(choice, "times\n", 6) || strstr(choice, "\ntimes\n"); }

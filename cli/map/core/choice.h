@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* choice.h - which files of a dataset a run is about, and what their outputs keep of them.
+/* choice.h - selects the files of a dataset that a run processes.
  *
- * A choice is one text, so that the journal keeps it for --resume: a line "include PATTERN" or "exclude PATTERN" for
- * each pattern, and "times" where outputs get the times of their files. "" is a run over all files.
+ * A choice is one string, so that the journal can store it for --resume. It has a line "include PATTERN" or "exclude
+ * PATTERN" per pattern, and a line "times" if outputs get the timestamps of their inputs. "" selects all files.
  *
- * Patterns are those of a shell, without regard to case. One without a slash is held against the last part of a name,
- * one with a slash against all of it, from the dataset on.
- */
+ * Patterns are case-insensitive shell globs. A pattern without a slash is matched against the base name, any other
+ * against the path relative to the dataset. */
 #ifndef MILLRACE_CLI_MAP_CHOICE_H
 #define MILLRACE_CLI_MAP_CHOICE_H
 
@@ -14,22 +13,22 @@
 
 #include "common/buf.h"
 
-/* Appends a line. False: the pattern cannot be one (it is empty, or has a line end). */
+/* Appends a line. Returns false if the pattern is empty, too long or contains a newline. */
 bool choice_put(struct buf *out, const char *word, const char *pattern) __attribute__((warn_unused_result));
 
 bool choice_keeps_times(const char *choice);
 
-/* Appends what holds from now on: the patterns of now, or of before where now has none, and times if either has it. */
+/* Appends the choice of a resumed run: the patterns of now (else of before), and "times" if either has it. */
 void choice_renew(const char *before, const char *now, struct buf *out);
 
 enum chosen {
     CHOSEN,
-    CHOSEN_NOT,    /* by a pattern */
-    CHOSEN_LITTER, /* what Windows leaves in folders of pictures (Thumbs.db, desktop.ini), and no pattern asks for */
+    CHOSEN_NOT,    /* rejected by a pattern */
+    CHOSEN_LITTER, /* Thumbs.db or desktop.ini, and no pattern includes it */
 };
 
-/* Whether the run is about the file or folder with this name, relative to the dataset. Of a folder that is excluded
- * nothing is taken. has_pictures: the run is for images, which leaves out litter. */
+/* Classifies a file or folder; name is relative to the dataset. An excluded folder is skipped with all its contents.
+ * has_pictures: the run processes images; only such a run returns CHOSEN_LITTER. */
 enum chosen choice_of(const char *choice, bool has_pictures, const char *name, bool is_folder);
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* blocked.c - while no file ends: whether the fleet says why. One job stands for all, which are of one kind. */
+/* blocked.c - when no file finishes, asks the gateway why. All jobs are of one kind, so checking one is enough. */
 #include "cli/map/core/record.h"
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
 
-#define QUIET_MS 3000 /* without an end, before it is asked for */
+#define QUIET_MS 3000 /* without a finished file before the first check */
 #define AGAIN_MS 30000
 
 static const struct slot *slot_in_fleet(const struct run *run)

@@ -81,8 +81,8 @@ struct run {
     int64_t         ask_why_ms; /* mono: not before */
 
     /* ---- map/run/fetched.c */
-    struct fetched *fetched, *telling; /* owned: to be told, and under way */
-    unsigned        telling_count;
+    struct fetched *fetched, *reporting; /* owned: queued, and in flight */
+    unsigned        reporting_count;
     bool            keeps_results; /* an older gateway */
 
     /* ---- why it stops; RUN_ALL: it goes on */
