@@ -109,7 +109,7 @@ def test_results_are_saved_as_files(client, tmp_path):
 def test_the_same_idempotency_key_is_the_same_job(client):
     jobs = {client.submit("hash", b"once", iterations=1, idempotency_key="monday") for _ in range(2)}
     assert len(jobs) == 1
-    with pytest.raises(millrace.Refused, match="key-reused.*Take a new idempotency_key"):
+    with pytest.raises(millrace.Refused, match="key-reused.*Use a new idempotency_key"):
         client.submit("hash", b"other", iterations=1, idempotency_key="monday")
 
 
@@ -204,7 +204,7 @@ def test_matmul__sends_large_arrays_as_blobs_and_leaves_none(client, monkeypatch
 @pytest.mark.parametrize("a, b, error, words", [
     (numpy.ones((2, 3)), numpy.ones((2, 3)), ValueError, "3 columns do not fit 2 rows"),
     (numpy.ones((2, 2, 2)), numpy.ones((2, 2)), ValueError, "one or two dimensions"),
-    (numpy.ones((2, 2), complex), numpy.ones((2, 2)), TypeError, "complex128 is no type of the fleet"),
+    (numpy.ones((2, 2), complex), numpy.ones((2, 2)), TypeError, "the fleet does not support complex128"),
     (numpy.full((1, 1), 2 ** 63, "uint64"), numpy.ones((1, 1)), OverflowError, "larger than int64"),
 ])
 def test_matmul__refuses_what_the_fleet_cannot_multiply(client, a, b, error, words):
@@ -252,7 +252,7 @@ def test_the_key_of_a_fleet_of_this_machine_is_found_if_it_is_nobody_elses(fleet
 
 @pytest.mark.parametrize("url", ["localhost:8080", "ftp://host", ",", "http://"])
 def test_what_is_no_address_is_refused_at_once(url):
-    with pytest.raises(ValueError, match="one is http://HOST:PORT|0 gateways"):
+    with pytest.raises(ValueError, match="such as http://HOST:PORT|0 gateways"):
         millrace.Client(url)
 
 

@@ -21,7 +21,7 @@ if sys.version_info < (3, 11):
 
 import tomllib
 
-Settings = Optional[dict[str, Any]]  # of pip; none are used
+Settings = Optional[dict[str, Any]]  # pip's config_settings; unused
 PACKAGE = "millrace"
 WHEEL = "Wheel-Version: 1.0\nGenerator: build_millrace\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
@@ -56,7 +56,7 @@ def _write_wheel(folder: str, files: dict[str, bytes]) -> str:
     files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
     with zipfile.ZipFile(Path(folder, f"{name}-py3-none-any.whl"), "w", zipfile.ZIP_DEFLATED) as wheel:
         for path, data in files.items():
-            member = zipfile.ZipInfo(path)  # with the same time always
+            member = zipfile.ZipInfo(path)  # has a fixed timestamp
             member.external_attr = 0o644 << 16
             wheel.writestr(member, data, zipfile.ZIP_DEFLATED)
     return f"{name}-py3-none-any.whl"
@@ -73,7 +73,7 @@ def _version() -> str:
 
 
 def _metadata() -> bytes:
-    """The fields of pyproject.toml that this package has, as the standard for metadata names them."""
+    """Converts the fields of pyproject.toml to the core metadata format."""
     project = tomllib.loads(Path("pyproject.toml").read_text(encoding="utf-8"))["project"]
     lines = ["Metadata-Version: 2.1", f"Name: {project['name']}", f"Version: {_version()}",
              f"Summary: {project['description']}", f"License: {project['license']}",

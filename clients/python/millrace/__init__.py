@@ -1,5 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python client of Millrace: docs/guide/python.md."""
+"""The Python client of Millrace. docs/guide/python.md is the manual.
+
+HTTP client
+    client, job, group      Client, Job and Group
+    many, matmul            batches of jobs; matrix products
+    gateways, connections   retries and failover; the connection pool of one gateway
+    body, download, polls   request bodies; resumable downloads; long-poll timeouts
+    settings, parameters, durations, encoding, errors
+
+Executor, in the client (joblib makes it a joblib backend)
+    executor                queues calls; its threads send them as jobs
+    pace, slots, progress   calls per job; the fleet's slot count; the progress bar
+    snapshots               pickles a call at submit, with definitions, sharing and mentions
+    sources                 selects the user's modules; program, files and ignore pack them into a tar
+    delivery                runs one job, with packing (its input and result), arrays and environment
+    hazards, lookups        warn when a call would behave differently on the fleet
+
+Executor, on the worker (this package is sent with each program)
+    call, calling           the entry point; runs the calls of a job
+    watching                records the calls' file accesses
+    pickling, rebuild, state    used on both sides. Pickles refer to the functions of rebuild by name
+
+A *definition* is a function or class that a worker cannot import, so it is pickled by value. An *own module* is one of
+the user's, as opposed to an installed one; it is sent as a file.
+"""
 from .client import Client
 from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython
 from .executor import Executor

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a request carries: bytes, files, JSON, or a form of several files. Each can be sent again from its start."""
+"""Request bodies: bytes, files, JSON or a multipart form. Each can be replayed for a retry."""
 from __future__ import annotations
 
 import io
@@ -16,11 +16,11 @@ File = Union[bytes, bytearray, memoryview, "os.PathLike[str]", BinaryIO]
 
 class Piece(NamedTuple):
     length: int
-    blocks: Callable[[], Iterator[memoryview]]  # from the start, at each call
+    blocks: Callable[[], Iterator[memoryview]]  # each call starts at the beginning
 
 
 class Body:
-    """Pieces that are sent one after the other. Files are read while they are sent."""
+    """A sequence of pieces. Files are streamed, not loaded into memory."""
 
     def __init__(self, content_type: str, *pieces: File) -> None:
         self.content_type = content_type
@@ -71,12 +71,12 @@ def _piece(file: File) -> Piece:
     if isinstance(file, (bytes, bytearray, memoryview)):
         return _piece_of_bytes(memoryview(file).cast("B"))
     if isinstance(file, os.PathLike):
-        if not os.path.isfile(file):  # a pipe, or nothing at all
+        if not os.path.isfile(file):  # a pipe, or missing
             with open(file, "rb") as pipe:
                 return _piece(pipe)
         path, size = file, os.stat(file).st_size
         return Piece(size, lambda: _blocks_of_path(path, size))
-    if not file.seekable():  # it can be read only once, and a request may be sent again
+    if not file.seekable():  # buffer it, because a retry must read it again
         return _piece_of_bytes(memoryview(file.read()))
     opened, length = file, file.seek(0, os.SEEK_END)
     return Piece(length, lambda: _blocks_of_file(opened, length))
@@ -92,7 +92,7 @@ def _blocks_of_path(path: os.PathLike[str], length: int) -> Iterator[memoryview]
 
 
 def _blocks_of_file(file: BinaryIO, length: int) -> Iterator[memoryview]:
-    file.seek(0)  # whoever has just written it left it at its end
+    file.seek(0)  # a file that was just written is positioned at its end
     while length:
         block = file.read(min(length, BLOCK_BYTES))
         if not block:

@@ -6,14 +6,14 @@ IN    a file, or a folder with this file as `input` and large arrays beside it. 
         [(definitions, call, sys.argv or None), ..]
       Each of the first two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
       describes what the pickles hold. Equal parts are stored once.
-OUT   a line of JSON, then for each call so many bytes of pickle: what it returned, or (its exception as a pickle, the
-      traceback as text). The JSON has
-        calls      [[whether it returned, seconds or null, bytes], ..]
-        cost       seconds for all but the functions
-        numpy      its version, if it is loaded
-        files      what the calls have written, and looked for in vain (watching.FileUse)
-        variables  [[place, fingerprint], ..] of those that neither a call nor the initializer has changed (state.py)
-        missing    environment variables that the calls have looked for in vain
+OUT   a line of JSON, then one pickle per call: its return value, or (its pickled exception, the traceback as text).
+      The JSON has
+        calls      [[whether it returned, seconds or null, length of its pickle], ..]
+        cost       seconds spent outside the calls
+        numpy      NumPy's version, if it is loaded
+        files      the files that the calls wrote or did not find (watching.FileUse)
+        variables  [[place, fingerprint], ..] of the variables that no call or initializer changed (state.py)
+        missing    environment variables that the calls did not find
 """
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Outcome(NamedTuple):
 
 
 def main(source: str, target: str, start: float) -> None:
-    """start: of this job, by time.perf_counter()."""
+    """start: time.perf_counter() at the start of the job."""
     source, target = os.path.abspath(source), os.path.abspath(target)
     with open(os.path.join(source, "input") if os.path.isdir(source) else source, "rb") as file:
         head = pickle.load(file)
@@ -64,26 +64,26 @@ def main(source: str, target: str, start: float) -> None:
 
 
 def cost(outcomes: list[Outcome], start: float) -> float:
-    """By the clock, as the calls are measured, or by the CPU: only that knows what the start of Python took."""
+    """The job's overhead: the larger of wall time and CPU time. Only CPU time includes Python's start-up."""
     clock = time.perf_counter() - start - sum(one.seconds or 0 for one in outcomes)
     return max(clock, time.process_time() - sum(one.cpu for one in outcomes))
 
 
 def check_version(version: list[int]) -> None:
-    """Functions travel as bytecode, which another version does not understand."""
+    """Functions are sent as bytecode, which is specific to the Python version."""
     if version != [*sys.version_info[:2]]:
         sys.exit("this worker has Python {}.{}, the calls come from {}.{}".format(*sys.version_info[:2], *version))
 
 
 def take_own_cloudpickle(version: str) -> None:
-    """The one that was sent with the calls, if the environment has loaded another version before."""
+    """Unloads a preloaded cloudpickle of another version, so that the client's copy is imported."""
     if getattr(sys.modules.get("cloudpickle"), "__version__", version) != version:
         for name in [name for name in sys.modules if name.partition(".")[0] == "cloudpickle"]:
             del sys.modules[name]
 
 
 def leave_threads() -> None:
-    """Python would wait for threads that a call has left running, and with it the results."""
+    """Exits at once if a call left threads running. Python would wait for them, and delay the results."""
     if any(not thread.daemon for thread in threading.enumerate() if thread is not threading.current_thread()):
         try:
             sys.stdout.flush()
@@ -93,7 +93,7 @@ def leave_threads() -> None:
 
 
 class Runner:
-    """Runs calls one after the other. Each is unpickled by itself, so it has its own copy of its arguments."""
+    """Runs calls in sequence. Each is unpickled separately, so it has its own copy of its arguments."""
 
     def __init__(self, folder: str, observer: state.Observer) -> None:
         from . import pickling  # imports cloudpickle, so after take_own_cloudpickle()
@@ -103,10 +103,10 @@ class Runner:
         self._argv: tuple[str, ...] | None = None
         self._loaded: Packed | None = None
         self._definitions: list[Any] = []
-        self._places: dict[int, int] = {}  # in self._definitions, by id()
+        self._places: dict[int, int] = {}  # id() -> index in self._definitions
 
     def run(self, definitions: Packed, call: Packed, argv: tuple[str, ...] | None) -> Outcome:
-        if argv is not None and argv != self._argv:  # else an initializer's changes to it stay
+        if argv is not None and argv != self._argv:  # set only once, to keep an initializer's changes
             sys.argv[:] = self._argv = argv
         try:
             is_first = definitions != self._loaded
@@ -114,13 +114,13 @@ class Runner:
                 self._define(definitions)
             start, start_cpu = time.perf_counter(), time.process_time()
             function, args, kwargs = self._load(call)
-        except BaseException as error:  # such as a module that is missing here, or exits when it is imported
+        except BaseException as error:  # a module may be missing here, or exit on import
             return self._failure(error, None)
-        if is_first:  # its imports are a cost of the job
+        if is_first:  # the first call's imports count as overhead
             start, start_cpu = time.perf_counter(), time.process_time()
         try:
             data = self._pickling.dumps(function(*args, **kwargs), self._places)
-        except BaseException as error:  # of any kind: one call does not end the others
+        except BaseException as error:  # even SystemExit must not stop the other calls
             return self._failure(error, time.perf_counter() - start)
         return Outcome(True, time.perf_counter() - start, data, time.process_time() - start_cpu)
 
@@ -153,7 +153,7 @@ class Runner:
         return rebuild.Unpickler(io.BytesIO(b"".join(parts)), self._definitions, copies)
 
     def _mapped(self, name: str) -> mmap.mmap:
-        """The bytes of a large array: shared until the function changes them, and then its own."""
+        """Maps a large array copy-on-write."""
         with open(os.path.join(self._folder, name), "rb") as file:
             return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
 

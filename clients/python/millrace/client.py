@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client of a fleet: docs/guide/python.md shows it, docs/guide/http.md describes the calls behind it."""
+"""Client: submits jobs and manages blobs. See docs/guide/python.md, and docs/guide/http.md for the routes."""
 from __future__ import annotations
 
 import os
@@ -27,13 +27,13 @@ PAGE_JOBS = 100
 
 
 class Client:
-    """Any number of threads may use it at the same time.
+    """A connection to a fleet. Thread-safe.
 
-    url        the gateway, or several with commas between them; else MILLRACE_URL, else http://127.0.0.1:8080
-    key        the bearer key, or @FILE that holds it; else MILLRACE_API_KEY
-    ca_file    PEM file with the authority of an https gateway that the system does not trust; else
+    url        one or more comma-separated gateways. Default: MILLRACE_URL, else http://127.0.0.1:8080
+    key        the bearer key, or @FILE to read it from a file. Default: MILLRACE_API_KEY
+    ca_file    PEM file with the CA of an https gateway that the system does not trust. Default:
                MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE
-    patience   seconds for which a request is repeated while no gateway can take it
+    patience   seconds to keep retrying a request while no gateway accepts it
     """
 
     def __init__(self, url: str | None = None, key: str | None = None, *, patience: Duration = 10,
@@ -48,18 +48,18 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes the connections. The jobs go on, and a later call connects again."""
+        """Closes the connections. Jobs keep running, and a later call reconnects."""
         self._gateways.close()
 
     # -- jobs
 
     def submit(self, kind: str, data: Data = b"", /, *, idempotency_key: str | None = None, **parameters: Any) -> Job:
-        """A new job. However often the request has to be sent, there will be one.
+        """Submits a job. Retries of the request never create a second one.
 
-        data         bytes, a path, an open file; or a dict: of files (sent as a form), or of anything that JSON has
-        parameters   of the kind, and `timeout`, `deadline`, `delay` (seconds, "5m" or a timedelta), `not_before` (a
-                     datetime), `attempts`, `group`, `priority`, `after` (jobs and groups); a list of anything else
-                     stands for several of a name
+        data         bytes, a path, an open file, a dict of files (sent as a form), or any other dict (sent as JSON)
+        parameters   those of the kind, and `timeout`, `deadline`, `delay` (seconds, "5m" or a timedelta), `not_before`
+                     (a datetime), `attempts`, `group`, `priority`, `after` (jobs and groups). Any other list repeats
+                     the parameter
         """
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
         answer = self.call("POST", f"/jobs/{quote(kind, safe='')}", data, headers=headers, **parameters)
@@ -67,24 +67,24 @@ class Client:
 
     def submit_many(self, jobs: Iterable[Mapping[str, Any]], *, group: Group | None = None,
                     idempotency_key: str | None = None) -> list[Job]:
-        """New jobs, some thousand in each call.
+        """Submits jobs in batches of thousands per request.
 
-        jobs   dicts with the members that docs/guide/http.md lists: kind, params, input, array ..
-        group  all of them join it
+        jobs   dicts with the fields that docs/guide/http.md lists: kind, params, input, array ..
+        group  the group that all jobs join
 
-        Refused names the first job that the gateway does not take. Those before it, and some after it, are accepted:
-        call again with the same idempotency_key and the rest put right, and none becomes two.
+        Refused names the first rejected job. The jobs before it, and some after it, were accepted. Correct the rest
+        and call again with the same idempotency_key: no job is created twice.
         """
         path = f"/groups/{group.id}/jobs" if group else "/jobs"
         answers = submit_many(self._gateways, path, jobs, idempotency_key or str(uuid.uuid4()))
         return [Job(self, {"state": "pending", **answer}) for answer in answers]
 
     def job(self, id: str) -> Job:
-        """A job that exists, with its record."""
+        """Fetches an existing job."""
         return Job(self, self.call("GET", f"/jobs/{quote(id, safe='')}").json())
 
     def jobs(self, **conditions: Any) -> Iterator[Job]:
-        """All jobs that meet the conditions (`state`, `kind`, `group`), the newest first, read page by page."""
+        """Yields the jobs that match the conditions (`state`, `kind`, `group`), newest first."""
         after = None
         while True:
             page = self.call("GET", "/jobs", limit=PAGE_JOBS, after=after, **conditions).json()
@@ -94,7 +94,7 @@ class Client:
                 return
 
     def group(self, name: str = "") -> Group:
-        """A new group: many jobs, followed and cancelled together."""
+        """Creates a group, whose jobs can be awaited and cancelled together."""
         return Group(self, self.call("POST", "/groups", name=name or None, is_repeatable=True).json())
 
     def matmul(self, a: NDArray[Any], b: NDArray[Any], timeout: Duration | None = None) -> NDArray[Any]:
@@ -105,7 +105,7 @@ class Client:
     # -- blobs
 
     def upload(self, file: File | Body) -> str:
-        """The id of a new blob, which any number of jobs may use."""
+        """Uploads a blob, which any number of jobs may use, and returns its id."""
         blob: str = self.call("PUT", "/blobs", file).json()["id"]
         return blob
 
@@ -113,21 +113,21 @@ class Client:
         self.fetch(f"/blobs/{quote(blob, safe='')}", path)
 
     def when_full(self, make_room: Callable[[], None]) -> None:
-        """Has make_room called each time a request waits because the key may keep no more bytes."""
+        """Registers a callback that runs whenever a request waits because the key's byte quota is full."""
         self._gateways.make_room = make_room
 
     def delete_blob(self, blob: str) -> None:
-        """Refused while a job needs the blob."""
+        """Raises Refused while a job needs the blob."""
         self.call("DELETE", f"/blobs/{quote(blob, safe='')}")
 
-    # -- any call
+    # -- raw requests
 
     def call(self, method: str, path: str, data: Data | None = None, /, *, headers: Mapping[str, str] | None = None,
              is_repeatable: bool | None = None, **parameters: Any) -> Answer:
-        """Any call of docs/guide/http.md. An answer above 399 is raised.
+        """Sends any request of docs/guide/http.md. Raises for a status of 400 or above.
 
-        is_repeatable   whether it may arrive twice if a connection breaks. Without it: unless it is a POST without an
-                        Idempotency-Key, or a DELETE
+        is_repeatable   whether the request may be resent after a broken connection. Default: True for GET, HEAD, PUT
+                        and requests with an Idempotency-Key
         """
         headers = headers or {}
         if is_repeatable is None:
@@ -137,16 +137,16 @@ class Client:
 
     def fetch(self, path: str, file: str | os.PathLike[str], /, *, headers: Mapping[str, str] | None = None,
               **parameters: Any) -> None:
-        """Writes an answer to a file, which gets its name when it is complete."""
+        """Downloads a response to a file, which appears only when it is complete."""
         target = Path(file)
-        half = target.with_name(f".{target.name}.{uuid.uuid4().hex}")
+        partial = target.with_name(f".{target.name}.{uuid.uuid4().hex}")
         try:
-            with open(half, "xb") as opened:
+            with open(partial, "xb") as opened:
                 request = Request("GET", path + _query(parameters), headers or {})
                 self._gateways.send(request, into=Download(opened))
-            half.replace(target)
+            partial.replace(target)
         finally:
-            half.unlink(missing_ok=True)
+            partial.unlink(missing_ok=True)
 
 
 def _query(parameters: Mapping[str, Any]) -> str:

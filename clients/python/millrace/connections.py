@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections to one gateway. They are kept after a request, for the next one of any thread."""
+"""A pool of keep-alive connections to one gateway, shared by all threads."""
 from __future__ import annotations
 
 import http.client
@@ -19,7 +19,7 @@ from .settings import PORTS, Proxy
 
 SILENCE_SECONDS = 150  # a long poll is silent for a minute
 FAULTS = (OSError, http.client.HTTPException)
-PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # a machine that is gone is noticed before that
+PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # detect a dead host sooner than that
 
 
 class Request(NamedTuple):
@@ -27,7 +27,7 @@ class Request(NamedTuple):
     path: str  # with its query
     headers: Mapping[str, str]
     body: Body | None = None
-    is_repeatable: bool = True  # it may arrive twice
+    is_repeatable: bool = True  # safe to send twice
 
 
 class Lost(Exception):
@@ -38,11 +38,11 @@ class Lost(Exception):
 
 
 class NotSent(Lost):
-    """There was no connection: the gateway has not seen the request."""
+    """The connection could not be opened, so the gateway has not seen the request."""
 
 
 class ProxyRefused(Lost):
-    """The proxy does not pass the request on, and would not the next time."""
+    """The proxy refused the request; a retry would not help."""
 
     def __init__(self, status: int) -> None:
         super().__init__("the proxy answered 407: MILLRACE_PROXY needs a valid USER:PASSWORD@" if status == 407
@@ -57,14 +57,14 @@ class Connections:
         self._connect_seconds = connect_seconds
         self._trust = trust  # for https
         self._idle: list[http.client.HTTPConnection] = []
-        self._owner = os.getpid()
+        self._pid = os.getpid()
         self._lock = threading.Lock()
 
     @contextmanager
     def answer_to(self, request: Request) -> Iterator[http.client.HTTPResponse]:
-        """The answer; read() gives its body. A refusal may come before the request's body is complete."""
-        # A gateway may close a kept connection just now, and one could not know whether it has seen the request.
-        connection = self._take() if request.is_repeatable else self._connect()
+        """Yields the response; use read() for its body. A refusal may arrive before the whole request is sent."""
+        # The gateway may be closing an idle connection, and then it is unknown whether the request arrived.
+        connection = self._acquire() if request.is_repeatable else self._connect()
         try:
             is_whole = _send(connection, self._addressed(request))
             response = _response(connection)
@@ -72,7 +72,7 @@ class Connections:
                 raise ProxyRefused(response.status)
             yield response
             if is_whole and response.isclosed() and connection.sock:
-                self._give(connection)
+                self._release(connection)
                 return
         except BaseException:
             connection.close()
@@ -85,25 +85,25 @@ class Connections:
                 self._idle.pop().close()
 
     def _addressed(self, request: Request) -> Request:
-        """A proxy gets a plain request with its whole URL. An encrypted one goes through a tunnel as it is."""
+        """A proxy needs the absolute URL of an http request. An https request is tunnelled unchanged."""
         if not self.proxy or self._parts.scheme == "https":
             return request._replace(path=self._parts.path + request.path)
         host = self._parts.netloc.rpartition("@")[2]
         return request._replace(path=f"http://{host}{self._parts.path}{request.path}",
                                 headers={**request.headers, **self.proxy.headers})
 
-    def _take(self) -> http.client.HTTPConnection:
+    def _acquire(self) -> http.client.HTTPConnection:
         with self._lock:
-            if self._owner != os.getpid():  # after a fork the connections are those of the parent
-                self._idle, self._owner = [], os.getpid()
+            if self._pid != os.getpid():  # after a fork, the connections belong to the parent
+                self._idle, self._pid = [], os.getpid()
             while self._idle:
                 connection = self._idle.pop()
-                if not _has_input(connection.sock):  # else the gateway has closed it
+                if not _has_input(connection.sock):  # a readable idle socket was closed by the gateway
                     return connection
                 connection.close()
         return self._connect()
 
-    def _give(self, connection: http.client.HTTPConnection) -> None:
+    def _release(self, connection: http.client.HTTPConnection) -> None:
         with self._lock:
             self._idle.append(connection)
 
@@ -123,7 +123,7 @@ class Connections:
             connection.connect()
         except FAULTS as error:
             connection.close()
-            refusal = re.match(r"Tunnel connection failed: (4\d\d)", str(error))  # http.client has it in no field
+            refusal = re.match(r"Tunnel connection failed: (4\d\d)", str(error))  # the status is only in the message
             raise (ProxyRefused(int(refusal[1])) if refusal else NotSent(error)) from error
         connection.sock.settimeout(SILENCE_SECONDS)
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -134,7 +134,7 @@ class Connections:
 
 
 def read(response: http.client.HTTPResponse, limit: int | None = None) -> bytes:
-    """The next bytes of an answer, or all of it; empty at its end."""
+    """Reads up to limit bytes of the response, or all of it. Returns b"" at its end."""
     try:
         data = response.read(limit)
     except FAULTS as error:
@@ -152,7 +152,7 @@ def _response(connection: http.client.HTTPConnection) -> http.client.HTTPRespons
 
 
 def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
-    """False: the gateway answers, or has closed the connection, before the body is complete."""
+    """Returns False if the gateway responds or closes the connection before the whole body is sent."""
     body = request.body
     connection.putrequest(request.method, request.path, skip_accept_encoding=True)
     for name, value in request.headers.items():
@@ -165,14 +165,14 @@ def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
         connection.endheaders()
     except OSError as error:
         raise Lost(error) from error
-    is_secure = isinstance(connection.sock, ssl.SSLSocket)  # what comes there first need be no answer
+    is_secure = isinstance(connection.sock, ssl.SSLSocket)  # TLS may receive records that are not a response
     for number, block in enumerate(body.blocks() if body else ()):
         if number and not is_secure and _has_input(connection.sock):
             return False
         try:
             connection.sock.sendall(block)
         except OSError:
-            return False  # the answer may say why
+            return False  # the response may give the reason
     return True
 
 

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Pickles the functions and classes that workers cannot import, with the global variables that they use.
 
-The model is the fork of a process pool: a worker gets a __main__ that behaves as the client's. cloudpickle does most of
-it. This file adds what cloudpickle refuses (caches, locks), loses (attributes of enumerations) or copies although its
-identity matters (markers, the random generators of libraries).
+A worker gets a __main__ that behaves like the client's, as after the fork of a process pool. cloudpickle does most of
+the work. This module adds what cloudpickle refuses (caches, locks), loses (attributes of enum members) or copies
+although its identity matters (sentinels, the random generators of libraries).
 """
 from __future__ import annotations
 
@@ -30,27 +30,27 @@ from .pickling import CACHE, Pickler, is_definition, is_in_modules
 from .sources import imports_of
 from .state import Settings, variables_of
 
-LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # whether it is reentrant
+LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # value: is it reentrant?
 DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
-HEAP_TYPE = 1 << 9  # of type.__flags__; the instances of other classes have state that pickle cannot see
-NEEDED_TO_LOAD = "__hash__", "__eq__", "__new__", "__setstate__"  # an instance, or a set of instances
+HEAP_TYPE = 1 << 9  # in type.__flags__; instances of other types have state that pickle cannot see
+NEEDED_TO_LOAD = "__hash__", "__eq__", "__new__", "__setstate__"  # called while unpickling instances
 
 
 class Uses(NamedTuple):
-    """Of a function, with the functions inside it."""
+    """The names that a function and its nested functions use."""
 
-    variables: frozenset[str]  # global ones
+    variables: frozenset[str]  # globals
     attributes: frozenset[str]
     imports: frozenset[str]
 
 
 class MainVariables:
-    """Stands for the globals of __main__, so that the functions of the main file share them on the worker."""
+    """A placeholder for the globals of __main__, so that the main file's functions share them on the worker."""
 
 
 class EarlyAttribute(NamedTuple):
-    """Is set on its class as soon as it is read. cloudpickle sets all attributes after the last one was read, so a
-    table that a method uses would be filled with instances that have no __hash__ yet, and then not find them."""
+    """A class attribute that is set as soon as it is unpickled. cloudpickle sets all attributes at the end, so a dict
+    that a method uses would be filled before its keys have their __hash__, and lookups would fail."""
 
     kind: type
     name: str
@@ -62,7 +62,7 @@ class DefinitionPickler(Pickler):
 
     found     the definitions that were written, the roots first
     own       the functions and classes of own modules that they refer to
-    imports   the modules that they import when they run
+    imports   the modules that they import at run time
     """
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None,
@@ -71,14 +71,14 @@ class DefinitionPickler(Pickler):
         self._main = vars(sys.modules["__main__"])
         self.globals_ref[id(self._main)] = MainVariables()
         self._own_modules = own_modules
-        self._variables: set[str] = set()  # of __main__, which were written
+        self._variables: set[str] = set()  # the globals of __main__ that were written
         self._named: dict[type, dict[int, tuple[str, str]]] = {}
         self.found: dict[int, Any] = {}  # by id()
         self.own: list[Any] = []
         self.imports: set[str] = set()
 
     def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings) -> None:
-        """Three pickles that share their objects, in the order in which calling.py reads them."""
+        """Writes three pickles with one memo, in the order in which calling.py reads them."""
         self.found.update((id(root), root) for root in roots)
         try:
             self.dump((roots, initializer, tuple(settings)))
@@ -108,13 +108,13 @@ class DefinitionPickler(Pickler):
             return self._reduce_definition(thing)
         if is_in_modules(thing, self._own_modules):
             self.own.append(thing)
-        if thing is os.environ or thing is getattr(os, "environb", os.environ):  # it has secrets
+        if thing is os.environ or thing is getattr(os, "environb", os.environ):  # may hold secrets, so never copied
             return getattr, (os, "environ" if thing is os.environ else "environb")
         if kind is MainVariables:
             return rebuild.main_variables, (self._main.get("__file__"),)
         if kind is EarlyAttribute:
             return setattr, tuple(thing)
-        if kind is functools.partialmethod:  # from Python 3.14 on, its __new__ wants arguments
+        if kind is functools.partialmethod:  # from Python 3.14 on, its __new__ needs arguments
             return rebuild.instance, (kind,), vars(thing)
         if kind is struct.Struct:
             return kind, (thing.format,)
@@ -148,12 +148,12 @@ class DefinitionPickler(Pickler):
         return super().reducer_override(thing)
 
     def _reduce_named(self, thing: Any) -> tuple[Any, ...] | None:
-        """A plain object that a module holds, such as dataclasses.MISSING, becomes that module's object on the worker,
-        with the attributes that it has here. Code compares such markers with `is`."""
+        """Pickles a plain module-level object, such as dataclasses.MISSING, as a reference to the worker's object plus
+        its local attributes. Code compares such sentinels with `is`."""
         kind = type(thing)
         if kind not in self._named:
             own = _instances(kind, [kind.__module__, *self._own_modules])
-            self._named[kind] = {**_markers(len(sys.modules)), **own} if kind is object else own
+            self._named[kind] = {**_sentinels(len(sys.modules)), **own} if kind is object else own
         place = self._named[kind].get(id(thing))
         if not place or variables_of(place[0]).get(place[1]) is not thing:
             return None
@@ -164,7 +164,7 @@ class DefinitionPickler(Pickler):
 
 
 def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
-    """Module and name of the plain objects of this class that these modules hold, by their id()."""
+    """Maps id() to (module, name) for the plain instances of kind among the variables of these modules."""
     if (kind.__reduce_ex__ is not object.__reduce_ex__ or kind.__reduce__ is not object.__reduce__
             or not (kind.__flags__ & HEAP_TYPE or kind is object)
             or issubclass(kind, type) or kind in Pickler.dispatch_table or is_definition(kind)):
@@ -174,17 +174,17 @@ def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
 
 
 @functools.lru_cache(maxsize=1)
-def _markers(module_count: int) -> dict[int, tuple[str, str]]:
-    """An object() does not tell where it was made, so all modules are searched, again when there are more of them."""
+def _sentinels(module_count: int) -> dict[int, tuple[str, str]]:
+    """Finds object() sentinels in all modules, since they do not record their origin. module_count is the cache key."""
     return _instances(object, list(sys.modules))
 
 
 def _complete_class(kind: type, reduced: Any) -> Any:
-    """reduced: by cloudpickle."""
+    """Adds what is missing from `reduced`, cloudpickle's reduce value for the class."""
     if reduced is NotImplemented or len(reduced) < 6:  # a built-in class without a name to import, such as NoneType
         return reduced
     make, arguments, state, _, _, fill = reduced
-    with suppress(NameError):  # from Python 3.14 on they are computed on demand, and cloudpickle drops them
+    with suppress(NameError):  # Python 3.14 computes annotations lazily, and cloudpickle drops them
         if hints := inspect.get_annotations(kind):
             state[0]["__annotations__"] = hints
     members = {}
@@ -194,9 +194,9 @@ def _complete_class(kind: type, reduced: Any) -> Any:
         for name, member in kind.__members__.items():
             state[0].pop(name, None)
             members[name] = {key: value for key, value in vars(member).items() if not key.endswith("_")}
-    elif "__slots__" in vars(kind):  # cloudpickle 3 adds a __dict__, which the original cannot take back
+    elif "__slots__" in vars(kind):  # cloudpickle 3 would add a __dict__, which the original class lacks
         arguments[3]["__slots__"] = vars(kind)["__slots__"]
-    if NamedTuple in vars(kind).get("__orig_bases__", ()):  # it would build a named tuple without fields
+    if NamedTuple in vars(kind).get("__orig_bases__", ()):  # this base would build a named tuple without fields
         bases = tuple(tuple if base is NamedTuple else base for base in arguments[2])
         arguments = (*arguments[:2], bases, *arguments[3:])
     hooks = [(base, "__init_subclass__") for base in kind.__mro__[1:] if is_definition(base)]
@@ -206,15 +206,15 @@ def _complete_class(kind: type, reduced: Any) -> Any:
 
 
 def _registrations(kind: type) -> tuple[list[tuple[str, str]], Any]:
-    """The importable abstract classes that it is registered with, and its function of copyreg.pickle()."""
+    """Returns the importable ABCs that the class is registered with, and its copyreg.pickle() function."""
     bases = [name for registered, name in _abstract_bases(abc.get_cache_token()) if registered() is kind]
     return bases, copyreg.dispatch_table.get(kind)
 
 
 @functools.lru_cache(maxsize=1)
 def _abstract_bases(token: object) -> list[tuple[weakref.ref[type], tuple[str, str]]]:
-    """Registered classes, each with the name of its abstract class. Only that knows of the registration, so all are
-    searched, again when the token has changed."""
+    """Lists (registered class, name of its ABC). Only the ABC records a registration, so all classes are searched.
+    token is the cache key."""
     found = []
     kinds: list[type] = [object]
     seen: set[int] = set()
@@ -228,7 +228,7 @@ def _abstract_bases(token: object) -> list[tuple[weakref.ref[type], tuple[str, s
 
 
 def _early_attributes(kind: type, attributes: dict[str, Any]) -> list[EarlyAttribute]:
-    """Those that unpickling calls, and those that they use."""
+    """Returns the methods that unpickling calls, and the attributes that those methods use."""
     names = [name for name in NEEDED_TO_LOAD if name in attributes]
     for name in names:  # grows
         value = attributes[name]

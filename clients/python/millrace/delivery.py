@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Brings calls to the fleet and their outcomes back, one job at a time in each thread."""
+"""Sends calls to the fleet as a job and returns their outcomes. Each thread runs one job at a time."""
 from __future__ import annotations
 
 import os
@@ -18,40 +18,40 @@ from .pace import Cost
 from .packing import FILES_MAX, Call, Outcome, Series, Snapshot, pack, unpack
 from .sources import Sources, Version
 
-JOB_BYTES = 32 * 1024 ** 2  # of calls in a job, unless a single one has more
+JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job; a single call may exceed it
 
 
 class Delivery:
     def __init__(self, client: Client, env: str | None, files: Iterable[str | os.PathLike[str]],
                  initializer: Callable[[], Any] | None, parameters: dict[str, Any]) -> None:
-        """env, files, parameters: as of Executor. initializer: with its arguments."""
+        """env, files, parameters: as for Executor. initializer: already bound to its arguments."""
         self._client = client
         self._environment = Environment(client, env)
         self._sources = Sources(files)
-        from .snapshots import Snapshots  # needs cloudpickle; Sources has said how to get it if it is missing
+        from .snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self._snapshots = Snapshots(initializer)
         self._arrays = Arrays(client)
         client.when_full(self._arrays.make_room)
-        self._group = client.group(os.path.basename(sys.argv[0]) or "python")  # people see this name, and can cancel it
+        self._group = client.group(os.path.basename(sys.argv[0]) or "python")  # the name shown to users
         self._parameters = parameters
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
-        """The call and the program's files as they are now. Raises whatever pickling the call raises."""
+        """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
         snapshot = self._snapshots.take(call, self._sources.current().modules, series)
         return snapshot, self._sources.current(snapshot.definitions.imports)
 
     def forget_variables(self) -> None:
-        """Before the user learns that a call has ended: large global variables may change after that."""
+        """Call before completing a future: the user may then change large global variables."""
         self._snapshots.forget_variables()
 
     def run(self, calls: Sequence[Snapshot], version: Version) -> tuple[list[Outcome], Cost]:
-        """What became of each call, and what that has cost. Where it raises, a single one may be at fault."""
+        """Returns each call's outcome, and the job's cost. An exception may be the fault of a single call."""
         try:
             job, load = self._send(calls, version)
         except Refused as refused:
             if refused.code != "no-blob":
                 raise
-            self._arrays.forget()  # the fleet keeps for a day what nobody uses
+            self._arrays.forget()  # the fleet deletes unused blobs after a day
             self._environment.forget()
             job, load = self._send(calls, version)
         try:
@@ -72,19 +72,19 @@ class Delivery:
         return job, max(body.length / JOB_BYTES, len(blobs) / FILES_MAX) / len(calls)
 
     def forget_arrays(self) -> None:
-        """Those that were uploaded are not needed again."""
+        """Deletes the uploaded arrays."""
         self._arrays.trim(0)
 
     def cancel(self) -> None:
-        """Whatever runs now ends with JobCancelled, and nothing more can be sent."""
+        """Running jobs end with JobCancelled, and no more can be sent."""
         self._group.cancel()
 
     def disconnect(self) -> None:
-        """The next job connects again."""
+        """Closes the connections; the next job reconnects."""
         self._client.close()
 
     def close(self) -> None:
-        with suppress(MillraceError):  # the fleet does all this by itself after a day
+        with suppress(MillraceError):  # the fleet cleans up by itself after a day
             self._arrays.trim(0)
             self._group.close()
         self._client.close()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A result on its way into a file. After a lost connection it goes on with the next byte, if the result is the same."""
+"""Downloads a result to a file. After a lost connection it resumes, unless the result has changed."""
 from __future__ import annotations
 
 import http.client
@@ -7,19 +7,19 @@ from typing import BinaryIO
 
 from .connections import read
 
-BLOCK_BYTES = 65536  # a lost connection loses one that was begun
+BLOCK_BYTES = 65536  # a lost connection loses at most one block
 
 
 class Download:
     def __init__(self, file: BinaryIO) -> None:
-        """file: seekable; what is in it from its position on is replaced."""
+        """file must be seekable. It is overwritten from its current position."""
         self._file = file
         self._start = file.tell()
         self._etag: str | None = None
         self.received = 0
 
     def headers(self) -> dict[str, str]:
-        """What a request asks for: the rest, or everything if the result has changed meanwhile."""
+        """Request headers that ask for the remaining bytes, or for all if the result has changed."""
         if not self.received or not self._etag:
             return {}
         return {"Range": f"bytes={self.received}-", "If-Range": self._etag}

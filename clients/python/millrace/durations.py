@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Durations that the client itself waits for. The forms are those that the gateway reads (common/amount.h)."""
+"""Parses the client's own timeouts, in the forms that the gateway accepts (common/amount.h)."""
 from __future__ import annotations
 
 import re
@@ -14,7 +14,7 @@ _PARTS = "".join(f"(?:({_NUMBER}) ?(?:{names})(?: (?=.))?)?" for names in _UNITS
 
 
 def seconds_of(duration: Duration) -> float:
-    """The seconds of a number, a timedelta, or a text such as "90", "5m" or "1h30m"."""
+    """Converts a number, a timedelta, or a string such as "90", "5m" or "1h30m" to seconds."""
     if isinstance(duration, timedelta):
         return duration.total_seconds()
     if not isinstance(duration, str):
@@ -23,5 +23,5 @@ def seconds_of(duration: Duration) -> float:
         return float(duration)
     parts = re.fullmatch(_PARTS, duration)
     if not duration or not parts:
-        raise ValueError(f"{duration!r} is no duration; write seconds, or use ms, s, m, h and d as in 5m or 1h30m")
+        raise ValueError(f"{duration!r} is not a duration; write seconds, or use ms, s, m, h and d as in 5m or 1h30m")
     return sum(float(number) * scale for number, scale in zip(parts.groups(), _UNITS.values()) if number)

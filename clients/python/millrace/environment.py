@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An environment of the fleet in which functions of this program run (docs/guide/programs.md)."""
+"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and submits jobs to it."""
 from __future__ import annotations
 
 import os
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from .client import Client
 
 HERE = "{}.{}".format(*sys.version_info[:2])
-REPORT_SECONDS = 10  # for which workers that have just started may still be asking an interpreter for its versions
+REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
 Listed = dict[str, Any]  # an entry of GET /environments
@@ -28,7 +28,7 @@ Listed = dict[str, Any]  # an entry of GET /environments
 
 class Environment:
     def __init__(self, client: Client, name: str | None) -> None:
-        """name: None chooses the one that fits this process best. WrongPython: none has this version of Python."""
+        """name None chooses the best match for this process. Raises WrongPython if none has this Python version."""
         self._client = client
         end = time.monotonic() + REPORT_SECONDS
         while _is_best_pending(listed := client.call("GET", "/environments").json()["environments"]):
@@ -41,7 +41,7 @@ class Environment:
         self._lock = threading.Lock()
 
     def run(self, calls: Body, blobs: dict[str, str], version: Version, **parameters: Any) -> Job:
-        """A job with these calls. blobs: the names of more input files, by the ids of their blobs."""
+        """Submits a job with these calls. blobs maps the ids of additional input blobs to their file names."""
         return self._client.submit(
             "run", calls, program=self._send_program(version), env=self.name,
             arg=["python3", program.RUNNER, "{in}", "{out}"],
@@ -74,7 +74,7 @@ class Environment:
         return None
 
     def _send_program(self, version: Version) -> str:
-        """Its id. It is sent if the fleet lacks it."""
+        """Uploads the program unless the fleet has it, and returns its id."""
         archive = version.archive()
         with self._lock:
             if archive.digest not in self._sent and not self._is_known(archive.digest):
@@ -83,7 +83,7 @@ class Environment:
         return archive.digest
 
     def forget(self) -> None:
-        """The fleet may have lost the program: it is sent again."""
+        """Call when the fleet may have lost the program: it will be uploaded again."""
         with self._lock:
             self._sent.clear()
 
@@ -105,7 +105,8 @@ class Environment:
 
 
 def choose(environments: list[Listed], name: str | None) -> str:
-    """The versions of an environment are not known until a worker has started; calling.py checks them, too."""
+    """Returns the name of the environment to use. Versions are unknown until a worker starts, so calling.py checks
+    too."""
     names = [one["name"] for one in environments]
     if name is not None and name not in names:
         raise MillraceError(f"the fleet has no environment {name!r}, only {', '.join(names) or 'none'}")
@@ -113,24 +114,25 @@ def choose(environments: list[Listed], name: str | None) -> str:
     fitting = [one for one in candidates if _python(one) == HERE]
     if not fitting and (known := [one for one in candidates if _python(one)]):
         versions = ", ".join(f"{one['versions']['python']} ({one['name']})" for one in known)
-        raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions travel only between equal "
-                          "versions. Start this program with that Python, or list one of this version in "
+        raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions need the same version on "
+                          "both sides. Start this program with that Python, or list one of this version in "
                           "MILLRACE_ENVIRONMENTS_FILE")
     fitting = fitting or [one for one in candidates if name is not None or "python" in one["interpreter"]]
     if not fitting:
-        raise MillraceError("the fleet has no environment with Python that this key may use: docs/guide/programs.md tells "
-                            "how to list one")
-    best: str = (max(fitting, key=_fit) if len(fitting) > 1 else fitting[0])["name"]  # the first of equal ones
+        raise MillraceError("the fleet has no environment with Python that this key may use: see "
+                            "docs/guide/programs.md for how to add one")
+    best: str = (max(fitting, key=_fit) if len(fitting) > 1 else fitting[0])["name"]  # the first wins a tie
     return best
 
 
 def _usable(environments: list[Listed]) -> list[Listed]:
-    """Gateways before 0.3.0 do not tell. If the key may use none, the gateway's refusal of the job says why."""
+    """The environments that the key may use; gateways before 0.3.0 omit "allowed". If there are none, returns all, so
+    that the gateway's refusal of the job gives the reason."""
     return [one for one in environments if one.get("allowed", True)] or environments
 
 
 def _is_best_pending(environments: list[Listed]) -> bool:
-    """Whether workers have reported on other Pythons, but not yet on this very interpreter."""
+    """Whether workers have reported the versions of other Pythons, but not yet of this interpreter."""
     own = [one for one in _usable(environments) if _is_this_interpreter(one["interpreter"])]
     return bool(own) and not any(map(_python, own)) and any(map(_python, environments))
 
@@ -161,7 +163,7 @@ def _own_numpy() -> str | None:
 
 
 def _python(environment: Listed) -> str:
-    """Such as 3.11; empty if it is unknown, or no Python."""
+    """Returns major.minor, such as "3.11"; empty if it is unknown or the interpreter is not Python."""
     return ".".join(environment["versions"].get("python", "").split(".")[:2])
 
 

@@ -1,41 +1,41 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What can go wrong. Each message names the fault and, where the caller can do something, what.
+"""The exceptions of this package. Each message gives the cause and, where possible, the remedy.
 
     MillraceError
-        GatewayAway    no gateway can be reached, or each went on failing; also a ConnectionError
-        Refused        a gateway refused the request; .status, .code and .detail are those of docs/reference/errors.md
-        JobFailed      the job has ended without a result; .code and .detail say why
-        JobCancelled   somebody cancelled the job
-    WrongPython    the workers have another version of Python than this program
+        GatewayAway    no gateway is reachable, or all kept failing; also a ConnectionError
+        Refused        a gateway refused the request; docs/reference/errors.md lists .status, .code and .detail
+        JobFailed      the job ended without a result; .code and .detail give the reason
+        JobCancelled   the job was cancelled
+        WrongPython    the workers have a different Python version than this program
 
-A wait that takes too long is a TimeoutError, a wrong argument a TypeError or a ValueError.
+A wait that takes too long raises TimeoutError; a wrong argument raises TypeError or ValueError.
 """
 from __future__ import annotations
 
 import json
 
-ADVICE = {  # by code: what the sentence of the gateway leaves open
+ADVICE = {  # by error code: appended to the gateway's detail
     "no-key": "Set MILLRACE_API_KEY, or pass key=; '@FILE' reads it from a file.",
     "no-blobs": "The gateway needs MILLRACE_BLOB_DIR for large inputs.",
-    "key-reused": "Take a new idempotency_key for each job.",
+    "key-reused": "Use a new idempotency_key for each job.",
     "busy": "Submit fewer jobs at a time, or pass a longer patience= to Client.",
     "outcome-unknown": "Submit again with the same idempotency_key: there will be one job.",
     "result-gone": "Fetch results sooner, or raise MILLRACE_RETENTION_SECONDS of the fleet.",
-    "no-programs": "Until an operator sets MILLRACE_ENVIRONMENTS_FILE, nobody can send functions.",
+    "no-programs": "To accept functions, the fleet needs MILLRACE_ENVIRONMENTS_FILE.",
     "foreign-host": "Use the IP address of the gateway, or list its name in MILLRACE_HOST_NAMES.",
 }
 
 
 class MillraceError(Exception):
-    """Any fault of a gateway or a job."""
+    """The base class of all errors of a gateway or a job."""
 
 
 class GatewayAway(MillraceError, ConnectionError):
-    """No gateway answered in time, or each went on failing."""
+    """No gateway answered in time, or all kept failing."""
 
 
 class Refused(MillraceError):
-    """The gateway will not do this, now or ever: repeating the call changes nothing."""
+    """The gateway rejected the request. Repeating it unchanged will not help."""
 
     def __init__(self, status: int, code: str, detail: str) -> None:
         super().__init__(status, code, detail)
@@ -47,7 +47,7 @@ class Refused(MillraceError):
 
 
 class JobFailed(MillraceError):
-    """The job has failed for good; client.job(id).retry() runs it again with the same input."""
+    """The job has failed permanently; client.job(id).retry() runs it again with the same input."""
 
     def __init__(self, job: str, code: str, detail: str) -> None:
         super().__init__(job, code, detail)
@@ -69,11 +69,11 @@ class JobCancelled(MillraceError):
 
 
 class WrongPython(MillraceError):
-    """Functions travel as bytecode, which only the same version of Python understands."""
+    """Functions are sent as bytecode, so the workers need the same Python version."""
 
 
 def refusal(url: str, status: int, body: bytes) -> Refused:
-    """The problem in an answer. A proxy before the gateway may have answered instead."""
+    """Builds the exception for an error response, which may also come from a proxy."""
     try:
         problem = json.loads(body)
         return Refused(status, problem["code"], problem["detail"])

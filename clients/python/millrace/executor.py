@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A concurrent.futures.Executor whose calls run on a fleet.
 
-A call is pickled when it is submitted. It waits here until a thread, a *carrier*, takes some calls, sends them as one
-job, waits for its result and completes their futures. There are somewhat more carriers than the fleet has slots, so
-that a slot always finds the next job.
+A call is pickled when it is submitted, and then queued. A background thread takes some calls, sends them as one job,
+waits for the result and completes their futures. There are more threads than the fleet has slots, so that a free slot
+always finds a job.
 """
 from __future__ import annotations
 
@@ -30,18 +30,18 @@ from .slots import Slots
 from .sources import Version
 
 T = TypeVar("T")
-AHEAD = 2  # jobs for each slot: one that runs, and the next
-CARRIERS_MIN, CARRIERS_MAX = 4, 500  # the first so that a fleet that grows with its backlog has some
-IDLE_SECONDS = 2  # then a carrier ends: joblib never says that it has done with an executor
-WAITING_BYTES = 512 * 1024 ** 2  # of pickled calls that were not sent yet; above it, submit() waits
-WAITING_SECONDS = 60  # but no longer: the carriers may be in callbacks that need a lock of the submitting thread
+AHEAD = 2  # jobs per slot: one running, one queued
+CARRIERS_MIN, CARRIERS_MAX = 4, 500  # threads; the minimum gives an autoscaled fleet a backlog
+IDLE_SECONDS = 2  # an idle thread exits after this time, because joblib never shuts an executor down
+WAITING_BYTES = 512 * 1024 ** 2  # of pickled, unsent calls; above it, submit() blocks
+WAITING_SECONDS = 60  # limit for that: the threads may be in callbacks that need a lock of the submitting thread
 
 
 class Future(concurrent.futures.Future[T]):
-    seconds: float | None = None  # that the call itself took
+    seconds: float | None = None  # run time of the call on the worker
 
     def result(self, timeout: float | None = None) -> T:
-        """The base class returns None in place of an exception that counts as false, such as one with a length of 0."""
+        """Unlike the base class, also raises an exception that is falsy, such as one with a length of 0."""
         if (error := self.exception(timeout)) is not None:
             try:
                 raise error
@@ -55,18 +55,19 @@ class Waiting(NamedTuple):
     kind: Hashable
     prepared: tuple[Snapshot, Version] | BaseException  # or why the call cannot be sent
     new_bytes: int = 0
-    is_alone: bool = False  # the job that it was in has failed: this tells whose fault it was
+    is_alone: bool = False  # its job failed, so it is retried alone to find the call at fault
 
 
 class Executor(concurrent.futures.Executor):
-    """
-    url, key     of the fleet, as for Client
-    env          the environment on the workers (docs/guide/programs.md); else the one that fits this Python best
-    files        files and folders that the functions read or import; what this program has imported is sent anyway
-    initializer  is called with initargs on the worker, before the calls of each job
-    progress     shows a progress bar, with tqdm
-    patience     seconds for which a request is repeated while no gateway can take it
-    parameters   of each job, such as timeout=60
+    """Runs calls on a fleet.
+
+    url, key     as for Client
+    env          the environment on the workers (docs/guide/programs.md). Default: the best match for this Python
+    files        files and folders that the functions read or import; imported modules are sent automatically
+    initializer  called with initargs on the worker, before the calls of each job
+    progress     shows a tqdm progress bar
+    patience     seconds to keep retrying a request while no gateway accepts it
+    parameters   for each job, such as timeout=60
     """
 
     def __init__(self, url: str | None = None, key: str | None = None, *, env: str | None = None,
@@ -80,10 +81,10 @@ class Executor(concurrent.futures.Executor):
         self._slots = Slots(client)
         self._pace = Pace()
         self._calls: deque[Waiting] = deque()
-        lock = threading.RLock()  # for all below, and for the two above
+        lock = threading.RLock()  # guards _pace, _calls and the fields below
         self._changed, self._taken = threading.Condition(lock), threading.Condition(lock)
         self._waiting_bytes = 0
-        self._carriers: list[threading.Thread] = []
+        self._threads: list[threading.Thread] = []
         self._idle = 0
         self._is_closed = False
         self._process = os.getpid()
@@ -97,10 +98,10 @@ class Executor(concurrent.futures.Executor):
 
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Duration | None = None,
             chunksize: int = 1, buffersize: int | None = None) -> Iterator[T]:
-        """The results in the order of the arguments.
+        """Yields the results in the order of the arguments.
 
-        chunksize    means nothing: how many calls make a job is measured
-        buffersize   how many arguments are read ahead; None: all of them, at once
+        chunksize    ignored: the number of calls per job follows from their measured duration
+        buffersize   how many arguments are read ahead; None reads all at once
         """
         end = None if timeout is None else time.monotonic() + seconds_of(timeout)
         is_steady = buffersize is None and all(type(one) in (list, tuple, range, repeat) for one in iterables)
@@ -114,12 +115,12 @@ class Executor(concurrent.futures.Executor):
             yield self.add(Call(fn, args, {}), series)
 
     def add(self, call: Call, series: Series | None = None) -> Future[Any]:
-        """Never waits. If the call cannot be pickled, its future gets the exception, as in a process pool."""
+        """Queues a call without blocking. A pickling error goes to its future, as in a process pool."""
         self._check_process()
         future: Future[Any] = Future()
         try:
             prepared = self._delivery.prepare(call, series)
-            waiting = Waiting(future, _kind(call), prepared, prepared[0].new_bytes)
+            waiting = Waiting(future, _function_key(call), prepared, prepared[0].new_bytes)
         except KeyboardInterrupt:
             raise
         except BaseException as error:
@@ -130,7 +131,7 @@ class Executor(concurrent.futures.Executor):
             self._calls.append(waiting)
             self._waiting_bytes += waiting.new_bytes
             self._progress.add()
-            self._wake_carrier()
+            self._wake_thread()
         return future
 
     def _check_process(self) -> None:
@@ -139,41 +140,41 @@ class Executor(concurrent.futures.Executor):
                                "parent: make a new one in the child")
 
     def _wait_for_memory(self) -> None:
-        if self._waiting_bytes > WAITING_BYTES and threading.current_thread() not in self._carriers:
+        if self._waiting_bytes > WAITING_BYTES and threading.current_thread() not in self._threads:
             self._check_process()
             with self._taken:
                 self._taken.wait_for(lambda: self._waiting_bytes <= WAITING_BYTES, WAITING_SECONDS)
 
     def slots(self) -> int:
-        """How many calls the fleet can run now at the same time."""
+        """Returns how many calls the fleet can currently run in parallel."""
         self._slots.refresh()
         return self._slots.count
 
     def forget_arrays(self) -> None:
-        """Those that were uploaded are not needed again."""
+        """Deletes the uploaded arrays."""
         self._delivery.forget_arrays()
 
-    # -- carriers
+    # -- threads
 
-    def _wake_carrier(self) -> None:
-        """One that waits, or a new one."""
+    def _wake_thread(self) -> None:
+        """Wakes an idle thread, or starts a new one. The caller holds the lock."""
         if self._idle:
             self._changed.notify()
-        elif len(self._carriers) < min(max(AHEAD * self._slots.count + 1, CARRIERS_MIN), CARRIERS_MAX):
-            self._carriers.append(threading.Thread(target=self._carry, name="millrace", daemon=True))
-            self._carriers[-1].start()
+        elif len(self._threads) < min(max(AHEAD * self._slots.count + 1, CARRIERS_MIN), CARRIERS_MAX):
+            self._threads.append(threading.Thread(target=self._work, name="millrace", daemon=True))
+            self._threads[-1].start()
 
-    def _carry(self) -> None:
+    def _work(self) -> None:
         while calls := self._next_calls():
             try:
                 self._run(calls)
-            except BaseException as error:  # of any kind: a future that is not finished is waited for for ever
-                if isinstance(error, GatewayAway):  # the others would wait as long, one after the other
+            except BaseException as error:  # an unfinished future would block its caller forever
+                if isinstance(error, GatewayAway):  # fail the queued calls too; each would wait as long
                     calls += self._take_all_calls()
                 self._finish(calls, [Outcome(None, error, None)] * len(calls))
 
     def _next_calls(self) -> list[Waiting]:
-        """Those of the next job; empty when this carrier is to end."""
+        """Waits for the calls of the next job. An empty list means that this thread should exit."""
         self._slots.refresh()
         with self._changed:
             while True:
@@ -189,17 +190,17 @@ class Executor(concurrent.futures.Executor):
                 calls = self._take_calls()
                 if calls:
                     if self._calls:
-                        self._wake_carrier()  # the fleet may have more slots by now
+                        self._wake_thread()  # the fleet may have more slots by now
                     return calls
 
     def _retire(self) -> None:
-        """The carrier that calls it; with the last one the connections go."""
-        self._carriers.remove(threading.current_thread())
-        if not self._carriers:
+        """Removes the current thread. The last one closes the connections."""
+        self._threads.remove(threading.current_thread())
+        if not self._threads:
             self._delivery.disconnect()
 
     def _take_calls(self) -> list[Waiting]:
-        """Some of one function, without those that were cancelled."""
+        """Dequeues calls of one function for a job, and drops cancelled ones."""
         first = self._calls[0]
         count = 1 if first.is_alone else self._pace.calls(first.kind, len(self._calls), self._slots.count)
         taken: list[Waiting] = []
@@ -230,7 +231,7 @@ class Executor(concurrent.futures.Executor):
         try:
             outcomes, cost = self._delivery.run(snapshots, calls[0].prepared[1])
         except (GatewayAway, Refused, JobCancelled):
-            raise  # it would be the same for each of them
+            raise  # every call would fail the same way
         except Exception:
             if len(calls) == 1:
                 raise
@@ -239,10 +240,10 @@ class Executor(concurrent.futures.Executor):
         self._finish(calls, outcomes, cost)
 
     def _run_alone(self, calls: list[Waiting]) -> None:
-        """One of them is too large, or has ended the process: the others must not suffer."""
+        """Requeues each call as its own job: one of them was too large or killed the process."""
         with self._changed:
             self._calls.extendleft(one._replace(is_alone=True, new_bytes=0) for one in reversed(calls))
-            self._wake_carrier()
+            self._wake_thread()
 
     def _finish(self, calls: list[Waiting], outcomes: list[Outcome], cost: Cost | None = None) -> None:
         with self._changed:
@@ -252,17 +253,16 @@ class Executor(concurrent.futures.Executor):
         self._delivery.forget_variables()
         for waiting, outcome in zip(calls, outcomes):
             waiting.future.seconds = outcome.seconds
-            with suppress(SystemExit):  # from a callback; it ends only a thread anyway
+            with suppress(SystemExit):  # raised by a callback; it would only end this thread
                 if outcome.error is not None:
                     waiting.future.set_exception(outcome.error)
                 else:
                     waiting.future.set_result(outcome.value)
 
-    # -- the end
+    # -- shutdown
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """No more calls are taken. wait: returns when all have ended. cancel_futures: those that were not sent are
-        cancelled."""
+        """Stops accepting calls. wait: blocks until all have finished. cancel_futures: cancels unsent calls."""
         atexit.unregister(self.shutdown)
         if os.getpid() != self._process:  # after a fork, the calls and the group are the parent's
             return
@@ -272,15 +272,15 @@ class Executor(concurrent.futures.Executor):
                 for waiting in self._calls:
                     waiting.future.cancel()
             self._changed.notify_all()
-            carriers = self._carriers
+            threads = self._threads
         if wait:
-            for carrier in carriers:
-                carrier.join()
+            for thread in threads:
+                thread.join()
             self._progress.close()
             self._delivery.close()
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        """After Ctrl-C nobody waits for the results: what runs is cancelled, too."""
+        """After Ctrl-C, also cancels the running calls."""
         if kind is KeyboardInterrupt:
             self.abort()
         try:
@@ -290,14 +290,14 @@ class Executor(concurrent.futures.Executor):
             raise
 
     def abort(self) -> None:
-        """Shuts down, and cancels also the calls that run."""
+        """Shuts down, and cancels both queued and running calls."""
         self.shutdown(wait=False, cancel_futures=True)
         if os.getpid() == self._process:
             self._delivery.cancel()
 
 
-def _kind(call: Call) -> Hashable:
-    """Calls of one kind take about the same time."""
+def _function_key(call: Call) -> Hashable:
+    """Returns a key for the call's function. Calls with the same key are assumed to take similar time."""
     function: Any = call.function
     while isinstance(function, functools.partial):
         function = function.func
@@ -312,7 +312,7 @@ def _fit_together(first: Waiting, other: Waiting) -> bool:
 
 
 def _results(futures: deque[Future[T]], more: Iterator[Future[T]], end: float | None) -> Iterator[T]:
-    """Of each, as it is asked for; then one more is begun. Those that nobody asks for are cancelled."""
+    """Yields the results in order, and submits one more call after each. Cancels the rest when it is closed."""
     try:
         while futures:
             result = futures[0].result(None if end is None else end - time.monotonic())

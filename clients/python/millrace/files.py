@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which files of this machine are sent with a program, and under which names.
+"""Selects the local files that are sent with a program, and their names in the archive.
 
-docs/guide/sending-files.md has the rules. The C client follows them too (cli/program/pack.c), and tests/unit/test_packers.py
-holds both to one table. Names have forward slashes on every system; that of a folder ends with one.
+docs/guide/sending-files.md has the rules. tests/unit/test_packers.py checks this module and the C client
+(cli/program/pack.c) against the same cases. Names use forward slashes on every system; a folder's name ends with one.
 """
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from pathlib import Path, PurePath
 
 from . import ignore
 
-BYTES_MAX = 1 << 30  # of all files: more means that the wrong folder was named
+BYTES_MAX = 1 << 30  # in total; more suggests the wrong folder
 EXAMPLES_MAX = 3
-# Hidden files that tools put into packages and no program reads: not worth a warning.
+# Hidden files that tools leave in packages. They are omitted without a warning.
 LITTER = {".DS_Store", ".gitattributes", ".gitignore", ".gitkeep", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache",
           ".ruff_cache"}
-# Why something is left out: the words for one, and for several.
+# Why a file is omitted: the singular and the plural text.
 Reason = tuple[str, str]
 IGNORED = "by .gitignore", "by .gitignore"
 HIDDEN = "hidden in an imported package", "hidden in imported packages"
@@ -28,7 +28,7 @@ SPECIAL = "broken link or special file", "broken links or special files"
 
 
 def name_of(path: PurePath) -> str:
-    """A relative path stays as it is; of one that is absolute or leads upwards, the last part remains."""
+    """Returns the name in the archive: a relative path unchanged, else (absolute or with "..") its last part."""
     if path.anchor or ".." in path.parts:
         return "" if path.name == ".." else path.name
     return "/".join(path.parts)
@@ -45,19 +45,19 @@ class Selection:
         self._bytes = 0
 
     def add_file(self, name: str, path: Path) -> None:
-        """A file or, if the name ends with a slash, an empty folder."""
+        """Adds a file or, if the name ends with a slash, an empty folder."""
         if name not in self.entries:
             self.entries[name] = path
             self._bytes += 0 if name.endswith("/") else path.stat().st_size
         elif not name.endswith("/") and not path.samefile(self.entries[name]):
             raise _clash(name, self.entries[name], path)
         if self._bytes > BYTES_MAX:
-            raise ValueError(f"the program has more than {BYTES_MAX >> 20} MiB with {path}; name less in files=")
+            raise ValueError(f"the program has more than {BYTES_MAX >> 20} MiB with {path}; list fewer paths in files=")
 
     def add_module(self, path: Path, *, is_quiet: bool) -> None:
-        """An imported file or package. .gitignore does not apply: it often lists generated and compiled modules.
+        """Adds an imported file or package. Ignores .gitignore, which often lists generated and compiled modules.
 
-        is_quiet: what is left out is not reported.
+        is_quiet: omitted files are not reported.
         """
         omitted = {} if is_quiet else self._omitted
         for name, found in _walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]:
@@ -65,7 +65,7 @@ class Selection:
                 self.add_file(name, found)
 
     def add_named(self, paths: Iterable[Path]) -> None:
-        """What the user named. It comes last."""
+        """Adds the paths that the user named. Call it last: it also checks all names for conflicts."""
         for path in sorted(paths):
             name = name_of(path)
             if path.is_dir():
@@ -85,10 +85,9 @@ class Selection:
                     raise _clash(name, self.entries[name], path)
 
     def aliases(self) -> dict[str, str]:
-        """Second names, each with the entry that it stands for.
+        """Maps short names to the entries that they are hard links to.
 
-        Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. A last part that is ambiguous names
-        nothing.
+        Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. An ambiguous short name gets no link.
         """
         short = {name: posixpath.basename(name.rstrip("/")) for name in self._named if "/" in name.rstrip("/")}
         uses = Counter([*short.values(), *{name.partition("/")[0] for name in self.entries}])
@@ -100,7 +99,7 @@ class Selection:
         return found
 
     def notice(self) -> str:
-        """One line that counts what was left out; empty if nothing was."""
+        """Returns one line that counts the omitted files, or "" if there are none."""
         missing = sorted(self._omitted.keys() - self.entries.keys() - self._named)
         counts = []
         for reason in IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
@@ -118,7 +117,7 @@ def _clash(name: str, one: Path, other: Path) -> ValueError:
 
 
 def _rules_above() -> tuple[ignore.Parts, list[ignore.Rule]]:
-    """Where the working folder lies in its repository, and the rules of the folders above it."""
+    """Returns the working directory's path within its repository, and the rules of its parent folders."""
     here = Path.cwd()
     top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
     parts = here.relative_to(top).parts
@@ -129,9 +128,9 @@ def _rules_above() -> tuple[ignore.Parts, list[ignore.Rule]]:
 
 def _walk(folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
           omitted: dict[str, Reason]) -> Iterator[tuple[str, Path]]:
-    """The files and empty folders at any depth, with their names. The rest goes into omitted.
+    """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
 
-    place: the folder as the rules see it. rules: those from above; None in an imported package.
+    place: the folder's path as the rules see it. rules: those of the parent folders; None in an imported package.
     """
     if rules is not None:
         rules = rules + ignore.read(folder / ".gitignore", place)

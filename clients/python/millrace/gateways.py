@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Requests to a fleet. One that fails is repeated, at the next gateway if there are several, while that is safe.
+"""Sends requests to a fleet, with retries and failover to the next gateway where that is safe.
 
-The rules are those of the program `millrace` (docs/start/client.md): after a lost connection or an answer 502, 503 or
-504, with growing pauses or as Retry-After says, until `patience` seconds after the first failure in a row.
-A 429 is no failure: the request waits for the limit of its key as long as it takes.
+The rules match the `millrace` program (docs/start/client.md). A lost connection or a 502, 503 or 504 is retried with
+exponential backoff or after Retry-After, until `patience` seconds have passed. A 429 does not count as a failure: the
+request waits for the key's quota indefinitely.
 """
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from .settings import http_proxy
 
 OVER_LIMIT = 429
 AGAIN = (502, 503, 504)
-NOTICE_SECONDS = 60  # between two warnings of a limit
-CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the second where another gateway may answer sooner
+NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
+CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
 PAUSE_SECONDS, PAUSE_MAX_SECONDS = 0.1, 3.0
 RETRY_AFTER_MAX_SECONDS = 86400
 
@@ -40,14 +40,14 @@ class Answer(NamedTuple):
 
 
 class Failure(NamedTuple):
-    """An attempt that may be repeated."""
+    """A failed attempt that may be retried."""
 
     fault: GatewayAway
     retry_after: float | None = None
 
 
 class Gateways:
-    """Any number of threads may use it at the same time."""
+    """The gateways of one fleet. Thread-safe."""
 
     def __init__(self, urls: list[str], key: str, patience: float, trust: ssl.SSLContext | None) -> None:
         seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
@@ -56,13 +56,13 @@ class Gateways:
         self._headers = {"User-Agent": "millrace-python", **({"Authorization": f"Bearer {key}"} if key else {})}
         self._patience = patience
         self._notice_at = 0.0
-        self.make_room: Callable[[], None] | None = None  # is called when the key may keep no more bytes
+        self.make_room: Callable[[], None] | None = None  # called when the key's byte quota is full
 
     def send(self, request: Request, into: Download | None = None,
              check: Callable[[Answer], Failure | None] | None = None) -> Answer:
-        """The answer with a status below 400; others are raised.
+        """Returns a response with a status below 400, or raises.
 
-        check   finds an answer that is a failure all the same
+        check   returns a Failure if a successful response must be retried anyway
         """
         request = request._replace(headers={**self._headers, **request.headers})
         patience = Patience(self._patience, len(self._gateways))
@@ -82,16 +82,16 @@ class Gateways:
                     return outcome
                 outcome = failure
             if into and into.received > received:
-                patience = Patience(self._patience, len(self._gateways))  # it goes on, if slowly
+                patience = Patience(self._patience, len(self._gateways))  # the download made progress
             pause = patience.next_pause(outcome.retry_after)
             if pause is None:
                 raise outcome.fault
-            if self._current == number:  # of many threads, the first one turns all of them to the next gateway
+            if self._current == number:  # only the first thread that fails switches the gateway
                 self._current = (number + 1) % len(self._gateways)
             time.sleep(pause)
 
     def wait_for_limit(self, retry_after: float | None, reason: str) -> None:
-        """Warns now and then, as a program that waits for long would seem to hang."""
+        """Sleeps after a 429. Logs a warning now and then, so that the program does not seem to hang."""
         if time.monotonic() >= self._notice_at:
             self._notice_at = time.monotonic() + NOTICE_SECONDS
             logging.getLogger("millrace").warning("millrace waits: %s", reason)
@@ -103,16 +103,16 @@ class Gateways:
 
 
 class Patience:
-    """Of one request: how long to wait before it is sent again."""
+    """The backoff of one request."""
 
     def __init__(self, seconds: float, gateways: int) -> None:
         self._until = time.monotonic() + seconds
         self._gateways = gateways
         self._failures = 0
-        self._dice = random.Random()  # not the program's own, which it may have seeded
+        self._jitter = random.Random()  # not the global generator, which the program may have seeded
 
     def next_pause(self, retry_after: float | None) -> float | None:
-        """None: there was enough of it. A gateway that was not asked yet is asked at once, whatever the patience."""
+        """Returns the seconds to wait, or None to give up. An untried gateway is always tried, at once."""
         self._failures += 1
         rounds, rest = divmod(self._failures, self._gateways)
         if not rounds:
@@ -120,7 +120,7 @@ class Patience:
         pause = 0.0
         if not rest:
             growing = min(PAUSE_SECONDS * 2 ** min(rounds - 1, 10), PAUSE_MAX_SECONDS)
-            pause = self._dice.uniform(growing / 2, growing) if retry_after is None else retry_after
+            pause = self._jitter.uniform(growing / 2, growing) if retry_after is None else retry_after
         return pause if time.monotonic() + pause <= self._until else None
 
 
@@ -153,12 +153,12 @@ def _exchange(gateway: Connections, request: Request, into: Download | None) -> 
 
 def _away(gateway: Connections, lost: Lost) -> GatewayAway:
     hint = ". Does a fleet run there? MILLRACE_URL or Client(url) names another" if isinstance(lost, NotSent) else ""
-    way = " through MILLRACE_PROXY" if gateway.proxy and not isinstance(lost, ProxyRefused) else ""
-    return GatewayAway(f"{gateway.url}{way}: {lost}{hint}")
+    route = " through MILLRACE_PROXY" if gateway.proxy and not isinstance(lost, ProxyRefused) else ""
+    return GatewayAway(f"{gateway.url}{route}: {lost}{hint}")
 
 
 def _retry_after(headers: Message) -> float | None:
-    """In seconds. A proxy before the gateway may name a date instead. None: no wait is asked for."""
+    """Returns Retry-After in seconds, or None. A proxy may send a date instead of a number."""
     text = headers.get("Retry-After", "").strip()
     date = parsedate_tz(text)
     try:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A group: many jobs, followed and cancelled together (docs/guide/groups.md)."""
+"""Group: jobs that are awaited and cancelled together (docs/guide/groups.md)."""
 from __future__ import annotations
 
 import warnings
@@ -18,9 +18,9 @@ ENDS_AT_ONCE = 1000
 
 
 class Group:
-    """At the end of a `with` block the group is closed: no more jobs will come.
+    """A group of jobs. Leaving a `with` block closes it.
 
-    record   as the gateway gave it last; `record["jobs"]` counts the jobs in each state
+    record   the last record fetched; `record["jobs"]` counts the jobs in each state
     """
 
     def __init__(self, client: Client, record: dict[str, Any]) -> None:
@@ -46,27 +46,27 @@ class Group:
         return self._client.submit_many(jobs, group=self, idempotency_key=idempotency_key)
 
     def close(self) -> Group:
-        """No more jobs will come: when all have ended, so has the group."""
-        return self._ask("POST", "/close")
+        """Accepts no more jobs. The group ends when all its jobs have ended."""
+        return self._request("POST", "/close")
 
     def cancel(self) -> Group:
         """Closes the group and cancels all of its jobs that have not ended."""
-        return self._ask("DELETE", "")
+        return self._request("DELETE", "")
 
     def refresh(self) -> Group:
-        return self._ask("GET", "")
+        return self._request("GET", "")
 
     def wait(self, timeout: Duration | None = None) -> Group:
-        """Returns when the group is closed and all its jobs have ended. TimeoutError: some go on."""
+        """Waits until the group is closed and all its jobs have ended, or raises TimeoutError."""
         for seconds in polls(timeout):
-            if self._ask("GET", "", wait=seconds).record["state"] == "ended":
+            if self._request("GET", "", wait=seconds).record["state"] == "ended":
                 return self
         raise TimeoutError(f"group {self.id} is {self.record['state']}: {self.record['jobs']}")
 
     def as_completed(self, timeout: Duration | None = None) -> Iterator[Job]:
-        """Each job when it has ended, however it ended, up to the last one of a closed group.
+        """Yields each job as it ends, in any state, until the group has ended.
 
-        One whose record is gone has the state "expired". Warns at the end if jobs may have been left out.
+        A job whose record is gone has the state "expired". Warns at the end if jobs may have been missed.
         """
         after = count = 0
         for seconds in polls(timeout):
@@ -79,14 +79,14 @@ class Group:
                                   "the group has forgotten its first ends. Ask for the other jobs by their ids",
                                   RuntimeWarning, stacklevel=2)
                 return
-        raise TimeoutError(f"group {self.id} has jobs that go on, or is not closed")
+        raise TimeoutError(f"group {self.id} has unfinished jobs, or is not closed")
 
     def ends(self, after: int, wait: float = 0) -> dict[str, Any]:
-        """The jobs that have ended after a position: {"ends": [record..], "next": position, "state": ..}."""
+        """Returns the jobs that ended after a position: {"ends": [record..], "next": position, "state": ..}."""
         page: dict[str, Any] = self._client.call(
             "GET", f"/groups/{self.id}/ends", after=after, limit=ENDS_AT_ONCE, wait=wait).json()
         return page
 
-    def _ask(self, method: str, path: str, **parameters: Any) -> Group:
+    def _request(self, method: str, path: str, **parameters: Any) -> Group:
         self.record = self._client.call(method, f"/groups/{self.id}{path}", is_repeatable=True, **parameters).json()
         return self

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warnings about calls that would end well on a fleet, but with another result than their author expects."""
+"""Warns about calls that would succeed on a fleet, but with a different result than their author expects."""
 from __future__ import annotations
 
 import io
@@ -16,7 +16,7 @@ from .packing import Report, Snapshot
 from .state import Place, variables_of
 
 PACKAGE = os.path.dirname(__file__)
-HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # behind random() and numpy.random.rand()
+HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
 SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
 OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
                  "numpy.random.random() there.")
@@ -24,7 +24,7 @@ RETURN_INSTEAD = "Return the values instead."
 
 
 def warn(text: str) -> None:
-    """Attributed to the caller of this package, so that Python shows it once for each such line."""
+    """Attributes the warning to the user's code, so that Python shows it once per calling line."""
     level, frame = 1, sys._getframe()
     while frame.f_back and (os.path.dirname(frame.f_code.co_filename) == PACKAGE
                             or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
@@ -33,7 +33,7 @@ def warn(text: str) -> None:
 
 
 def hidden_generator(thing: Any) -> tuple[str, str] | None:
-    """Module and name, if this is the generator behind the functions of a library."""
+    """Returns (module, name) if thing is a library's global random generator."""
     if type(thing).__name__ in ("Random", "RandomState"):
         for module, name in HIDDEN_GENERATORS:
             if getattr(sys.modules.get(module), name, None) is thing:
@@ -42,7 +42,7 @@ def hidden_generator(thing: Any) -> tuple[str, str] | None:
 
 
 def check_argument(thing: Any) -> None:
-    """An object in the arguments of a call."""
+    """Checks an object in the arguments of a call."""
     if hidden_generator(thing):
         warn("a call has a copy of this process's global random generator in its function or arguments, so all calls "
              f"that draw from it get the same numbers. {OWN_GENERATOR}")
@@ -50,7 +50,7 @@ def check_argument(thing: Any) -> None:
 
 
 def check_variable(thing: Any) -> None:
-    """An object in the global variables or the closure of a function."""
+    """Checks an object in the globals or the closure of a function."""
     if _is_generator(thing):
         warn("a function uses a random generator in a global or enclosing variable. Each job starts with a copy of it, "
              f"so calls repeat the same numbers. {OWN_GENERATOR}")
@@ -58,7 +58,7 @@ def check_variable(thing: Any) -> None:
 
 
 def check_module_variable(place: Place) -> None:
-    """One of the program's own modules, which each job imports anew, that a call may read."""
+    """Checks a variable of an own module that a call may read. Each job imports the module again."""
     value = variables_of(place[0]).get(place[1])
     if _is_generator(value) and not hidden_generator(value):
         warn(f"each job makes the random generator {'.'.join(place)} anew. If it has a fixed seed, calls that draw "
@@ -66,7 +66,7 @@ def check_module_variable(place: Place) -> None:
 
 
 def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
-    """Compares what a job has found in its process with what this process had when the calls were submitted."""
+    """Compares the variables that a job reported with their values here when the calls were submitted."""
     states = {id(call.state): call.state for call in calls}.values()
     if places := sorted({place for state in states for place, here in state.variables.items()
                          if report.variables.get(place, here) != here}):
@@ -80,7 +80,7 @@ def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
 
 
 def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:
-    """One of the main file. variables, attributes: the names that it uses."""
+    """Checks a function of the main file. variables, attributes: the names that it uses."""
     for call, is_used in ("globals()", "globals" in variables), ("__subclasses__()", "__subclasses__" in attributes):
         if is_used:
             warn(f"{function.__qualname__} uses {call}, which on a worker has only what the sent functions mention by "
@@ -114,4 +114,4 @@ def _is_shared_array(array: Any) -> bool:
         if getattr(owner, "mode", None) == "c":  # a memmap that copies on write
             return False
         owner = owner.obj if isinstance(owner, memoryview) else getattr(owner, "base", None)
-    return isinstance(owner, mmap.mmap) or hasattr(owner, "_wrapper")  # the second: a multiprocessing.RawArray
+    return isinstance(owner, mmap.mmap) or hasattr(owner, "_wrapper")  # _wrapper: a multiprocessing.RawArray

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What .gitignore files leave out, as gitignore(5) defines it. The C client has the same in cli/program/ignore.c.
+"""Matches .gitignore rules as specified in gitignore(5). cli/program/ignore.c is the C counterpart.
 
 Patterns and names are bytes, as for git. A path is the tuple of its parts, from the top folder down.
 """
@@ -36,7 +36,8 @@ class Rule(NamedTuple):
 
 
 def read(file: Path, base: Parts) -> list[Rule]:
-    """The rules of a file, if it exists. OSError, ValueError: it cannot be read, so secrets might be sent."""
+    """Returns the rules of a file, if it exists. Raises OSError or ValueError if it is unreadable, to protect
+    secrets."""
     if not file.is_file():
         return []
     with file.open("rb") as stream:
@@ -73,7 +74,7 @@ def _parse(line: bytes, base: Parts) -> Rule | None:
         else:
             groups[-1].append(token)
     parts = [_compile(group) for group in groups]
-    if parts[-1] is None:  # what is inside a folder, but not the folder
+    if parts[-1] is None:  # a trailing ** matches a folder's contents, not the folder
         parts.append(re.compile(b".+", re.DOTALL))
     return Rule(base, tuple(parts), is_for_folders, is_negated)
 
@@ -81,7 +82,7 @@ def _parse(line: bytes, base: Parts) -> Rule | None:
 def _compile(part: list[re.Match[bytes]]) -> re.Pattern[bytes] | None:
     if len(part) == 1 and part[0][0].startswith(b"**"):
         return None
-    runs = [b""]  # what stands between the stars
+    runs = [b""]  # the pieces between the stars
     for token in part:
         if token[0].startswith(b"*"):
             runs.append(b"")
@@ -89,7 +90,7 @@ def _compile(part: list[re.Match[bytes]]) -> re.Pattern[bytes] | None:
             runs[-1] += _translate_set(token["members"], bool(token["negated"]))
         else:
             runs[-1] += {b"?": b".", b"[": NEVER, b"\\": NEVER}.get(token[0], re.escape(token[0][-1:]))
-    # The first place where an inner run fits is as good as any later one, so there is no need to backtrack.
+    # The first match of an inner run is as good as any later one, so there is no need to backtrack.
     inner = b"".join(b"(?>.*?%b)" % run for run in runs[1:-1])
     return re.compile(runs[0] + inner + (b".*" + runs[-1] if len(runs) > 1 else b""), re.DOTALL)
 

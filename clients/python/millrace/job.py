@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A job: its state, its result, and what can be done with it."""
+"""Job: the state and the result of one job."""
 from __future__ import annotations
 
 import io
@@ -19,9 +19,9 @@ NPY = {"Accept": "application/x-npy"}
 
 
 class Job:
-    """Two of them are equal if they stand for the same job, so a dict may have jobs as keys.
+    """A job of the fleet. Objects with the same id are equal and hash alike.
 
-    record   as the gateway gave it last (docs/guide/http.md); wait() and refresh() renew it
+    record   the last record fetched (docs/guide/http.md); wait() and refresh() update it
     """
 
     def __init__(self, client: Client, record: dict[str, Any]) -> None:
@@ -44,54 +44,54 @@ class Job:
         return state
 
     def refresh(self) -> Job:
-        return self._ask()
+        return self._fetch_record()
 
     def wait(self, timeout: Duration | None = None) -> Job:
-        """Returns when the job has completed, failed or was cancelled. TimeoutError: it goes on."""
+        """Waits until the job has completed, failed or been cancelled, or raises TimeoutError."""
         for seconds in polls(timeout):
-            if self._ask(wait=seconds).state in ENDS:
+            if self._fetch_record(wait=seconds).state in ENDS:
                 return self
         raise TimeoutError(f"job {self.id} is {self.state}; wait() again, or cancel()")
 
-    def _ask(self, **parameters: Any) -> Job:
+    def _fetch_record(self, **parameters: Any) -> Job:
         self.record = self._client.call("GET", f"/jobs/{self.id}", **parameters).json()
         return self
 
-    # -- the result: each of these waits for it; JobFailed, JobCancelled: there is none
+    # -- the result: each method waits for it, and raises JobFailed or JobCancelled if there is none
 
     def result(self, timeout: Duration | None = None, *, headers: dict[str, str] | None = None) -> bytes:
-        """All bytes of it."""
+        """Returns the result as bytes."""
         for seconds in polls(timeout):
             try:
                 return self._client.call("GET", f"/jobs/{self.id}/result", headers=headers, wait=seconds).body
             except Refused as refused:
-                self._go_on_after(refused)
+                self._raise_unless_pending(refused)
         raise TimeoutError(f"job {self.id} has no result yet; ask again, or cancel()")
 
     def json(self, timeout: Duration | None = None) -> Any:
-        """Of a hash, a product, or a program that prints JSON."""
+        """Parses the result as JSON: for a hash, a matrix product, or a program that prints JSON."""
         import json
         return json.loads(self.result(timeout))
 
     def array(self, timeout: Duration | None = None) -> NDArray[Any]:
-        """Of a product."""
+        """Returns a matrix product as a NumPy array."""
         import numpy
         array: NDArray[Any] = numpy.load(io.BytesIO(self.result(timeout, headers=NPY)), allow_pickle=False)
         return array
 
     def save(self, path: str | os.PathLike[str], timeout: Duration | None = None) -> None:
-        """As a file of any size. A product called *.npy, *.csv or *.tsv is written as that, else as JSON."""
+        """Streams the result to a file. A matrix product is saved as .npy, .csv or .tsv by extension, else as JSON."""
         self.wait(timeout)
         kinds = {".npy": NPY["Accept"], ".csv": "text/csv", ".tsv": "text/tab-separated-values"}
         accept = kinds.get(os.path.splitext(path)[1]) if self.record["kind"] == "matrix" else None
         try:
             self._client.fetch(f"/jobs/{self.id}/result", path, headers={"Accept": accept or "*/*"})
         except Refused as refused:
-            self._go_on_after(refused)
+            self._raise_unless_pending(refused)
             raise
 
-    def _go_on_after(self, refused: Refused) -> None:
-        """Returns if the result may still come."""
+    def _raise_unless_pending(self, refused: Refused) -> None:
+        """Returns only if the refusal means that the result is not ready yet."""
         if refused.code == "no-result":
             if self.refresh().state == "cancelled":
                 raise JobCancelled(self.id) from None
@@ -101,13 +101,13 @@ class Job:
             raise refused
 
     def delete_result(self) -> None:
-        """You have the result, and the fleet need not keep it."""
+        """Lets the fleet delete the result."""
         self._client.call("DELETE", f"/jobs/{self.id}/result", is_repeatable=True)
 
-    # -- its life
+    # -- control
 
     def cancel(self) -> bool:
-        """Whether the job is cancelled; False if it had ended before."""
+        """Cancels the job. Returns False if it had already completed or failed."""
         try:
             self._client.call("DELETE", f"/jobs/{self.id}", is_repeatable=True)
         except Refused as refused:

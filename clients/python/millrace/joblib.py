@@ -21,7 +21,7 @@ from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, Para
 from .executor import Executor, Future
 from .packing import Call, Series
 
-AHEAD = 20  # calls for each slot that joblib hands over before the first has ended
+AHEAD = 20  # calls per slot that joblib dispatches before the first has finished
 
 
 class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]  # joblib has no types
@@ -30,7 +30,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
     default_n_jobs = -1  # with joblib's 1, parallel_config("millrace") would compute in this process
     supports_retrieve_callback = True  # for Parallel(return_as="generator")
     supports_timeout = True
-    MIN_IDEAL_BATCH_DURATION = 0.5  # seconds; its way costs some hundredths
+    MIN_IDEAL_BATCH_DURATION = 0.5  # seconds; a round trip costs some hundredths
 
     def __init__(self, nesting_level: int | None = None, inner_max_num_threads: int | None = None,
                  **options: Any) -> None:
@@ -41,7 +41,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
 
     @functools.cached_property
     def _executor(self) -> Executor:
-        """One for all calls of Parallel in a `with` block."""
+        """Shared by all calls of Parallel in a `with` block."""
         return Executor(**self._options)
 
     def configure(self, n_jobs: int = 1, parallel: Any = None, **_: Any) -> int:
@@ -53,7 +53,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         return self.effective_n_jobs(n_jobs)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
-        """All slots of the fleet for -1. At least two, since joblib computes here what is for one."""
+        """-1 means all slots of the fleet. Returns at least 2 unless n_jobs is 1, which joblib runs locally."""
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 has no meaning")
         if n_jobs is None or n_jobs == 1:
@@ -71,7 +71,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
     def submit(self, func: Any, callback: Callable[[Any], Any] | None = None) -> Any:
         """func: a batch of calls."""
         future: Any = self._executor.add(Call(func, (), {}), self._series)
-        future.get = future.result  # how joblib asks before 1.3
+        future.get = future.result  # used by joblib before 1.3
         future.add_done_callback(functools.partial(self._measure, len(func)))
         self._futures.add(future)
         if callback:
@@ -84,23 +84,24 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         return future.result()
 
     def _measure(self, batch_size: int, future: Future[Any]) -> None:
-        """How long a batch took on its worker. joblib would add the way there, and make batches that are too small."""
+        """Reports a batch's run time on the worker. joblib's own timing includes queueing, and makes batches too
+        small."""
         if future.seconds is not None:
             super().batch_completed(batch_size, future.seconds)
 
     def batch_completed(self, batch_size: int, duration: float) -> None:
-        """See _measure."""
+        """Ignores joblib's timing; _measure reports the run time instead."""
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
-        """One call has failed or the user has pressed Ctrl-C, and nobody wants the others."""
+        """Cancels the remaining calls, after one has failed or the user has pressed Ctrl-C."""
         for future in list(self._futures):
             future.cancel()
         if isinstance(sys.exception(), KeyboardInterrupt) and "_executor" in vars(self):
-            self._executor.abort()  # else the program waits at its exit for the jobs that run
+            self._executor.abort()  # or the program would wait for running jobs at exit
             del self._executor
 
     def get_nested_backend(self) -> tuple[Any, int | None]:
-        """On a worker: it has one slot for a call."""
+        """Nested Parallel calls run sequentially, because a call has one slot on its worker."""
         return SequentialBackend(nesting_level=(self.nesting_level or 0) + 1), None
 
 

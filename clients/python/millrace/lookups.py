@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warns where the calls of a job have met other files than they would here. watching.py is the worker's side."""
+"""Warns when the calls of a job saw different files than they would locally. watching.py is the worker's side."""
 from __future__ import annotations
 
 import fnmatch
@@ -16,11 +16,11 @@ from .packing import Report
 from .sources import Version
 from .watching import FileUse
 
-MATCHES_MAX = 100_000  # of a pattern that are compared
+MATCHES_MAX = 100_000  # matches compared per pattern
 
 
 def check(report: Report, version: Version) -> None:
-    """One warning of each sort, with an example."""
+    """Gives at most one warning of each type, with an example."""
     use = report.files
     if use.created:
         hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
@@ -36,7 +36,7 @@ def check(report: Report, version: Version) -> None:
 
 
 def advice(path: str, version: Version) -> str:
-    """For a file or folder that exists here and that a call did not find."""
+    """Returns advice for a file or folder that exists locally, but that a call did not find."""
     if name := _sent_name(path, version):
         return (f"{path} exists here, but the worker has it as {name}. Use that relative path: absolute paths, also "
                 "those made from __file__ of the main file, mean this machine.")
@@ -45,22 +45,23 @@ def advice(path: str, version: Version) -> str:
 
 
 def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
-    """raised: the paths that an error already names."""
+    """Yields warnings about missing files. raised: the paths that an exception already names."""
     for path, is_own in use.missing:
         if path not in raised and (is_own or not os.path.isabs(path) or _is_in(path, [use.folder, *_roots(version)])):
             for here in _places(path, use, version):
                 if os.path.exists(here):
-                    yield f"a call looked for a file in vain: {advice(here, version)}"
+                    yield f"a call did not find a file: {advice(here, version)}"
 
 
 def _searched(use: FileUse, version: Version) -> Iterator[str]:
-    """A pattern that causes no warning is compared once for the same files: it may cover a large tree."""
+    """Yields warnings about glob patterns. A harmless pattern is checked once per archive: it may cover a large
+    tree."""
     for pattern in use.patterns:
         name = os.path.relpath(pattern, use.folder) if _is_in(pattern, [use.folder]) else pattern
         if os.path.isabs(name) or pattern in (archive := version.packed()).searched:
             continue
         parts = PurePosixPath(name).parts
-        if parts and glob.has_magic(parts[0]):  # else the call asks for the short name
+        if parts and glob.has_magic(parts[0]):  # otherwise the call names the alias on purpose
             for alias, target in archive.aliases.items():
                 if _matches(alias.split("/"), parts) or _matches(alias.split("/")[:1], parts):
                     yield (f"a call searched for {name} and found {alias}, which is a second name of the sent file "
@@ -82,7 +83,7 @@ def _matches(names: Sequence[str], patterns: Sequence[str]) -> bool:
 
 
 def _places(path: str, use: FileUse, version: Version) -> list[str]:
-    """What a path of the worker may stand for here."""
+    """Returns the local paths that a path on the worker may correspond to."""
     if _is_in(path, [use.folder]):
         return [os.path.join(base, os.path.relpath(path, use.folder)) for base in _bases(version)]
     if use.home and _is_in(path, [use.home]):
@@ -91,12 +92,12 @@ def _places(path: str, use: FileUse, version: Version) -> list[str]:
 
 
 def _bases(version: Version) -> list[str]:
-    """The folders that the job's directory stands for: modules find their neighbours by __file__."""
+    """Returns the local folders that the job's directory corresponds to. Modules find nearby files through __file__."""
     return sorted({os.getcwd(), *(str(path.parent) for path in version.imported if path.name != __package__)})
 
 
 def _roots(version: Version) -> list[str]:
-    """Where the user's files are. Elsewhere, libraries look for their own."""
+    """Returns the folders of the user's files. Lookups elsewhere come from libraries."""
     folders = [os.getcwd(), os.path.dirname(_main_file()), *(os.path.abspath(path) for path in version.paths)]
     return [folder for folder in folders if folder != os.path.dirname(folder)]
 
@@ -117,7 +118,7 @@ def _is_in(path: str, folders: Iterable[str]) -> bool:
 
 
 def _is_code(path: str) -> bool:
-    """It would make every listing of the working directory a warning."""
+    """Such files are ignored, or every listing of the working directory would cause a warning."""
     return "__pycache__" in Path(path).parts or os.path.abspath(path) == _main_file()
 
 

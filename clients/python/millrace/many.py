@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many jobs, some thousand in each call: docs/guide/http.md, "Many jobs in one call"."""
+"""Submits jobs in batches of thousands per request: docs/guide/http.md, "Many jobs in one call"."""
 from __future__ import annotations
 
 import json
@@ -13,9 +13,9 @@ from .errors import GatewayAway, Refused
 from .gateways import OVER_LIMIT, Answer, Failure, Gateways
 from .parameters import plain
 
-JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # of a call, but for its last line
-JOBS_MIN = 100  # of a call after one that met a limit of the key
-ARRAY_MAX = 10 ** 9  # the gateway sees only pieces of a range, so it cannot refuse the whole
+JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # per request; the last line may exceed BYTES_MAX
+JOBS_MIN = 100  # batch size after a 429, plus the jobs that were accepted
+ARRAY_MAX = 10 ** 9  # checked here, because the gateway sees only slices of a range
 
 
 class Lines:
@@ -41,20 +41,20 @@ class Array:
 
 
 def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str) -> Iterator[dict[str, Any]]:
-    """The answer for each job, in order. One that is refused is raised; one that meets a limit is sent again."""
-    number, most = 1, JOBS_MAX
+    """Yields each job's response in order. Raises for a refused job; resends jobs that got a 429."""
+    number, limit = 1, JOBS_MAX
     for batch in _batches(jobs):
         start = 0
         while start < batch.count:
-            stop = min(start + most, batch.count)
+            stop = min(start + limit, batch.count)
             body = Body("application/x-ndjson", batch.part(start, stop))
             request = Request("POST", f"{path}?first={number}", {"Idempotency-Key": key}, body)
-            most = min(2 * most, JOBS_MAX)
-            for taken, answer in enumerate(_answers(gateways.send(request, check=_trouble))):
+            limit = min(2 * limit, JOBS_MAX)
+            for taken, answer in enumerate(_answers(gateways.send(request, check=_server_error))):
                 error = answer.get("error")
                 if error and error["status"] == OVER_LIMIT:
                     gateways.wait_for_limit(error.get("retry_after"), error["detail"])
-                    stop, most = start + taken, taken + JOBS_MIN
+                    stop, limit = start + taken, taken + JOBS_MIN
                     break
                 if error:
                     raise Refused(error["status"], error["code"], f"job {number}: {error['detail']}")
@@ -70,7 +70,7 @@ def _line(job: Mapping[str, Any]) -> bytes:
 
 
 def _array(job: Mapping[str, Any]) -> Array | None:
-    """None also for a wrong range: the gateway says what is wrong with it."""
+    """Also returns None for a malformed range, so that the gateway reports the error."""
     ends = re.fullmatch(r"([0-9]+)-([0-9]+)", str(job["array"])) if "array" in job else None
     return Array(job, int(ends[1]), int(ends[2])) if ends and int(ends[1]) <= int(ends[2]) <= ARRAY_MAX else None
 
@@ -95,8 +95,8 @@ def _answers(answer: Answer) -> Iterator[dict[str, Any]]:
     return map(json.loads, answer.body.splitlines())
 
 
-def _trouble(answer: Answer) -> Failure | None:
-    """The gateway could not take some: all of the call are sent again, and none becomes two."""
+def _server_error(answer: Answer) -> Failure | None:
+    """Finds a 5xx for any job. The whole request is then resent, which creates no job twice."""
     for one in _answers(answer):
         error = one.get("error")
         if error and error["status"] >= 500:

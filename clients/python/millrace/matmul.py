@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""a @ b for NumPy arrays: small ones travel with the request, large ones before it, as blobs."""
+"""a @ b for NumPy arrays. Small operands are sent in the request; large ones are uploaded first, as blobs."""
 from __future__ import annotations
 
 import io
@@ -46,7 +46,7 @@ def _product_of_blobs(client: Client, left: Array, right: Array, timeout: float 
         return _product(client, {name: {"blob": blob} for name, blob in zip("AB", blobs)}, timeout)
     finally:
         for blob in blobs:
-            with suppress(MillraceError):  # else the fleet removes it later
+            with suppress(MillraceError):  # the fleet deletes it later anyway
                 client.delete_blob(blob)
 
 
@@ -56,7 +56,7 @@ def _product(client: Client, operands: Mapping[str, Any], timeout: float | None)
         product = job.array(timeout)
     except BaseException:
         with suppress(MillraceError):
-            job.cancel()  # nobody knows its id
+            job.cancel()  # the caller never learns the job's id
         raise
     with suppress(MillraceError):
         job.delete_result()
@@ -64,12 +64,12 @@ def _product(client: Client, operands: Mapping[str, Any], timeout: float | None)
 
 
 def _matrix(array: Array, shape_of_vector: tuple[int, int]) -> Array:
-    """With two dimensions, a type of the fleet, and no gaps in memory."""
+    """Converts to a contiguous two-dimensional array of a dtype that the fleet supports."""
     if array.ndim not in (1, 2):
         raise ValueError(f"an operand has one or two dimensions, not {array.ndim}")
     kept = TYPES.get(array.dtype.str[1:])
     if not kept:
-        raise TypeError(f"{array.dtype} is no type of the fleet; astype(float) converts what can be")
+        raise TypeError(f"the fleet does not support {array.dtype}; try astype(float)")
     if array.dtype.str[1:] == "u8" and array.size and int(array.max()) >= 2 ** 63:
         raise OverflowError("a number is larger than int64 holds; astype(float) rounds it")
     matrix = array.astype(kept, copy=False)
@@ -78,7 +78,7 @@ def _matrix(array: Array, shape_of_vector: tuple[int, int]) -> Array:
 
 
 def _npy(matrix: Array) -> tuple[bytes, memoryview]:
-    """The two parts of a .npy file, the second of them not copied."""
+    """Returns the header and the data of a .npy file, without copying the data."""
     head = io.BytesIO()
     numpy.lib.format.write_array_header_1_0(head, numpy.lib.format.header_data_from_array_1_0(matrix))
     return head.getvalue(), (matrix if matrix.flags.c_contiguous else matrix.T).data.cast("B")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the variables of the program's own modules that a call may read, by the names in the code that it can reach."""
+"""Finds the variables of own modules that a call may read, from the names in the code that it can reach."""
 from __future__ import annotations
 
 import gc
@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from .sources import all_code
 from .state import ITEMS_MAX, Place, variables_of
 
-OBJECTS_MAX = 20_000  # that are searched for functions
+OBJECTS_MAX = 20_000  # limit for the objects searched for functions
 ARGV_NAMES = {"argv", "parse_args", "parse_known_args", "parse_intermixed_args", "parse_known_intermixed_args"}
 
 
@@ -26,7 +26,7 @@ def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> Mentions:
     found: dict[Place, Any] = {}
     waiting = list(things)
     while waiting:
-        for thing in waiting:  # grows, so the nearest come first
+        for thing in waiting:  # grows during the loop: breadth first
             if id(thing) in seen:
                 continue
             seen[id(thing)] = thing
@@ -49,7 +49,7 @@ def _is_own(thing: Any, own_modules: Collection[str]) -> bool:
 
 
 def _parts(thing: Any, own_modules: Collection[str]) -> Iterator[Any]:
-    """The objects in it that are or may hold functions."""
+    """Yields the objects that thing refers to and that are, or may contain, functions."""
     kind = type(thing)
     if issubclass(kind, types.FunctionType):
         yield from (thing.__closure__, thing.__defaults__, thing.__kwdefaults__, vars(thing))

@@ -1,29 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How many calls travel in one job: so many that its way costs little, so few that all slots end together."""
+"""Chooses the number of calls per job: enough to amortise the overhead, few enough that all slots finish together."""
 from __future__ import annotations
 
 from collections.abc import Hashable
 from typing import NamedTuple
 
-WORTH = 25  # how many times the cost of a job its calls should take
-WORTH_LEAST = 5  # the same of the last ones, which are smaller
-WAY_SECONDS = 0.02  # what a job costs outside of its process
+WORTH = 25  # a job's calls should take this many times its overhead
+WORTH_LEAST = 5  # the same for the last jobs, which are smaller
+WAY_SECONDS = 0.02  # overhead of a job outside its process
 JOB_SECONDS_MAX = 5
-SHARES = 3  # jobs that each slot still gets of the calls that wait
+SHARES = 3  # the queued calls are split into at least this many jobs per slot
 CALLS_MAX = 5000
-MEMORY = 0.7  # how much the earlier calls count in the mean
+MEMORY = 0.7  # weight of the old value in the moving average
 
 
 class Cost(NamedTuple):
-    """Of a job."""
+    """The measurements of one job."""
 
-    seconds: float  # that a call took, in the mean
-    load: float  # how much of what a job can carry a call was, in the mean
-    way: float  # seconds beside the calls, such as for imports
+    seconds: float  # mean run time of a call
+    load: float  # mean fraction of a job's size limit that a call used
+    way: float  # overhead in seconds, such as imports
 
 
 class Pace:
-    """What is known of calls by their function. Single ones are sent until the first has ended."""
+    """Tracks the cost of calls per function. Calls are sent singly until the first has finished."""
 
     def __init__(self) -> None:
         self._known: dict[Hashable, Cost] = {}
@@ -35,7 +35,7 @@ class Pace:
         self._known[function] = Cost(seconds, cost.load, way)
 
     def calls(self, function: Hashable, waiting: int, slots: int) -> int:
-        """For the next job. waiting: calls that were not sent yet."""
+        """Returns the number of calls for the next job. waiting: the number of queued calls."""
         if function not in self._known:
             return 1
         cost = self._known[function]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls on their way to a worker, and what comes back: the client's side of calling.py."""
+"""Builds the input of a job from calls, and decodes its result. calling.py is the worker's side."""
 from __future__ import annotations
 
 import hashlib
@@ -18,7 +18,7 @@ from .body import Body, body_of
 from .state import Place, settings
 from .watching import FileUse
 
-FILES_MAX = 12  # input files of a job beside its body
+FILES_MAX = 12  # input files of a job besides its body
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 
 
@@ -50,19 +50,19 @@ class Definitions(NamedTuple):
     """The functions and classes of a call that a worker cannot import, with their global variables."""
 
     pickled: Pickled
-    objects: list[Any]  # all of them; the pickles of the call and of its result name them by their places
-    imports: frozenset[str]  # modules that they import when they run
+    objects: list[Any]  # call and result pickles refer to these by index
+    imports: frozenset[str]  # modules that they import at run time
     roots: Sequence[Any]  # those that the call itself names
     own: list[Any]  # the functions and classes of own modules that they refer to
 
 
 class State(NamedTuple):
-    """What this process had when a call was submitted, beside its pickles (state.py)."""
+    """The process state at submit that the pickles do not contain (state.py)."""
 
-    modules: frozenset[str]  # the own ones that the pickles of the call refer to
-    variables: dict[Place, int]  # fingerprints of those that the call may read
+    modules: frozenset[str]  # own modules that the call's pickles refer to
+    variables: dict[Place, int]  # fingerprints of the variables that the call may read
     environment: frozenset[str]  # the names in os.environ
-    argv: tuple[str, ...] | None  # is sent, but only if the call may read it: it may hold secrets
+    argv: tuple[str, ...] | None  # sent only if the call may read it: it may hold secrets
 
 
 class Snapshot(NamedTuple):
@@ -71,13 +71,13 @@ class Snapshot(NamedTuple):
     definitions: Definitions
     call: Pickled
     state: State
-    new_bytes: int  # of its pieces that no other snapshot had
+    new_bytes: int  # size of the pieces that no other snapshot shares
 
 
 class Series:
-    """What the calls of one map() have in common, and need not pickle again.
+    """A cache of what the calls of one map() share, so that it is pickled once.
 
-    is_steady: no code of the user runs between the calls, so no array changes.
+    is_steady: no user code runs between the calls, so no array can change.
     """
 
     def __init__(self, is_steady: bool) -> None:
@@ -97,7 +97,7 @@ class Outcome(NamedTuple):
 
 
 class RemoteTraceback(Exception):
-    """The cause of an exception that a call has raised: where that was on the worker."""
+    """Set as __cause__ of a call's exception, to show the traceback from the worker."""
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
@@ -111,15 +111,15 @@ class Report(NamedTuple):
     """The result of a job."""
 
     outcomes: list[Outcome]
-    cost: float  # seconds that its worker has spent on anything but the calls
-    numpy: str | None  # the version that was loaded there
+    cost: float  # seconds that the worker spent outside the calls
+    numpy: str | None  # NumPy version loaded on the worker
     files: FileUse
-    variables: dict[Place, int]  # fingerprints of the variables of own modules that the job has left as they were
-    missing: list[str]  # environment variables that the calls have looked for in vain
+    variables: dict[Place, int]  # fingerprints of the own modules' variables that the job did not change
+    missing: list[str]  # environment variables that the calls did not find
 
 
 def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Body, dict[str, str]]:
-    """The input of a job, and its further files: their names by the ids of their blobs."""
+    """Returns the body of a job, and its additional input files as a map from blob id to file name."""
     import cloudpickle
     files: dict[str, str] = {}
 
@@ -159,7 +159,7 @@ def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
 
 
 def add_note(error: BaseException, note: str) -> None:
-    """As error.add_note(), also if its class is frozen."""
+    """Like error.add_note(), but also works if the class is frozen."""
     vars(error).setdefault("__notes__", []).append(note)
 
 
@@ -170,7 +170,7 @@ def _load(data: bytes, call: Snapshot) -> Any:
 def _value(data: bytes, call: Snapshot) -> tuple[Any, BaseException | None]:
     try:
         return _load(data, call), None
-    except BaseException as error:  # also SystemExit, from a module that is imported for it
+    except BaseException as error:  # unpickling may import a module that raises SystemExit
         add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "
                         "another version.")
         return None, error
@@ -187,6 +187,6 @@ def _exception(data: bytes, text: str, call: Snapshot) -> BaseException:
 
 
 def _with_source(frame: re.Match[str]) -> str:
-    """Workers do not have the main file of this program, so its lines are missing in their tracebacks."""
+    """Adds the source line to a traceback frame. Workers do not have the main file, so they cannot."""
     line = linecache.getline(frame[2], int(frame[3])).strip()
     return frame[0] + (f"{frame[1]}  {line}\n" if line else "")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Python values as parameters of the gateway: the same in a query and in a line of many jobs."""
+"""Converts Python values to job parameters, for both query strings and batch lines."""
 from __future__ import annotations
 
 import math
@@ -14,17 +14,17 @@ WHOLE_SECONDS = ("timeout", "deadline", "delay", "job.delay")
 
 
 def plain(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """The parameters as the gateway reads them. None is left out."""
+    """Converts all values, and drops those that are None."""
     return {name: _plain(name, value) for name, value in parameters.items() if value is not None}
 
 
 def _plain(name: str, value: Any) -> Any:
-    """Flags are 1 and 0, jobs and groups are their ids with commas between, a time without a zone is a local one."""
+    """Booleans become 1 or 0; jobs and groups become comma-separated ids. A naive datetime is local time."""
     if isinstance(value, bool):
         return int(value)
     if isinstance(value, datetime):
         return value.astimezone().isoformat(timespec="milliseconds")
-    if isinstance(value, timedelta):  # the difference of two times is hardly ever whole
+    if isinstance(value, timedelta):  # round up: a time difference is rarely whole seconds
         seconds = value.total_seconds()
         return math.ceil(seconds) if name in WHOLE_SECONDS or seconds.is_integer() else seconds
     several = value if isinstance(value, (list, tuple)) else [value]

@@ -2,7 +2,7 @@
 """Writes the pickles of calls and results, in the client and on workers. rebuild.py reads them.
 
 cloudpickle sends a class of the main file by value, and overwrites the class when the copy comes back. So calls and
-results name such *definitions* only by their places in a list that both sides have.
+results refer to such *definitions* only by their index in a list that both sides have.
 """
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ import cloudpickle
 from . import rebuild
 
 CACHE = type(functools.cache(abs))
-# Variables of the built-in exceptions that their __reduce__ leaves out.
+# Attributes of built-in exceptions that their __reduce__ omits.
 FORGOTTEN = {NameError: ["name"], AttributeError: ["name"], SystemExit: ["code"], StopIteration: ["value"],
              OSError: ["errno", "strerror", "filename"], SyntaxError: ["msg", "filename", "lineno", "offset", "text"]}
 
 
 class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle has no types
-    """With exceptions that keep their class whatever its constructor takes."""
+    """Pickles exceptions so that they keep their class, whatever arguments its constructor takes."""
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None = None) -> None:
         super().__init__(file, protocol=5, buffer_callback=buffer_callback)
@@ -39,17 +39,17 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle ha
 
 
 def is_definition(thing: Any) -> bool:
-    """Whether it is a function, a class or the like that the other side cannot import by its name."""
+    """Whether thing is a function, a class or similar that the other side cannot import by name."""
     kind = type(thing)
     if issubclass(kind, (types.FunctionType, CACHE, type)):
         return not _is_importable(thing)
-    # pickle looks up by name what answers __reduce__ with a text, such as a typing.NewType or a singleton.
+    # If __reduce__ returns a string, as for typing.NewType or a singleton, pickle looks the object up by name.
     return (isinstance(kind.__reduce__, types.FunctionType) and getattr(thing, "__module__", None) == "__main__"
             and isinstance(thing.__reduce__(), str))
 
 
 def is_in_modules(thing: Any, modules: Collection[str]) -> bool:
-    """Whether it is a function or a class of one of these modules."""
+    """Whether thing is a function or a class of one of these modules."""
     return issubclass(type(thing), (types.FunctionType, CACHE, type)) and getattr(thing, "__module__", None) in modules
 
 
@@ -67,8 +67,9 @@ def _is_importable(thing: Any) -> bool:
 # -- results
 
 class ResultPickler(Pickler):
-    """places: of the client's definitions, by their id().
-    salvage: an exception that is pickled by force, without those of its values that cannot be."""
+    """places: maps the id() of each of the client's definitions to its index.
+    salvage: an exception whose unpicklable values are replaced by their repr.
+    """
 
     def __init__(self, file: Any, places: Mapping[int, int], salvage: BaseException | None) -> None:
         super().__init__(file)
@@ -97,7 +98,7 @@ def dumps(value: Any, places: Mapping[int, int], salvage: BaseException | None =
 
 
 def dump_exception(error: BaseException, places: Mapping[int, int], definitions: Sequence[Any]) -> bytes:
-    """As much of it as the client will be able to read: all, or its class and some values, or only its words."""
+    """Pickles as much of the exception as can be unpickled: all, its class and some values, or only its message."""
     for salvage in None, error:
         with suppress(Exception):
             data = dumps(error, places, salvage)

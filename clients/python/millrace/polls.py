@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Long polls: a gateway answers when something has happened, or after the seconds that the request names."""
+"""Splits a timeout into long polls."""
 from __future__ import annotations
 
 import time
@@ -11,7 +11,7 @@ POLL_SECONDS = 50  # gateways answer after 55, proxies give up after 60
 
 
 def polls(timeout: Duration | None) -> Iterator[float]:
-    """How long each request may wait, until all of them together have taken `timeout` seconds; None: without end."""
+    """Yields the wait of each request, until `timeout` seconds have passed; forever if it is None."""
     until = None if timeout is None else time.monotonic() + seconds_of(timeout)
     while True:
         left = POLL_SECONDS if until is None else until - time.monotonic()

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The files that a worker needs to call functions of this program: call.py, cloudpickle and the program's own modules.
+"""Packs what a worker needs to call this program's functions: call.py, cloudpickle and the program's own modules.
 
-Functions of the main file travel with each call. Modules that it has imported from its own folders are files here, so
-that a worker imports them as this process did. Installed packages stay out: the environment of the fleet has its own.
+Functions of the main file are pickled with each call. Own modules are sent as files, so that a worker imports them as
+this process did. Installed packages are not sent: the fleet's environment provides them.
 """
 from __future__ import annotations
 
@@ -23,24 +23,24 @@ from pathlib import Path
 from .files import Selection
 
 RUNNER = "millrace_call.py"
-# Later versions mark what else holds an object, so the same source would give other bytes in another process. But only
-# they have the constants of Python 3.14.
+# Later marshal versions depend on reference counts, so the same source could give different bytes in another process.
+# Python 3.14 needs them anyway, for its new constants.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
-# Their tools compare the times of files. The C client has the same list.
+# Files of build tools that compare timestamps. The C client has the same list.
 BUILD_FILES = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"}
 YEAR_2000 = 946684800
 
 
 def check(paths: Iterable[Path]) -> None:
-    """Raises if archive() would lack something: ImportError, FileNotFoundError."""
+    """Raises ImportError or FileNotFoundError if archive() would miss a file."""
     for path in [_package("cloudpickle"), *paths]:
         path.stat()
 
 
 def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
-    """A tar with the paths that the user named, the imported modules, and what functions need to run.
+    """Returns a tar with the paths that the user named, the imported modules, and the runtime for calls.
 
-    It is the same for the same files. Warns of what is left out. ValueError: two files would have the same name.
+    The same files give the same tar. Warns about omitted files. ValueError: two files would have the same name.
     """
     chosen = Selection()
     chosen.add_file(RUNNER, Path(__file__).with_name("call.py"))
@@ -60,7 +60,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
 
 
 def own_modules() -> set[Path]:
-    """The files and folders that this process has imported and that no package index knows."""
+    """Returns the files and folders that this process has imported, except installed packages."""
     found = set()
     for name, module in list(sys.modules.items()):
         if "." not in name and name != "__main__":
@@ -96,17 +96,18 @@ def _cache_name(name: str) -> str:
 
 
 def _compiled(source: bytes, name: str) -> bytes:
-    """As Python keeps it beside the source. Each job has a fresh copy of the files, and would compile them anew."""
+    """Returns the .pyc file. Each job gets a fresh copy of the sources, and would otherwise compile them again."""
     try:
         code = compile(source, name, "exec", dont_inherit=True, optimize=0)
     except (SyntaxError, ValueError):
         return b""
-    unchecked = (1).to_bytes(4, "little") + bytes(8)  # by the time or a checksum of the source
+    unchecked = (1).to_bytes(4, "little") + bytes(8)  # an unchecked hash-based .pyc (PEP 552)
     return importlib.util.MAGIC_NUMBER + unchecked + marshal.dumps(code, MARSHAL_VERSION)
 
 
 def _ordered_times(entries: dict[str, Path]) -> dict[str, int]:
-    """Times in the order of the real ones, so that make rebuilds what it would here; none without a Makefile."""
+    """Returns timestamps in the order of the real ones, so that make rebuilds the same targets; {} without a build
+    file."""
     if BUILD_FILES.isdisjoint(map(posixpath.basename, entries)):
         return {}
     modified = {name: path.stat().st_mtime_ns for name, path in entries.items()}
@@ -125,7 +126,7 @@ def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int) -> None:
 
 
 def _add_alias(tar: tarfile.TarFile, alias: str, name: str) -> None:
-    """A hard link, so that the bytes travel once."""
+    """Adds a hard link, so that the bytes are sent once."""
     if name.endswith("/"):
         _add_folder(tar, alias)
         return

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The progress bar of an executor, if one was asked for."""
+"""The optional progress bar of an executor."""
 from __future__ import annotations
 
 from typing import Any
@@ -16,7 +16,7 @@ class Progress:
             self._bar = tqdm(total=0, unit="call")
 
     def add(self) -> None:
-        """One more to do; the bar shows it at its next step."""
+        """Adds one call to the total. The bar shows it at its next update."""
         if self._bar is not None:
             self._bar.total += 1
 

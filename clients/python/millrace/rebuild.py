@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the pickles of calls and results, on workers and in the client.
 
-The functions are named in those pickles: they rebuild what pickling.py and definitions.py have taken apart.
+The pickles call these functions by name, to rebuild what pickling.py and definitions.py took apart.
 """
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Any, BinaryIO
 
-OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # of this module in the client and on a worker (call.py)
+OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in the client, and on a worker (call.py)
 
 
 class Unpickler(pickle.Unpickler):
-    """definitions: the functions and classes that the pickle names by their places in this list."""
+    """definitions: the functions and classes that the pickle refers to by index."""
 
     def __init__(self, file: BinaryIO, definitions: Sequence[Any], buffers: Iterable[Any] = ()) -> None:
         super().__init__(file, buffers=buffers)
@@ -37,7 +37,7 @@ class Unpickler(pickle.Unpickler):
         return super().find_class(module, name)
 
     def persistent_load(self, module: str) -> Any:
-        """The nan of a module (sharing.py)."""
+        """Returns the nan object of a module (sharing.py)."""
         try:
             return importlib.import_module(module).nan
         except ImportError:
@@ -45,7 +45,7 @@ class Unpickler(pickle.Unpickler):
 
 
 def numpy_version() -> str | None:
-    """None: this process has not imported NumPy."""
+    """Returns None if this process has not imported NumPy."""
     return getattr(sys.modules.get("numpy"), "__version__", None)
 
 
@@ -55,7 +55,7 @@ def definition(place: int) -> Any:
 
 
 def array(from_buffer: Callable[..., Any], buffer: Any, dtype: Any, shape: Any, order: str, axes: Any = None) -> Any:
-    """Newer versions of NumPy write `axes` for a transposed array, which older ones do not take."""
+    """Newer versions of NumPy pickle `axes` for a transposed array, which older ones do not accept."""
     if order == "K" and axes is not None:
         return from_buffer(buffer, dtype, shape, "C").transpose(axes)
     return from_buffer(buffer, dtype, shape, order)
@@ -70,7 +70,7 @@ def view(owner: Any, shape: Any, dtype: Any, offset: int, strides: Any, is_writa
 # -- exceptions
 
 def exception(kind: type[BaseException], arguments: tuple[Any, ...]) -> BaseException:
-    """Without the constructor of its class, which may take other arguments than it has passed on to its base."""
+    """Bypasses the class's own constructor, whose arguments may differ from those that it passed to its base."""
     base: Any = kind
     while base.__module__ != "builtins":
         base = base.__base__
@@ -78,13 +78,13 @@ def exception(kind: type[BaseException], arguments: tuple[Any, ...]) -> BaseExce
         error: BaseException = base.__new__(kind, *arguments)
     except TypeError:  # a class of an extension module, with a layout of its own
         return kind(*arguments)
-    with suppress(TypeError):  # its class did not call this constructor either
+    with suppress(TypeError):  # the original class did not call this constructor either
         base.__init__(error, *arguments)
     return error
 
 
 def set_attributes(thing: object, attributes: dict[str, Any]) -> None:
-    """Without __setattr__ and properties: the class may be frozen."""
+    """Bypasses __setattr__ and properties, because the class may be frozen."""
     for name, value in attributes.items():
         if isinstance(getattr(type(thing), name, None), (types.MemberDescriptorType, types.GetSetDescriptorType)):
             object.__setattr__(thing, name, value)
@@ -102,8 +102,8 @@ def main_variables(file: str | None) -> dict[str, Any]:
 
 
 def empty_class(make: Callable[..., type], arguments: tuple[Any, ...], hooks: list[tuple[type, str]]) -> type:
-    """hooks: methods that Python calls for a new class, such as __init_subclass__. They have run in the client, and
-    their effects are copied. Here they would see a class without attributes, so they are taken away meanwhile."""
+    """Creates a class with its hooks, such as __init_subclass__, disabled. They have run in the client, and their
+    effects are copied; here they would see a class without attributes."""
     hidden = [(owner, name, vars(owner)[name]) for owner, name in hooks if name in vars(owner)]
     for owner, name, _ in hidden:
         delattr(owner, name)
@@ -120,14 +120,14 @@ def fill_class(kind: Any, state: tuple[Any, ...]) -> None:
     for name, variables in members.items():  # of an enumeration
         vars(kind[name]).update(variables)
     for module, name in abstract_bases:
-        with suppress(ImportError, AttributeError):  # then nothing here can ask for it
+        with suppress(ImportError, AttributeError):  # then no code here can test for that ABC
             functools.reduce(getattr, name.split("."), importlib.import_module(module)).register(kind)
     if reducer:
         copyreg.pickle(kind, reducer)
 
 
 def variable(module: str, name: str, kind: Any) -> Any:
-    """The object that a module has under this name; a new one if it has none here."""
+    """Returns the module's object of this name, or a new instance if the module has none here."""
     with suppress(ImportError, AttributeError):
         if type(found := getattr(importlib.import_module(module), name)) is kind:
             return found

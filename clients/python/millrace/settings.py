@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Address, key and proxy of a fleet, from arguments or the environment, as the program `millrace` reads them."""
+"""Reads a fleet's URLs, key and proxy from arguments or the environment, as the `millrace` program does."""
 from __future__ import annotations
 
 import base64
@@ -19,11 +19,11 @@ PORTS = {"http": 80, "https": 443}
 class Proxy(NamedTuple):
     host: str
     port: int
-    headers: dict[str, str]  # its credentials; the gateway does not get them
+    headers: dict[str, str]  # the proxy's credentials; not sent to the gateway
 
 
 def http_proxy() -> Proxy | None:
-    """That of MILLRACE_PROXY. HTTPS_PROXY and the like do not count: most fleets are inside the network."""
+    """Parses MILLRACE_PROXY. HTTPS_PROXY and the like are ignored, because most fleets are on the local network."""
     text = os.environ.get("MILLRACE_PROXY")
     if not text:
         return None
@@ -36,33 +36,33 @@ def http_proxy() -> Proxy | None:
 
 
 def addresses(url: str | None) -> list[str]:
-    """The gateways of `url`, else of MILLRACE_URL: one or several, with commas or blanks between them."""
+    """Splits `url` (default: MILLRACE_URL) at commas and whitespace, and validates each gateway URL."""
     text = url or os.environ.get("MILLRACE_URL") or DEFAULT_URL
     found = [word.rstrip("/") for word in re.split(r"[,\s]+", text) if word]
     for word in found:
         parts = urlsplit(word)
         if parts.scheme not in PORTS or not parts.hostname or parts.query or parts.fragment:
-            raise ValueError(f"{word!r} is no address of a gateway; one is http://HOST:PORT")
+            raise ValueError(f"{word!r} is not the URL of a gateway, such as http://HOST:PORT")
     if not 1 <= len(found) <= GATEWAYS_MAX:
         raise ValueError(f"{text!r} names {len(found)} gateways; 1 to {GATEWAYS_MAX} are possible")
     return found
 
 
 def bearer_key(key: str | None, urls: list[str]) -> str:
-    """`key`, else MILLRACE_API_KEY, else that of a fleet of this machine. '': no key.
+    """Returns `key`, else MILLRACE_API_KEY, else the key of a local fleet, else ''.
 
-    '@FILE' stands for the first line of a file that is not empty.
+    '@FILE' means the first non-blank line of that file.
     """
     key = key or os.environ.get("MILLRACE_API_KEY") or _key_of_this_machine(urls)
     if key.startswith("@"):
         key = _first_line(key[1:])
     if re.search(r"[^!-~]", key):
-        raise ValueError("the key has blanks or other characters that no key has")
+        raise ValueError("the key contains whitespace or other characters that are not allowed")
     return key
 
 
 def _key_of_this_machine(urls: list[str]) -> str:
-    """What ./run up has written for its user. It goes to no other machine, and is nobody else's."""
+    """Finds the key file of `./run up`. It is used only for a gateway on this machine, and only if it is private."""
     parts = urlsplit(urls[0])
     if len(urls) > 1 or parts.hostname not in ("127.0.0.1", "::1", "localhost") or parts.path:
         return ""
@@ -79,7 +79,7 @@ def _key_of_this_machine(urls: list[str]) -> str:
 
 
 def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
-    """Whom the certificates of the gateways may come from: the authorities of the system, and those in the file."""
+    """Returns a TLS context that trusts the system's CAs and those in the file; None if no URL is https."""
     if not any(url.startswith("https") for url in urls):
         return None
     context = ssl.create_default_context()

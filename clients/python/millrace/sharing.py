@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps two things in global variables that a fork keeps and pickle does not: NumPy views of one array, and the
-identity of numpy.nan and math.nan, on which `nan in LIST` depends.
+"""Preserves two properties of global variables that a fork keeps and pickle loses: that NumPy views share one array,
+and the identity of numpy.nan and math.nan, on which `nan in LIST` depends.
 
-Both are rare and show only when all variables were read, so such definitions are pickled a second time.
+Both are rare and can be detected only after pickling, so such definitions are pickled a second time.
 """
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from .definitions import DefinitionPickler
 from .state import SAMPLE_ITEMS
 
 NAN = pickle.BINFLOAT + bytes.fromhex("7ff8000000000000")
-SPARE_BYTES = 1024 ** 2  # of an array that is sent for the sake of its views, beyond twice their size
+SPARE_BYTES = 1024 ** 2  # a base array is sent if it exceeds twice its views' size by no more than this
 
 
 class SharingPickler(DefinitionPickler):
-    """views: what shared_views() has found."""
+    """views: the result of shared_views()."""
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool],
                  own_modules: Collection[str], views: dict[int, Any]) -> None:
@@ -32,7 +32,7 @@ class SharingPickler(DefinitionPickler):
         self._nans = {id(getattr(sys.modules.get("numpy"), "nan", math.nan)): "numpy", id(math.nan): "math"}
 
     def persistent_id(self, thing: Any) -> str | None:
-        """The module whose nan this is. No other hook of pickle sees a float."""
+        """Returns the module whose nan this is. No other pickle hook is called for floats."""
         return self._nans.get(id(thing))
 
     def reducer_override(self, thing: Any) -> Any:
@@ -43,7 +43,7 @@ class SharingPickler(DefinitionPickler):
 
 
 def shared_views(variables: Iterable[Any]) -> dict[int, Any]:
-    """The array that owns the memory, by the id() of each view that overlaps with another array of these variables.
+    """Maps the id() of each view that overlaps another array in these variables to the array that owns its memory.
 
     Other objects are not searched: pandas shares memory between frames that must not see each other's changes.
     """
@@ -75,7 +75,7 @@ def _items(value: Any) -> Iterable[Any]:
 
 
 def owner_of(array: Any) -> Any:
-    """The NumPy array whose memory a view shows; the array itself if it is no view."""
+    """Returns the array that owns a view's memory, or the array itself if it is not a view."""
     while type(array.base) is type(array):
         array = array.base
     return array

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How many calls the fleet can run at the same time. That changes while it grows and shrinks."""
+"""Tracks how many calls the fleet can run in parallel, which changes as it scales."""
 from __future__ import annotations
 
 import time
@@ -12,7 +12,7 @@ from .errors import GatewayAway
 if TYPE_CHECKING:
     from .client import Client
 
-SECONDS = 5  # how long a count holds
+SECONDS = 5  # how long a count is cached
 
 
 class Slots:
@@ -28,6 +28,6 @@ class Slots:
         if time.monotonic() < self._next:
             return
         self._next = time.monotonic() + SECONDS
-        with suppress(GatewayAway):  # then the last count holds
-            workers = self._client.call("GET", "/stats").json()["workers"]  # the role `submit` may not ask /workers
+        with suppress(GatewayAway):  # keep the last count
+            workers = self._client.call("GET", "/stats").json()["workers"]  # the role `submit` cannot read /workers
             self.count = sum(worker["slots"] for worker in workers if "run" in worker["kinds"])

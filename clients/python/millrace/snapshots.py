@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pickles a call when it is submitted, so that later changes of its arguments do not reach it.
+"""Pickles a call when it is submitted, so that later changes to its arguments do not affect it.
 
 A snapshot has two pickles. One is (function, args, kwargs), as a process pool would write it. The other has the
 functions and classes that the first can only refer to (definitions.py); a worker reads it once for all calls of a job.
 
-Many calls have the same large argument. So a pickle is kept in pieces, and snapshots share the pieces that are equal.
+Calls often share a large argument, so a pickle is stored in pieces, and snapshots share equal pieces.
 """
 from __future__ import annotations
 
@@ -28,15 +28,15 @@ from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot, State
 from .pickling import Pickler, is_definition, is_in_modules
 from .state import Settings, fingerprints, settings
 
-BULKY_ITEMS = 1000  # containers and arrays from this size on are recognised by identity while their snapshot is reused
+BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
 SAMPLE_ITEMS = 100
-REPEAT_SECONDS = 5  # of CPU for pickling unchanged global variables again; after that their snapshots are reused
-SERIES_MAX = 100  # entries that a Series keeps of each sort
+REPEAT_SECONDS = 5  # CPU time spent on re-pickling unchanged globals, after which their snapshots are reused
+SERIES_MAX = 100  # entries per cache
 
 
 class CallPickler(Pickler):
-    """roots: the definitions that the pickle refers to, by their places.
-    own: its functions and classes of own modules."""
+    """Pickles a call. Collects the definitions that the pickle refers to by index (roots), and the functions and
+    classes of own modules (own)."""
 
     def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
         super().__init__(file, file.keep_inside)
@@ -55,8 +55,8 @@ class CallPickler(Pickler):
 
 
 class OutlinePickler(DefinitionPickler):
-    """Of a bulky object it writes only identity and length, which is fast, and of a list or an array a sample, which
-    shows that it was refilled. bulky: keeps these objects, and so their id()."""
+    """Writes a cheap fingerprint of definitions. A large object is represented by its id() and length, a list or an
+    array also by a sample that shows refills. bulky keeps these objects alive, so their ids stay valid."""
 
     def __init__(self, file: Any, own_modules: Collection[str]) -> None:
         super().__init__(file, None, own_modules)
@@ -84,7 +84,7 @@ class Large(NamedTuple):
 
 
 class Snapshots:
-    """Of one executor; its threads share them. initializer: runs on a worker before the calls of a job."""
+    """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the calls of a job."""
 
     def __init__(self, initializer: Callable[[], Any] | None = None) -> None:
         self._initializer = initializer
@@ -92,10 +92,10 @@ class Snapshots:
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
         self._environment_names: frozenset[str] = frozenset()
-        self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # with the objects whose id() is the key
+        self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
-        """own_modules: the names of those that are sent as files. Raises whatever pickling the call raises."""
+        """own_modules: names of the modules sent as files. Raises whatever pickling the call raises."""
         file = Writer(self._pieces, series)
         pickler = CallPickler(file, own_modules)
         pickler.dump(tuple(call))
@@ -112,7 +112,7 @@ class Snapshots:
 
     def _state(self, things: list[Any], own_modules: Collection[str], series: Series | None) -> State:
         """things: the functions and classes of a call."""
-        # Closures count by their code: a loop makes many, and they may hold much memory.
+        # Closures are keyed by their code: a loop creates many, and they may hold much memory.
         kept = [own_modules, *(getattr(one, "__code__", one) if is_definition(one) else one for one in things)]
         key = tuple(map(id, kept))
         if series and (state := series.states.get(key)):
@@ -130,7 +130,7 @@ class Snapshots:
         return state
 
     def _environment(self) -> frozenset[str]:
-        """One object for all calls, while the names stay the same."""
+        """Returns the names in os.environ, as the same object while they do not change."""
         if (names := frozenset(os.environ)) != self._environment_names:
             self._environment_names = names
         return self._environment_names
@@ -141,10 +141,10 @@ class Snapshots:
 
     def _define(self, roots: Sequence[Any], own_modules: Collection[str],
                 series: Series | None) -> tuple[Definitions, int]:
-        """With the bytes of memory that they add.
+        """Pickles the definitions. Also returns how many bytes of memory they add.
 
-        A long loop of submit() must not pickle a large global table each time. So once that has cost REPEAT_SECONDS,
-        large definitions are reused until forget_variables() if nothing but the inside of bulky objects can differ.
+        A long loop of submit() must not pickle a large global table each time. Once that has cost REPEAT_SECONDS, large
+        definitions are reused until forget_variables(), provided that only the contents of bulky objects can differ.
         """
         start, now = time.thread_time(), series.settings if series else settings()
         digest, bulky = self._outline(roots, own_modules, now) if self._large else (b"", [])
@@ -193,7 +193,7 @@ def _remember(known: dict[Any, Any], key: Any, value: Any) -> None:
 
 
 class Pieces:
-    """The pieces that some snapshot still holds."""
+    """Deduplicates the pieces that live snapshots hold."""
 
     def __init__(self) -> None:
         self._by_content: weakref.WeakValueDictionary[bytes, Piece] = weakref.WeakValueDictionary()
@@ -201,7 +201,7 @@ class Pieces:
         self._lock = threading.Lock()
 
     def of(self, data: bytes) -> tuple[Piece, bool]:
-        """And whether it is new."""
+        """Returns the shared piece for data, and whether it is new."""
         new = Piece(data)
         with self._lock:
             piece = self._by_content.setdefault(data, new)
@@ -217,7 +217,7 @@ class Pieces:
 
 
 class Writer:
-    """The file of a pickler, which writes frames of about 64 KiB."""
+    """The file object for a pickler. Stores each frame (about 64 KiB) as a piece."""
 
     def __init__(self, pieces: Pieces, series: Series | None) -> None:
         self._pieces, self._series = pieces, series
@@ -249,9 +249,9 @@ class Writer:
 
 
 def _owner_and_place(data: memoryview) -> tuple[Any, tuple[int, int]]:
-    """The NumPy array whose memory this is, or None if another object has it; and address and length."""
+    """Returns the NumPy array that owns the memory (None for other objects), and (address, length)."""
     array: Any = data.obj
     if not hasattr(array, "__array_interface__"):
         return None, (id(array), len(data))
     place = array.__array_interface__["data"][0], len(data)
-    return sharing.owner_of(array), place  # some arrays travel as a transposed view
+    return sharing.owner_of(array), place  # some arrays are pickled as a transposed view

@@ -25,7 +25,7 @@ from typing import Any
 
 from . import hazards, program
 
-# For each module its __spec__, which a reload replaces, and the source that it had when it was first sent.
+# Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
 _first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
 
 
@@ -37,13 +37,13 @@ class Archive:
 
     @functools.cached_property
     def names(self) -> set[str]:
-        """Of its files and folders."""
+        """The names of all files and folders in the archive."""
         paths = [PurePosixPath(member.name) for member in self._members()]
         return {str(one) for path in paths for one in (path, *path.parents)}
 
     @functools.cached_property
     def aliases(self) -> dict[str, str]:
-        """The second names of files, each with the first."""
+        """Maps the name of each hard link to its target."""
         return {member.name: member.linkname for member in self._members() if member.islnk()}
 
     def _members(self) -> list[tarfile.TarInfo]:
@@ -54,9 +54,9 @@ class Archive:
 class Version:
     """The files for the calls that are submitted between two imports or reloads of own modules.
 
-    files      those that the user has named
+    files      the paths that the user named
     imported   the files and folders of own modules
-    modules    those of them that are loaded, by name
+    modules    the own modules that are loaded, by name
     """
 
     def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType]) -> None:
@@ -65,7 +65,7 @@ class Version:
         self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
         self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
         self._lock = threading.Lock()
-        self.may_be_stale = False  # a call was submitted since the files were looked at
+        self.may_be_stale = False  # a call was submitted since the files were last checked
         self._pack(self._stamps())
 
     def is_reloaded(self) -> bool:
@@ -75,7 +75,7 @@ class Version:
     def archive(self) -> Archive:
         with self._lock:
             if self.may_be_stale:
-                self.may_be_stale = False  # first: a call may be submitted meanwhile
+                self.may_be_stale = False  # cleared first: a call may be submitted meanwhile
                 try:
                     if (stamps := self._stamps()) != self._packed_stamps:
                         self._pack(stamps)
@@ -85,7 +85,7 @@ class Version:
             return self._archive
 
     def packed(self) -> Archive:
-        """The last archive, without a look at the files."""
+        """Returns the last archive without checking the files for changes."""
         return self._archive
 
     def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
@@ -96,29 +96,29 @@ class Version:
         self._archive, self._packed_stamps = Archive(self._files, self.imported), stamps
 
     def _stamps(self) -> dict[str, tuple[int, ...]]:
-        """What changes when a file is written, for all files but the loaded modules."""
+        """Returns inode, size and times of each file, except loaded modules, to detect writes."""
         stamps: dict[str, tuple[int, ...]] = {}
         files = (file for path in self.paths for file in _files_below(path))
         for file in (file for file in files if os.path.abspath(file) not in self._loaded):
-            with suppress(OSError):  # removed meanwhile, or a link to nowhere
+            with suppress(OSError):  # removed meanwhile, or a dangling link
                 status = os.stat(file)
                 stamps[file] = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
         return stamps
 
 
 class Sources:
-    """Of one executor; its threads share them. files: those that the user has named."""
+    """Tracks the files of one executor. Thread-safe. files: the paths that the user named."""
 
     def __init__(self, files: Iterable[str | os.PathLike[str]]) -> None:
         self._files = {Path(file) for file in files}
         program.check(self._files)
         self._imports: frozenset[str] = frozenset()
-        self._module_count = 0  # in sys.modules, when the version was checked
+        self._module_count = 0  # len(sys.modules) at the last check
         self._version: Version | None = None
         self._lock = threading.Lock()
 
     def current(self, imports: frozenset[str] = frozenset()) -> Version:
-        """For a call that is submitted now. imports: the modules that its functions import when they run."""
+        """Returns the version for a call submitted now. imports: the modules that it imports at run time."""
         with self._lock:
             version = self._version
             is_reloaded = version is not None and version.is_reloaded()
@@ -152,7 +152,7 @@ def all_code(code: types.CodeType) -> Iterator[types.CodeType]:
 
 
 def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
-    """The loaded modules in these files and folders, without this package, which is own if it runs from a checkout."""
+    """Returns the loaded modules in these paths, except this package, which looks like an own module in a checkout."""
     names = {path.name.partition(".")[0] for path in paths} - {__package__}
     return {name: module for name, module in list(sys.modules.items())
             if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
@@ -197,7 +197,7 @@ def _compiled(file: str) -> types.CodeType | None:
 
 
 def _is_edited(module: types.ModuleType) -> bool:
-    """Whether its file differs from what was sent before, or has another version of a function than the module."""
+    """Whether the module's file differs from what was sent before, or from the functions that are loaded."""
     spec, file = getattr(module, "__spec__", None), getattr(module, "__file__", "")
     if not spec or type(spec.loader) is not importlib.machinery.SourceFileLoader or not os.path.isfile(file):
         return False

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a program has set in its process. A local pool inherits it by a fork; a job starts without it.
+"""Process state that a local pool inherits through fork, but a job starts without. Used in the client and on workers.
 
-Settings of libraries are sent. Variables of the program's own modules and of the environment are not: they may hold
-secrets, paths of the client's machine, or flags for work that only the client has done. A job reports on those that its
-calls depend on, and the client warns if its own differ. This file is used on both sides.
+Settings of libraries are sent. Variables of own modules and environment variables are not: they may hold secrets, local
+paths, or flags for work that only the client has done. A job reports those that its calls depend on, and the client
+warns if its own values differ.
 """
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ from typing import Any, NamedTuple
 
 Place = tuple[str, ...]  # a module, a variable in it, and perhaps an attribute of that class
 
-ITEMS_MAX = 1000  # that a fingerprint looks at
-SAMPLE_ITEMS = 100  # of a list or an array that has more
+ITEMS_MAX = 1000  # items that a fingerprint covers
+SAMPLE_ITEMS = 100  # sampled from a longer list or array
 DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
 DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
 NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # behind getenv(), expandvars() etc.
+ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # implement getenv(), expandvars() etc.
 VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
 
 
 # -- settings of libraries
 
 class Settings(NamedTuple):
-    """Of one thread."""
+    """The library settings of one thread."""
 
     recursion_limit: int
     decimal: tuple[tuple[Any, ...], tuple[str, ...]]  # the fields of the context, and its traps
@@ -64,7 +64,7 @@ def apply(wanted: Settings) -> None:
         decimal.setcontext(decimal.Context(**dict(zip(DECIMAL_FIELDS, fields)),
                                            traps=[getattr(decimal, name) for name in traps]))
     if wanted.numpy != now.numpy:
-        with suppress(ImportError):  # a call that needs it fails by itself
+        with suppress(ImportError):  # a call that needs NumPy will fail anyway
             import numpy
             modes = dict(wanted.numpy)
             numpy.seterrcall(modes.pop("call", None))
@@ -75,7 +75,7 @@ def apply(wanted: Settings) -> None:
 
 def variables_of(module: str) -> dict[str, Any]:
     found = sys.modules.get(module)
-    # Not by vars(): that would make a lazy module load itself.
+    # vars() would make a lazy module load itself.
     return object.__getattribute__(found, "__dict__") if issubclass(type(found), types.ModuleType) else {}
 
 
@@ -92,7 +92,7 @@ def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
 
 
 def _summary(value: Any, budget: int) -> Any:
-    """Without what differs between machines anyway: addresses, absolute paths, the order of sets, the last digits."""
+    """Summarises a value, ignoring what differs between machines: addresses, absolute paths, set order, last digits."""
     kind = type(value)
     if issubclass(kind, (str, bytes)) or kind.__module__.startswith("pathlib"):
         return "path" if os.path.isabs(value) else (os.fspath(value)[:ITEMS_MAX], len(os.fspath(value)))
@@ -139,14 +139,14 @@ def is_library(module: str) -> bool:
 # -- on a worker
 
 def seed_generators() -> None:
-    """A module may seed them when it is imported. That happens in each job, so all would draw the same numbers."""
+    """Reseeds the global generators. If a module seeds them on import, all jobs would draw the same numbers."""
     for name in "random", "numpy.random":
         if name in sys.modules:
             sys.modules[name].seed()
 
 
 class Observer:
-    """Of one job. modules: the own ones that its calls refer to. places: the variables that they may read."""
+    """Observes one job. modules: the own modules that its calls refer to. places: the variables that they may read."""
 
     def __init__(self, modules: Iterable[str], places: Collection[Place]) -> None:
         self._modules, self._places = modules, places
@@ -156,27 +156,27 @@ class Observer:
         self._watch_environment()
 
     def import_modules(self, *, has_initializer: bool) -> None:
-        """Before the initializer and the calls run: notes the values that the import has given the variables."""
+        """Imports the modules and fingerprints their variables. Call before the initializer and the calls run."""
         if self._imported is None:
             for name in self._modules:
-                with suppress(BaseException):  # the calls that need it fail
+                with suppress(BaseException):  # the calls that need the module will fail
                     importlib.import_module(name)
             self._imported, self._has_initializer = fingerprints(self._places), has_initializer
 
     def unchanged_variables(self) -> list[tuple[Place, int]]:
-        """The others are caches or counters, or the initializer has set them (also in modules that it imports)."""
+        """Changed variables are skipped: they are caches or counters, or the initializer or its imports set them."""
         imported = self._imported or {}
         return [(place, now) for place, now in fingerprints(self._places).items()
                 if imported.get(place, None if self._has_initializer else now) == now]
 
     def missing_environment(self) -> list[str]:
-        """The variables that the program's own code has looked for in os.environ, and has not set itself."""
+        """Returns the variables that the user's code did not find in os.environ, and did not set later."""
         return sorted(self._missing.difference(os.environ))
 
     def _watch_environment(self) -> None:
         look_up = type(os.environ).__getitem__
 
-        def noting(environment: Any, name: Any) -> Any:
+        def recording(environment: Any, name: Any) -> Any:
             try:
                 return look_up(environment, name)
             except KeyError:
@@ -186,4 +186,4 @@ class Observer:
                 if not is_library(frame.f_globals.get("__name__", "__main__")):
                     self._missing.add(os.fsdecode(name))
                 raise
-        setattr(type(os.environ), "__getitem__", noting)
+        setattr(type(os.environ), "__getitem__", recording)

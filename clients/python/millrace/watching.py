@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Notes on a worker what the calls of a job do with files. lookups.py compares that with the client's folders.
+"""Records on a worker how the calls of a job use files. lookups.py compares the record with the client's folders.
 
-A function that does not find a file often goes on with a default, and what it writes is deleted with the job. Neither
+A function that misses a file often continues with a default, and files that it writes are deleted with the job. Neither
 raises an error, so the job reports both.
 """
 from __future__ import annotations
@@ -17,11 +17,11 @@ from typing import Any, NamedTuple
 
 from .state import is_library
 
-NOTES_MAX = 1000  # of each sort
+NOTES_MAX = 1000  # per type of record
 EXAMPLES_MAX = 5
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
-# Modules that look at a path on behalf of their caller.
+# Modules that access a path on behalf of their caller.
 HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
            "tokenize"}
 # Modules that search for source files, and functions that only normalize a path or create it.
@@ -40,7 +40,7 @@ class FileUse(NamedTuple):
     created: list[str]  # examples
     changed: list[str]  # examples of sent files that were changed or removed
     missing: list[tuple[str, bool]]  # paths that were not found, and whether the program's own code asked for them
-    patterns: list[str]  # that its own code has searched for; the listing of a folder is FOLDER/*
+    patterns: list[str]  # that the user's code searched for; listing a folder counts as FOLDER/*
 
 
 class Watcher:
@@ -65,7 +65,7 @@ class Watcher:
 
     def _wrapped(self, function: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(function)
-        def noting(path: Any, *args: Any, **kwargs: Any) -> Any:
+        def recording(path: Any, *args: Any, **kwargs: Any) -> Any:
             found = False
             try:
                 found = function(path, *args, **kwargs)
@@ -75,16 +75,16 @@ class Watcher:
                     with suppress(Exception):  # such as a descriptor in place of a path
                         if not _is_readable(name := os.fsdecode(path)):  # access() may ask for another right
                             self._note_missing(name, sys._getframe(1))
-        for able in os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks, os.supports_effective_ids:
-            if function in able:
-                able.add(noting)
-        return noting
+        for supported in os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks, os.supports_effective_ids:
+            if function in supported:
+                supported.add(recording)
+        return recording
 
     def _hook(self) -> Callable[[str, tuple[Any, ...]], None]:
-        """Python calls it for each id() too, and a function costs much less there than a method."""
+        """Returns the audit hook. Python calls it even for id(), and a function is much cheaper than a bound method."""
         def audit(event: str, arguments: tuple[Any, ...]) -> None:
             if event in EVENTS and self._is_on:
-                with suppress(Exception):  # it would end the operation
+                with suppress(Exception):  # an exception would abort the audited operation
                     frame = sys._getframe(1)
                     if frame.f_globals is not globals():
                         self._note(event, arguments, frame)
@@ -120,7 +120,7 @@ class Watcher:
 
 
 def _caller(frame: types.FrameType) -> types.FrameType | None:
-    """The code that wants the file; None if its result does not depend on the file."""
+    """Returns the frame that asked for the file, or None if its result does not depend on the file."""
     while frame.f_back and _package(frame) in HELPERS:
         if frame.f_code.co_name in NO_LOOKUPS:
             return None
@@ -148,7 +148,7 @@ def _is_readable(path: str) -> bool:
 
 
 def _stamps(folder: str, prefix: str = "") -> Iterator[tuple[str, tuple[int, ...]]]:
-    """The names at any depth, each with what changes when the file is written."""
+    """Yields each name below folder with its inode, size and mtime, to detect writes."""
     with suppress(OSError), os.scandir(folder) as entries:
         for entry in entries:
             name = prefix + entry.name
