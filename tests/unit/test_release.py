@@ -13,6 +13,8 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 import release  # noqa: E402
 
+OTHER_LISTS = "### Changed\n\n- B\n\n### Fixed\n\n- C\n\n### Upgrade\n\n- D"
+
 
 @pytest.fixture
 def copy(tmp_path):
@@ -43,11 +45,11 @@ def test_a_python_client_of_another_version_is_a_fault(copy):
 
 
 @pytest.mark.parametrize("text, fault", [
-    ("### New\n\n- A\n\n### How to upgrade\n\n- B", "in this order"),
-    ("### New\n\n- A\n\n### Changed for users\n\n### How to upgrade\n\n- B", "'Changed for users' is a list"),
-    ("### New\n\n- A, since 2026-01-31\n\n### Changed for users\n\n- B\n\n### How to upgrade\n\n- C", "is a date"),
-    ("### New\n\n- A (#12)\n\n### Changed for users\n\n- B\n\n### How to upgrade\n\n- C", "number of an issue"),
-    ("### New\n\n- A, by 9186f16c\n\n### Changed for users\n\n- B\n\n### How to upgrade\n\n- C", "is a commit"),
+    ("### New\n\n- A\n\n### Upgrade\n\n- B", "in this order"),
+    (f"### New\n\n{OTHER_LISTS}", "'New' is a list"),
+    (f"### New\n\n- A, since 2026-01-31\n\n{OTHER_LISTS}", "is a date"),
+    (f"### New\n\n- A (#12)\n\n{OTHER_LISTS}", "number of an issue"),
+    (f"### New\n\n- A, by 9186f16c\n\n{OTHER_LISTS}", "is a commit"),
 ])
 def test_notes_without_their_form_are_refused(text, fault):
     assert [fault in found for found in release.faults_of(text)] == [True]
