@@ -8,12 +8,8 @@
 
 #include "api/auth/auth.h"
 #include "api/auth/caller.h"
-#include "api/blobs/blobs.h"
 #include "api/gateway.h"
-#include "api/groups/groups.h"
-#include "api/jobs/bulk.h"
-#include "api/jobs/jobs.h"
-#include "api/schedules/schedules.h"
+#include "api/reply/errors.h"
 #include "common/blob/blob.h"
 
 enum part { NONE, OWN, ALL };

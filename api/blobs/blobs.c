@@ -18,12 +18,12 @@
 #include <unistd.h>
 
 #include "api/auth/caller.h"
-#include "api/http/form.h"
-#include "api/gateway.h"
 #include "api/auth/quota.h"
+#include "api/gateway.h"
+#include "api/http/form.h"
 #include "api/http/range.h"
 #include "api/input/spill.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "common/checksum.h"
 #include "common/job/job.h"
 #include "common/store/tally.h"
@@ -39,14 +39,6 @@ static struct blob_store *store_of(struct request *r)
     if (!gw->blobs)
         request_fail(r, ERR_NO_BLOBS, "it has no MILLRACE_BLOB_DIR: large inputs are refused");
     return gw->blobs;
-}
-
-void answer_no_blob(struct request *r, const char *name)
-{
-    struct fault why;
-
-    fault_set(&why, ERR_NOT_FOUND, "there is no blob '%.100s'", name);
-    request_fail_why(r, &why);
 }
 
 static void add_etag(struct request *r, const struct blob_info *info, char etag[static CHECKSUM_BYTES + 2])

@@ -8,7 +8,7 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "kinds/command/spec/list.h"
 
 /* Text of a worker, a JSON object; "{}" until one has told. */

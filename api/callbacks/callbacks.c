@@ -15,15 +15,15 @@
 #include <string.h>
 
 #include "api/auth/auth.h"
-#include "api/gateway.h"
-#include "api/callbacks/client.h"
 #include "api/callbacks/allowlist.h"
 #include "api/callbacks/breaker.h"
-#include "api/groups/groups.h"
+#include "api/callbacks/client.h"
+#include "api/gateway.h"
+#include "api/reply/group_json.h"
 #include "api/reply/record_json.h"
 #include "common/clock.h"
-#include "common/net/curl.h"
 #include "common/log.h"
+#include "common/net/curl.h"
 
 #define PERIOD_MS 1000
 #define ACTIVE_MAX 64 /* at one time, of one gateway */

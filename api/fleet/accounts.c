@@ -8,7 +8,7 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
 

@@ -16,10 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/auth/caller.h"
+#include "api/fleet/snapshots.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/fleet/snapshots.h"
 #include "common/clock.h"
 #include "common/textfile.h"
 

@@ -12,7 +12,7 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 
 #define LATE_MS 20    /* after the end of an interval: clocks and timers are not that exact */

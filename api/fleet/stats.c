@@ -13,9 +13,9 @@
 
 #include "api/fleet/accounts.h"
 #include "api/gateway.h"
-#include "api/jobs/jobs.h"
 #include "api/queue/capacity.h"
 #include "api/queue/lanes.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
 

@@ -6,7 +6,7 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 
 /* Both texts come from the worker and are JSON. Its jobs become the last member of its object. */
 static void put_worker(const struct store_item *worker, bool with_jobs, struct buf *out)

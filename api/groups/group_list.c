@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "api/gateway.h"
-#include "api/groups/groups.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
+#include "api/reply/group_json.h"
 
 #define CHUNK 100 /* groups that one call of the store looks at: a millisecond of Redis' time */
 

@@ -12,7 +12,8 @@
 #include "api/callbacks/callbacks.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
+#include "api/reply/group_json.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/record_json.h"
 #include "common/clock.h"
@@ -23,75 +24,12 @@
 #define ON_FAIL_MAX 1000000000
 #define LINGER_MS 20 /* where ends come by the thousand, one answer takes many of them */
 
-static const char *const state_names[] = {[GROUP_OPEN] = "open", [GROUP_CLOSED] = "closed", [GROUP_ENDED] = "ended"};
-
-const char *group_state_name(const struct store_group *group) { return state_names[group->state]; }
-
-static void put_time(struct buf *out, const char *name, int64_t ms)
-{
-    char text[WALL_TEXT_BYTES];
-
-    if (ms) {
-        wall_format(ms, text);
-        buf_printf(out, ",\"%s\":\"%s\"", name, text);
-    }
-}
-
-/* What became of the jobs as a whole. */
-static void put_summary(const struct store_group *group, struct buf *out)
-{
-    if (group->on_fail > 1)
-        buf_printf(out, ",\"on_fail\":\"%lld\"", (long long)group->on_fail);
-    else
-        buf_printf(out, ",\"on_fail\":\"%s\"", group->on_fail ? "stop" : "continue");
-    buf_text(out, group->is_stopped ? ",\"stopped\":true" : "");
-    buf_text(out, group->is_incomplete ? ",\"incomplete\":true" : "");
-    put_time(out, "started", group->began_ms);
-    put_time(out, "finished", group->state == GROUP_ENDED ? group->finished_ms : 0);
-    buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);
-}
-
-void group_to_json(const char *prefix, const char *id, const struct store_group *group, struct buf *out)
-{
-    char created[WALL_TEXT_BYTES];
-
-    wall_format(group->created_ms, created);
-    buf_printf(out, "{\"id\":\"%s\",\"name\":", id);
-    buf_json(out, group->name);
-    buf_printf(out, ",\"state\":\"%s\",\"created\":\"%s\",\"jobs\":{\"accepted\":%lld", state_names[group->state],
-               created, (long long)group->accepted);
-    for (int state = JOB_PENDING; state < JOB_STATE_COUNT; state++)
-        buf_printf(out, ",\"%s\":%lld", job_state_name((enum job_state)state), (long long)group->jobs[state]);
-    buf_printf(out, "},\"ends\":%lld", (long long)group->ends);
-    if (*group->callback) {
-        buf_text(out, ",\"callback\":");
-        buf_json(out, group->callback);
-    }
-    if (*group->called)
-        buf_printf(out, ",\"called\":%s", group->called);
-    put_summary(group, out);
-    buf_printf(out, ",\"links\":{\"self\":\"%s/groups/%s\",\"ends\":\"%s/groups/%s/ends\"}}\n", prefix, id, prefix,
-               id);
-}
-
 static void answer_group(struct request *r, int status, const char *id, const struct store_group *group)
 {
     struct buf body = {0};
 
     group_to_json(request_prefix(r), id, group, &body);
     request_answer(r, status, "application/json", &body);
-}
-
-void answer_no_group(struct request *r, const char *id)
-{
-    struct gateway *gw = request_gateway(r);
-
-    if (job_id_wall_ms(id) < store_epoch(gw->store) / 1000)
-        request_fail(r, ERR_NOT_FOUND,
-                     "there is no such group; Redis was restarted or lost its data after this id was made: a group "
-                     "with queued jobs will be known again as soon as a worker takes one");
-    else
-        request_fail(r, ERR_NOT_FOUND, "there is no such group, or it ended and has expired");
 }
 
 /* The id in the path if the call has none but its parameters, or NULL after a refusal. */
@@ -293,8 +231,7 @@ static void answer_ends(struct request *r, const struct store_reply *reply)
 
     buf_text(&body, "{\"ends\":");
     records_to_json(r, reply->records, reply->record_count, &body);
-    buf_printf(&body, ",\"next\":%lld,\"state\":\"%s\"}\n", (long long)reply->position,
-               state_names[reply->group->state]);
+    buf_printf(&body, ",\"next\":%lld,\"state\":\"%s\"}\n", (long long)reply->position, group_state_name(reply->group));
     request_answer(r, 200, "application/json", &body);
 }
 
@@ -343,7 +280,7 @@ static void group_close_end(struct request *r)
 /* A batch is cancelled: the next, until none is live. Each is a call of its own, so that others have their turn. */
 static void on_cancelled(void *ctx, const struct store_reply *reply)
 {
-    struct request         *r = ctx;
+    struct request           *r = ctx;
     const struct store_group *group = reply->group;
 
     if (reply->answer == STORE_OK &&

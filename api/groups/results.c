@@ -17,10 +17,9 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/groups/groups.h"
-#include "api/jobs/jobs.h"
-#include "api/results/pieces.h"
 #include "api/http/query.h"
+#include "api/reply/errors.h"
+#include "api/results/pieces.h"
 #include "api/results/result.h"
 #include "common/base64.h"
 #include "common/clock.h"

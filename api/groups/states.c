@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/groups/groups.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
+#include "api/reply/group_json.h"
 
 #define CELLS_MAX 100000 /* of one group; 6 MB while they are sorted */
 #define CHUNK 1000       /* jobs that one call of the store looks at: a millisecond of Redis' time */

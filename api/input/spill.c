@@ -7,7 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/auth/access.h"
 #include "api/auth/auth.h"
+#include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "common/job/job.h"
 #include "common/log.h"

@@ -11,12 +11,12 @@
 #include <string.h>
 
 #include "api/auth/caller.h"
-#include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/jobs/filter.h"
 #include "api/queue/relay.h"
 #include "api/repair/tasks.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/log.h"
 
@@ -167,12 +167,6 @@ static void retry_end(struct request *r) { begin(r, "retry", "failed"); }
 static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }
 
 static void forget_end(struct request *r) { begin(r, "forget", "completed, failed or cancelled"); }
-
-void answer_no_act(struct request *r, const char *id)
-{
-    (void)id;
-    request_fail(r, ERR_NOT_FOUND, "there is no such act, or it has expired");
-}
 
 static void on_got(void *ctx, const struct store_reply *reply)
 {

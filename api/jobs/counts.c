@@ -6,10 +6,10 @@
 
 #include <stdlib.h>
 
-#include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/jobs/filter.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 
 #define COUNTING_MS 2000 /* then the answer has what was counted so far: a store may hold millions */

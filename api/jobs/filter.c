@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "common/clock.h"

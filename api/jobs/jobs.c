@@ -9,6 +9,7 @@
 #include "api/queue/capacity.h"
 #include "api/queue/relay.h"
 #include "api/reply/attempts.h"
+#include "api/reply/errors.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/reply/record_json.h"
@@ -26,54 +27,13 @@ static void job_to_json(const struct request *r, const struct record *record, st
     buf_text(out, RECORD_END);
 }
 
-void answer_record(struct request *r, int status, const struct record *record)
+static void answer_record(struct request *r, int status, const struct record *record)
 {
     struct buf body = {0};
 
     job_to_json(r, record, &body);
     request_answer(r, status, "application/json", &body);
 }
-
-void answer_store_trouble(struct request *r, enum store_answer answer)
-{
-    if (answer == STORE_FULL)
-        request_fail(r, ERR_STORE_FULL, "Redis has reached its maxmemory, or the outbox its bound");
-    else
-        request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
-}
-
-void answer_no_job(struct request *r, const char *id)
-{
-    struct gateway *gw = request_gateway(r);
-
-    if (job_id_is_valid(id) && job_id_wall_ms(id) < store_epoch(gw->store) / 1000)
-        request_fail(r, ERR_NOT_FOUND,
-                     "there is no such job; Redis was restarted or lost its data after this id was made: a job that "
-                     "is still queued will be known again as soon as a worker takes it, one that waits for a retry "
-                     "or a later start within 512 s more");
-    else
-        request_fail(r, ERR_NOT_FOUND, "there is no such job, or its record has expired");
-}
-
-void answer_job_trouble(struct request *r, enum store_answer answer)
-{
-    if (answer == STORE_GONE)
-        answer_no_job(r, request_segment(r));
-    else
-        answer_store_trouble(r, answer);
-}
-
-const char *request_job_id(struct request *r)
-{
-    const char *id = request_segment(r);
-
-    if (job_id_is_valid(id))
-        return id;
-    request_fail(r, ERR_NOT_FOUND, "the path names no job: an id is a UUID");
-    return NULL;
-}
-
-bool job_has_ended(const struct store_reply *reply) { return job_state_is_terminal(reply->record->state); }
 
 /* ---- GET ------------------------------------------------------------------ */
 

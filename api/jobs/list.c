@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/jobs/filter.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/jobs/filter.h"
+#include "api/reply/errors.h"
 #include "api/reply/record_json.h"
 
 struct listing {

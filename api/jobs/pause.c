@@ -5,8 +5,8 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
 #include "api/queue/bundler.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/log.h"
 

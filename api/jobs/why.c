@@ -8,11 +8,11 @@
 #include <math.h>
 #include <string.h>
 
-#include "api/jobs/forecast.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/jobs/forecast.h"
 #include "api/queue/capacity.h"
+#include "api/reply/errors.h"
 #include "common/clock.h"
 
 #define SPREAD_LEAST 0.15 /* of a forecast, to either side; that of a few jobs is wider */

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/groups/groups.h"
 #include "api/openapi/openapi.h"
+#include "api/reply/group_json.h"
 
 static const struct {
     const char *name, *schema;

@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "common/amount.h"
 #include "common/clock.h"
 

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/jobs/jobs.h"
 
 #define LATE_MS 200 /* a replica that owes an answer for so long keeps nobody else waiting */
 
@@ -66,3 +65,5 @@ void read_job(struct request *r, const char *id, bool watch, bool with_result, s
     memcpy(reading->id, id, sizeof reading->id);
     store_read(gw->replica, id, with_result, on_read, reading);
 }
+
+bool job_has_ended(const struct store_reply *reply) { return job_state_is_terminal(reply->record->state); }

@@ -5,7 +5,7 @@
 #include "api/gateway.h"
 #include "common/clock.h"
 
-static void put_time(struct buf *out, const char *name, int64_t wall)
+void json_put_time(struct buf *out, const char *name, int64_t wall)
 {
     char text[WALL_TEXT_BYTES];
 
@@ -65,14 +65,14 @@ void record_to_json(const struct gateway *gw, const char *prefix, const struct r
     buf_printf(out, ",\"attempt\":%lld,\"max_attempts\":%lld,\"losses\":%lld,\"errors\":%lld", (long long)r->attempt,
                (long long)r->max_attempts, (long long)r->losses, (long long)r->errors);
     buf_printf(out, ",\"max_losses\":%lld", (long long)gw->settings.losses_max);
-    put_time(out, "created", r->created_ms);
-    put_time(out, "queued", r->queued_ms);
-    put_time(out, "started", r->started_ms);
-    put_time(out, "resumed_from", r->started_ms ? r->resumed_ms : 0);
-    put_time(out, "finished", r->finished_ms);
-    put_time(out, "deadline", r->deadline_ms);
+    json_put_time(out, "created", r->created_ms);
+    json_put_time(out, "queued", r->queued_ms);
+    json_put_time(out, "started", r->started_ms);
+    json_put_time(out, "resumed_from", r->started_ms ? r->resumed_ms : 0);
+    json_put_time(out, "finished", r->finished_ms);
+    json_put_time(out, "deadline", r->deadline_ms);
     if (r->state == JOB_RETRYING)
-        put_time(out, "next_attempt_at", r->next_attempt_ms);
+        json_put_time(out, "next_attempt_at", r->next_attempt_ms);
     put_durations(out, r);
     put_text(out, "worker", r->worker);
     buf_printf(out, ",\"progress\":%.4g", r->state == JOB_COMPLETED ? 1.0 : r->progress);
@@ -90,8 +90,8 @@ void record_to_json(const struct gateway *gw, const char *prefix, const struct r
     if (r->result_bytes >= 0) {
         buf_printf(out, ",\"result\":{\"size\":%lld,\"content_type\":", (long long)r->result_bytes);
         buf_json(out, r->content_type);
-        put_time(out, "fetched", r->fetched_ms);
-        put_time(out, "removed", r->removed_ms);
+        json_put_time(out, "fetched", r->fetched_ms);
+        json_put_time(out, "removed", r->removed_ms);
         buf_text(out, "}");
     }
     if (r->verified && *r->verified)

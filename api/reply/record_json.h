@@ -1,14 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* record_json.h - a record as clients see it: RFC 3339 times, what is absent is left out. */
+/* record_json.h - a job's record as JSON, for responses and callbacks. */
 #ifndef MILLRACE_REPLY_RECORD_JSON_H
 #define MILLRACE_REPLY_RECORD_JSON_H
 
-#include "api/gateway.h"
+#include <stddef.h>
+#include <stdint.h>
 
-/* Appends the record as clients see it. prefix: of its links (request_prefix). */
+struct buf;
+struct gateway;
+struct record;
+struct request;
+
+/* Appends ,"NAME":"RFC 3339 time", or nothing if wall (ms since 1970) is 0. */
+void json_put_time(struct buf *out, const char *name, int64_t wall);
+
+/* Appends the record as clients see it. prefix: the path prefix of its links (request_prefix). */
 void record_to_json(const struct gateway *gw, const char *prefix, const struct record *record, struct buf *out);
 
-/* The same of several, as an array; one that has expired: {"id","state":"expired"}. */
+/* Appends an array of records. An expired record appears as {"id","state":"expired"}. */
 void records_to_json(const struct request *r, const struct record *records, size_t count, struct buf *out);
 
 #endif

@@ -14,7 +14,8 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
+#include "api/reply/reads.h"
 #include "api/results/output_text.h"
 #include "common/blob/blob.h"
 #include "common/clock.h"

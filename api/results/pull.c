@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 
 #define TOP_MAX 1000 /* in one answer; ask again for more */
 

@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include "api/gateway.h"
-#include "api/jobs/jobs.h"
+#include "api/http/query.h"
+#include "api/http/range.h"
+#include "api/reply/errors.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/results/pieces.h"
-#include "api/http/query.h"
-#include "api/http/range.h"
 #include "common/log.h"
 
 /* ---- Accept ----------------------------------------------------------------- */

@@ -9,7 +9,7 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/jobs/jobs.h"
+#include "api/reply/errors.h"
 #include "api/schedules/backup.h"
 #include "api/schedules/schedule.h"
 #include "api/schedules/scheduler.h"
@@ -29,12 +29,6 @@ static void put_item(const struct request *r, const struct store_item *item, str
 
     schedule_to_json(request_prefix(r), item->id, fields, out);
     json_decref(fields);
-}
-
-void answer_no_schedule(struct request *r, const char *id)
-{
-    (void)id;
-    request_fail(r, ERR_NOT_FOUND, "there is no such schedule");
 }
 
 /* False: it has been answered, as there is no schedule. */

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schedules.h - the calls about schedules: jobs that are made again and again. scheduler.c makes them. */
+/* schedules.h - the handlers of /schedules. */
 #ifndef MILLRACE_SCHEDULES_H
 #define MILLRACE_SCHEDULES_H
-
-#include "api/gateway.h"
 
 extern const struct handler schedule_post_handler, schedule_list_handler, schedule_get_handler;
 extern const struct handler schedule_pause_handler, schedule_resume_handler;
 extern const struct handler schedule_run_handler, schedule_delete_handler;
-void                        answer_no_schedule(struct request *r, const char *id);
 
 #endif
