@@ -14,8 +14,8 @@ target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
 list(REMOVE_ITEM sources page/pack_page.c)
 add_executable(millrace-api ${sources} $<TARGET_OBJECTS:page_files>)
-target_link_libraries(millrace-api PRIVATE curl_loaded glib_loaded reclaim unbundle store broker blob kind_specs ground
-    PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+target_link_libraries(millrace-api PRIVATE curl_loaded glib_loaded reclaim unbundle store broker blob kind_specs
+    ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
 install(TARGETS millrace-api RUNTIME)
 install_manual(millrace-api 8 --man)
 

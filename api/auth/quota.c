@@ -11,6 +11,7 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "common/store/quota.h"
+#include "common/ticker.h"
 
 #define BATCH_MAX 256 /* in one question: Redis serves nobody else meanwhile */
 #define LOOK_MS 250
@@ -39,8 +40,8 @@ struct line {
 struct quotas {
     struct gateway *gw;
     struct line    *lines;
-    uv_timer_t      timer;
-    bool            is_looking, is_idle; /* idle: the store has no entries to look at */
+    struct ticker ticker;
+    bool            is_idle; /* the store has no entries to look at */
 };
 
 /* ---- answers ------------------------------------------------------------------------ */
@@ -275,36 +276,35 @@ static void on_looked(void *ctx, const struct store_reply *reply)
 {
     struct quotas *q = ctx;
 
-    q->is_looking = false;
+    ticker_done(&q->ticker);
     q->is_idle = reply->answer == STORE_OK && !strcmp(reply->data, "0");
 }
 
 /* Keeps the numbers fresh between two admissions, and has the entries of owners who have left removed. */
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct quotas *q = timer->data;
+    struct quotas *q = ctx;
 
-    if (q->is_idle || q->is_looking || !store_is_up(q->gw->store))
+    if (q->is_idle || !store_is_up(q->gw->store))
         return;
-    q->is_looking = true;
+    q->ticker.is_busy = true;
     store_quota_poll(q->gw->store, on_looked, q);
 }
 
-struct quotas *quotas_new(struct gateway *gw)
+void quotas_start(struct gateway *gw)
 {
-    struct quotas *q = xcalloc(1, sizeof *q);
+    struct quotas *q;
 
+    if (!gw->auth)
+        return;
+    q = gw->quotas = xcalloc(1, sizeof *q);
     q->gw = gw;
-    uv_timer_init(gw->loop, &q->timer);
-    q->timer.data = q;
-    uv_timer_start(&q->timer, on_timer, LOOK_MS, LOOK_MS);
-    return q;
+    ticker_init(&q->ticker, gw->loop, q);
+    ticker_every(&q->ticker, LOOK_MS, LOOK_MS, on_timer);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void quotas_stop(struct quotas *q)
+void quotas_stop(struct gateway *gw)
 {
-    if (q)
-        uv_close((uv_handle_t *)&q->timer, on_closed);
+    if (gw->quotas)
+        ticker_close(&gw->quotas->ticker);
 }

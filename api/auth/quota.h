@@ -29,8 +29,8 @@ struct denial {
 /* Called once, perhaps at once. no: borrowed; NULL: it is admitted. */
 typedef void quota_fn(void *ctx, const struct denial *no);
 
-struct quotas *quotas_new(struct gateway *gw);
-void           quotas_stop(struct quotas *q); /* when the store calls nobody back any more; accepts NULL */
+void quotas_start(struct gateway *gw);
+void quotas_stop(struct gateway *gw);
 
 /* Counts a request of a key with a rate, which is held; then releases it, or answers 429. Without Redis it passes. */
 void quota_count_request(struct request *r);

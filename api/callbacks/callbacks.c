@@ -24,6 +24,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/net/curl.h"
+#include "common/ticker.h"
 
 #define PERIOD_MS 1000
 #define ACTIVE_MAX 64 /* at one time, of one gateway */
@@ -37,11 +38,11 @@
 struct callbacks {
     struct gateway  *gw;
     struct posts    *posts;
-    uv_timer_t       timer;
+    struct ticker ticker;
     int              active;
     struct callback *line; /* those that are being sent or wait for that, the oldest first */
     struct silent    silent;
-    bool             is_asking, has_more, is_stopped;
+    bool             is_asking, has_more;
 };
 
 /* One end that is being told. */
@@ -126,7 +127,7 @@ static void on_posted(void *ctx, int status, const char *why)
     char             error[160] = "";
     char            *called;
 
-    if (t->owner->is_stopped) {
+    if (t->owner->ticker.is_closed) {
         callback_free(t);
         return;
     }
@@ -197,7 +198,7 @@ static void on_answered(void *ctx, int status, int64_t retry_after_s, const char
             pause_receiver(t);
     }
     leave_line(t, status, why);
-    if (!c->is_stopped)
+    if (!c->ticker.is_closed)
         move_line(c);
 }
 
@@ -253,7 +254,7 @@ static void on_pause_read(void *ctx, const struct store_reply *reply)
 {
     struct callback *t = ctx;
 
-    if (t->owner->is_stopped) {
+    if (t->owner->ticker.is_closed) {
         callback_free(t);
     } else if (reply->answer == STORE_LATER) {
         t->pause_ms = reply->wait_ms;
@@ -336,49 +337,50 @@ static void on_taken(void *ctx, const struct store_reply *reply)
 
 static void ask(struct callbacks *c)
 {
-    if (c->is_stopped || c->is_asking || c->active > ACTIVE_MAX / 2 || !store_is_up(c->gw->store))
+    if (c->ticker.is_closed || c->is_asking || c->active > ACTIVE_MAX / 2 || !store_is_up(c->gw->store))
         return;
     c->is_asking = true;
     store_callback_take(c->gw->store, ACTIVE_MAX - c->active, on_taken, c);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    move_line(timer->data);
-    ask(timer->data);
+    move_line(ctx);
+    ask(ctx);
 }
 
-enum err callbacks_new(struct gateway *gw, struct callbacks **out, struct fault *why)
+enum err callbacks_start(struct gateway *gw, struct fault *why)
 {
     struct callbacks *c;
-    enum err          e = receivers_check_list(gw->settings.callback_hosts, why);
+    enum err e;
 
+    if (!*gw->settings.callback_hosts)
+        return ERR_OK;
+    e = receivers_check_list(gw->settings.callback_hosts, why);
     if (!e)
         e = curl_load("MILLRACE_CALLBACK_HOSTS", why);
     if (e)
         return e;
-    c = *out = xcalloc(1, sizeof *c);
+    c = gw->callbacks = xcalloc(1, sizeof *c);
     c->gw = gw;
     c->posts = posts_new(gw->loop, gw->settings.callback_hosts);
-    uv_timer_init(gw->loop, &c->timer);
-    c->timer.data = c;
-    uv_timer_start(&c->timer, on_timer, PERIOD_MS, PERIOD_MS);
+    ticker_init(&c->ticker, gw->loop, c);
+    ticker_every(&c->ticker, PERIOD_MS, PERIOD_MS, on_timer);
     return ERR_OK;
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void callbacks_stop(struct callbacks *c)
+void callbacks_stop(struct gateway *gw)
 {
+    struct callbacks *c = gw->callbacks;
+
     if (!c)
         return;
-    c->is_stopped = true;
+    ticker_close(&c->ticker);
     posts_stop(c->posts);
     for (struct callback *t = c->line, *next; t; t = next) {
         next = t->next;
         callback_free(t);
     }
-    uv_close((uv_handle_t *)&c->timer, on_closed);
 }
 
 enum err callback_check(const struct gateway *gw, const char *url, struct fault *why)

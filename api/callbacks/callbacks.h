@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* callbacks.h - tells URLs that a job or a group has ended. */
+/* callbacks.h - the service that posts to a URL when a job or a group has ended. */
 #ifndef MILLRACE_CALLBACKS_H
 #define MILLRACE_CALLBACKS_H
 
-#include "api/gateway.h"
+#include "common/err.h"
 
-/* ERR_CONFIG: the setting, or libcurl is not there. */
-enum err callbacks_new(struct gateway *gw, struct callbacks **out, struct fault *why) MUST_CHECK;
-void     callbacks_stop(struct callbacks *c); /* when the store calls nobody back any more; accepts NULL */
+struct gateway;
 
-/* ERR_PARAM where this URL cannot be called back. */
+/* Does nothing without MILLRACE_CALLBACK_HOSTS. ERR_CONFIG: that setting is invalid, or libcurl is missing. */
+enum err callbacks_start(struct gateway *gw, struct fault *why) MUST_CHECK;
+void     callbacks_stop(struct gateway *gw);
+
+/* ERR_PARAM: callbacks to this URL are not allowed. */
 enum err callback_check(const struct gateway *gw, const char *url, struct fault *why) MUST_CHECK;
 
 #endif

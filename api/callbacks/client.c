@@ -8,6 +8,7 @@
 
 #include "api/callbacks/allowlist.h"
 #include "common/net/curl.h"
+#include "common/ticker.h"
 
 #define CONNECT_MAX_MS 5000L
 #define ANSWER_MAX_MS 15000L /* all of it; a receiver that needs longer answers first and works then */
@@ -16,7 +17,7 @@ struct posts {
     uv_loop_t   *loop;
     const char  *receivers;
     CURLM       *multi;
-    uv_timer_t   timer;
+    struct ticker ticker;
     struct post *first; /* those under way */
 };
 
@@ -173,9 +174,9 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *ctx, void *so
     return 0;
 }
 
-static void on_time(uv_timer_t *timer)
+static void on_time(void *ctx)
 {
-    struct posts *p = timer->data;
+    struct posts *p = ctx;
     int           running;
 
     curl.multi_socket_action(p->multi, CURL_SOCKET_TIMEOUT, 0, &running);
@@ -188,9 +189,9 @@ static int on_wait(CURLM *multi, long ms, void *ctx)
 
     (void)multi;
     if (ms < 0)
-        uv_timer_stop(&p->timer);
+        ticker_cancel(&p->ticker);
     else
-        uv_timer_start(&p->timer, on_time, (uint64_t)ms, 0);
+        ticker_after(&p->ticker, ms, on_time);
     return 0;
 }
 
@@ -200,8 +201,7 @@ struct posts *posts_new(uv_loop_t *loop, const char *receivers)
 
     p->loop = loop;
     p->receivers = receivers;
-    uv_timer_init(loop, &p->timer);
-    p->timer.data = p;
+    ticker_init(&p->ticker, loop, p);
     p->multi = curl.multi_init();
     curl.multi_setopt(p->multi, CURLMOPT_SOCKETFUNCTION, on_socket);
     curl.multi_setopt(p->multi, CURLMOPT_SOCKETDATA, p);
@@ -210,8 +210,6 @@ struct posts *posts_new(uv_loop_t *loop, const char *receivers)
     curl.multi_setopt(p->multi, CURLMOPT_MAX_HOST_CONNECTIONS, (long)POSTS_HOST_MAX);
     return p;
 }
-
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
 
 void posts_stop(struct posts *p)
 {
@@ -223,5 +221,5 @@ void posts_stop(struct posts *p)
         post_free(t);
     }
     curl.multi_cleanup(p->multi);
-    uv_close((uv_handle_t *)&p->timer, on_closed);
+    ticker_close(&p->ticker);
 }

@@ -16,11 +16,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/fleet/snapshots.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "common/clock.h"
 #include "common/textfile.h"
+#include "common/ticker.h"
 
 #define TICK_MS 200
 #define QUIET_MS 15000 /* then something is sent that means nothing: proxies, and we, notice who has gone */
@@ -82,7 +84,7 @@ struct followers {
     struct event     *ring;                  /* owned; NULL while nobody follows */
     uint64_t          number;                /* events so far */
     char              last_id[MOMENT_BYTES]; /* in Redis; "": not known yet */
-    uv_timer_t        timer;
+    struct ticker ticker;
     struct snapshots *snapshots; /* owned */
     bool              is_asking, is_stopped;
 };
@@ -315,9 +317,9 @@ static void on_events(void *ctx, const struct store_reply *reply)
     wake_all(set);
 }
 
-static void on_tick(uv_timer_t *timer)
+static void on_tick(void *ctx)
 {
-    struct followers *set = timer->data;
+    struct followers *set = ctx;
     struct store     *store = set->gw->store;
     unsigned          wanted = 0;
 
@@ -335,15 +337,13 @@ static void on_tick(uv_timer_t *timer)
     wake_all(set);
 }
 
-struct followers *followers_new(struct gateway *gw)
+void followers_start(struct gateway *gw)
 {
-    struct followers *set = xcalloc(1, sizeof *set);
+    struct followers *set = gw->followers = xcalloc(1, sizeof *set);
 
     set->gw = gw;
     set->snapshots = snapshots_new(gw, wake_all, set);
-    uv_timer_init(gw->loop, &set->timer);
-    set->timer.data = set;
-    return set;
+    ticker_init(&set->ticker, gw->loop, set);
 }
 
 static void drop_ring(struct followers *set)
@@ -356,24 +356,20 @@ static void drop_ring(struct followers *set)
     *set->last_id = 0;
 }
 
-void followers_finish(struct followers *set)
+void followers_finish(struct gateway *gw)
 {
-    if (!set)
-        return;
-    set->is_stopped = true;
-    uv_timer_stop(&set->timer);
-    wake_all(set);
+    gw->followers->is_stopped = true;
+    ticker_cancel(&gw->followers->ticker);
+    wake_all(gw->followers);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void followers_free(struct followers *set)
+void followers_stop(struct gateway *gw)
 {
-    if (!set)
-        return;
+    struct followers *set = gw->followers;
+
     drop_ring(set);
     snapshots_free(set->snapshots);
-    uv_close((uv_handle_t *)&set->timer, on_closed);
+    ticker_close(&set->ticker);
 }
 
 /* ---- the call ------------------------------------------------------------------------------------ */
@@ -388,7 +384,7 @@ static void join(struct followers *set, struct follower *f)
     if (set->ring)
         return;
     set->ring = xcalloc(RING, sizeof *set->ring);
-    uv_timer_start(&set->timer, on_tick, 0, TICK_MS);
+    ticker_every(&set->ticker, 0, TICK_MS, on_tick);
 }
 
 /* His answer has ended, or never began. */
@@ -403,7 +399,7 @@ static void leave(void *ctx)
         f->next->before = f->before;
     *(f->before ? &f->before->next : &set->first) = f->next;
     if (!set->first) {
-        uv_timer_stop(&set->timer);
+        ticker_cancel(&set->ticker);
         drop_ring(set);
         snapshots_refresh(set->snapshots, 0);
     }

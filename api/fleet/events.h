@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events.h - GET /events[?job=][&group=][&kind=][&types=]: what happens in the fleet, as server-sent events. */
+/* events.h - GET /events, and the service that polls the store for its clients. */
 #ifndef MILLRACE_FLEET_EVENTS_H
 #define MILLRACE_FLEET_EVENTS_H
 
-#include "api/gateway.h"
+struct gateway;
 
 extern const struct handler events_handler;
-/* Who follows the fleet */
-struct followers *followers_new(struct gateway *gw);
-void              followers_finish(struct followers *set); /* the gateway stops: their answers end; accepts NULL */
-void              followers_free(struct followers *set);   /* behind store and HTTP; accepts NULL */
+
+void followers_start(struct gateway *gw);
+void followers_finish(struct gateway *gw); /* ends all event streams; may be repeated */
+void followers_stop(struct gateway *gw);
 
 #endif

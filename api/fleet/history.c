@@ -14,6 +14,7 @@
 #include "api/http/query.h"
 #include "api/reply/errors.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define LATE_MS 20    /* after the end of an interval: clocks and timers are not that exact */
 #define AGAIN_MS 1000 /* while the store does not answer */
@@ -22,45 +23,33 @@
 
 struct history {
     struct gateway *gw;
-    uv_timer_t      timer;
+    struct ticker ticker;
 };
-
-static void on_due(uv_timer_t *timer);
 
 static void on_noted(void *ctx, const struct store_reply *reply)
 {
     struct history *h = ctx;
 
-    if (!uv_is_closing((uv_handle_t *)&h->timer))
-        uv_timer_start(&h->timer, on_due, (uint64_t)(reply->answer == STORE_OK ? reply->wait_ms + LATE_MS : AGAIN_MS),
-                       0);
+    ticker_rest(&h->ticker, reply->answer == STORE_OK ? reply->wait_ms + LATE_MS : AGAIN_MS);
 }
 
-static void on_due(uv_timer_t *timer)
+static void on_due(void *ctx)
 {
-    struct history *h = timer->data;
+    struct history *h = ctx;
 
     store_history_note(h->gw->store, false, on_noted, h);
 }
 
-struct history *history_new(struct gateway *gw)
+void history_start(struct gateway *gw)
 {
-    struct history *h = xcalloc(1, sizeof *h);
+    struct history *h = gw->history = xcalloc(1, sizeof *h);
 
     h->gw = gw;
-    uv_timer_init(gw->loop, &h->timer);
-    h->timer.data = h;
-    uv_timer_start(&h->timer, on_due, 0, 0);
-    return h;
+    ticker_init(&h->ticker, gw->loop, h);
+    ticker_after(&h->ticker, 0, on_due);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void history_stop(struct history *h)
-{
-    if (h)
-        uv_close((uv_handle_t *)&h->timer, on_closed);
-}
+void history_stop(struct gateway *gw) { ticker_close(&gw->history->ticker); }
 
 /* ---- reading it --------------------------------------------------------------------------- */
 

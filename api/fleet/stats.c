@@ -18,6 +18,7 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
+#include "common/ticker.h"
 
 #define DEPTHS_WAIT_MS 50
 #define OUTBOX_FULL "the broker is away and the outbox is full"
@@ -35,7 +36,7 @@ struct depths {
     int64_t         ready[KIND_COUNT];       /* < 0: the broker did not say */
     bool            has_bundles[KIND_COUNT]; /* among them: each is several jobs, perhaps */
     struct ask     *waiting;                 /* requests that want fresh counts */
-    uv_timer_t      timer;
+    struct ticker ticker;
 };
 
 static void serve_waiting(struct depths *d)
@@ -43,7 +44,7 @@ static void serve_waiting(struct depths *d)
     struct ask *each = d->waiting, *next;
 
     d->waiting = NULL;
-    uv_timer_stop(&d->timer);
+    ticker_cancel(&d->ticker);
     for (; each; each = next) {
         next = each->next;
         store_stats(d->gw->store, each->fn, each->ctx);
@@ -51,35 +52,31 @@ static void serve_waiting(struct depths *d)
     }
 }
 
-static void on_no_answer(uv_timer_t *timer)
+static void on_no_answer(void *ctx)
 {
-    struct depths *d = timer->data;
+    struct depths *d = ctx;
 
     for (int i = 0; i < KIND_COUNT; i++)
         d->ready[i] = -1;
     serve_waiting(d);
 }
 
-struct depths *depths_new(struct gateway *gw)
+void depths_start(struct gateway *gw)
 {
-    struct depths *d = xcalloc(1, sizeof *d);
+    struct depths *d = gw->depths = xcalloc(1, sizeof *d);
 
     d->gw = gw;
-    uv_timer_init(gw->loop, &d->timer);
-    d->timer.data = d;
+    ticker_init(&d->ticker, gw->loop, d);
     for (int i = 0; i < KIND_COUNT; i++)
         d->ready[i] = -1;
-    return d;
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void depths_free(struct depths *d)
+void depths_stop(struct gateway *gw)
 {
-    if (!d)
-        return;
+    struct depths *d = gw->depths;
+
     serve_waiting(d);
-    uv_close((uv_handle_t *)&d->timer, on_closed);
+    ticker_close(&d->ticker);
 }
 
 void depths_arrived(struct depths *d, const int64_t *ready)
@@ -102,11 +99,11 @@ void depths_then_stats(struct depths *d, store_fn *fn, void *ctx)
     ask->next = d->waiting;
     d->waiting = ask;
     if (!broker_publisher_is_up(d->gw->broker) || d->gw->is_stopping) {
-        on_no_answer(&d->timer);
+        on_no_answer(d);
         return;
     }
     if (!ask->next)
-        uv_timer_start(&d->timer, on_no_answer, DEPTHS_WAIT_MS, 0);
+        ticker_after(&d->ticker, DEPTHS_WAIT_MS, on_no_answer);
     broker_ask_depths(d->gw->broker);
 }
 

@@ -1,20 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stats.h - numbers about the fleet: /stats, /metrics, /healthz, /readyz, and the event `status`. */
+/* stats.h - the handlers of statistics and probes, and the queue depths that they need. */
 #ifndef MILLRACE_FLEET_STATS_H
 #define MILLRACE_FLEET_STATS_H
 
-#include "api/gateway.h"
+#include "common/store/store.h"
+
+struct buf;
+struct depths;
+struct gateway;
 
 extern const struct handler stats_handler, metrics_handler, healthz_handler, readyz_handler;
 
-struct depths *depths_new(struct gateway *gw);
-void           depths_free(struct depths *d);
-void           depths_arrived(struct depths *d, const int64_t *ready);
+void depths_start(struct gateway *gw);
+void depths_stop(struct gateway *gw);
 
-/* Asks the broker for the lengths of the queues; then, or if it does not answer in time, calls store_stats. */
+/* The broker's event. ready: the number of messages in each queue. */
+void depths_arrived(struct depths *d, const int64_t *ready);
+
+/* Asks the broker for the queue depths. Calls store_stats when they arrive, or after a timeout. */
 void depths_then_stats(struct depths *d, store_fn *fn, void *ctx);
 
-/* Appends the data of the event `status`, made of that reply. */
+/* Appends the data of the event `status`. reply: of depths_then_stats. */
 void status_to_json(struct gateway *gw, const struct store_reply *reply, struct buf *out);
 
 #endif

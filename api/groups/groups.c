@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/auth/caller.h"
 #include "api/callbacks/callbacks.h"
 #include "api/gateway.h"

@@ -23,6 +23,7 @@
 #include "api/results/result.h"
 #include "common/base64.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 #include "kinds/kind.h"
 
 #define PAGE 32
@@ -56,7 +57,7 @@ struct results {
     struct request *request; /* NULL: the client has gone */
     struct gateway *gw;
     char            id[JOB_ID_BYTES];
-    uv_timer_t      timer;
+    struct ticker ticker;
     int             holders; /* the request, its answer, and what was asked of the store; the timer is closed last */
     bool            is_tar, is_following;
     bool            is_ordered; /* by their submits; then cursor stands for after */
@@ -90,8 +91,6 @@ static void free_page(struct results *s)
     s->count = s->at = 0;
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
 static void let_go(struct results *s)
 {
     if (--s->holders)
@@ -101,7 +100,7 @@ static void let_go(struct results *s)
     free_page(s);
     tdestroy(s->told, free);
     buf_free(&s->out);
-    uv_close((uv_handle_t *)&s->timer, on_closed);
+    ticker_close(&s->ticker);
 }
 
 /* ---- asking ---------------------------------------------------------------------------- */
@@ -210,9 +209,9 @@ static void on_result(void *ctx, const struct store_reply *reply)
 
 static void ask_page(struct results *s);
 
-static void on_time(uv_timer_t *timer)
+static void on_time(void *ctx)
 {
-    struct results *s = timer->data;
+    struct results *s = ctx;
 
     ask_page(s);
     let_go(s);
@@ -240,7 +239,7 @@ static void end_page(struct results *s, const struct store_reply *reply, bool mu
     } else if (must_wait && s->request) {
         s->asked = 1;
         s->holders++;
-        uv_timer_start(&s->timer, on_time, AGAIN_MS, 0);
+        ticker_after(&s->ticker, AGAIN_MS, on_time);
     }
     if (!s->asked)
         wake(s);
@@ -538,8 +537,7 @@ static void results_start(struct request *r)
     s->request = r;
     s->gw = request_gateway(r);
     s->holders = 1;
-    s->timer.data = s;
-    uv_timer_init(s->gw->loop, &s->timer);
+    ticker_init(&s->ticker, s->gw->loop, s);
     request_set_state(r, s);
 }
 
@@ -587,8 +585,8 @@ static void results_gone(struct request *r)
     struct results *s = request_state(r);
 
     s->request = NULL;
-    if (uv_is_active((uv_handle_t *)&s->timer)) {
-        uv_timer_stop(&s->timer);
+    if (ticker_is_scheduled(&s->ticker)) {
+        ticker_cancel(&s->ticker);
         let_go(s);
     }
     let_go(s);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
@@ -19,6 +20,7 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/ticker.h"
 
 #define WORK_BYTES (4 + JOB_ID_BYTES)
 
@@ -29,7 +31,7 @@ struct acting {
     char            work[WORK_BYTES];   /* "act:" and its id */
     struct buf      filter;             /* owned, with a NUL */
     int64_t         until_ms, asked_ms; /* mono: when the answer is due */
-    uv_timer_t      timer;
+    struct ticker ticker;
 };
 
 /* ---- answers ------------------------------------------------------------------------- */
@@ -45,18 +47,11 @@ static void answer_act(struct request *r, const char *id, const struct store_bul
     request_answer(r, status, "application/json", &body);
 }
 
-static void on_timer_closed(uv_handle_t *timer)
-{
-    struct acting *a = timer->data;
-
-    buf_free(&a->filter);
-    free(a);
-}
-
 static void end(struct acting *a)
 {
     a->gw->submits--;
-    uv_close((uv_handle_t *)&a->timer, on_timer_closed);
+    buf_free(&a->filter);
+    ticker_close(&a->ticker);
 }
 
 static void on_told(void *ctx, const struct store_reply *reply)
@@ -78,7 +73,7 @@ static void on_told(void *ctx, const struct store_reply *reply)
 
 /* ---- steps ------------------------------------------------------------------------------- */
 
-static void on_time(uv_timer_t *timer);
+static void on_time(void *ctx);
 
 static void on_step(void *ctx, const struct store_reply *reply)
 {
@@ -86,14 +81,14 @@ static void on_step(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK && reply->has_more && !a->gw->is_stopping && !request_has_left(a->request) &&
         mono_ms() < a->until_ms)
-        uv_timer_start(&a->timer, on_time, (uint64_t)work_rest_ms(a->asked_ms), 0);
+        ticker_after(&a->ticker, work_rest_ms(a->asked_ms), on_time);
     else
         store_bulk_get(a->gw->store, a->work + 4, on_told, a);
 }
 
-static void on_time(uv_timer_t *timer)
+static void on_time(void *ctx)
 {
-    struct acting *a = timer->data;
+    struct acting *a = ctx;
 
     a->asked_ms = mono_ms();
     store_task_step(a->gw->store, a->work, on_step, a);
@@ -104,7 +99,7 @@ static void on_begun(void *ctx, const struct store_reply *reply)
     struct acting *a = ctx;
 
     if (reply->answer == STORE_OK && mono_ms() < a->until_ms) {
-        on_time(&a->timer);
+        on_time(a);
         return;
     }
     if (reply->answer == STORE_OK) {
@@ -156,8 +151,7 @@ static void begin(struct request *r, const char *verb, const char *states)
     *a = (struct acting){.request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = mono_ms() + wait_s * 1000};
     memcpy(a->work, "act:", 4);
     access_new_id(r, a->work + 4);
-    uv_timer_init(gw->loop, &a->timer);
-    a->timer.data = a;
+    ticker_init(&a->ticker, gw->loop, a);
     gw->submits++;
     store_bulk_begin(gw->store, a->work + 4, verb, filter.data, is_dry == 1, on_begun, a);
 }

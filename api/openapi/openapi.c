@@ -11,7 +11,6 @@
 
 #include "api/gateway.h"
 #include "api/http/query.h"
-#include "api/routes.h"
 #include "api/submit/submit.h"
 
 #define PATH_BYTES 64
@@ -385,7 +384,7 @@ static json_t *describe_gateway(const struct gateway *gw)
 {
     json_t *paths = json_object();
 
-    for (const struct route *route = gateway_routes; route->method; route++)
+    for (const struct route *route = gw->routes; route->method; route++)
         add_route(paths, route);
     return json_pack("{s:s, s:{s:s, s:s, s:s, s:{s:s, s:s}}, s:o, s:o, s:{s:o, s:o, s:{s:{s:s, s:s}}}}", "openapi",
                      "3.1.0", "info", "title", "Millrace", "version", MILLRACE_VERSION, "description",

@@ -341,9 +341,9 @@ void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, sto
 
 /* ---- life --------------------------------------------------------------------------- */
 
-struct bundler *bundler_new(struct gateway *gw)
+void bundler_start(struct gateway *gw)
 {
-    struct bundler *b = xcalloc(1, sizeof *b);
+    struct bundler *b = gw->bundler = xcalloc(1, sizeof *b);
 
     b->gw = gw;
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++)
@@ -353,7 +353,6 @@ struct bundler *bundler_new(struct gateway *gw)
     uv_timer_init(gw->loop, &b->patience);
     b->timer.data = b->patience.data = b->turn.data = b;
     uv_timer_start(&b->timer, on_look, 0, LOOK_MS);
-    return b;
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -364,10 +363,10 @@ static void on_closed(uv_handle_t *handle)
         free(b);
 }
 
-void bundler_stop(struct bundler *b)
+void bundler_stop(struct gateway *gw)
 {
-    if (!b)
-        return;
+    struct bundler *b = gw->bundler;
+
     b->is_stopped = true;
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++) {
         struct rider *each = q->first, *next;

@@ -3,11 +3,14 @@
 #ifndef MILLRACE_QUEUE_BUNDLER_H
 #define MILLRACE_QUEUE_BUNDLER_H
 
-#include "api/gateway.h"
+#include "common/broker/broker.h"
+#include "common/store/store.h"
 
-/* Small jobs that travel together. */
-struct bundler *bundler_new(struct gateway *gw);
-void bundler_stop(struct bundler *b); /* those that have not left are told so; before the broker; accepts NULL */
+struct bundler;
+struct gateway;
+
+void bundler_start(struct gateway *gw);
+void bundler_stop(struct gateway *gw); /* unpublished jobs end with BROKER_DOWN */
 void bundler_look(struct bundler *b); /* asks who takes them; the timer does it each second */
 void bundler_pause(struct bundler *b, int kind);            /* from now on, not from the next look on */
 bool bundles_are_unread(const struct bundler *b, int kind); /* no living worker takes them */

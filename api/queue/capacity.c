@@ -34,20 +34,18 @@ struct capacity {
     struct curious *curious;
 };
 
-struct capacity *capacity_new(struct gateway *gw)
+void capacity_start(struct gateway *gw)
 {
-    struct capacity *s = xcalloc(1, sizeof *s);
+    struct capacity *s = gw->capacity = xcalloc(1, sizeof *s);
 
     s->gw = gw;
     s->workers = -1;
-    return s;
 }
 
-void capacity_free(struct capacity *s)
+void capacity_stop(struct gateway *gw)
 {
-    if (s)
-        json_decref(s->each);
-    free(s);
+    json_decref(gw->capacity->each);
+    free(gw->capacity);
 }
 
 static bool takes(const json_t *worker, int kind)

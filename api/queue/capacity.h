@@ -3,13 +3,21 @@
 #ifndef MILLRACE_QUEUE_CAPACITY_H
 #define MILLRACE_QUEUE_CAPACITY_H
 
-#include "api/gateway.h"
+#include <jansson.h>
+#include <stdbool.h>
 
-/* Calls fn, perhaps at once, when it is known which kinds the living workers take, or that nobody can tell.
- */
+#include "common/err.h"
+
+struct buf;
+struct capacity;
+struct gateway;
+struct msg;
+
+void capacity_start(struct gateway *gw);
+void capacity_stop(struct gateway *gw);
+
+/* Calls fn, perhaps at once, when it is known which kinds the living workers take, or that nobody can tell. */
 typedef void     capacity_fn(void *ctx);
-struct capacity *capacity_new(struct gateway *gw);
-void             capacity_free(struct capacity *s); /* behind the store; accepts NULL */
 void             capacity_ask(struct capacity *s, capacity_fn *fn, void *ctx);
 void capacity_note(struct capacity *s, const json_t *stats); /* an answer of store_stats that another has got */
 

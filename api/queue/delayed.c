@@ -24,20 +24,21 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/job/retry.h"
+#include "common/ticker.h"
 
 #define HELD_MS 1000 /* less than this a message waits here; the shortest delay queue takes as long */
 #define AGAIN_MS 500 /* until the next try, while the broker or the store is away */
 
-struct room {
+struct delayed {
     struct gateway *gw;
     struct guest   *guests;
 };
 
 struct guest {                   /* a message that came back */
     struct guest    *next, **at; /* at: where the pointer to it is */
-    struct room     *room;
+    struct delayed     *room;
     struct delivery *taken; /* owned */
-    uv_timer_t       timer;
+    struct ticker ticker;
     bool             is_lost; /* its channel is gone: it comes again */
 };
 
@@ -125,9 +126,7 @@ enum err delayed_check(struct msg *m, struct fault *why)
 
 /* ---- one that came back -------------------------------------------------------------- */
 
-static void look(struct guest *g);
-
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
+static ticker_fn look;
 
 static void leave(struct guest *g)
 {
@@ -135,7 +134,7 @@ static void leave(struct guest *g)
     if (g->next)
         g->next->at = g->at;
     delivery_free(g->taken);
-    uv_close((uv_handle_t *)&g->timer, on_closed);
+    ticker_close(&g->ticker);
 }
 
 static void settle(struct guest *g)
@@ -145,10 +144,6 @@ static void settle(struct guest *g)
     leave(g);
 }
 
-static void on_time(uv_timer_t *timer) { look(timer->data); }
-
-static void wait(struct guest *g, int64_t ms) { uv_timer_start(&g->timer, on_time, (uint64_t)ms, 0); }
-
 static void on_sent(void *ctx, enum broker_outcome outcome)
 {
     struct guest *g = ctx;
@@ -157,7 +152,7 @@ static void on_sent(void *ctx, enum broker_outcome outcome)
     if (outcome == BROKER_CONFIRMED)
         settle(g);
     else
-        wait(g, AGAIN_MS);
+        ticker_after(&g->ticker, AGAIN_MS, look);
 }
 
 /* To the next delay queue, or to its workers. */
@@ -167,7 +162,7 @@ static void send_on(struct guest *g, int64_t epoch)
     struct msg     *m;
 
     if (!broker_publisher_is_up(gw->broker)) {
-        wait(g, AGAIN_MS);
+        ticker_after(&g->ticker, AGAIN_MS, look);
         return;
     }
     m = msg_dup(g->taken->msg);
@@ -191,16 +186,17 @@ static void on_looked(void *ctx, const struct store_reply *reply)
     else if (wait_of(g->taken->msg) > 0)
         send_on(g, g->taken->msg->epoch); /* the store is not needed yet */
     else
-        wait(g, AGAIN_MS);
+        ticker_after(&g->ticker, AGAIN_MS, look);
 }
 
-static void look(struct guest *g)
+static void look(void *ctx)
 {
+    struct guest *g = ctx;
     struct gateway *gw = g->room->gw;
     int64_t         left_ms = wait_of(g->taken->msg);
 
     if (left_ms > 0 && left_ms < HELD_MS)
-        wait(g, left_ms);
+        ticker_after(&g->ticker, left_ms, look);
     else if (g->taken->bad.err)
         broker_bury(gw->broker, g->taken, g->taken->bad.detail, gw->settings.confirm_ms, on_sent, g);
     else {
@@ -209,7 +205,7 @@ static void look(struct guest *g)
     }
 }
 
-void delayed_on_delivery(struct room *room, struct delivery *taken)
+void delayed_on_delivery(struct delayed *room, struct delivery *taken)
 {
     struct guest *g = xcalloc(1, sizeof *g);
 
@@ -217,8 +213,7 @@ void delayed_on_delivery(struct room *room, struct delivery *taken)
     if (g->next)
         g->next->at = &g->next;
     room->guests = g;
-    uv_timer_init(room->gw->loop, &g->timer);
-    g->timer.data = g;
+    ticker_init(&g->ticker, room->gw->loop, g);
     if (!taken->bad.err && kind_find(taken->msg->kind) < 0)
         (void)fault_set(&taken->bad, ERR_UNDECODABLE, "there is no kind '%s'", taken->msg->kind);
     look(g);
@@ -226,27 +221,23 @@ void delayed_on_delivery(struct room *room, struct delivery *taken)
 
 /* ---- all ---------------------------------------------------------------------------------- */
 
-void delayed_on_idle(struct room *room) { broker_consume(room->gw->broker, ROOM_CHANNEL, room->gw->room_queue); }
+void delayed_on_idle(struct delayed *room) { broker_consume(room->gw->broker, ROOM_CHANNEL, room->gw->room_queue); }
 
-void delayed_on_lost(struct room *room)
+void delayed_on_lost(struct delayed *room)
 {
     for (struct guest *g = room->guests; g; g = g->next)
         g->is_lost = true;
 }
 
-struct room *delayed_new(struct gateway *gw)
+void delayed_start(struct gateway *gw)
 {
-    struct room *room = xcalloc(1, sizeof *room);
-
-    room->gw = gw;
-    return room;
+    gw->delayed = xcalloc(1, sizeof *gw->delayed);
+    gw->delayed->gw = gw;
 }
 
-void delayed_free(struct room *room)
+void delayed_stop(struct gateway *gw)
 {
-    if (!room)
-        return;
-    while (room->guests)
-        leave(room->guests);
-    free(room);
+    while (gw->delayed->guests)
+        leave(gw->delayed->guests);
+    free(gw->delayed);
 }

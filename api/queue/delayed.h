@@ -3,15 +3,18 @@
 #ifndef MILLRACE_QUEUE_DELAYED_H
 #define MILLRACE_QUEUE_DELAYED_H
 
-#include "api/gateway.h"
+#include "common/broker/broker.h"
 
-/* The waiting room. */
+struct delayed;
+struct gateway;
+
 #define ROOM_CHANNEL 1 /* of the consuming connection; the other one is for stranded bundles */
-struct room *delayed_new(struct gateway *gw);
-void         delayed_free(struct room *room); /* when broker and store call nobody back any more; accepts NULL */
-void         delayed_on_delivery(struct room *room, struct delivery *taken);
-void         delayed_on_idle(struct room *room); /* its channel has no consumer */
-void         delayed_on_lost(struct room *room); /* its channel is gone */
+
+void delayed_start(struct gateway *gw);
+void delayed_stop(struct gateway *gw);
+void         delayed_on_delivery(struct delayed *room, struct delivery *taken);
+void         delayed_on_idle(struct delayed *room); /* its channel has no consumer */
+void         delayed_on_lost(struct delayed *room); /* its channel is gone */
 /* Whether what the client says of the start can be; ids in it get small letters. ERR_PARAM. */
 enum err delayed_check(struct msg *m, struct fault *why) MUST_CHECK;
 /* Publishes m as broker_publish does: into the waiting room if its job may not start yet, else `to` says where. */

@@ -6,10 +6,11 @@
 #include <string.h>
 
 #include "api/auth/auth.h"
-#include "api/gateway.h"
 #include "api/auth/keyfile.h"
+#include "api/gateway.h"
 #include "api/queue/lanes.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define FRESH_MS 5    /* an answer is used for so long without asking again, */
 #define BUNDLE_MS 50  /* for small jobs, which may be many, */
@@ -39,8 +40,7 @@ struct parcel { /* a job on its way to the broker */
 
 struct lane_router {
     struct gateway *gw;
-    uv_timer_t      timer;
-    bool            is_stopped;
+    struct ticker ticker;
     struct parcel  *first, **last; /* their lanes do not stand yet */
     struct answer   answers[ANSWERS];
 };
@@ -74,7 +74,7 @@ static bool confirms(const struct gateway *gw, int kind, int lane, bool is_small
 
 /* ---- jobs whose lane is known ---------------------------------------------------------- */
 
-static void on_again(uv_timer_t *timer);
+static void on_again(void *ctx);
 
 static void pass_on(struct lane_router *u, struct parcel *taken)
 {
@@ -82,11 +82,11 @@ static void pass_on(struct lane_router *u, struct parcel *taken)
     struct msg           *m = taken->msg;
     bool                  stands = lanes_stands(gw->lanes, taken->kind, m->lane);
 
-    if (u->is_stopped) {
+    if (u->ticker.is_closed) {
         taken->done(taken->ctx, BROKER_DOWN);
     } else if (!stands && mono_ms() < taken->until_ms && !gw->is_stopping && broker_publisher_is_up(gw->broker)) {
         if (!u->first)
-            uv_timer_start(&u->timer, on_again, AGAIN_MS, 0);
+            ticker_after(&u->ticker, AGAIN_MS, on_again);
         taken->next = NULL;
         *u->last = taken;
         u->last = &taken->next;
@@ -100,9 +100,9 @@ static void pass_on(struct lane_router *u, struct parcel *taken)
     free(taken);
 }
 
-static void on_again(uv_timer_t *timer)
+static void on_again(void *ctx)
 {
-    struct lane_router *u = timer->data;
+    struct lane_router *u = ctx;
     struct parcel      *each = u->first, *next;
 
     u->first = NULL;
@@ -152,7 +152,7 @@ static void on_picked(void *ctx, const struct store_reply *reply)
         a->is_limited = strcmp(word, " limited") == 0;
         a->heard_ms = mono_ms();
     }
-    if (!u->is_stopped)
+    if (!u->ticker.is_closed)
         lanes_want(u->gw->lanes, ask->kind, lane);
     if (ask->parcel) {
         ask->parcel->msg->lane = lane;
@@ -257,29 +257,17 @@ void lane_router_send(struct lane_router *u, struct msg *m, enum broker_target t
 
 /* ---- life ------------------------------------------------------------------------------ */
 
-struct lane_router *lane_router_new(struct gateway *gw)
+void lane_router_start(struct gateway *gw)
 {
-    struct lane_router *u = xcalloc(1, sizeof *u);
+    struct lane_router *u = gw->lane_router = xcalloc(1, sizeof *u);
 
     u->gw = gw;
     u->last = &u->first;
-    uv_timer_init(gw->loop, &u->timer);
-    u->timer.data = u;
-    return u;
+    ticker_init(&u->ticker, gw->loop, u);
 }
 
-void lane_router_stop(struct lane_router *u)
+void lane_router_stop(struct gateway *gw)
 {
-    if (!u)
-        return;
-    u->is_stopped = true;
-    on_again(&u->timer);
-}
-
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void lane_router_free(struct lane_router *u)
-{
-    if (u)
-        uv_close((uv_handle_t *)&u->timer, on_closed);
+    ticker_close(&gw->lane_router->ticker);
+    on_again(gw->lane_router);
 }

@@ -15,9 +15,8 @@
 struct gateway;
 struct lane_router;
 
-struct lane_router *lane_router_new(struct gateway *gw);
-void lane_router_stop(struct lane_router *u); /* before the broker: what waits is told BROKER_DOWN; accepts NULL */
-void lane_router_free(struct lane_router *u); /* when the store calls nobody back any more; accepts NULL */
+void lane_router_start(struct gateway *gw);
+void lane_router_stop(struct gateway *gw); /* jobs that wait for a lane end with BROKER_DOWN */
 
 /* Refuses a job that takes more slots than its sender may have: ERR_PARAM. */
 enum err lane_router_check(const struct lane_router *u, const struct msg *m, struct fault *why) MUST_CHECK;

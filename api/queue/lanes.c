@@ -8,6 +8,7 @@
 #include "api/auth/auth.h"
 #include "api/gateway.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define LOOK_MS 1000
 #define KNOWN_MS 3000 /* what was heard before is not relied on */
@@ -19,7 +20,7 @@
 
 struct lanes {
     struct gateway *gw;
-    uv_timer_t      timer;
+    struct ticker ticker;
     int             top[KIND_COUNT];                 /* the highest lane that is made */
     int             stands[KIND_COUNT];              /* the highest that may be used */
     int             looks[KIND_COUNT][BROKER_LANES]; /* of those between: how many the broker has answered */
@@ -29,7 +30,7 @@ struct lanes {
     uint32_t        waiting[KIND_COUNT];             /* a bit for each lane that had messages */
 };
 
-static void on_look(uv_timer_t *timer);
+static void on_look(void *ctx);
 
 /* ---- which there are ------------------------------------------------------------------ */
 
@@ -43,7 +44,7 @@ static void open_lanes(struct lanes *l, int kind, int top)
             broker_open_lane(gw->broker, lane * gw->queue_count + gw->bundle_queues[kind], true);
         l->top[kind] = lane;
         l->is_answered = false;
-        uv_timer_start(&l->timer, on_look, 0, 0);
+        ticker_after(&l->ticker, 0, on_look);
     }
 }
 
@@ -95,9 +96,9 @@ void lanes_on_store(struct lanes *l)
     buf_free(&limits);
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_look(void *ctx)
 {
-    struct lanes *l = timer->data;
+    struct lanes *l = ctx;
     bool          has_lanes = false, has_young = false;
 
     for (int kind = 0; kind < KIND_COUNT; kind++) {
@@ -113,7 +114,7 @@ static void on_look(uv_timer_t *timer)
         broker_ask_depths(l->gw->broker); /* for the next time; it makes those that are missing */
     if (store_is_up(l->gw->store))
         lanes_on_store(l);
-    uv_timer_start(timer, on_look, has_young ? YOUNG_MS : LOOK_MS, 0);
+    ticker_after(&l->ticker, has_young ? YOUNG_MS : LOOK_MS, on_look);
 }
 
 /* ---- what waits in them ----------------------------------------------------------------- */
@@ -162,21 +163,13 @@ int64_t lanes_sum_bundles(const struct gateway *gw, const int64_t *numbers, int 
 
 /* ---- life ------------------------------------------------------------------------------ */
 
-struct lanes *lanes_new(struct gateway *gw)
+void lanes_start(struct gateway *gw)
 {
-    struct lanes *l = xcalloc(1, sizeof *l);
+    struct lanes *l = gw->lanes = xcalloc(1, sizeof *l);
 
     l->gw = gw;
-    uv_timer_init(gw->loop, &l->timer);
-    l->timer.data = l;
-    uv_timer_start(&l->timer, on_look, 0, 0);
-    return l;
+    ticker_init(&l->ticker, gw->loop, l);
+    ticker_after(&l->ticker, 0, on_look);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void lanes_stop(struct lanes *l)
-{
-    if (l)
-        uv_close((uv_handle_t *)&l->timer, on_closed);
-}
+void lanes_stop(struct gateway *gw) { ticker_close(&gw->lanes->ticker); }

@@ -14,8 +14,8 @@
 struct gateway;
 struct lanes;
 
-struct lanes *lanes_new(struct gateway *gw);
-void          lanes_stop(struct lanes *l); /* when the store calls nobody back any more; accepts NULL */
+void lanes_start(struct gateway *gw);
+void lanes_stop(struct gateway *gw);
 
 /* Makes this lane if it is not there yet, and some more for those who come next. */
 void lanes_want(struct lanes *l, int kind, int lane);

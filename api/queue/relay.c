@@ -18,6 +18,7 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/log.h"
+#include "common/ticker.h"
 
 #define BATCH 64
 #define ROUND_MS 1000 /* others fill the outbox, too */
@@ -25,10 +26,9 @@
 
 struct relay {
     struct gateway *gw;
-    uv_timer_t      timer;
+    struct ticker ticker;
     bool            is_busy;   /* a round is under way */
     bool            is_wanted; /* another one as soon as it ends */
-    bool            is_stopped;
     int             outstanding; /* of this round */
     int             confirmed;
     int64_t         overdue_at_ms;
@@ -115,7 +115,7 @@ static void on_taken(void *ctx, const struct store_reply *reply)
 
 static void round_start(struct relay *r)
 {
-    if (r->is_stopped || !broker_publisher_is_up(r->gw->broker) || !store_is_up(r->gw->store))
+    if (r->ticker.is_closed || !broker_publisher_is_up(r->gw->broker) || !store_is_up(r->gw->store))
         return;
     r->is_busy = true;
     store_outbox_take(r->gw->store, BATCH, on_taken, r);
@@ -134,13 +134,13 @@ static void on_overdue(void *ctx, const struct store_reply *reply)
 {
     struct relay *r = ctx;
 
-    if (reply->has_more && !r->is_stopped)
+    if (reply->has_more && !r->ticker.is_closed)
         store_overdue(r->gw->store, r->leader, on_overdue, r);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct relay *r = timer->data;
+    struct relay *r = ctx;
 
     if (!r->is_busy)
         round_start(r);
@@ -150,27 +150,17 @@ static void on_timer(uv_timer_t *timer)
     }
 }
 
-struct relay *relay_new(struct gateway *gw)
+void relay_start(struct gateway *gw)
 {
-    struct relay *r = xcalloc(1, sizeof *r);
+    struct relay *r = gw->relay = xcalloc(1, sizeof *r);
     size_t        len;
 
     r->gw = gw;
     gethostname(r->leader, 64);
     len = strnlen(r->leader, 63);
     snprintf(r->leader + len, sizeof r->leader - len, "-%d", (int)getpid());
-    uv_timer_init(gw->loop, &r->timer);
-    r->timer.data = r;
-    uv_timer_start(&r->timer, on_timer, ROUND_MS, ROUND_MS);
-    return r;
+    ticker_init(&r->ticker, gw->loop, r);
+    ticker_every(&r->ticker, ROUND_MS, ROUND_MS, on_timer);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void relay_stop(struct relay *r)
-{
-    if (!r)
-        return;
-    r->is_stopped = true;
-    uv_close((uv_handle_t *)&r->timer, on_closed);
-}
+void relay_stop(struct gateway *gw) { ticker_close(&gw->relay->ticker); }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* relay.h - from the outbox to the broker: publish, confirm, forget. */
+/* relay.h - the service that publishes the messages in the outbox. */
 #ifndef MILLRACE_QUEUE_RELAY_H
 #define MILLRACE_QUEUE_RELAY_H
 
-#include "api/gateway.h"
+struct gateway;
+struct relay;
 
-struct relay *relay_new(struct gateway *gw);
-void          relay_stop(struct relay *r); /* no more rounds; accepts NULL */
-void          relay_kick(struct relay *r); /* there is something in the outbox, or the broker is back */
+void relay_start(struct gateway *gw);
+void relay_stop(struct gateway *gw);
+void relay_kick(struct relay *r); /* the outbox has a new entry, or the broker is back */
 
 #endif

@@ -15,13 +15,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/repair/audit_impl.h"
-#include "api/queue/lanes.h"
 #include "api/http/query.h"
+#include "api/queue/lanes.h"
+#include "api/repair/audit_impl.h"
 #include "api/repair/tasks.h"
 #include "common/broker/browse.h"
-#include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
+#include "common/ticker.h"
 
 #define PART 250       /* jobs that one script looks at again */
 #define ROUNDS 3       /* looks at what was found, beyond the first */
@@ -68,7 +69,7 @@ static void end(struct audits *a)
 {
     forget(a);
     a->is_busy = false;
-    if (a->waiting && !a->is_stopped)
+    if (a->waiting && !a->ticker.is_closed)
         begin(a);
 }
 
@@ -93,7 +94,7 @@ static void answer(struct audits *a)
 /* What is to be done with a reply about the books: false, and all is done, when there is none to go on with. */
 static bool go_on(struct audits *a, const struct store_reply *reply)
 {
-    if (reply->answer != STORE_OK || a->is_stopped) {
+    if (reply->answer != STORE_OK || a->ticker.is_closed) {
         fail(a, ERR_STORE_DOWN, "Redis does not answer");
         return false;
     }
@@ -156,9 +157,9 @@ static void finish(struct audits *a)
     answer(a);
 }
 
-static void on_round(uv_timer_t *timer)
+static void on_round(void *ctx)
 {
-    struct audits *a = timer->data;
+    struct audits *a = ctx;
 
     a->round++;
     count_messages(a);
@@ -171,7 +172,7 @@ static void next_round(struct audits *a)
     for (size_t i = 0; i < a->found.count; i++) /* where there are enough messages a bare job is none */
         is_open = is_open || (!a->found.each[i].is_final && (!a->found.each[i].is_bare || a->missing > 0));
     if (is_open && a->round < ROUNDS)
-        uv_timer_start(&a->timer, on_round, ROUND_MS, 0);
+        ticker_after(&a->ticker, ROUND_MS, on_round);
     else
         finish(a);
 }
@@ -321,7 +322,7 @@ static void on_walked(struct audits *a)
 
 static void next_step(struct audits *a);
 
-static void on_rested(uv_timer_t *timer) { next_step(timer->data); }
+static void on_rested(void *ctx) { next_step(ctx); }
 
 static void on_step(void *ctx, const struct store_reply *reply)
 {
@@ -334,7 +335,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
     a->since_ms = audit_number(part, "since");
     if (!json_is_true(json_object_get(part, "is_over"))) {
         json_decref(part);
-        uv_timer_start(&a->timer, on_rested, (uint64_t)work_rest_ms(a->asked_ms), 0);
+        ticker_after(&a->ticker, work_rest_ms(a->asked_ms), on_rested);
         return;
     }
     json_decref(a->walk);
@@ -387,7 +388,7 @@ static void on_counted(void *ctx, const struct browsed *seen)
 {
     struct audits *a = ctx;
 
-    if (seen->outcome == BROWSE_OK && !is_counted(seen) && !a->is_stopped && a->recounts++ < RECOUNTS) {
+    if (seen->outcome == BROWSE_OK && !is_counted(seen) && !a->ticker.is_closed && a->recounts++ < RECOUNTS) {
         count_messages(a);
         return;
     }
@@ -454,29 +455,24 @@ static void audit_end(struct request *r)
 
 const struct handler audit_handler = {NULL, NULL, audit_end, NULL};
 
-struct audits *audits_new(struct gateway *gw)
+void audits_start(struct gateway *gw)
 {
-    struct audits *a = xcalloc(1, sizeof *a);
+    struct audits *a = gw->audits = xcalloc(1, sizeof *a);
 
     a->gw = gw;
     a->ok = metrics_series(gw->metrics, METRIC_AUDITS, "result=\"ok\"");
     a->wrong = metrics_series(gw->metrics, METRIC_AUDITS, "result=\"wrong\"");
-    uv_timer_init(gw->loop, &a->timer);
-    a->timer.data = a;
-    return a;
+    ticker_init(&a->ticker, gw->loop, a);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void audits_stop(struct audits *a)
+void audits_stop(struct gateway *gw)
 {
-    if (!a)
-        return;
-    a->is_stopped = true;
+    struct audits *a = gw->audits;
+
+    ticker_close(&a->ticker);
     answer_all(a, NULL, ERR_BUSY, "the gateway stops");
     a->running = a->waiting;
     a->waiting = NULL;
     answer_all(a, NULL, ERR_BUSY, "the gateway stops");
     forget(a);
-    uv_close((uv_handle_t *)&a->timer, on_closed);
 }

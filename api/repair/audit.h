@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* audit.h - GET /audit: whether every accepted job is accounted for. */
+/* audit.h - GET /audit, which checks that every accepted job is accounted for. */
 #ifndef MILLRACE_REPAIR_AUDIT_H
 #define MILLRACE_REPAIR_AUDIT_H
 
-#include "api/gateway.h"
+struct gateway;
 
 extern const struct handler audit_handler;
 
-struct audits *audits_new(struct gateway *gw);
-void           audits_stop(struct audits *a); /* all who wait are answered, the store calls nobody back; accepts NULL */
+void audits_start(struct gateway *gw);
+void audits_stop(struct gateway *gw); /* fails the pending requests */
 
 #endif

@@ -3,10 +3,9 @@
 #ifndef MILLRACE_AUDIT_IMPL_H
 #define MILLRACE_AUDIT_IMPL_H
 
-#include <jansson.h>
-
-#include "api/repair/findings.h"
 #include "api/gateway.h"
+#include "api/repair/findings.h"
+#include "common/ticker.h"
 
 struct asker {
     struct asker   *next;
@@ -17,8 +16,8 @@ struct audits {
     struct gateway *gw;
     struct series  *ok, *wrong;        /* audits made, by what they found */
     struct asker   *running, *waiting; /* owned */
-    uv_timer_t      timer;
-    bool            is_busy, is_stopped;
+    struct ticker ticker;
+    bool            is_busy;
 
     /* of the one that runs */
     struct findings found;

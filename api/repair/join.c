@@ -16,6 +16,7 @@
 #include "api/gateway.h"
 #include "api/input/spill.h"
 #include "common/reclaim/reclaim.h"
+#include "common/ticker.h"
 
 #define PERIOD_MS 5000
 #define PIECE_BYTES (1 << 20) /* copied at a time; other requests are served in between */
@@ -28,8 +29,7 @@ struct source {
 
 struct joiner {
     struct gateway *gw;
-    uv_timer_t      timer;
-    bool            is_busy, is_wanted, is_stopped;
+    struct ticker ticker;
     char            id[JOB_ID_BYTES];
     char            cursor[STORE_CURSOR_BYTES];
     bool            is_last; /* no results come after these */
@@ -54,23 +54,19 @@ static void drop_sources(struct joiner *j)
     j->fd = -1;
 }
 
-static void on_time(uv_timer_t *timer);
-
 /* Ends the work on this job, whatever came of it. */
 static void rest(struct joiner *j)
 {
     drop_sources(j);
     spill_free(j->spill);
     j->spill = NULL;
-    j->is_busy = false;
-    if (!j->is_stopped)
-        uv_timer_start(&j->timer, on_time, j->is_wanted ? 0 : PERIOD_MS, 0);
+    ticker_rest(&j->ticker, PERIOD_MS);
 }
 
 /* A gateway that is busy or stops leaves the job for a later try. */
 static void fail(struct joiner *j, const struct fault *why)
 {
-    if (why->err != ERR_BUSY && !j->is_stopped)
+    if (why->err != ERR_BUSY && !j->ticker.is_closed)
         store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
     rest(j);
 }
@@ -92,7 +88,7 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why)
 
     if (e) {
         fail(j, why);
-    } else if (j->is_stopped) {
+    } else if (j->ticker.is_closed) {
         rest(j);
     } else {
         snprintf(size, sizeof size, "%lld", (long long)spill_info(j->spill, 0, &name)->size);
@@ -151,7 +147,7 @@ static void on_reclaimed(void *ctx, bool has_dropped)
     struct joiner *j = ctx;
 
     (void)has_dropped;
-    if (j->is_stopped)
+    if (j->ticker.is_closed)
         rest(j);
     else
         copy_some(j);
@@ -197,7 +193,7 @@ static void on_taken(void *ctx, const struct store_reply *reply)
         return;
     }
     snprintf(j->id, sizeof j->id, "%s", reply->items->id);
-    j->is_wanted = true; /* more jobs may wait */
+    j->ticker.is_wanted = true; /* more jobs may wait */
     j->spill = spill_new(j->gw);
     if (spill_create(j->spill, NULL, -1, 0, &j->target, &why))
         fail(j, &why);
@@ -205,40 +201,24 @@ static void on_taken(void *ctx, const struct store_reply *reply)
         store_join(j->gw->store, (const char *const[]){"read", j->id, "", NULL}, on_read, j);
 }
 
-static void on_time(uv_timer_t *timer)
+static void on_time(void *ctx)
 {
-    struct joiner *j = timer->data;
+    struct joiner *j = ctx;
 
-    j->is_busy = true;
-    j->is_wanted = false;
+    j->ticker.is_busy = true;
     store_join(j->gw->store, (const char *const[]){"take", NULL}, on_taken, j);
 }
 
-void joiner_kick(struct joiner *j)
-{
-    j->is_wanted = true;
-    if (!j->is_busy)
-        rest(j);
-}
+void joiner_kick(struct joiner *j) { ticker_kick(&j->ticker); }
 
-struct joiner *joiner_new(struct gateway *gw)
+void joiner_start(struct gateway *gw)
 {
-    struct joiner *j = xcalloc(1, sizeof *j);
+    struct joiner *j = gw->joiner = xcalloc(1, sizeof *j);
 
     j->gw = gw;
     j->fd = -1;
-    j->timer.data = j;
-    uv_timer_init(gw->loop, &j->timer);
-    rest(j);
-    return j;
+    ticker_init(&j->ticker, gw->loop, j);
+    ticker_after(&j->ticker, PERIOD_MS, on_time);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void joiner_stop(struct joiner *j)
-{
-    if (!j)
-        return;
-    j->is_stopped = true;
-    uv_close((uv_handle_t *)&j->timer, on_closed);
-}
+void joiner_stop(struct gateway *gw) { ticker_close(&gw->joiner->ticker); }

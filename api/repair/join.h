@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* join.h - joins the results of many jobs in one blob: the input of a job with result_of, if a message cannot hold it.
- */
+/* join.h - the service that builds large inputs for jobs with result_of. */
 #ifndef MILLRACE_REPAIR_JOIN_H
 #define MILLRACE_REPAIR_JOIN_H
 
-#include "api/gateway.h"
+struct gateway;
+struct joiner;
 
-struct joiner *joiner_new(struct gateway *gw);
-void           joiner_kick(struct joiner *j); /* there may be results to join */
-void           joiner_stop(struct joiner *j); /* after the store has closed, before the blobs stop; accepts NULL */
+void joiner_start(struct gateway *gw);
+void joiner_stop(struct gateway *gw);
+void joiner_kick(struct joiner *j); /* there may be results to join */
 
 #endif

@@ -20,6 +20,7 @@
 #include "common/broker/browse.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/ticker.h"
 
 #define ROUND_MS 5000
 #define SEEN_MS 30000
@@ -36,8 +37,7 @@ struct seen {
 struct losses {
     struct gateway *gw;
     struct series  *again, *failed;
-    uv_timer_t      timer;
-    bool            is_stopped;
+    struct ticker ticker;
     int             kind;                                     /* being looked at */
     int64_t         ready[KIND_COUNT], consumers[KIND_COUNT]; /* as browse.h has them: not 0 where that is not known */
     int64_t         asked_ms;                                 /* mono */
@@ -48,7 +48,7 @@ struct losses {
 };
 
 static void next_kind(struct losses *l);
-static void on_round(uv_timer_t *timer);
+static void on_round(void *ctx);
 
 /* ---- what was noted ------------------------------------------------------------ */
 
@@ -76,8 +76,7 @@ static void rest(struct losses *l)
 {
     drop(&l->noted);
     drop(&l->ending);
-    if (!l->is_stopped)
-        uv_timer_start(&l->timer, on_round, ROUND_MS, 0);
+    ticker_after(&l->ticker, ROUND_MS, on_round);
 }
 
 /* Goes on with another kind; this one is left alone for a while. */
@@ -175,9 +174,9 @@ static void on_looked(void *ctx, const struct store_reply *reply)
     end_next(l);
 }
 
-static void on_moment(uv_timer_t *timer)
+static void on_moment(void *ctx)
 {
-    struct losses *l = timer->data;
+    struct losses *l = ctx;
 
     store_lost_find(l->gw->store, kinds[l->kind]->name, l->since_ms, l->until_ms, on_looked, l);
 }
@@ -191,8 +190,7 @@ static void on_probed(void *ctx, const struct browsed *queues)
         return;
     }
     l->until_ms = l->since_ms + mono_ms() - l->asked_ms + SLACK_MS;
-    if (!l->is_stopped)
-        uv_timer_start(&l->timer, on_moment, MOMENT_MS, 0);
+    ticker_after(&l->ticker, MOMENT_MS, on_moment);
 }
 
 static void on_noted(void *ctx, const struct store_reply *reply)
@@ -251,9 +249,9 @@ static void on_counted(void *ctx, const struct browsed *queues)
     next_kind(l);
 }
 
-static void on_round(uv_timer_t *timer)
+static void on_round(void *ctx)
 {
-    struct losses *l = timer->data;
+    struct losses *l = ctx;
 
     if (store_is_up(l->gw->store) && broker_publisher_is_up(l->gw->broker) && !l->gw->is_stopping)
         broker_count(l->gw->broker, on_counted, l);
@@ -261,28 +259,23 @@ static void on_round(uv_timer_t *timer)
         rest(l);
 }
 
-struct losses *losses_new(struct gateway *gw)
+void losses_start(struct gateway *gw)
 {
-    struct losses *l = xcalloc(1, sizeof *l);
+    struct losses *l = gw->losses = xcalloc(1, sizeof *l);
 
     l->gw = gw;
     l->again = metrics_series(gw->metrics, METRIC_MESSAGES_LOST, "outcome=\"again\"");
     l->failed = metrics_series(gw->metrics, METRIC_MESSAGES_LOST, "outcome=\"failed\"");
-    uv_timer_init(gw->loop, &l->timer);
-    l->timer.data = l;
+    ticker_init(&l->ticker, gw->loop, l);
     rest(l);
-    return l;
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void losses_stop(struct losses *l)
+void losses_stop(struct gateway *gw)
 {
-    if (!l)
-        return;
-    l->is_stopped = true;
+    struct losses *l = gw->losses;
+
     rest(l);
     for (int i = 0; i < KIND_COUNT; i++)
         drop(&l->seen[i].jobs);
-    uv_close((uv_handle_t *)&l->timer, on_closed);
+    ticker_close(&l->ticker);
 }

@@ -13,15 +13,16 @@
 #include "api/queue/lanes.h"
 #include "common/job/bundle.h"
 #include "common/log.h"
+#include "common/ticker.h"
 #include "common/unbundle/unbundle.h"
 
 #define LOOK_MS 1000
 
 enum channel { CHANNEL_AWAY, CHANNEL_IDLE, CHANNEL_CONSUMING, CHANNEL_STOPPING };
 
-struct stranded {
+struct requeue {
     struct gateway  *gw;
-    uv_timer_t       timer;
+    struct ticker ticker;
     enum channel     channel;
     int              queue;   /* CONSUMING: which one */
     struct delivery *taken;   /* owned: its jobs are under way */
@@ -32,7 +33,7 @@ struct stranded {
 
 /* ---- one bundle --------------------------------------------------------------------- */
 
-static void let_go(struct stranded *s)
+static void let_go(struct requeue *s)
 {
     bundle_free(s->jobs, s->count);
     delivery_free(s->taken);
@@ -41,7 +42,7 @@ static void let_go(struct stranded *s)
     s->taken = NULL;
 }
 
-static void stop(struct stranded *s)
+static void stop(struct requeue *s)
 {
     if (s->channel != CHANNEL_CONSUMING)
         return;
@@ -49,7 +50,7 @@ static void stop(struct stranded *s)
     broker_unconsume(s->gw->broker, 0);
 }
 
-static void settle(struct stranded *s, bool is_done)
+static void settle(struct requeue *s, bool is_done)
 {
     if (!is_done)
         stop(s); /* before it goes back, or it would come again at once */
@@ -62,7 +63,7 @@ static void settle(struct stranded *s, bool is_done)
 
 static void on_sent(void *ctx, bool is_done)
 {
-    struct stranded *s = ctx;
+    struct requeue *s = ctx;
 
     if (is_done && !s->is_lost)
         log_event(EVENT_BUNDLE_TAKEN_APART, LOG_TEXT("kind", s->jobs[0]->kind), LOG_INT("jobs", (int64_t)s->count));
@@ -71,7 +72,7 @@ static void on_sent(void *ctx, bool is_done)
 
 static void on_buried(void *ctx, enum broker_outcome outcome)
 {
-    struct stranded  *s = ctx;
+    struct requeue  *s = ctx;
     const struct msg *m = s->taken->msg;
 
     if (outcome == BROKER_CONFIRMED) {
@@ -84,7 +85,7 @@ static void on_buried(void *ctx, enum broker_outcome outcome)
 static void on_moved(void *ctx, enum broker_outcome outcome) { settle(ctx, outcome == BROKER_CONFIRMED); }
 
 /* As it is, but for the mark that is new for each publish. */
-static void send_single(struct stranded *s, const struct msg *m)
+static void send_single(struct requeue *s, const struct msg *m)
 {
     struct msg *copy = msg_dup(m);
 
@@ -103,10 +104,9 @@ static int kind_of(const struct gateway *gw, int queue)
     return kind;
 }
 
-void stranded_on_delivery(void *ctx, struct delivery *taken)
+void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
 {
-    struct gateway    *gw = ctx;
-    struct stranded   *s = gw->stranded;
+    struct requeue   *s = gw->requeue;
     struct store_batch batch = {
         .epoch = taken->msg->epoch, .sent_ms = taken->msg->created_ms, .kind = kinds[kind_of(gw, s->queue)]->name};
 
@@ -141,9 +141,9 @@ static bool is_stranded(const struct gateway *gw, int queue)
 }
 
 /* Asks how many wait, where nobody takes them; stops where somebody does. */
-static void on_look(uv_timer_t *timer)
+static void on_look(void *ctx)
 {
-    struct stranded *s = timer->data;
+    struct requeue *s = ctx;
     struct gateway  *gw = s->gw;
     bool             is_any = false;
 
@@ -155,11 +155,11 @@ static void on_look(uv_timer_t *timer)
         broker_ask_depths(gw->broker);
 }
 
-void stranded_on_depths(struct gateway *gw, const int64_t *ready)
+void requeue_on_depths(struct gateway *gw, const int64_t *ready)
 {
-    struct stranded *s = gw->stranded;
+    struct requeue *s = gw->requeue;
 
-    for (int queue = KIND_COUNT; queue < gw->queue_count * BROKER_LANES && s; queue++) {
+    for (int queue = KIND_COUNT; queue < gw->queue_count * BROKER_LANES; queue++) {
         if (s->channel != CHANNEL_IDLE || s->taken || ready[queue] <= 0 || !is_stranded(gw, queue))
             continue;
         s->queue = queue;
@@ -168,40 +168,29 @@ void stranded_on_depths(struct gateway *gw, const int64_t *ready)
     }
 }
 
-void stranded_on_ready(void *ctx, int channel)
-{
-    (void)channel;
-    ((struct gateway *)ctx)->stranded->channel = CHANNEL_IDLE;
-}
+void requeue_on_idle(struct gateway *gw) { gw->requeue->channel = CHANNEL_IDLE; }
 
-void stranded_on_lost(void *ctx, int channel)
+void requeue_on_lost(struct gateway *gw)
 {
-    struct stranded *s = ((struct gateway *)ctx)->stranded;
-
-    (void)channel;
-    s->channel = CHANNEL_AWAY;
-    s->is_lost = true;
+    gw->requeue->channel = CHANNEL_AWAY;
+    gw->requeue->is_lost = true;
 }
 
 /* ---- life ------------------------------------------------------------------------------ */
 
-struct stranded *stranded_new(struct gateway *gw)
+void requeue_start(struct gateway *gw)
 {
-    struct stranded *s = xcalloc(1, sizeof *s);
+    struct requeue *s = gw->requeue = xcalloc(1, sizeof *s);
 
     s->gw = gw;
-    uv_timer_init(gw->loop, &s->timer);
-    s->timer.data = s;
-    uv_timer_start(&s->timer, on_look, LOOK_MS, LOOK_MS);
-    return s;
+    ticker_init(&s->ticker, gw->loop, s);
+    ticker_every(&s->ticker, LOOK_MS, LOOK_MS, on_look);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void stranded_stop(struct stranded *s)
+void requeue_stop(struct gateway *gw)
 {
-    if (!s)
-        return;
+    struct requeue *s = gw->requeue;
+
     let_go(s);
-    uv_close((uv_handle_t *)&s->timer, on_closed);
+    ticker_close(&s->ticker);
 }

@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* requeue.h - messages in queues that no worker reads any more: bundles, and lanes behind the first. */
+/* requeue.h - the service that moves messages out of bundle queues and lanes that no worker consumes. */
 #ifndef MILLRACE_REPAIR_REQUEUE_H
 #define MILLRACE_REPAIR_REQUEUE_H
 
-#include "api/gateway.h"
+#include <stdint.h>
 
-struct stranded *stranded_new(struct gateway *gw);
-void             stranded_stop(struct stranded *s); /* when broker and store call nobody back any more; accepts NULL */
-void             stranded_on_depths(struct gateway *gw, const int64_t *ready);
-void             stranded_on_ready(void *ctx, int channel); /* it has no consumer */
-void             stranded_on_lost(void *ctx, int channel);
-void             stranded_on_delivery(void *ctx, struct delivery *taken);
+struct delivery;
+struct gateway;
+
+void requeue_start(struct gateway *gw);
+void requeue_stop(struct gateway *gw);
+
+/* The broker's events for channel 0. ready: the number of messages in each queue. */
+void requeue_on_depths(struct gateway *gw, const int64_t *ready);
+void requeue_on_idle(struct gateway *gw); /* the channel is open and has no consumer */
+void requeue_on_lost(struct gateway *gw);
+void requeue_on_delivery(struct gateway *gw, struct delivery *taken);
 
 #endif

@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/reclaim/reclaim.h"
+#include "common/ticker.h"
 
 #define FIRST_MS 2000 /* behind the start: the store has answered by then */
 #define PERIOD_MS 5000
@@ -28,24 +29,13 @@
 
 struct sweep {
     struct gateway *gw;
-    uv_timer_t      timer;
-    bool            is_busy;
-    bool            is_stopped;
+    struct ticker ticker;
     int64_t         walked_ms; /* mono: the last walk */
     char          **names;     /* owned, each: of this round */
     size_t          count, asked;
     int64_t         removed, removed_bytes;
     struct series  *blob_count, *blob_bytes;
 };
-
-static void on_closed(uv_handle_t *handle) { free(handle->data); }
-
-static void rest(struct sweep *s)
-{
-    s->is_busy = false;
-    if (s->is_stopped)
-        uv_close((uv_handle_t *)&s->timer, on_closed);
-}
 
 static void round_end(struct sweep *s)
 {
@@ -62,7 +52,7 @@ static void round_end(struct sweep *s)
     s->names = NULL;
     s->count = s->asked = 0;
     s->removed = s->removed_bytes = 0;
-    rest(s);
+    ticker_done(&s->ticker);
 }
 
 static bool is_needed(const struct store_reply *reply, const char *name)
@@ -97,7 +87,7 @@ static void on_needed(void *ctx, const struct store_reply *reply)
     struct sweep *s = ctx;
     size_t        end = s->asked + BATCH < s->count ? s->asked + BATCH : s->count;
 
-    if (reply->answer != STORE_OK || s->is_stopped) {
+    if (reply->answer != STORE_OK || s->ticker.is_closed) {
         round_end(s);
         return;
     }
@@ -122,7 +112,7 @@ static void on_walked(void *ctx, enum err e, const char *const *names, size_t co
 {
     struct sweep *s = ctx;
 
-    if (e && !s->is_stopped)
+    if (e && !s->ticker.is_closed)
         log_event(EVENT_SWEEP_FAILED, LOG_TEXT("error", err_code(e)));
     s->names = xcalloc(count + 1, sizeof *s->names);
     for (; s->count < count; s->count++)
@@ -137,8 +127,8 @@ static void on_spent(void *ctx, const struct store_reply *reply)
 
     for (size_t i = 0; i < reply->item_count; i++)
         remove_blob(s, reply->items[i].id, 0);
-    if (reply->answer != STORE_OK || s->is_stopped) {
-        rest(s);
+    if (reply->answer != STORE_OK || s->ticker.is_closed) {
+        ticker_done(&s->ticker);
     } else if (reply->item_count) { /* there may be more */
         store_spent(s->gw->store, BATCH, on_spent, s);
     } else if (is_due) {
@@ -146,42 +136,39 @@ static void on_spent(void *ctx, const struct store_reply *reply)
         blob_serve(s->gw->blobs);
         blob_sweep(s->gw->blobs, s->gw->settings.blob_ttl_s * 1000, ROUND_MAX, on_walked, s);
     } else {
-        rest(s);
+        ticker_done(&s->ticker);
     }
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct sweep *s = timer->data;
+    struct sweep *s = ctx;
 
-    if (s->is_busy || !store_is_up(s->gw->store))
+    if (!store_is_up(s->gw->store))
         return;
     if (blob_lack(s->gw->blobs, 0).with_reserve) /* others fill the disk, too: programs of jobs, the broker */
         reclaim(s->gw->store, s->gw->blobs, 0, 0, NULL, NULL);
-    s->is_busy = true;
+    s->ticker.is_busy = true;
     store_spent(s->gw->store, BATCH, on_spent, s);
 }
 
-struct sweep *sweep_new(struct gateway *gw)
+void sweep_start(struct gateway *gw)
 {
-    struct sweep *s = xcalloc(1, sizeof *s);
+    struct sweep *s;
 
+    if (!gw->blobs)
+        return;
+    s = gw->sweep = xcalloc(1, sizeof *s);
     s->gw = gw;
     blob_serve(gw->blobs);
     s->blob_count = metrics_series(gw->metrics, METRIC_BLOB_COUNT, "");
     s->blob_bytes = metrics_series(gw->metrics, METRIC_BLOB_BYTES, "");
-    s->timer.data = s;
-    uv_timer_init(gw->loop, &s->timer);
-    uv_timer_start(&s->timer, on_timer, FIRST_MS, PERIOD_MS);
-    return s;
+    ticker_init(&s->ticker, gw->loop, s);
+    ticker_every(&s->ticker, FIRST_MS, PERIOD_MS, on_timer);
 }
 
-void sweep_stop(struct sweep *s)
+void sweep_stop(struct gateway *gw)
 {
-    if (!s)
-        return;
-    s->is_stopped = true;
-    uv_timer_stop(&s->timer);
-    if (!s->is_busy)
-        uv_close((uv_handle_t *)&s->timer, on_closed);
+    if (gw->sweep)
+        ticker_close(&gw->sweep->ticker);
 }

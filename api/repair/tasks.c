@@ -13,77 +13,54 @@
 #include "api/gateway.h"
 #include "api/repair/join.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define PERIOD_MS 5000 /* between two questions whether there is something to do */
 
-struct works {
+struct tasks {
     struct gateway *gw;
-    uv_timer_t      timer;
-    int64_t         asked_ms;  /* mono */
-    char            id[64];    /* of the work that this gateway goes on with; "": none */
-    bool            is_asking; /* a step is under way */
-    bool            is_wanted; /* somebody has asked for one since it began */
-    bool            is_stopped;
+    struct ticker   ticker;
+    int64_t         asked_ms; /* mono */
+    char            id[64];   /* of the task that this gateway continues; "": none */
 };
-
-static void on_time(uv_timer_t *timer);
 
 int64_t work_rest_ms(int64_t asked_ms) { return mono_ms() - asked_ms + 1; }
 
-static void wait(struct works *w, const char *id, int64_t ms)
-{
-    snprintf(w->id, sizeof w->id, "%s", id);
-    if (!w->is_stopped)
-        uv_timer_start(&w->timer, on_time, (uint64_t)ms, 0);
-}
-
 static void on_step(void *ctx, const struct store_reply *reply)
 {
-    struct works *w = ctx;
+    struct tasks *t = ctx;
+    bool          has_worked = reply->answer == STORE_OK && *reply->last_id;
 
-    w->is_asking = false;
-    if (reply->answer == STORE_OK && !strcmp(reply->last_id, "look"))
-        joiner_kick(w->gw->joiner);
-    if (reply->answer == STORE_OK && *reply->last_id)
-        wait(w, reply->has_more ? reply->last_id : "", work_rest_ms(w->asked_ms));
-    else
-        wait(w, "", w->is_wanted ? 0 : PERIOD_MS);
+    if (has_worked && !strcmp(reply->last_id, "look"))
+        joiner_kick(t->gw->joiner);
+    snprintf(t->id, sizeof t->id, "%s", has_worked && reply->has_more ? reply->last_id : "");
+    if (has_worked)
+        t->ticker.is_wanted = false; /* a kick must not shorten the store's rest */
+    ticker_rest(&t->ticker, has_worked ? work_rest_ms(t->asked_ms) : PERIOD_MS);
 }
 
-static void on_time(uv_timer_t *timer)
+static void on_tick(void *ctx)
 {
-    struct works *w = timer->data;
+    struct tasks *t = ctx;
 
-    w->asked_ms = mono_ms();
-    w->is_asking = true;
-    w->is_wanted = false;
-    store_task_step(w->gw->store, w->id, on_step, w);
+    t->asked_ms = mono_ms();
+    t->ticker.is_busy = true;
+    store_task_step(t->gw->store, t->id, on_step, t);
 }
 
-void works_kick(struct works *w)
+void tasks_kick(struct tasks *t)
 {
-    w->is_wanted = true;
-    if (!w->is_asking && !*w->id)
-        wait(w, "", 0);
+    if (!*t->id || t->ticker.is_busy)
+        ticker_kick(&t->ticker);
 }
 
-struct works *works_new(struct gateway *gw)
+void tasks_start(struct gateway *gw)
 {
-    struct works *w = xcalloc(1, sizeof *w);
+    struct tasks *t = gw->tasks = xcalloc(1, sizeof *t);
 
-    w->gw = gw;
-    w->timer.data = w;
-    uv_timer_init(gw->loop, &w->timer);
-    wait(w, "", 0);
-    return w;
+    t->gw = gw;
+    ticker_init(&t->ticker, gw->loop, t);
+    ticker_after(&t->ticker, 0, on_tick);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void works_stop(struct works *w)
-{
-    if (!w)
-        return;
-    w->is_stopped = true;
-    uv_close((uv_handle_t *)&w->timer, on_closed);
-}
+void tasks_stop(struct gateway *gw) { ticker_close(&gw->tasks->ticker); }

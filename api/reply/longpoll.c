@@ -18,6 +18,7 @@
 #include "api/reply/errors.h"
 #include "common/amount.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define WAIT_MAX_S 55 /* proxies and balancers give up after 60, with a 504 */
 
@@ -32,7 +33,7 @@ struct waiter {
     struct longpolls      *set;
     struct request        *request;
     int64_t                until_ms; /* mono; 0: answers with what there is */
-    uv_timer_t             timer;    /* active while it waits */
+    struct ticker ticker;    /* active while it waits */
 };
 
 struct longpolls {
@@ -42,16 +43,15 @@ struct longpolls {
     int             count;
 };
 
-struct longpolls *longpolls_new(struct gateway *gw)
+void longpolls_start(struct gateway *gw)
 {
-    struct longpolls *set = xcalloc(1, sizeof *set);
+    struct longpolls *set = gw->longpolls = xcalloc(1, sizeof *set);
 
     set->gw = gw;
     set->gauge = metrics_series(gw->metrics, METRIC_HTTP_WAITING, "");
-    return set;
 }
 
-void longpolls_free(struct longpolls *set) { free(set); }
+void longpolls_free(struct gateway *gw) { free(gw->longpolls); }
 
 /* ---- the set of those who wait --------------------------------------------- */
 
@@ -112,7 +112,7 @@ static void count(struct longpolls *set, int change) { series_set(set->gauge, se
 
 static void ask(struct waiter *w);
 
-static void on_linger(uv_timer_t *timer) { ask(timer->data); }
+static void on_linger(void *ctx) { ask(ctx); }
 
 /* Whether the reply has all that the call asks for. */
 static bool is_enough(const struct waiter *w, const struct store_reply *reply)
@@ -130,12 +130,12 @@ static void wake(struct waiter *w, const struct store_reply *reply, bool is_last
         w->has_news = true;
         return;
     }
-    uv_timer_stop(&w->timer);
+    ticker_cancel(&w->ticker);
     count(w->set, -1);
     if (reply && is_enough(w, reply))
         w->poll->answer(w->request, reply);
     else if (w->poll->linger_ms && !is_last)
-        uv_timer_start(&w->timer, on_linger, (uint64_t)w->poll->linger_ms, 0);
+        ticker_after(&w->ticker, w->poll->linger_ms, on_linger);
     else
         ask(w);
 }
@@ -172,21 +172,19 @@ void longpolls_ended(struct longpolls *set, const char *id, const struct store_r
         wake_all(set, false);
 }
 
-void longpolls_finish(struct longpolls *set) { wake_all(set, true); }
+void longpolls_finish(struct gateway *gw) { wake_all(gw->longpolls, true); }
 
 /* ---- one call ------------------------------------------------------------------ */
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    leave(timer->data);
-    wake(timer->data, NULL, true);
+    leave(ctx);
+    wake(ctx, NULL, true);
 }
 
 static void wait_for_end(struct waiter *w)
 {
-    int64_t left = w->until_ms - mono_ms();
-
-    uv_timer_start(&w->timer, on_timer, left > 0 ? (uint64_t)left : 0, 0);
+    ticker_after(&w->ticker, w->until_ms - mono_ms(), on_timer);
     count(w->set, 1);
 }
 
@@ -253,18 +251,15 @@ void longpoll_start(struct request *r, const char *id, const struct longpoll *po
     w->set = gw->longpolls;
     w->request = r;
     w->until_ms = wait_ms ? mono_ms() + wait_ms : 0;
-    uv_timer_init(gw->loop, &w->timer);
-    w->timer.data = w;
+    ticker_init(&w->ticker, gw->loop, w);
     request_set_state(r, w);
     ask(w);
 }
-
-static void on_timer_closed(uv_handle_t *timer) { free(timer->data); }
 
 void longpoll_gone(struct request *r)
 {
     struct waiter *w = request_state(r);
 
     if (w)
-        uv_close((uv_handle_t *)&w->timer, on_timer_closed);
+        ticker_close(&w->ticker);
 }

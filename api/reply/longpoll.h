@@ -3,7 +3,11 @@
 #ifndef MILLRACE_REPLY_LONGPOLL_H
 #define MILLRACE_REPLY_LONGPOLL_H
 
-#include "api/gateway.h"
+#include "common/store/store.h"
+
+struct gateway;
+struct longpolls;
+struct request;
 
 /* A call about a job or a group that may wait for something to happen. ask asks the store, which is to tell
  * of the next event of this id where watch is set; is_over: whether there is nothing to wait for. Once, answer is
@@ -19,9 +23,11 @@ struct longpoll {
 };
 void              longpoll_start(struct request *r, const char *id, const struct longpoll *poll);
 void              longpoll_gone(struct request *r);
-struct longpolls *longpolls_new(struct gateway *gw);
-void              longpolls_free(struct longpolls *set);   /* accepts NULL */
-void              longpolls_finish(struct longpolls *set); /* the gateway stops: all are answered */
+
+void longpolls_start(struct gateway *gw);
+void longpolls_finish(struct gateway *gw); /* answers all waiting requests; may be repeated */
+void longpolls_free(struct gateway *gw);
+
 /* Something happened: the job has ended, with this reply; NULL: who waits has to ask. id NULL: everyone looks again. */
 void longpolls_ended(struct longpolls *set, const char *id, const struct store_reply *reply);
 

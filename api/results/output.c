@@ -19,6 +19,7 @@
 #include "api/results/output_text.h"
 #include "common/blob/blob.h"
 #include "common/clock.h"
+#include "common/ticker.h"
 
 #define PIECES_BYTES 65536 /* about so much of the store's text at a time */
 #define AGAIN_MS 250       /* between two questions without news */
@@ -41,7 +42,7 @@ struct listener {
     bool              is_stream; /* the answer has begun */
     bool              is_asking, is_idle, is_over, is_broken;
     bool              is_told; /* that the worker tells nothing */
-    uv_timer_t        timer;   /* active until the next question */
+    struct ticker ticker;   /* active until the next question */
 };
 
 struct outputs {
@@ -52,8 +53,6 @@ struct outputs {
 
 /* ---- one listener ------------------------------------------------------------------- */
 
-static void on_timer_closed(uv_handle_t *timer) { free(timer->data); }
-
 static void let_go(struct listener *l)
 {
     if (--l->holders)
@@ -62,14 +61,14 @@ static void let_go(struct listener *l)
         l->next->before = l->before;
     *(l->before ? &l->before->next : &l->set->first) = l->next;
     buf_free(&l->text);
-    uv_close((uv_handle_t *)&l->timer, on_timer_closed);
+    ticker_close(&l->ticker);
 }
 
 static void on_heard(void *ctx, const struct store_reply *reply);
 
 static void ask(struct listener *l)
 {
-    uv_timer_stop(&l->timer);
+    ticker_cancel(&l->ticker);
     l->is_asking = true;
     l->holders++;
     store_output_read(l->set->gw->store, l->id, l->place.next, PIECES_BYTES, on_heard, l);
@@ -84,9 +83,9 @@ static void wake(struct listener *l)
     request_go_on(l->request);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct listener *l = timer->data;
+    struct listener *l = ctx;
 
     if (l->is_stream && (!l->request || request_has_left(l->request))) {
         l->is_over = true;
@@ -95,8 +94,6 @@ static void on_timer(uv_timer_t *timer)
         ask(l);
     }
 }
-
-static void ask_later(struct listener *l, int64_t ms) { uv_timer_start(&l->timer, on_timer, (uint64_t)ms, 0); }
 
 /* ---- as text, sent while it comes ------------------------------------------------------ */
 
@@ -112,7 +109,7 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
         if (l->is_broken || l->is_over || l->set->is_stopped)
             return l->is_broken ? -1 : 0;
         l->is_idle = true;
-        if (!l->is_asking && !uv_is_active((uv_handle_t *)&l->timer))
+        if (!l->is_asking && !ticker_is_scheduled(&l->ticker))
             ask(l);
         return HTTP_SOURCE_IDLE;
     }
@@ -126,7 +123,7 @@ static void close_text(void *ctx)
 {
     struct listener *l = ctx;
 
-    uv_timer_stop(&l->timer);
+    ticker_cancel(&l->ticker);
     let_go(l);
 }
 
@@ -166,7 +163,7 @@ static void take_text(struct listener *l, const char *text, size_t len, bool has
     l->is_told |= is_mute;
     l->is_over = l->set->is_stopped || (!len && (has_ended || !l->is_following));
     if (!len && !l->is_over)
-        ask_later(l, AGAIN_MS);
+        ticker_after(&l->ticker, AGAIN_MS, on_timer);
     go_on(l);
 }
 
@@ -197,7 +194,7 @@ static void take_json(struct listener *l, const struct store_reply *reply, const
     int64_t    left_ms = l->until_ms - mono_ms();
 
     if (!count && !has_ended && left_ms > 0 && !l->set->is_stopped) {
-        ask_later(l, left_ms < AGAIN_MS ? left_ms : AGAIN_MS);
+        ticker_after(&l->ticker, left_ms < AGAIN_MS ? left_ms : AGAIN_MS, on_timer);
         return;
     }
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"live\":%s,\"pieces\":[", l->id,
@@ -290,7 +287,7 @@ static void take_trouble(struct listener *l, enum store_answer answer)
         l->is_over = true;
         wake(l);
     } else if (l->is_following) {
-        ask_later(l, AWAY_MS);
+        ticker_after(&l->ticker, AWAY_MS, on_timer);
     } else {
         l->is_broken = true;
         wake(l);
@@ -369,8 +366,7 @@ static void output_end(struct request *r)
     if (l->next)
         l->next->before = l;
     set->first = l;
-    uv_timer_init(set->gw->loop, &l->timer);
-    l->timer.data = l;
+    ticker_init(&l->ticker, set->gw->loop, l);
     request_set_state(r, l);
     ask(l);
 }
@@ -382,7 +378,7 @@ static void output_gone(struct request *r)
     if (!l)
         return;
     l->request = NULL;
-    uv_timer_stop(&l->timer);
+    ticker_cancel(&l->ticker);
     let_go(l);
 }
 
@@ -390,22 +386,20 @@ const struct handler output_handler = {NULL, NULL, output_end, output_gone};
 
 /* ---- all of them ------------------------------------------------------------------------------------- */
 
-struct outputs *outputs_new(struct gateway *gw)
+void outputs_start(struct gateway *gw)
 {
-    struct outputs *set = xcalloc(1, sizeof *set);
-
-    set->gw = gw;
-    return set;
+    gw->outputs = xcalloc(1, sizeof *gw->outputs);
+    gw->outputs->gw = gw;
 }
 
-void outputs_finish(struct outputs *set)
+void outputs_finish(struct gateway *gw)
 {
-    set->is_stopped = true;
-    for (struct listener *l = set->first, *next; l; l = next) {
+    gw->outputs->is_stopped = true;
+    for (struct listener *l = gw->outputs->first, *next; l; l = next) {
         next = l->next;
-        if (uv_is_active((uv_handle_t *)&l->timer))
+        if (ticker_is_scheduled(&l->ticker))
             ask(l); /* the answer ends it */
     }
 }
 
-void outputs_free(struct outputs *set) { free(set); }
+void outputs_free(struct gateway *gw) { free(gw->outputs); }

@@ -16,6 +16,7 @@
 #include "api/results/output_text.h"
 #include "common/blob/blob.h"
 #include "common/log.h"
+#include "common/ticker.h"
 
 #define PERIOD_MS 1000
 #define JOBS_MAX 200         /* as many as said.lua looks at */
@@ -23,33 +24,22 @@
 #define BLOB_SHARE 8         /* nor when it has such a part of all room */
 #define ALL INT64_C(1000000000)
 
-struct keeper {
+struct archiver {
     struct gateway      *gw;
-    uv_timer_t           timer;
-    bool                 is_busy, is_stopped;
+    struct ticker ticker;
     bool                 is_completed; /* which jobs this round is about */
-    struct store_output *outputs;      /* JOBS_MAX; owned */
+    struct store_output outputs[JOBS_MAX];
     size_t               count, next;  /* those that are due; the next to be asked for */
     size_t               taken;        /* of the first of them the output is in text */
     struct buf           text;
     char                 blob[JOB_ID_BYTES];
 };
 
-static void on_closed(uv_handle_t *handle)
-{
-    struct keeper *k = handle->data;
-
-    free(k->outputs);
-    free(k);
-}
-
-static void rest(struct keeper *k)
+static void rest(struct archiver *k)
 {
     buf_free(&k->text);
     k->count = k->next = k->taken = 0;
-    k->is_busy = false;
-    if (k->is_stopped)
-        uv_close((uv_handle_t *)&k->timer, on_closed);
+    ticker_done(&k->ticker);
 }
 
 static void on_noted(void *ctx, const struct store_reply *reply)
@@ -60,7 +50,7 @@ static void on_noted(void *ctx, const struct store_reply *reply)
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
 {
-    struct keeper             *k = ctx;
+    struct archiver             *k = ctx;
     const struct store_archive bundle = {.blob = k->blob,
                                          .bytes = (int64_t)k->text.len,
                                          .all_max = k->gw->settings.output_kept_max,
@@ -68,21 +58,21 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
                                          .count = k->taken};
 
     (void)info;
-    if (e && !k->is_stopped)
+    if (e && !k->ticker.is_closed)
         log_event(EVENT_OUTPUT_NOT_KEPT, LOG_INT("jobs", (int64_t)k->taken), LOG_TEXT("reason", why->detail));
-    if (e || k->is_stopped)
+    if (e || k->ticker.is_closed)
         rest(k);
     else
         store_output_archive(k->gw->store, k->is_completed, &bundle, on_noted, k);
 }
 
-static void write_blob(struct keeper *k)
+static void write_blob(struct archiver *k)
 {
     struct blob_writer *writer = NULL;
     struct fault        why;
     enum err            e;
 
-    if (!k->taken || k->is_stopped) {
+    if (!k->taken || k->ticker.is_closed) {
         rest(k);
         return;
     }
@@ -99,7 +89,7 @@ static void write_blob(struct keeper *k)
 }
 
 /* Puts the output of the job behind that of the others. */
-static void take(struct keeper *k, const struct store_reply *reply)
+static void take(struct archiver *k, const struct store_reply *reply)
 {
     struct store_output *output = &k->outputs[k->taken];
     const char          *at = reply->data, *end = at + reply->data_len;
@@ -117,16 +107,16 @@ static void take(struct keeper *k, const struct store_reply *reply)
     k->taken++;
 }
 
-static bool is_full(const struct keeper *k)
+static bool is_full(const struct archiver *k)
 {
     return k->text.len >= BLOB_BYTES || (int64_t)k->text.len >= k->gw->settings.output_kept_max / BLOB_SHARE;
 }
 
 static void on_output(void *ctx, const struct store_reply *reply);
 
-static void ask(struct keeper *k)
+static void ask(struct archiver *k)
 {
-    if (k->next == k->count || k->is_stopped || (k->taken && is_full(k)))
+    if (k->next == k->count || k->ticker.is_closed || (k->taken && is_full(k)))
         write_blob(k);
     else
         store_output_read(k->gw->store, k->outputs[k->next++].id, 0, ALL, on_output, k);
@@ -134,7 +124,7 @@ static void ask(struct keeper *k)
 
 static void on_output(void *ctx, const struct store_reply *reply)
 {
-    struct keeper *k = ctx;
+    struct archiver *k = ctx;
 
     if (reply->answer == STORE_OK)
         take(k, reply);
@@ -143,42 +133,31 @@ static void on_output(void *ctx, const struct store_reply *reply)
 
 static void on_due(void *ctx, const struct store_reply *reply)
 {
-    struct keeper *k = ctx;
+    struct archiver *k = ctx;
 
     for (size_t i = 0; reply->answer == STORE_OK && i < reply->item_count && i < JOBS_MAX; i++)
         snprintf(k->outputs[k->count++].id, JOB_ID_BYTES, "%s", reply->items[i].id);
     ask(k);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct keeper *k = timer->data;
+    struct archiver *k = ctx;
 
-    if (k->is_busy || !store_is_up(k->gw->store))
+    if (!store_is_up(k->gw->store))
         return;
-    k->is_busy = true;
+    k->ticker.is_busy = true;
     k->is_completed = !k->is_completed;
     store_output_due(k->gw->store, k->is_completed, k->gw->blobs ? JOBS_MAX : 0, on_due, k);
 }
 
-struct keeper *keeper_new(struct gateway *gw)
+void archiver_start(struct gateway *gw)
 {
-    struct keeper *k = xcalloc(1, sizeof *k);
+    struct archiver *k = gw->archiver = xcalloc(1, sizeof *k);
 
     k->gw = gw;
-    k->outputs = xcalloc(JOBS_MAX, sizeof *k->outputs);
-    uv_timer_init(gw->loop, &k->timer);
-    k->timer.data = k;
-    uv_timer_start(&k->timer, on_timer, PERIOD_MS, PERIOD_MS);
-    return k;
+    ticker_init(&k->ticker, gw->loop, k);
+    ticker_every(&k->ticker, PERIOD_MS, PERIOD_MS, on_timer);
 }
 
-void keeper_stop(struct keeper *k)
-{
-    if (!k)
-        return;
-    k->is_stopped = true;
-    uv_timer_stop(&k->timer);
-    if (!k->is_busy)
-        uv_close((uv_handle_t *)&k->timer, on_closed);
-}
+void archiver_stop(struct gateway *gw) { ticker_close(&gw->archiver->ticker); }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output_archive.h - moves the output of jobs that have ended out of the store, into blobs. */
+/* output_archive.h - the service that moves the output of ended jobs from the store into blobs. */
 #ifndef MILLRACE_RESULTS_OUTPUT_ARCHIVE_H
 #define MILLRACE_RESULTS_OUTPUT_ARCHIVE_H
 
-#include "api/gateway.h"
+struct gateway;
 
-struct keeper *keeper_new(struct gateway *gw);
-void           keeper_stop(struct keeper *k); /* accepts NULL */
+void archiver_start(struct gateway *gw);
+void archiver_stop(struct gateway *gw);
 
 #endif

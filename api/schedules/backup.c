@@ -18,7 +18,7 @@
 #define DELETED_MS 86400000 /* for which a deletion is remembered, as in the store */
 #define READ_ALL_MS 10000   /* older gateways make, pause and delete schedules without noting a change */
 
-struct schedule_copy {
+struct backup {
     struct gateway *gw;
     json_t         *all;       /* owned: id -> its fields as one text, or when it was seen deleted (mono ms) */
     char            since[24]; /* the last change that was read */
@@ -27,7 +27,7 @@ struct schedule_copy {
     int             asked;     /* calls without an answer */
 };
 
-static void forget_old_deletions(struct schedule_copy *c)
+static void forget_old_deletions(struct backup *c)
 {
     const char *id;
     json_t     *value;
@@ -40,7 +40,7 @@ static void forget_old_deletions(struct schedule_copy *c)
     }
 }
 
-void schedule_copy_note(struct schedule_copy *c, const char *id, const char *fields)
+void backup_note(struct backup *c, const char *id, const char *fields)
 {
     if (!json_is_integer(json_object_get(c->all, id)))
         json_object_set_new(c->all, id, *fields ? json_string_nocheck(fields) : json_integer(mono_ms()));
@@ -86,14 +86,14 @@ static bool lacks_needs(const char *fields) { return *fields && !strstr(fields, 
 
 static void on_changes(void *ctx, const struct store_reply *reply)
 {
-    struct schedule_copy *c = ctx;
+    struct backup *c = ctx;
 
     c->asked--;
     if (reply->answer != STORE_OK || reply->epoch != c->epoch || reply->item_count < 2)
         return;
     snprintf(c->since, sizeof c->since, "%s", reply->items->id);
     for (size_t i = 1; i < reply->item_count; i++) {
-        schedule_copy_note(c, reply->items[i].id, reply->items[i].data);
+        backup_note(c, reply->items[i].id, reply->items[i].data);
         if (lacks_needs(reply->items[i].data) && !c->gw->is_stopping)
             adopt(c->gw, &reply->items[i]);
     }
@@ -102,14 +102,14 @@ static void on_changes(void *ctx, const struct store_reply *reply)
 
 static void on_restored(void *ctx, const struct store_reply *reply)
 {
-    struct schedule_copy *c = ctx;
+    struct backup *c = ctx;
 
     c->asked--;
     if (reply->answer != STORE_OK)
         c->epoch = 0; /* all of it once more */
 }
 
-static void restore(struct schedule_copy *c)
+static void restore(struct backup *c)
 {
     const char *id;
     json_t     *value;
@@ -125,7 +125,7 @@ static void restore(struct schedule_copy *c)
     }
 }
 
-void schedule_copy_update(struct schedule_copy *c)
+void backup_update(struct backup *c)
 {
     if (c->asked)
         return;
@@ -139,19 +139,18 @@ void schedule_copy_update(struct schedule_copy *c)
     store_schedule(c->gw->store, (const char *const[]){"changes", c->since, NULL}, on_changes, c);
 }
 
-struct schedule_copy *schedule_copy_new(struct gateway *gw)
+void backup_start(struct gateway *gw)
 {
-    struct schedule_copy *c = xcalloc(1, sizeof *c);
+    struct backup *c = gw->backup = xcalloc(1, sizeof *c);
 
     c->gw = gw;
     c->all = json_object();
-    return c;
 }
 
-void schedule_copy_free(struct schedule_copy *c)
+void backup_stop(struct gateway *gw)
 {
-    if (!c)
-        return;
+    struct backup *c = gw->backup;
+
     json_decref(c->all);
     free(c);
 }

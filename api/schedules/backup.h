@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.h - this gateway's copy of all schedules, which it writes back when Redis may have lost data. */
+/* backup.h - the gateway's copy of all schedules, which it writes back when Redis may have lost data. */
 #ifndef MILLRACE_SCHEDULES_BACKUP_H
 #define MILLRACE_SCHEDULES_BACKUP_H
 
-#include "api/gateway.h"
+struct backup;
+struct gateway;
 
-struct schedule_copy *schedule_copy_new(struct gateway *gw);
-/* Reads what has changed in the store, which is up; in a new epoch it writes the copy back first. */
-void schedule_copy_update(struct schedule_copy *c);
-/* fields: as the store has answered them; "" of a schedule that was deleted. */
-void schedule_copy_note(struct schedule_copy *c, const char *id, const char *fields);
-void schedule_copy_free(struct schedule_copy *c); /* after the store has closed; accepts NULL */
+void backup_start(struct gateway *gw);
+void backup_stop(struct gateway *gw);
+
+/* Reads the changes from the store, which must be up. In a new epoch it writes the copy back first. */
+void backup_update(struct backup *c);
+
+/* Records one change. fields: as the store returned them; "" for a deleted schedule. */
+void backup_note(struct backup *c, const char *id, const char *fields);
 
 #endif

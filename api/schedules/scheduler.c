@@ -22,15 +22,15 @@
 #include "api/submit/submit.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/ticker.h"
 
 #define PERIOD_MS 500
 #define BATCH "16"
 #define MS_BYTES 24
 
-struct timetable {
+struct scheduler {
     struct gateway *gw;
-    uv_timer_t      timer;
-    bool            is_asking, is_stopped;
+    struct ticker ticker;
 };
 
 /* ---- making the job ---------------------------------------------------------------------- */
@@ -214,7 +214,7 @@ static enum err choose_key(struct turn *t, struct fault *why)
     return ERR_OK;
 }
 
-void timetable_run(struct request *r, const struct store_item *item)
+void scheduler_run(struct request *r, const struct store_item *item)
 {
     struct fault why;
     struct turn *t = turn_new(request_gateway(r), item, &why);
@@ -244,41 +244,31 @@ static void run_due(struct gateway *gw, const struct store_item *item)
 
 static void on_taken(void *ctx, const struct store_reply *reply)
 {
-    struct timetable *all = ctx;
+    struct scheduler *all = ctx;
 
-    all->is_asking = false;
-    for (size_t i = 0; reply->answer == STORE_OK && !all->is_stopped && i < reply->item_count; i++)
+    ticker_done(&all->ticker);
+    for (size_t i = 0; reply->answer == STORE_OK && !all->ticker.is_closed && i < reply->item_count; i++)
         run_due(all->gw, &reply->items[i]);
 }
 
-static void on_timer(uv_timer_t *timer)
+static void on_timer(void *ctx)
 {
-    struct timetable *all = timer->data;
+    struct scheduler *all = ctx;
 
-    if (all->is_asking || all->gw->is_stopping || !store_is_up(all->gw->store))
+    if (all->gw->is_stopping || !store_is_up(all->gw->store))
         return;
-    schedule_copy_update(all->gw->schedule_copy);
-    all->is_asking = true;
+    backup_update(all->gw->backup);
+    all->ticker.is_busy = true;
     store_schedule(all->gw->store, (const char *const[]){"take", BATCH, NULL}, on_taken, all);
 }
 
-struct timetable *timetable_new(struct gateway *gw)
+void scheduler_start(struct gateway *gw)
 {
-    struct timetable *all = xcalloc(1, sizeof *all);
+    struct scheduler *all = gw->scheduler = xcalloc(1, sizeof *all);
 
     all->gw = gw;
-    uv_timer_init(gw->loop, &all->timer);
-    all->timer.data = all;
-    uv_timer_start(&all->timer, on_timer, PERIOD_MS, PERIOD_MS);
-    return all;
+    ticker_init(&all->ticker, gw->loop, all);
+    ticker_every(&all->ticker, PERIOD_MS, PERIOD_MS, on_timer);
 }
 
-static void on_closed(uv_handle_t *timer) { free(timer->data); }
-
-void timetable_stop(struct timetable *all)
-{
-    if (!all)
-        return;
-    all->is_stopped = true;
-    uv_close((uv_handle_t *)&all->timer, on_closed);
-}
+void scheduler_stop(struct gateway *gw) { ticker_close(&gw->scheduler->ticker); }

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* scheduler.h - makes the jobs of schedules, when they are due and on request ("run now"). */
+/* scheduler.h - the service that submits the jobs of schedules. */
 #ifndef MILLRACE_SCHEDULES_SCHEDULER_H
 #define MILLRACE_SCHEDULES_SCHEDULER_H
 
-#include "api/gateway.h"
+struct gateway;
+struct request;
+struct store_item;
 
-struct timetable *timetable_new(struct gateway *gw);
-void              timetable_stop(struct timetable *all); /* when the store calls nobody back any more; accepts NULL */
-/* Makes the job of this schedule now, and answers the request. item: from store_schedule, borrowed for the call. */
-void timetable_run(struct request *r, const struct store_item *item);
+void scheduler_start(struct gateway *gw);
+void scheduler_stop(struct gateway *gw);
+
+/* Submits the job of a schedule now, and answers the request. item: from store_schedule, borrowed for the call. */
+void scheduler_run(struct request *r, const struct store_item *item);
 
 #endif

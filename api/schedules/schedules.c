@@ -83,7 +83,7 @@ static void on_schedule(void *ctx, const struct store_reply *reply)
 static void note_change(struct request *r, const struct store_reply *reply, bool is_deleted)
 {
     if (reply->answer == STORE_OK)
-        schedule_copy_note(request_gateway(r)->schedule_copy, reply->items->id, is_deleted ? "" : reply->items->data);
+        backup_note(request_gateway(r)->backup, reply->items->id, is_deleted ? "" : reply->items->data);
 }
 
 static void on_changed(void *ctx, const struct store_reply *reply)
@@ -337,7 +337,7 @@ static void resume_end(struct request *r) { ask(r, "get", on_paused); }
 static void on_wanted(void *ctx, const struct store_reply *reply)
 {
     if (check_reply(ctx, reply))
-        timetable_run(ctx, reply->items);
+        scheduler_run(ctx, reply->items);
 }
 
 static void run_end(struct request *r) { ask(r, "get", on_wanted); }

@@ -46,7 +46,7 @@ BUGS = {
           "s->is_confirmed = outcome != BROKER_RETURNED;"),)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
-        (("api/queue/relay.c", "if (r->is_stopped ||", "if (!r->is_stopped ||"),)),
+        (("api/queue/relay.c", "if (r->ticker.is_closed ||", "if (!r->ticker.is_closed ||"),)),
     "tile-counted-twice": Bug(  # one that was lost and ran again: its product completes without another one
         "worker-killed-at-step", "tiles,spin", r"result: \d+\tmatrix",
         (("common/store/lua/lib/tiles.lua", "local is_new = t.seal(parent, number, fence) == 1",

@@ -23,6 +23,7 @@ foreach(source IN LISTS sources)
     set_tests_properties(${name} PROPERTIES TIMEOUT 600)
 endforeach()
 target_link_libraries(test_image PRIVATE kind_image)
+target_link_libraries(test_ticker PRIVATE ticker)
 target_sources(test_keyfile PRIVATE ${CMAKE_SOURCE_DIR}/api/auth/auth.c)
 
 # Helpers of tests/behave: the jail from inside, the reader on a pipe, and quantities on a pipe.
