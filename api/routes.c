@@ -88,7 +88,7 @@
 /* How many are submitted in one call; with the errors of the call itself. */
 #define SUBMIT_MANY(...)                                                                                               \
     .params = PARAMS({"first", "integer", 1, NUMBER_MAX, 1, .help = "The number of the first job of this body."}),     \
-    .headers = PARAMS({"Idempotency-Key", "text", 1, MANY_KEY_BYTES, .help = "With a job's number it is its key."},    \
+    .headers = PARAMS({"Idempotency-Key", "text", 1, BATCH_KEY_BYTES, .help = "With a job's number it is its key."},    \
                       {"traceparent", "text", .help = "W3C trace context, for the logs."}),                            \
     .body = CALL_LINES "JobLine", .answers = ANSWERS({200, CALL_LINES "JobAnswer"}),                                   \
     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)

@@ -238,7 +238,7 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                        .fetched_max = s->fetched_max,
                                        .tls = tls};
     const struct store_config replica = {.url = s->redis_read_url, .is_replica = true, .tls = tls};
-    enum err e = store_open(gw->loop, &store, &events, gw, &gw->store, why);
+    enum err                  e = store_open(gw->loop, &store, &events, gw, &gw->store, why);
 
     return e || !*s->redis_read_url ? e : store_open(gw->loop, &replica, NULL, NULL, &gw->replica, why);
 }
@@ -321,7 +321,7 @@ static const char **name_queues(struct gateway *gw)
         names[gw->bundle_queues[i]] = bundles[i];
     }
     gw->room_queue = gw->queue_count++;
-    names[gw->room_queue] = BROKER_ROOM;
+    names[gw->room_queue] = BROKER_DUE;
     return names;
 }
 
@@ -335,17 +335,17 @@ static enum err open_broker(struct gateway *gw, struct fault *why)
                                                 .channel_lost = on_lost,
                                                 .idle = on_idle,
                                                 .delivery = on_delivery};
-    const struct settings *s = &gw->settings;
-    const char **names = name_queues(gw);
-    const struct broker_config config = {.url = s->amqp_url,
-                                        .tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file},
-                                        .name = "millrace-api",
-                                        .kinds = names,
-                                        .kind_count = gw->queue_count,
-                                        .channels = 1 + ROOM_CHANNEL,
-                                        .has_room = true,
-                                        .is_quorum = s->queue_type == QUEUE_TYPE_QUORUM,
-                                        .heartbeat_s = (int)s->heartbeat_s};
+    const struct settings            *s = &gw->settings;
+    const char                      **names = name_queues(gw);
+    const struct broker_config        config = {.url = s->amqp_url,
+                                                .tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file},
+                                                .name = "millrace-api",
+                                                .kinds = names,
+                                                .kind_count = gw->queue_count,
+                                                .channels = 1 + ROOM_CHANNEL,
+                                                .has_due_queue = true,
+                                                .is_quorum = s->queue_type == QUEUE_TYPE_QUORUM,
+                                                .heartbeat_s = (int)s->heartbeat_s};
 
     return broker_start(gw->loop, &config, &events, gw, &gw->broker, why);
 }

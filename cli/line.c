@@ -85,9 +85,9 @@ static bool check_number(const struct option *row, const char *text, struct faul
     if (read_number(row, text, &value) && value >= row->min && value <= row->max)
         return true;
     if (row->type == OPTION_INTERVAL)
-        wanted = amount_wanted_seconds(row->min, row->max);
+        wanted = amount_expected_seconds(row->min, row->max);
     else
-        wanted = amount_wanted(row->type == OPTION_SECONDS ? UNIT_SECONDS : UNIT_COUNT, (int64_t)row->min,
+        wanted = amount_expected(row->type == OPTION_SECONDS ? UNIT_SECONDS : UNIT_COUNT, (int64_t)row->min,
                                (int64_t)row->max);
     return fault_set(why, ERR_PARAM, "--%s is '%.40s'; it takes %s", row->name, text, wanted.text) == ERR_OK;
 }

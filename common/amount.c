@@ -231,7 +231,7 @@ struct amount_text amount_format(int64_t value, enum unit unit)
     return out;
 }
 
-struct amount_text amount_wanted(enum unit unit, int64_t min, int64_t max)
+struct amount_text amount_expected(enum unit unit, int64_t min, int64_t max)
 {
     struct amount_text from = amount_format(min, unit), to = amount_format(max, unit), out;
     const char        *name = units[unit].name;
@@ -248,7 +248,7 @@ struct amount_text amount_wanted(enum unit unit, int64_t min, int64_t max)
     return out;
 }
 
-struct amount_text amount_wanted_seconds(double min, double max)
+struct amount_text amount_expected_seconds(double min, double max)
 {
     struct amount_text from = amount_format((int64_t)(min * 1000), UNIT_MS), out;
     struct amount_text to = amount_format((int64_t)(max * 1000), UNIT_MS);

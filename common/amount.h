@@ -33,8 +33,8 @@ struct amount_text {
 struct amount_text amount_format(int64_t value, enum unit unit);
 
 /* Describes the valid values for an error message: "a size from 16M to 4G (..)", "a whole number from 1 to 100". */
-struct amount_text amount_wanted(enum unit unit, int64_t min, int64_t max);
-struct amount_text amount_wanted_seconds(double min, double max);
+struct amount_text amount_expected(enum unit unit, int64_t min, int64_t max);
+struct amount_text amount_expected_seconds(double min, double max);
 
 /* Parses "A-B", the range of a job array: plain digits, with A <= B <= ARRAY_MAX. */
 bool amount_read_range(const char *text, int64_t *from, int64_t *to);

@@ -56,7 +56,7 @@ static int choice_index(const char *words, const char *text)
 
 static enum err refuse(const struct row *row, const char *text, struct fault *why)
 {
-    const struct amount_text wanted = amount_wanted(unit_named(row->unit), row->min, row->max);
+    const struct amount_text wanted = amount_expected(unit_named(row->unit), row->min, row->max);
 
     switch (row->type) {
     case TEXT:

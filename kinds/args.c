@@ -32,8 +32,8 @@ static enum err refuse(const struct param *p, const char *given, struct fault *w
     const char *space = *p->unit ? " " : "";
 
     if (is_duration(p)) {
-        struct amount_text wanted = p->type == PARAM_INT ? amount_wanted(UNIT_SECONDS, (int64_t)p->min, (int64_t)p->max)
-                                                         : amount_wanted_seconds(p->min, p->max);
+        struct amount_text wanted = p->type == PARAM_INT ? amount_expected(UNIT_SECONDS, (int64_t)p->min, (int64_t)p->max)
+                                                         : amount_expected_seconds(p->min, p->max);
 
         return fault_set(why, ERR_PARAM, "%s must be %s, not '%.*s'", p->name, wanted.text, SHOWN_MAX, given);
     }

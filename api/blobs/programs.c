@@ -36,7 +36,7 @@ struct upload {
     char             id[JOB_ID_BYTES]; /* under which it counts for the key's limit: its name is known too late */
 };
 
-static const struct untar_face nobody = {0};
+static const struct untar_callbacks nobody = {0};
 
 static enum err check_name(const char *name, struct fault *why)
 {

@@ -94,7 +94,7 @@ static enum err read_amount(struct request *r, const char *name, enum unit unit,
     *out = p->fallback;
     if (!text || (amount_read(text, unit, out) && *out >= p->least && *out <= p->most))
         return ERR_OK;
-    wanted = amount_wanted(unit, p->least, p->most);
+    wanted = amount_expected(unit, p->least, p->most);
     return fault_set(why, ERR_PARAM, "%s must be %s, not '%.40s'", name, wanted.text, text);
 }
 

@@ -43,9 +43,9 @@ static const struct schema_field job_fields[] = {
 #define TIME(name, help) {#name "?", "time", help},
 #define NEED NUMBER
 #define WORD TEXT
-#define OURS(name, most, help) {#name "?", "text", help},
+#define INTERNAL(name, most, help) {#name "?", "text", help},
 #include "common/job/job_options.def"
-#undef OURS
+#undef INTERNAL
 #undef WORD
 #undef NEED
 #undef TIME

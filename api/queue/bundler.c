@@ -181,7 +181,7 @@ static void fill(struct queue *q, struct bundle *load)
     double         work_us = 0;
 
     while ((p = *at)) {
-        if (load->count && !bundle_suits(load->jobs[0], p->msg)) {
+        if (load->count && !bundle_has_same_sender(load->jobs[0], p->msg)) {
             at = &p->next;
             continue;
         }

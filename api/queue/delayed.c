@@ -9,9 +9,9 @@
  * one, so a gateway that dies loses nothing; what it had sent on already is a duplicate, which the claims of workers
  * sort out. All gateways read the queue.
  *
- * A job that comes after others is published anew when they have ended (common/store/lua/repair/tasks.lua). Its message in the
- * waiting room stays there until the job has ended: each time it comes back, the store looks at the job again, or makes
- * its record again after a loss of data.
+ * A job that comes after others is published anew when they have ended (common/store/lua/repair/tasks.lua). Its message
+ * in the waiting room stays there until the job has ended: each time it comes back, the store looks at the job again,
+ * or makes its record again after a loss of data.
  */
 #include "api/queue/delayed.h"
 
@@ -36,9 +36,9 @@ struct delayed {
 
 struct guest {                   /* a message that came back */
     struct guest    *next, **at; /* at: where the pointer to it is */
-    struct delayed     *room;
+    struct delayed  *room;
     struct delivery *taken; /* owned */
-    struct ticker ticker;
+    struct ticker    ticker;
     bool             is_lost; /* its channel is gone: it comes again */
 };
 
@@ -62,7 +62,7 @@ void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, brok
     if (*m->refs && wait_ms > grace_ms / 2) /* after a loss of data it must be back before sweeps remove blobs again */
         wait_ms = grace_ms / 2;
     if (wait_ms > 0)
-        broker_publish(gw->broker, m, BROKER_TO_ROOM, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
+        broker_publish(gw->broker, m, BROKER_TO_DUE, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
     else
         lane_router_send(gw->lane_router, m, to, done, ctx);
 }
@@ -191,7 +191,7 @@ static void on_looked(void *ctx, const struct store_reply *reply)
 
 static void look(void *ctx)
 {
-    struct guest *g = ctx;
+    struct guest   *g = ctx;
     struct gateway *gw = g->room->gw;
     int64_t         left_ms = wait_of(g->taken->msg);
 

@@ -18,12 +18,12 @@ enum missed { MISSED_ONCE, MISSED_SKIP, MISSED_ALL };
 static const char *const missed_names[] = {[MISSED_ONCE] = "once", [MISSED_SKIP] = "skip", [MISSED_ALL] = "all"};
 
 struct schedule {
-    json_t        *document; /* owned */
-    struct cron    cron;
-    struct zone   *zone; /* owned */
-    enum missed    missed;
-    bool           is_single;
-    struct orders *orders; /* owned: what the last schedule_order points into; NULL */
+    json_t              *document; /* owned */
+    struct cron          cron;
+    struct zone         *zone; /* owned */
+    enum missed          missed;
+    bool                 is_single;
+    struct batch_parser *orders; /* owned: what the last schedule_order points into; NULL */
 };
 
 /* ---- the document ---------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ void schedule_free(struct schedule *s)
         return;
     json_decref(s->document);
     zone_free(s->zone);
-    orders_free(s->orders);
+    batch_parser_free(s->orders);
     free(s);
 }
 
@@ -145,12 +145,12 @@ enum err schedule_order(struct schedule *s, struct job_spec *out, struct fault *
     enum err   e;
 
     verbatim_put(json_object_get(s->document, "job"), &text);
-    orders_free(s->orders);
-    s->orders = orders_new(text.len);
-    orders_feed(s->orders, text.data, text.len);
-    orders_end(s->orders);
+    batch_parser_free(s->orders);
+    s->orders = batch_parser_new(text.len);
+    batch_parser_feed(s->orders, text.data, text.len);
+    batch_parser_end(s->orders);
     buf_free(&text);
-    e = orders_next(s->orders, out, why);
+    e = batch_parser_next(s->orders, out, why);
     out->key = out->group = "";
     return e;
 }

@@ -24,7 +24,7 @@ enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *
 /* Appends the document in one line. */
 void schedule_put_text(const struct schedule *s, struct buf *out);
 
-/* Its job, without a key. out is valid until the next call or schedule_free. Errors: those of orders_next. */
+/* Its job, without a key. out is valid until the next call or schedule_free. Errors: those of batch_parser_next. */
 enum err schedule_order(struct schedule *s, struct job_spec *out, struct fault *why) MUST_CHECK;
 
 /* When it is due next, behind this time (both ms since 1970); -1: never. */

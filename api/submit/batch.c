@@ -26,27 +26,27 @@ struct answer {
 };
 
 struct batch {
-    struct request *request; /* NULL: the client has left */
-    struct gateway *gw;
-    struct orders  *parser; /* owned */
-    char            key[MANY_KEY_BYTES + 1];
-    int             refs; /* the request, the response, and each job in flight */
-    int             in_flight;
-    int64_t         number; /* of the next job */
-    struct answer  *first, **last;
-    struct buf      ready; /* answers that can be sent */
-    size_t          sent;  /* bytes of ready */
-    bool            has_ended, is_answering, is_pumping;
-    bool            is_closed; /* the response */
-    struct denial   denial;    /* of the first job over a quota */
-    bool            is_denial_logged;
+    struct request      *request; /* NULL: the client has left */
+    struct gateway      *gw;
+    struct batch_parser *parser; /* owned */
+    char                 key[BATCH_KEY_BYTES + 1];
+    int                  refs; /* the request, the response, and each job in flight */
+    int                  in_flight;
+    int64_t              number; /* of the next job */
+    struct answer       *first, **last;
+    struct buf           ready; /* answers that can be sent */
+    size_t               sent;  /* bytes of ready */
+    bool                 has_ended, is_answering, is_pumping;
+    bool                 is_closed; /* the response */
+    struct denial        denial;    /* of the first job over a quota */
+    bool                 is_denial_logged;
 };
 
 static void unref(struct batch *b)
 {
     if (--b->refs)
         return;
-    orders_free(b->parser);
+    batch_parser_free(b->parser);
     buf_free(&b->ready);
     free(b);
 }
@@ -89,7 +89,10 @@ static void make_ready(struct batch *b)
         b->last = &b->first;
 }
 
-static bool is_done(const struct batch *b) { return b->has_ended && !b->in_flight && !orders_are_waiting(b->parser); }
+static bool is_done(const struct batch *b)
+{
+    return b->has_ended && !b->in_flight && !batch_parser_has_next(b->parser);
+}
 
 static void pump(struct batch *b);
 
@@ -152,7 +155,7 @@ static void submit_next(struct batch *b)
     struct job_spec spec;
     struct fault    why;
     char            key[IDEMPOTENCY_BYTES] = "";
-    enum err        e = orders_next(b->parser, &spec, &why);
+    enum err        e = batch_parser_next(b->parser, &spec, &why);
 
     *a = (struct answer){.batch = b, .number = b->number++};
     *b->last = a;
@@ -184,14 +187,14 @@ static void pump(struct batch *b)
         return;
     b->is_pumping = true;
     make_ready(b);
-    while (may_submit(b) && orders_are_waiting(b->parser)) {
+    while (may_submit(b) && batch_parser_has_next(b->parser)) {
         submit_next(b);
         make_ready(b);
     }
     b->is_pumping = false;
     if (!b->request || b->is_closed)
         return;
-    if (!orders_are_waiting(b->parser))
+    if (!batch_parser_has_next(b->parser))
         request_release(b->request);
     if (b->is_answering)
         request_go_on(b->request);
@@ -224,7 +227,7 @@ static void on_start(struct request *r)
     b->gw = request_gateway(r);
     b->refs = 1;
     b->last = &b->first;
-    b->parser = orders_new((size_t)b->gw->settings.inline_max / 3 * 4 + LINE_SLACK);
+    b->parser = batch_parser_new((size_t)b->gw->settings.inline_max / 3 * 4 + LINE_SLACK);
     request_set_state(r, b);
     if (read_head(b, r, &why))
         request_fail_why(r, &why);
@@ -234,9 +237,9 @@ static void on_body(struct request *r, const char *bytes, size_t len)
 {
     struct batch *b = request_state(r);
 
-    orders_feed(b->parser, bytes, len);
+    batch_parser_feed(b->parser, bytes, len);
     pump(b);
-    if (orders_are_waiting(b->parser))
+    if (batch_parser_has_next(b->parser))
         request_hold(r);
 }
 
@@ -245,7 +248,7 @@ static void on_end(struct request *r)
     struct batch *b = request_state(r);
 
     b->has_ended = true;
-    orders_end(b->parser);
+    batch_parser_end(b->parser);
     if (!b->is_answering)
         begin_answer(b);
     pump(b);

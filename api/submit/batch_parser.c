@@ -15,7 +15,7 @@
 
 #define INDEX "{index}"
 
-struct orders {
+struct batch_parser {
     size_t     line_max;
     struct buf text;
     size_t     at;       /* offset of the first unread line */
@@ -31,15 +31,15 @@ struct orders {
     struct encoding encoding;
 };
 
-struct orders *orders_new(size_t line_max)
+struct batch_parser *batch_parser_new(size_t line_max)
 {
-    struct orders *p = xcalloc(1, sizeof *p);
+    struct batch_parser *p = xcalloc(1, sizeof *p);
 
     p->line_max = line_max;
     return p;
 }
 
-void orders_free(struct orders *p)
+void batch_parser_free(struct batch_parser *p)
 {
     if (!p)
         return;
@@ -60,7 +60,7 @@ static bool is_blank(const char *text, size_t len)
 }
 
 /* The rest of an overlong line may be still to come. */
-static void drop_line(struct orders *p)
+static void drop_line(struct batch_parser *p)
 {
     const char *rest = p->text.data + p->at + p->line_len;
     const char *end = memchr(rest, '\n', p->text.len - p->at - p->line_len);
@@ -72,7 +72,7 @@ static void drop_line(struct orders *p)
 }
 
 /* Finds the next line that is not blank. An overlong line is found before its end arrives. */
-static void find_line(struct orders *p)
+static void find_line(struct batch_parser *p)
 {
     while (!p->has_line && p->at < p->text.len) {
         const char *line = p->text.data + p->at;
@@ -90,8 +90,8 @@ static void find_line(struct orders *p)
 
 static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
 {
-    struct orders *p = ctx;
-    const char    *end = p->is_dropping ? memchr(bytes, '\n', len) : NULL;
+    struct batch_parser *p = ctx;
+    const char          *end = p->is_dropping ? memchr(bytes, '\n', len) : NULL;
 
     (void)why;
     if (p->is_dropping && !end)
@@ -113,13 +113,13 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
     return ERR_OK;
 }
 
-void orders_feed(struct orders *p, const char *bytes, size_t len)
+void batch_parser_feed(struct batch_parser *p, const char *bytes, size_t len)
 {
     if (encoding_feed(&p->encoding, bytes, len, append, p, NULL))
         abort(); /* append does not fail */
 }
 
-void orders_end(struct orders *p)
+void batch_parser_end(struct batch_parser *p)
 {
     if (encoding_end(&p->encoding, append, p, NULL))
         abort();
@@ -127,7 +127,7 @@ void orders_end(struct orders *p)
     find_line(p);
 }
 
-bool orders_are_waiting(const struct orders *p) { return p->index < p->last || p->has_line; }
+bool batch_parser_has_next(const struct batch_parser *p) { return p->index < p->last || p->has_line; }
 
 static enum err check_members(const json_t *line, struct fault *why)
 {
@@ -164,7 +164,7 @@ static enum err check_members(const json_t *line, struct fault *why)
     return ERR_OK;
 }
 
-static enum err read_line(struct orders *p, struct fault *why)
+static enum err read_line(struct batch_parser *p, struct fault *why)
 {
     const char  *text = p->text.data + p->at, *range;
     size_t       mark = encoding_mark_len(text, p->line_len);
@@ -192,7 +192,7 @@ static enum err read_line(struct orders *p, struct fault *why)
 }
 
 /* Returns text with each INDEX replaced by the job's number. */
-static const char *fill_in(struct orders *p, const char *text, struct buf *out)
+static const char *fill_in(struct batch_parser *p, const char *text, struct buf *out)
 {
     const char *at = p->is_array ? strstr(text, INDEX) : NULL;
 
@@ -207,7 +207,7 @@ static const char *fill_in(struct orders *p, const char *text, struct buf *out)
     return out->data;
 }
 
-static const char *print(struct orders *p, const json_t *value)
+static const char *print(struct batch_parser *p, const json_t *value)
 {
     p->printed.len = 0;
     verbatim_put(value, &p->printed);
@@ -228,7 +228,7 @@ static enum err set_real(set_param_fn *set, void *job, const char *name, const c
     return e;
 }
 
-static enum err set_param(struct orders *p, set_param_fn *set, void *job, const char *name, const json_t *value,
+static enum err set_param(struct batch_parser *p, set_param_fn *set, void *job, const char *name, const json_t *value,
                           struct fault *why)
 {
     char number[32];
@@ -252,9 +252,9 @@ static enum err set_param(struct orders *p, set_param_fn *set, void *job, const 
 /* A list repeats the parameter. */
 static enum err each_param(const struct job_spec *spec, set_param_fn *set, void *job, struct fault *why)
 {
-    struct orders *p = spec->ctx;
-    json_t        *params = json_object_get(p->line, "params");
-    enum err       e = ERR_OK;
+    struct batch_parser *p = spec->ctx;
+    json_t              *params = json_object_get(p->line, "params");
+    enum err             e = ERR_OK;
 
     for (void *at = json_object_iter(params); at && !e; at = json_object_iter_next(params, at)) {
         const char   *name = json_object_iter_key(at);
@@ -268,7 +268,7 @@ static enum err each_param(const struct job_spec *spec, set_param_fn *set, void 
     return e;
 }
 
-static enum err read_input(struct orders *p, struct job_spec *out, struct fault *why)
+static enum err read_input(struct batch_parser *p, struct job_spec *out, struct fault *why)
 {
     const json_t *input = json_object_get(p->line, "input"), *blob = json_object_get(p->line, "blob");
     const char   *base64 = json_string_value(json_object_get(p->line, "base64"));
@@ -290,7 +290,7 @@ static enum err read_input(struct orders *p, struct job_spec *out, struct fault 
     return ERR_OK;
 }
 
-enum err orders_next(struct orders *p, struct job_spec *out, struct fault *why)
+enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct fault *why)
 {
     enum err e = ERR_OK;
 

@@ -6,19 +6,19 @@
 
 #include "api/submit/submit.h"
 
-struct orders;
+struct batch_parser;
 
-struct orders *orders_new(size_t line_max);   /* in bytes */
-void           orders_free(struct orders *p); /* accepts NULL */
+struct batch_parser *batch_parser_new(size_t line_max);         /* in bytes */
+void                 batch_parser_free(struct batch_parser *p); /* accepts NULL */
 
-void orders_feed(struct orders *p, const char *bytes, size_t len);
-void orders_end(struct orders *p); /* the last line needs no newline */
+void batch_parser_feed(struct batch_parser *p, const char *bytes, size_t len);
+void batch_parser_end(struct batch_parser *p); /* the last line needs no newline */
 
-/* Whether orders_next may be called. */
-bool orders_are_waiting(const struct orders *p);
+/* Whether batch_parser_next may be called. */
+bool batch_parser_has_next(const struct batch_parser *p);
 
 /* out is valid until the next call; the caller sets its key and group. An error (ERR_JSON, ERR_PARAM, ERR_BODY,
  * ERR_TOO_LARGE) takes the place of one job. */
-enum err orders_next(struct orders *p, struct job_spec *out, struct fault *why) MUST_CHECK;
+enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct fault *why) MUST_CHECK;
 
 #endif

@@ -15,7 +15,7 @@ bool options_set(struct options *o, const char *name, const char *value, enum er
     enum job_option option = job_option_find(has_prefix ? name + strlen(PREFIX) : name);
     char          **place;
 
-    if (option == JOB_OPTION_COUNT || job_options[option].is_ours)
+    if (option == JOB_OPTION_COUNT || job_options[option].is_internal)
         return false;
     place = has_prefix ? &o->values[option] : &o->bare[option];
     *e = *place ? fault_set(why, ERR_PARAM, "the parameter %s is given twice", name) : ERR_OK;

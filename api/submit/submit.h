@@ -7,7 +7,7 @@
 #include "api/http/http.h"
 #include "common/job/msg.h"
 
-#define MANY_KEY_BYTES (IDEMPOTENCY_BYTES - 24) /* of a batch's key; leaves space for ":NUMBER" */
+#define BATCH_KEY_BYTES (IDEMPOTENCY_BYTES - 24) /* of a batch's key; leaves space for ":NUMBER" */
 
 typedef enum err set_param_fn(void *job, const char *name, const char *value, struct fault *why);
 

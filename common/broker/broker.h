@@ -29,7 +29,7 @@ struct broker; /* one per process */
  * and so on are declared when they are first used. Any of them holds any job of the kind. A queue is told by one
  * number, and so are its messages in what is counted: lane x kind_count + kind. */
 #define BROKER_LANES 32
-#define BROKER_ROOM "due" /* in the place of a kind: the queue to which messages come back that had to wait */
+#define BROKER_DUE "due" /* in the place of a kind: the queue to which messages come back that had to wait */
 
 /* What stands for the number of messages in a queue. */
 #define BROKER_NO_QUEUE INT64_C(-1)
@@ -47,7 +47,7 @@ enum broker_outcome {
 enum broker_target {
     BROKER_TO_WORK,     /* the queue of the message's kind and lane */
     BROKER_TO_DELAY,    /* millrace.delay.<2^rung>, from there to the work queue */
-    BROKER_TO_ROOM,     /* the waiting room: millrace.due, after 2^rung seconds */
+    BROKER_TO_DUE,     /* the waiting room: millrace.due, after 2^rung seconds */
     BROKER_TO_DEAD,     /* millrace.dead; broker_bury alone says why */
     BROKER_FROM_OUTBOX, /* as BROKER_TO_WORK, and nobody waits for it: so it may try a queue that confirms nothing */
 };
@@ -96,7 +96,7 @@ struct broker_config {
     bool               is_quorum; /* queue type of the whole topology */
     int                heartbeat_s;
     int                channels; /* consuming channels, numbered from 0; 0: no consuming connection */
-    bool               has_room; /* the last of kinds is BROKER_ROOM, and the last channel for it alone */
+    bool               has_due_queue; /* the last of kinds is BROKER_DUE, and the last channel for it alone */
 };
 
 /* Starts the first connects. events and the strings in config
@@ -117,7 +117,7 @@ typedef void broker_publish_fn(void *ctx, enum broker_outcome outcome);
  * is borrowed (a reference is taken) and must not be changed any more. done is
  * called once, on the loop, never from inside this call, at the latest after
  * deadline_ms.
- * rung: for BROKER_TO_DELAY and BROKER_TO_ROOM, else ignored. */
+ * rung: for BROKER_TO_DELAY and BROKER_TO_DUE, else ignored. */
 void broker_publish(struct broker *b, struct msg *m, enum broker_target to, int rung, int64_t deadline_ms,
                     broker_publish_fn *done, void *ctx);
 

@@ -410,7 +410,7 @@ int  topology_queue_count(const struct broker *b); /* all that there may be */
 void queues_list(const struct broker *b, int kind, int also, struct queues *out);
 void queues_free(struct queues *q);
 void topology_delay(int rung, char out[QUEUE_NAME_BYTES]); /* the exchange's name and the queue's */
-void topology_room(int rung, char out[QUEUE_NAME_BYTES]);  /* the queue from which a message comes to BROKER_ROOM */
+void topology_room(int rung, char out[QUEUE_NAME_BYTES]);  /* the queue from which a message comes to BROKER_DUE */
 const char *topology_dead_queue(void);
 
 /* publish.c */
@@ -465,7 +465,7 @@ const amqp_basic_properties_t *wire_properties(amqp_bytes_t payload, amqp_pool_t
 /* Appends class, size and properties: the payload of a header frame. False when it takes more than room. */
 bool wire_encode(const struct msg *m, amqp_bytes_t room, size_t *len);
 /* The message of a header frame; payload is as received. Never NULL; bad says what is wrong with it. kind: of its
- * queue; where that is BROKER_ROOM, the message says its kind itself. */
+ * queue; where that is BROKER_DUE, the message says its kind itself. */
 struct msg *wire_decode(amqp_bytes_t payload, amqp_pool_t *pool, const char *kind, struct fault *bad);
 /* The message-id in a header frame, "" when there is none. */
 void     wire_message_id(amqp_bytes_t payload, amqp_pool_t *pool, char out[JOB_ID_BYTES]);

@@ -28,7 +28,7 @@ static int number_of(const struct broker *b, const struct chan *ch) { return (in
 
 static bool is_room(const struct broker *b, const struct chan *ch)
 {
-    return b->config.has_room && number_of(b, ch) == b->config.channels - 1;
+    return b->config.has_due_queue && number_of(b, ch) == b->config.channels - 1;
 }
 
 /* No tag is used twice: a quorum queue would count against the new consumer what the old one has not acked. */

@@ -58,7 +58,7 @@ static void address(const struct request *r, char exchange[QUEUE_NAME_BYTES], ch
     exchange[0] = 0;
     if (r->to == BROKER_TO_DELAY)
         topology_delay(r->rung, exchange);
-    if (r->to == BROKER_TO_ROOM)
+    if (r->to == BROKER_TO_DUE)
         topology_room(r->rung, key);
     else if (r->to == BROKER_TO_DEAD)
         snprintf(key, QUEUE_NAME_BYTES, "%s", topology_dead_queue());

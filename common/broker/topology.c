@@ -156,7 +156,7 @@ void queues_free(struct queues *q)
  * its exchange, its queue and, unless that is known to be there, the binding. */
 enum what { DEAD, WORK, ROOM, DELAY_EXCHANGE, DELAY_QUEUE, DELAY_BINDING };
 
-static int steps_of_room(const struct conn *c) { return c->b->config.has_room ? RUNG_COUNT : 0; }
+static int steps_of_room(const struct conn *c) { return c->b->config.has_due_queue ? RUNG_COUNT : 0; }
 
 static int steps_of_rung(const struct conn *c) { return c->control.is_bound ? 2 : 3; }
 
@@ -203,7 +203,7 @@ void topology_delay(int rung, char out[QUEUE_NAME_BYTES])
 
 void topology_room(int rung, char out[QUEUE_NAME_BYTES])
 {
-    snprintf(out, QUEUE_NAME_BYTES, "millrace." BROKER_ROOM ".%lld", (long long)retry_rung_seconds(rung));
+    snprintf(out, QUEUE_NAME_BYTES, "millrace." BROKER_DUE ".%lld", (long long)retry_rung_seconds(rung));
 }
 
 const char *topology_dead_queue(void) { return DEAD_QUEUE; }
@@ -224,7 +224,7 @@ void topology_send(struct conn *c, int channel, int step)
     } else if (what == WORK) {
         topology_declare(c, channel, c->control.queues.numbers[step - 1]);
     } else if (what == ROOM) {
-        declare_delay(c, channel, name, rung, "millrace." BROKER_ROOM);
+        declare_delay(c, channel, name, rung, "millrace." BROKER_DUE);
     } else if (what == DELAY_EXCHANGE) {
         amqp_exchange_declare_t declare = {.exchange = bytes_of(name), .type = bytes_of("fanout"), .durable = 1};
 

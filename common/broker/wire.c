@@ -255,7 +255,7 @@ struct msg *wire_decode(amqp_bytes_t payload, amqp_pool_t *pool, const char *kin
     struct msg                    *m = msg_new();
     char                           type[KIND_BYTES];
 
-    bool is_any = strcmp(kind, BROKER_ROOM) == 0;
+    bool is_any = strcmp(kind, BROKER_DUE) == 0;
 
     snprintf(m->kind, sizeof m->kind, "%s", is_any ? "" : kind);
     if (!p) {

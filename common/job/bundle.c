@@ -27,11 +27,11 @@ bool bundle_needs_record(const struct msg *job)
     bool has_options = false;
 
     for (int i = 0; i < JOB_OPTION_COUNT; i++)
-        has_options = has_options || (job->options[i] && !job_options[i].is_ours);
+        has_options = has_options || (job->options[i] && !job_options[i].is_internal);
     return *job->idempotency || *job->group || has_options;
 }
 
-bool bundle_suits(const struct msg *a, const struct msg *b)
+bool bundle_has_same_sender(const struct msg *a, const struct msg *b)
 {
     const char *first = a->options[JOB_OPTION_sender], *second = b->options[JOB_OPTION_sender];
 

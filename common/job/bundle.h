@@ -32,7 +32,7 @@ bool bundle_strip(char name[KIND_BYTES]);
 bool bundle_needs_record(const struct msg *job);
 
 /* True if both jobs have the same sender, so that they may share a bundle. */
-bool bundle_suits(const struct msg *a, const struct msg *b);
+bool bundle_has_same_sender(const struct msg *a, const struct msg *b);
 
 /* Appends a job to the body of a bundle. */
 void bundle_add(struct buf *body, const struct msg *job);

@@ -21,9 +21,9 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #define NEED(row, at_least, at_most, text)                                                                             \
     {.name = #row, .is_number = true, .is_need = true, .least = at_least, .most = at_most, .help = text},
 #define WORD(row, list, text) {.name = #row, .words = (list), .help = text},
-#define OURS(row, at_most, text) {.name = #row, .is_ours = true, .least = 1, .most = at_most, .help = text},
+#define INTERNAL(row, at_most, text) {.name = #row, .is_internal = true, .least = 1, .most = at_most, .help = text},
 #include "common/job/job_options.def"
-#undef OURS
+#undef INTERNAL
 #undef WORD
 #undef NEED
 #undef TIME
@@ -46,7 +46,7 @@ enum job_option job_option_find(const char *name)
 static enum err refuse_number(enum job_option option, const char *value, struct fault *why)
 {
     const struct job_option_row *row = &job_options[option];
-    const struct amount_text     wanted = amount_wanted(units[option], row->least, row->most);
+    const struct amount_text     wanted = amount_expected(units[option], row->least, row->most);
 
     return fault_set(why, ERR_PARAM, "%s must be %s, not '%.*s'", row->name, row->is_time ? WALL_WANTED : wanted.text,
                      SHOWN_MAX, value);
@@ -139,7 +139,7 @@ bool job_options_pack(struct buf *out, char *const values[JOB_OPTION_COUNT])
     const char *before = "{";
 
     for (int i = 0; i < JOB_OPTION_COUNT; i++) {
-        if (!values[i] || job_options[i].is_ours)
+        if (!values[i] || job_options[i].is_internal)
             continue;
         buf_printf(out, "%s\"%s\":", before, job_options[i].name);
         buf_json(out, values[i]);

@@ -18,9 +18,9 @@ enum job_option {
 #define TIME(name, help) JOB_OPTION_##name,
 #define NEED(name, least, most, help) JOB_OPTION_##name,
 #define WORD(name, words, help) JOB_OPTION_##name,
-#define OURS(name, most, help) JOB_OPTION_##name,
+#define INTERNAL(name, most, help) JOB_OPTION_##name,
 #include "common/job/job_options.def"
-#undef OURS
+#undef INTERNAL
 #undef WORD
 #undef NEED
 #undef TIME
@@ -32,7 +32,7 @@ enum job_option {
 struct job_option_row {
     const char *name;
     bool        is_number, is_time; /* a time is a number, too */
-    bool        is_ours;            /* set by the gateway, not by a request */
+    bool        is_internal;        /* set by the gateway, not by a request */
     bool        is_need;            /* only for kinds that run programs */
     int64_t     least, most;        /* for a text: its length in bytes */
     const char *words;              /* allowed values, separated by |; NULL: any text */

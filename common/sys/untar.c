@@ -22,23 +22,23 @@ struct header {
 _Static_assert(sizeof(struct header) == TAR_BLOCK, "the fields fill the block");
 
 struct untar {
-    const struct untar_face *callbacks;
-    void                    *ctx;
-    char                     block[TAR_BLOCK]; /* the header being received */
-    size_t                   have;
-    uint64_t                 left;      /* remaining bytes of the entry's contents */
-    size_t                   padding;   /* after the contents */
-    bool                     is_file;   /* the contents belong to a file */
-    char                     meta_type; /* type of the current metadata entry, or 0 */
-    struct buf               meta;
-    char                    *path, *target; /* owned: from metadata, for the next entry; or NULL */
-    uint64_t                 size;          /* from metadata, or UINT64_MAX */
-    size_t                   count;
-    struct untar_tree        tree;
-    bool                     has_ended; /* a block of zeros was read */
+    const struct untar_callbacks *callbacks;
+    void                         *ctx;
+    char                          block[TAR_BLOCK]; /* the header being received */
+    size_t                        have;
+    uint64_t                      left;      /* remaining bytes of the entry's contents */
+    size_t                        padding;   /* after the contents */
+    bool                          is_file;   /* the contents belong to a file */
+    char                          meta_type; /* type of the current metadata entry, or 0 */
+    struct buf                    meta;
+    char                         *path, *target; /* owned: from metadata, for the next entry; or NULL */
+    uint64_t                      size;          /* from metadata, or UINT64_MAX */
+    size_t                        count;
+    struct untar_tree             tree;
+    bool                          has_ended; /* a block of zeros was read */
 };
 
-struct untar *untar_new(const struct untar_face *callbacks, void *ctx)
+struct untar *untar_new(const struct untar_callbacks *callbacks, void *ctx)
 {
     struct untar *u = xcalloc(1, sizeof *u);
 

@@ -31,14 +31,14 @@ struct untar_entry {
 };
 
 /* Each callback may be NULL. An error stops the parsing, and untar_feed returns it. */
-struct untar_face {
+struct untar_callbacks {
     enum err (*begin)(void *ctx, const struct untar_entry *entry, struct fault *why);
     enum err (*bytes)(void *ctx, const char *bytes, size_t len, struct fault *why); /* contents of the current file */
     enum err (*end)(void *ctx, struct fault *why);                                  /* of the current file */
 };
 
 /* callbacks and ctx are borrowed until untar_free. */
-struct untar *untar_new(const struct untar_face *callbacks, void *ctx);
+struct untar *untar_new(const struct untar_callbacks *callbacks, void *ctx);
 
 /* ERR_BODY: the input is not a tar archive, or an entry is refused. */
 enum err untar_feed(struct untar *u, const char *bytes, size_t len, struct fault *why) MUST_CHECK;

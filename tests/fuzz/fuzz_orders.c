@@ -19,12 +19,12 @@ static enum err note_param(void *job, const char *name, const char *value, struc
     return ERR_OK;
 }
 
-static void note_job(struct orders *o, struct buf *out)
+static void note_job(struct batch_parser *o, struct buf *out)
 {
     struct job_spec order;
     struct fault    why;
 
-    if (orders_next(o, &order, &why)) {
+    if (batch_parser_next(o, &order, &why)) {
         buf_printf(out, "!%d", why.err);
         return;
     }
@@ -38,20 +38,20 @@ static void note_job(struct orders *o, struct buf *out)
 /* Each piece has an allocation of its own, so that ASan sees a step beyond it. */
 static struct buf read_all(const uint8_t *data, size_t size, size_t piece)
 {
-    struct orders *o = orders_new(LINE_BYTES);
-    struct buf     out = {0};
+    struct batch_parser *o = batch_parser_new(LINE_BYTES);
+    struct buf           out = {0};
 
     for (size_t at = 0; at < size; at += piece) {
         size_t len = size - at < piece ? size - at : piece;
         char  *copy = xmemdup(data + at, len);
 
-        orders_feed(o, copy, len);
+        batch_parser_feed(o, copy, len);
         free(copy);
     }
-    orders_end(o);
-    for (int i = 0; i < JOBS_MAX && orders_are_waiting(o); i++)
+    batch_parser_end(o);
+    for (int i = 0; i < JOBS_MAX && batch_parser_has_next(o); i++)
         note_job(o, &out);
-    orders_free(o);
+    batch_parser_free(o);
     return out;
 }
 

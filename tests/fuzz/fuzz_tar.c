@@ -58,11 +58,11 @@ static enum err note_bytes(void *listing, const char *bytes, size_t len, struct 
 /* Each piece has an allocation of its own, so that ASan sees a step beyond it. */
 static struct buf list(const char *archive, size_t size, size_t piece)
 {
-    static const struct untar_face face = {.begin = note_entry, .bytes = note_bytes};
-    struct buf                     listing = {0};
-    struct untar                  *u = untar_new(&face, &listing);
-    struct fault                   why = {0};
-    enum err                       e = ERR_OK;
+    static const struct untar_callbacks face = {.begin = note_entry, .bytes = note_bytes};
+    struct buf                          listing = {0};
+    struct untar                       *u = untar_new(&face, &listing);
+    struct fault                        why = {0};
+    enum err                            e = ERR_OK;
 
     for (size_t at = 0; at < size && !e; at += piece) {
         size_t len = size - at < piece ? size - at : piece;

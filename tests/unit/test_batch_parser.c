@@ -17,13 +17,13 @@ static enum err put_param(void *job, const char *name, const char *value, struct
 }
 
 /* Appends each available job: "KIND NAME=VALUE input;" or "!CODE;" */
-static void put_jobs(struct orders *p, struct buf *out)
+static void put_jobs(struct batch_parser *p, struct buf *out)
 {
-    while (orders_are_waiting(p)) {
+    while (batch_parser_has_next(p)) {
         struct job_spec spec;
         struct fault    why;
 
-        if (orders_next(p, &spec, &why)) {
+        if (batch_parser_next(p, &spec, &why)) {
             buf_printf(out, "!%s;", err_code(why.err));
             continue;
         }
@@ -36,22 +36,22 @@ static void put_jobs(struct orders *p, struct buf *out)
 static void expect_bytes(const char *text, size_t len, const char *wanted)
 {
     for (size_t chunk = 1; chunk <= len; chunk++) {
-        struct orders *p = orders_new(LINE_MAX_BYTES);
-        struct buf     found = {0};
+        struct batch_parser *p = batch_parser_new(LINE_MAX_BYTES);
+        struct buf           found = {0};
 
         for (size_t at = 0; at < len; at += chunk) {
             size_t left = len - at;
 
-            orders_feed(p, text + at, left < chunk ? left : chunk);
+            batch_parser_feed(p, text + at, left < chunk ? left : chunk);
             if (chunk % 2)
                 put_jobs(p, &found);
         }
-        orders_end(p);
+        batch_parser_end(p);
         put_jobs(p, &found);
         buf_append(&found, "", 1);
         assert_string_equal(found.data, wanted);
         buf_free(&found);
-        orders_free(p);
+        batch_parser_free(p);
     }
 }
 

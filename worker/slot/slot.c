@@ -337,7 +337,7 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
 
 static enum step enter_copy(struct slot *s)
 {
-    enum broker_target later = s->is_astray ? BROKER_TO_ROOM : BROKER_TO_DELAY;
+    enum broker_target later = s->is_astray ? BROKER_TO_DUE : BROKER_TO_DELAY;
     struct msg        *copy;
 
     if (!s->claimed_ms && !s->is_ackable)

@@ -114,11 +114,11 @@ static enum err end_entry(void *ctx, struct fault *why)
 
 enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct unpack_check *check, struct fault *why)
 {
-    static const struct untar_face face = {begin_entry, put_bytes, end_entry};
-    struct unpacking               u = {.root = root, .file = -1, .is_writable = is_writable};
-    struct untar                  *tar = untar_new(&face, &u);
-    char                          *chunk = xmalloc(CHUNK_BYTES);
-    enum err                       e = ERR_OK;
+    static const struct untar_callbacks face = {begin_entry, put_bytes, end_entry};
+    struct unpacking                    u = {.root = root, .file = -1, .is_writable = is_writable};
+    struct untar                       *tar = untar_new(&face, &u);
+    char                               *chunk = xmalloc(CHUNK_BYTES);
+    enum err                            e = ERR_OK;
 
     for (uint64_t at = 0; at < bytes && !e;) {
         ssize_t got = pread(fd, chunk, CHUNK_BYTES, (off_t)at);

@@ -264,7 +264,7 @@ static enum err read_amount(const struct reader *r, const json_t *value, int64_t
 {
     char              *text = text_of(value) ? xstrdup(text_of(value)) : json_dumps(value, JSON_ENCODE_ANY);
     bool               is_right = amount_read(text, unit, out) && *out >= min && *out <= max;
-    struct amount_text wanted = amount_wanted(unit, min, max);
+    struct amount_text wanted = amount_expected(unit, min, max);
 
     free(text);
     return is_right ? ERR_OK : refuse(r, "it must be %s", wanted.text);
