@@ -1,16 +1,46 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Who may include whom: the walls of docs/internals/design.md, checked.
+"""Checks every #include against the rules of docs/internals/design.md.
 
-Each rule names the files it is about, and what they may include from the
-project (`ours`) and from libraries (`libraries`). A library that is not named
-for a file may not be included there: one library, one place.
+LAYERS orders the folders inside each program. RULES says what a file may include from the rest of the project and from
+libraries. A library that its rule does not name is forbidden, so each library is used in one place.
 """
 import pathlib
 import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+
+# A row is a layer, the highest first. A folder may include its own headers and those of lower rows, but not those of
+# another folder in its row. A word without a slash names a module in the program's top folder, and "*" stands for all
+# files that no other word names. The modules of one row may include each other.
+LAYERS = {
+    "api": [
+        "main routes services",
+        "schedules/ openapi/",
+        "*",
+    ],
+    "worker": [
+        "main parts",
+        "report/ executor/",
+        "*",
+        "frame",
+    ],
+    "cli": [
+        "main",
+        "verbs/ map/ place/",
+        "program/",
+        "client/",
+        "*",
+    ],
+    "common": [
+        "unbundle/ reclaim/",
+        "broker/ store/ blob/",
+        "job/ net/ sys/",
+        "*",
+    ],
+}
+
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
 SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language)\.h)"
 # KIND is that of the file the rule is about: no kind knows another.
@@ -27,6 +57,7 @@ RULES = [
     (r"common/net/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
+    (r"common/ticker\.[ch]", GROUND, r"uv\.h"),
     (r"common/(job/msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).
@@ -61,6 +92,22 @@ RULES = [
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")
 
 
+def place(name):
+    """Returns (row, folder) of a file in its program's LAYERS. The folder is "" for a module and for "*"."""
+    program, rest = name.split("/", 1)
+    word = re.match(r"[^/.]+/?", rest)[0]
+    rows = {listed: row for row, layer in enumerate(LAYERS[program]) for listed in layer.split()}
+    return rows.get(word, rows["*"]), word if word in rows and word.endswith("/") else ""
+
+
+def breaks_layers(name, header):
+    program = name.split("/")[0]
+    if program not in LAYERS or not header.startswith(program + "/"):
+        return False
+    source, target = place(name), place(header)
+    return source != target and target[0] <= source[0]
+
+
 def faults():
     for path in sorted(ROOT.glob("*/**/*.[ch]")):
         name = path.relative_to(ROOT).as_posix()
@@ -75,11 +122,13 @@ def faults():
             quote, header = found.groups()
             if quote == '"' and not re.fullmatch(mine, header):
                 yield f"{name}:{number}: may not include {header}"
+            elif quote == '"' and breaks_layers(name, header):
+                yield f"{name}:{number}: {header} is not in a lower layer"
             if quote == "<" and LIBRARIES.match(header) and not re.fullmatch(rule[2], header):
-                yield f"{name}:{number}: may not know {header}"
+                yield f"{name}:{number}: may not use the library of {header}"
 
 
 if __name__ == "__main__":
     found = list(faults())
-    print("\n".join(found) or "every include stays inside its walls")
+    print("\n".join(found) or "all includes follow the rules")
     sys.exit(bool(found))

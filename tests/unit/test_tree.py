@@ -21,6 +21,20 @@ def test_every_include_stays_inside_its_walls():
     assert list(check_includes.faults()) == []
 
 
+@pytest.mark.parametrize(("name", "header", "is_refused"), [
+    ("cli/verbs/ls.c", "cli/client/http.h", False),
+    ("cli/map/run/send.c", "cli/map/core/item.h", False),
+    ("cli/line.c", "cli/cli.h", False),
+    ("cli/client/http.c", "common/net/url.h", False),
+    ("cli/client/http.c", "cli/program/pack.h", True),
+    ("cli/verbs/ls.c", "cli/place/place.h", True),
+    ("common/buf.c", "common/job/job.h", True),
+    ("api/openapi/openapi.c", "api/routes.h", True),
+])
+def test_a_folder_includes_only_itself_and_lower_layers(name, header, is_refused):
+    assert check_includes.breaks_layers(name, header) == is_refused
+
+
 @pytest.mark.parametrize("page", ["settings", "errors", "metrics", "events", "image"])
 def test_a_page_that_is_a_table_is_what_the_table_says(page):
     printed = subprocess.run([BUILD / "print-docs", page], capture_output=True, text=True, check=True).stdout
