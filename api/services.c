@@ -219,7 +219,7 @@ static void on_outbox(void *ctx)
     struct gateway *gw = ctx;
 
     relay_kick(gw->relay);
-    bundler_look(gw->bundler);
+    bundler_poll(gw->bundler);
     tasks_kick(gw->tasks);
 }
 
@@ -273,10 +273,10 @@ static void on_depths(void *ctx, const int64_t *ready)
 static void on_consumer(void *ctx, bool is_up) { (void)ctx, (void)is_up; }
 static void on_consuming(void *ctx, int channel, int queue) { (void)ctx, (void)channel, (void)queue; }
 
-/* The gateway consumes on two channels: ROOM_CHANNEL for delayed.c, and channel 0 for requeue.c. */
+/* The gateway consumes on two channels: DUE_CHANNEL for delayed.c, and channel 0 for requeue.c. */
 static void on_ready(void *ctx, int channel)
 {
-    if (channel == ROOM_CHANNEL)
+    if (channel == DUE_CHANNEL)
         delayed_on_idle(((struct gateway *)ctx)->delayed);
     else
         requeue_on_idle(ctx);
@@ -284,7 +284,7 @@ static void on_ready(void *ctx, int channel)
 
 static void on_lost(void *ctx, int channel)
 {
-    if (channel == ROOM_CHANNEL)
+    if (channel == DUE_CHANNEL)
         delayed_on_lost(((struct gateway *)ctx)->delayed);
     else
         requeue_on_lost(ctx);
@@ -298,7 +298,7 @@ static void on_idle(void *ctx, int channel, bool by_broker)
 
 static void on_delivery(void *ctx, struct delivery *taken)
 {
-    if (taken->channel == ROOM_CHANNEL)
+    if (taken->channel == DUE_CHANNEL)
         delayed_on_delivery(((struct gateway *)ctx)->delayed, taken);
     else
         requeue_on_delivery(ctx, taken);
@@ -342,7 +342,7 @@ static enum err open_broker(struct gateway *gw, struct fault *why)
                                                 .name = "millrace-api",
                                                 .kinds = names,
                                                 .kind_count = gw->queue_count,
-                                                .channels = 1 + ROOM_CHANNEL,
+                                                .channels = 1 + DUE_CHANNEL,
                                                 .has_due_queue = true,
                                                 .is_quorum = s->queue_type == QUEUE_TYPE_QUORUM,
                                                 .heartbeat_s = (int)s->heartbeat_s};

@@ -81,7 +81,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK && reply->has_more && !a->gw->is_stopping && !request_has_left(a->request) &&
         mono_ms() < a->until_ms)
-        ticker_after(&a->ticker, work_rest_ms(a->asked_ms), on_time);
+        ticker_after(&a->ticker, tasks_pause_ms(a->asked_ms), on_time);
     else
         store_bulk_get(a->gw->store, a->work + 4, on_told, a);
 }

@@ -81,7 +81,7 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     memcpy(b->letters, reply->data, KIND_COUNT);
 }
 
-void bundler_look(struct bundler *b)
+void bundler_poll(struct bundler *b)
 {
     const char *names[KIND_COUNT];
 
@@ -91,7 +91,7 @@ void bundler_look(struct bundler *b)
         store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
 
-static void on_look(uv_timer_t *timer) { bundler_look(timer->data); }
+static void on_look(uv_timer_t *timer) { bundler_poll(timer->data); }
 
 static bool is_known(const struct bundler *b) { return b->heard_ms && mono_ms() - b->heard_ms < KNOWN_MS; }
 

@@ -11,7 +11,7 @@ struct gateway;
 
 void bundler_start(struct gateway *gw);
 void bundler_stop(struct gateway *gw); /* unpublished jobs end with BROKER_DOWN */
-void bundler_look(struct bundler *b); /* asks who takes them; the timer does it each second */
+void bundler_poll(struct bundler *b); /* asks who takes them; the timer does it each second */
 void bundler_pause(struct bundler *b, int kind);            /* from now on, not from the next look on */
 bool bundles_are_unread(const struct bundler *b, int kind); /* no living worker takes them */
 /* Whether this job may travel with others: by what is known of it, and of the fleet now. */

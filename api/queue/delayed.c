@@ -221,7 +221,7 @@ void delayed_on_delivery(struct delayed *room, struct delivery *taken)
 
 /* ---- all ---------------------------------------------------------------------------------- */
 
-void delayed_on_idle(struct delayed *room) { broker_consume(room->gw->broker, ROOM_CHANNEL, room->gw->room_queue); }
+void delayed_on_idle(struct delayed *room) { broker_consume(room->gw->broker, DUE_CHANNEL, room->gw->room_queue); }
 
 void delayed_on_lost(struct delayed *room)
 {

@@ -8,7 +8,7 @@
 struct delayed;
 struct gateway;
 
-#define ROOM_CHANNEL 1 /* of the consuming connection; the other one is for stranded bundles */
+#define DUE_CHANNEL 1 /* of the consuming connection; the other one is for stranded bundles */
 
 void delayed_start(struct gateway *gw);
 void delayed_stop(struct gateway *gw);

@@ -335,7 +335,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
     a->since_ms = audit_number(part, "since");
     if (!json_is_true(json_object_get(part, "is_over"))) {
         json_decref(part);
-        ticker_after(&a->ticker, work_rest_ms(a->asked_ms), on_rested);
+        ticker_after(&a->ticker, tasks_pause_ms(a->asked_ms), on_rested);
         return;
     }
     json_decref(a->walk);

@@ -16,7 +16,7 @@
 #include "common/ticker.h"
 #include "common/unbundle/unbundle.h"
 
-#define LOOK_MS 1000
+#define POLL_MS 1000
 
 enum channel { CHANNEL_AWAY, CHANNEL_IDLE, CHANNEL_CONSUMING, CHANNEL_STOPPING };
 
@@ -184,7 +184,7 @@ void requeue_start(struct gateway *gw)
 
     s->gw = gw;
     ticker_init(&s->ticker, gw->loop, s);
-    ticker_every(&s->ticker, LOOK_MS, LOOK_MS, on_look);
+    ticker_every(&s->ticker, POLL_MS, POLL_MS, on_look);
 }
 
 void requeue_stop(struct gateway *gw)

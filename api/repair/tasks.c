@@ -24,7 +24,7 @@ struct tasks {
     char            id[64];   /* of the task that this gateway continues; "": none */
 };
 
-int64_t work_rest_ms(int64_t asked_ms) { return mono_ms() - asked_ms + 1; }
+int64_t tasks_pause_ms(int64_t asked_ms) { return mono_ms() - asked_ms + 1; }
 
 static void on_step(void *ctx, const struct store_reply *reply)
 {
@@ -36,7 +36,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
     snprintf(t->id, sizeof t->id, "%s", has_worked && reply->has_more ? reply->last_id : "");
     if (has_worked)
         t->ticker.is_wanted = false; /* a kick must not shorten the store's rest */
-    ticker_rest(&t->ticker, has_worked ? work_rest_ms(t->asked_ms) : PERIOD_MS);
+    ticker_rest(&t->ticker, has_worked ? tasks_pause_ms(t->asked_ms) : PERIOD_MS);
 }
 
 static void on_tick(void *ctx)

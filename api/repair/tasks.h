@@ -14,6 +14,6 @@ void tasks_kick(struct tasks *t); /* the store may have a new task */
 
 /* Returns the pause before a task's next step, if the last step was sent at asked_ms (monotonic). The pause is as long
  * as that step took, so a task uses at most half of the store's time. */
-int64_t work_rest_ms(int64_t asked_ms);
+int64_t tasks_pause_ms(int64_t asked_ms);
 
 #endif

@@ -173,7 +173,7 @@ def _bundles():
     return Bundles(tuple(sorted(kinds)), work=_defined("api/queue/bundler.c", "WORK_US_MAX") / 1e6,
                    jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
                    read_for=_number("common/store/lua/fleet/beat.lua", "'readers:' .*'PX',") / 1000,
-                   look=_defined("api/repair/requeue.c", "LOOK_MS") / 1000)
+                   look=_defined("api/repair/requeue.c", "POLL_MS") / 1000)
 
 
 def _environment(container, maps):
