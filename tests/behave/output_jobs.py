@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Commands that print something, and how their output is read."""
+"""Commands that print something, and helpers that read a job's output."""
 
 import json
 
@@ -8,7 +8,7 @@ WAIT = "while [ ! -e {gate} ]; do sleep 0.02; done; "
 
 
 def shell(text, **fields):
-    """An entry that runs lines of a shell; {gate} is a file that lets it go on."""
+    """Returns a command entry that runs a shell script. The parameter {gate} names the file that WAIT waits for."""
     if "{gate}" in text:
         fields["parameters"] = {"gate": {"pattern": ".*", "default": "/"}}
     return {"argv": ["/bin/sh", "-c", text], "input": "none", **fields}
@@ -26,8 +26,8 @@ COMMANDS = {
 }
 
 
-def make_list(folder):
-    """The file that names them."""
+def write_commands(folder):
+    """Writes COMMANDS as a commands file and returns its path."""
     path = folder / "commands.json"
     path.write_text(json.dumps(COMMANDS))
     return path
@@ -38,18 +38,19 @@ def submit(fleet, command, gate=None):
 
 
 def output(fleet, job, **query):
-    """As text."""
+    """Returns the output in its plain form, as bytes."""
     answer = fleet.call("GET", f"/jobs/{job}/output", params=query)
     assert answer.status_code == 200, answer.text
     return answer.content
 
 
 def pieces(fleet, job, **query):
+    """Returns the output in its JSON form."""
     answer = fleet.call("GET", f"/jobs/{job}/output", params=query, headers=JSON)
     assert answer.status_code == 200, answer.text
     return answer.json()
 
 
-def is_kept(fleet, job):
-    """Its output has left Redis."""
+def is_archived(fleet, job):
+    """True once the job's output has left Redis."""
     return not fleet.servers.store().exists(f"said:{job}")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /openapi.json is true: every call, status, schema and field that it has is had from real gateways, and nothing
-comes that it does not have."""
+"""GET /openapi.json is accurate: real gateways produce every call, status, schema and field that it describes, and
+nothing that it does not describe."""
 
 import hashlib
 import io
@@ -17,12 +17,12 @@ from PIL import Image
 from openapi_contract import Contract
 from harness import eventually
 
-NOBODY = "019b0000-0000-7000-8000-000000000000"
-BLOB = f"{NOBODY}-1"  # one that is there
+NO_ID = "019b0000-0000-7000-8000-000000000000"
+BLOB = f"{NO_ID}-1"  # a blob that exists
 FOREIGN = {"Origin": "https://elsewhere.example"}
-LARGE = bytes(300_000)  # more than travels in a message
+LARGE = bytes(300_000)  # too large for an AMQP message
 
-# What comes only when something breaks in a way that no test of a whole fleet can stage in time.
+# Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles"}
 
@@ -43,19 +43,19 @@ JOBS = {
 
 SCHEDULE = {"cron": "0 0 29 2 *", "job": {"kind": "hash", "params": {"iterations": 1}, "input": "x"}, "zone": "UTC",
             "name": "leap day", "overlap": "run", "missed": "once"}
-ACTS = {"cancel": "/jobs", "retry": "/jobs/retry", "forget": "/jobs/forget"}  # on many jobs
-SENDER = {"Authorization": "Bearer secret"}  # whoever sends a program shows a key, also where all else is open
-SENT = ("/programs", "/jobs/run")
+BULK_PATHS = {"cancel": "/jobs", "retry": "/jobs/retry", "forget": "/jobs/forget"}
+SENDER = {"Authorization": "Bearer secret"}  # sending a program needs a key, even on an otherwise open gateway
+PROGRAM_PATHS = ("/programs", "/jobs/run")
 
 
 class Client:
-    """Makes calls, each of which has to be as it is described."""
+    """Makes calls and checks each response against the OpenAPI document."""
 
     def __init__(self, fleet, contract):
         self.fleet, self.contract = fleet, contract
 
     def __call__(self, method, path, status, id=None, query="", gateway=None, **more):
-        more["headers"] = {**(SENDER if path in SENT and status != 401 else {}), **more.get("headers", {})}
+        more["headers"] = {**(SENDER if path in PROGRAM_PATHS and status != 401 else {}), **more.get("headers", {})}
         url = path.replace("{id}", str(id)) + (f"?{query}" if query else "")
         answer = self.contract.check(method, path, self.fleet.call(method, url, gateway, **more))
         assert answer.status_code == status, f"{method} {url}: {answer.status_code} {answer.text[:500]}"
@@ -72,7 +72,7 @@ class Client:
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    """Its workers take no commands."""
+    """A fleet whose worker does not run commands."""
     folder = tmp_path_factory.mktemp("openapi")
     commands, keys = folder / "commands.json", folder / "keys"
     commands.write_text(json.dumps({
@@ -99,11 +99,12 @@ def document(fleet):
 
 @pytest.fixture(scope="module")
 def contract(fleet, document):
-    """After all calls. What breaks the servers comes last."""
+    """The contract after all calls were made. The calls that kill the servers come last."""
     contract = Contract(document)
     client = Client(fleet, contract)
-    for part in (submits, many_jobs, jobs, acts, outputs, groups, schedules, callbacks, blobs, programs, dead_messages,
-                 the_fleet, the_page, bounds, other_sites, no_key, over_limit, no_blobs, no_room, no_servers):
+    for part in (submit_calls, batch_calls, job_calls, bulk_calls, output_calls, group_calls, schedule_calls,
+                 callback_calls, blob_calls, program_calls, dead_queue_calls, fleet_calls, page_calls, out_of_range,
+                 foreign_origin, no_key, over_limit, no_blob_dir, no_blob_space, no_servers):
         part(client)
     return contract
 
@@ -111,7 +112,7 @@ def contract(fleet, document):
 # ---- the calls --------------------------------------------------------------------------------
 
 
-def submits(client):
+def submit_calls(client):
     closed = client("POST", "/groups", 201, query="name=closed").json()["id"]
     client("POST", "/groups/{id}/close", 200, closed)
     for (method, path), (query, body) in JOBS.items():
@@ -122,7 +123,7 @@ def submits(client):
         assert submit(202, Idempotency_Key=path).json()["id"] == first.json()["id"]
         submit(422, "timeout=77", Idempotency_Key=path)
         submit(400, "timeout=0")
-        submit(404, f"group={NOBODY}")
+        submit(404, f"group={NO_ID}")
         submit(409, f"group={closed}")
         submit(415, data=body or b"x", Content_Encoding="br")
     form = {"A": ("A.csv", "1,2\n"), "B": ("B.csv", "3\n4\n")}
@@ -130,7 +131,7 @@ def submits(client):
     client.contract.check_body("POST", "/jobs/matrix", "multipart/form-data", form)
 
 
-def many_jobs(client):
+def batch_calls(client):
     def schema(name):
         return {"$ref": f"#/components/schemas/{name}"}
     blob = client("PUT", "/blobs", 201, data=b"x").json()["id"]
@@ -147,7 +148,7 @@ def many_jobs(client):
     client("POST", "/groups/{id}/jobs", 404, "none")
 
 
-def jobs(client):
+def job_calls(client):
     digest = client.end(client.submit("/jobs/hash", "iterations=1&label=night&priority=high", b"y"))
     spun = client.end(client.submit("/jobs/spin", "seconds=0"))
     random = {"A": {"random": {"rows": 40, "cols": 30, "seed": 1}},
@@ -175,37 +176,37 @@ def jobs(client):
                             (304, {"If-None-Match": etag}), (412, {"If-Match": '"x"'}), (406, {"Accept": "text/html"})):
         client("GET", "/jobs/{id}/result", status, product, headers={"Accept": "application/x-npy", **headers})
     client("GET", "/jobs/{id}/result", 400, product, "reduce=0")
-    client("GET", "/jobs/{id}/result", 404, NOBODY)
+    client("GET", "/jobs/{id}/result", 404, NO_ID)
     client("GET", "/jobs/{id}/result", 409, failed)
     client("GET", "/jobs/{id}/result", 409, blocked)
     client("DELETE", "/jobs/{id}/result", 409, blocked)
-    client("DELETE", "/jobs/{id}/result", 404, NOBODY)
+    client("DELETE", "/jobs/{id}/result", 404, NO_ID)
     client("DELETE", "/jobs/{id}/result", 400, spun, "fetched=yes")
     client("DELETE", "/jobs/{id}/result", 204, spun, "fetched=1")
     client("DELETE", "/jobs/{id}/result", 204, spun)
     client("GET", "/jobs/{id}/result", 410, spun)
     client("GET", "/jobs/{id}", 200, spun)
     client("GET", "/jobs/{id}", 400, spun, "wait=soon")
-    client("GET", "/jobs/{id}", 404, NOBODY)
+    client("GET", "/jobs/{id}", 404, NO_ID)
     for job in product, failed, blocked:
         client("GET", "/jobs/{id}/why", 200, job)
     client("GET", "/jobs/{id}/why", 400, failed, "no_such=1")
-    client("GET", "/jobs/{id}/why", 404, NOBODY)
+    client("GET", "/jobs/{id}/why", 404, NO_ID)
 
     tiles = client("GET", "/jobs/{id}/states", 200, product, "ids=0:2").json()
     client("GET", "/jobs/{id}", 200, tiles["ids"][0])
     client("GET", "/jobs/{id}/states", 400, product, "ids=2:0")
-    client("GET", "/jobs/{id}/states", 404, NOBODY)
+    client("GET", "/jobs/{id}/states", 404, NO_ID)
 
     client("POST", "/jobs/{id}/retry", 202, failed)
     client.end(failed)
     client.fleet.servers.store().delete(f"in:{failed}")
     client("POST", "/jobs/{id}/retry", 410, failed)
     client("POST", "/jobs/{id}/retry", 409, spun)
-    client("POST", "/jobs/{id}/retry", 404, NOBODY)
+    client("POST", "/jobs/{id}/retry", 404, NO_ID)
     client("DELETE", "/jobs/{id}", 202, blocked)
     client("DELETE", "/jobs/{id}", 409, blocked)
-    client("DELETE", "/jobs/{id}", 404, NOBODY)
+    client("DELETE", "/jobs/{id}", 404, NO_ID)
     assert client("GET", "/jobs", 200, query="limit=2&state=completed").json()["next"]
     times = "since=2026-01-01T00:00Z&before=2026-01-01T00:00:00.000Z"
     client("GET", "/jobs", 200, query=f"label=night&code=lost&error=x&{times}")
@@ -217,15 +218,15 @@ def jobs(client):
     client("POST", "/pullCompleted", 400)
 
 
-def acts(client):
-    for verb, path in ACTS.items():
+def bulk_calls(client):
+    for verb, path in BULK_PATHS.items():
         method = "DELETE" if verb == "cancel" else "POST"
         act = client(method, path, 200, query="kind=image&label=none").json()
         client(method, path, 400)
         client(method, path, 202, query="kind=image&label=none&wait=0")
         client("GET", "/acts/{id}", 200, act["id"])
     client("GET", "/acts/{id}", 400, act["id"], "no_such=1")
-    client("GET", "/acts/{id}", 404, NOBODY)
+    client("GET", "/acts/{id}", 404, NO_ID)
     client("POST", "/kinds/{id}/pause", 200, "image")
     assert "paused" in client("GET", "/stats", 200).json()["queues"]["image"]
     client("POST", "/kinds/{id}/resume", 200, "image")
@@ -234,7 +235,7 @@ def acts(client):
         client("POST", path, 404, "nothing")
 
 
-def outputs(client):
+def output_calls(client):
     path, as_json = "/jobs/{id}/output", {"headers": {"Accept": "application/json"}}
     worker = client.fleet.start_worker(MILLRACE_KINDS="command")
     for name in "fail", "crash":
@@ -244,18 +245,19 @@ def outputs(client):
     assert client("GET", path, 200, job, **as_json).json()["pieces"]
     client("GET", path, 200, job, "encoding=base64", **as_json)
     client("GET", path, 400, job, "follow=2")
-    client("GET", path, 404, NOBODY)
-    kept = eventually(lambda: client.fleet.servers.store().hget(f"job:{job}", "said"), what="the output is a blob")
+    client("GET", path, 404, NO_ID)
+    archived = eventually(lambda: client.fleet.servers.store().hget(f"job:{job}", "said"),
+                          what="the output is a blob")
     for folder, _, names in os.walk(client.fleet.blob_dir):
         for name in names:
-            if kept.startswith(name.partition(".")[0]):
+            if archived.startswith(name.partition(".")[0]):
                 os.unlink(os.path.join(folder, name))
     client("GET", path, 410, job)
     worker.stop()
     client.fleet.workers.remove(worker)
 
 
-def groups(client):
+def group_calls(client):
     name = {"name": "pages", "on_fail": "continue"}
     client.contract.check_body("POST", "/groups", "application/json", name)
     group = client("POST", "/groups", 201, json=name).json()["id"]
@@ -271,7 +273,7 @@ def groups(client):
                                  ("GET", "/groups/{id}/ends", 200)):
         client(method, path, status, group)
         client(method, path, 400, group, "no_such=1")
-        client(method, path, 404, NOBODY)
+        client(method, path, 404, NO_ID)
     client.fleet.servers.store().delete(f"job:{member}")
     assert client("GET", "/groups/{id}/ends", 200, group).json()["ends"] == [{"id": member, "state": "expired"}]
     group_results(client)
@@ -282,8 +284,8 @@ def missing_results(client, group):
     store.delete("out:" + client("GET", "/groups/{id}/ends", 200, group).json()["ends"][1]["id"])
     store.hset(f"set:{group}", "incomplete", 1)
     client("GET", "/groups/{id}", 200, group)
-    *jobs, last = map(json.loads, client("GET", "/groups/{id}/results", 200, group).text.splitlines())
-    client.contract.validate({"$ref": "#/components/schemas/JobResult"}, jobs[1])
+    *job_calls, last = map(json.loads, client("GET", "/groups/{id}/results", 200, group).text.splitlines())
+    client.contract.validate({"$ref": "#/components/schemas/JobResult"}, job_calls[1])
     client.contract.validate({"$ref": "#/components/schemas/MissingResult"}, last)
 
 
@@ -296,14 +298,14 @@ def group_results(client):
     client("GET", "/groups/{id}/results", 200, group, headers={"Accept": "application/x-tar"})
     missing_results(client, group)
     client("GET", "/groups/{id}/results", 400, group, "follow=2")
-    client("GET", "/groups/{id}/results", 404, NOBODY)
+    client("GET", "/groups/{id}/results", 404, NO_ID)
     group = client("POST", "/groups", 201, query="on_fail=stop").json()["id"]
     client.end(client.submit("/jobs/image", f"group={group}", b"no image"))
     assert client("GET", "/groups/{id}", 200, group).json()["stopped"]
 
 
-def callbacks(client):
-    """Nobody listens there."""
+def callback_calls(client):
+    """Nothing listens at the callback URL, so each delivery is scheduled again."""
     url = "http://127.0.0.1:1/"
     job = client.submit("/jobs/hash", f"iterations=1&callback={url}", b"x")
     named = {"name": "told", "callback": url}
@@ -315,7 +317,7 @@ def callbacks(client):
                    deadline=30)
 
 
-def schedules(client):
+def schedule_calls(client):
     client.contract.check_body("POST", "/schedules", "application/json", SCHEDULE)
     keyed = {**SENDER, "Idempotency-Key": "schedule"}
     schedule = client("POST", "/schedules", 201, json=SCHEDULE, headers=keyed).json()["id"]
@@ -323,7 +325,7 @@ def schedules(client):
     client("POST", "/schedules", 400, data=b"{")
     client("POST", "/schedules", 413, data=bytes(2 << 20))
     group = client("POST", "/groups", 201).json()["id"]
-    for status, after in (404, NOBODY), (409, group):
+    for status, after in (404, NO_ID), (409, group):
         job = {"kind": "spin", "params": {"seconds": 0, "after": after}}
         client("POST", "/schedules", status, json={**SCHEDULE, "job": job})
     client("DELETE", "/groups/{id}", 202, group)
@@ -337,14 +339,14 @@ def schedules(client):
     for method, path in (("POST", "/schedules/{id}/pause"), ("POST", "/schedules/{id}/resume"),
                          ("GET", "/schedules/{id}"), ("DELETE", "/schedules/{id}")):
         client(method, path, 200, schedule)
-        client(method, path, 404, NOBODY)
+        client(method, path, 404, NO_ID)
         client(method, path, 400, schedule, "no_such=1")
     client("POST", "/schedules/{id}/run", 404, schedule)
     client("POST", "/schedules/{id}/run", 400, schedule, "no_such=1")
     client("GET", "/schedules", 400, query="no_such=1")
 
 
-def blobs(client):
+def blob_calls(client):
     blob = client("PUT", "/blobs", 201, data=b"bytes")
     etag, blob = blob.headers["ETag"], blob.json()["id"]
     client("PUT", "/blobs", 400, data=b"x", query="sha256=" + 64 * "0")
@@ -358,35 +360,35 @@ def blobs(client):
     for status, headers in ((200, {}), (206, {"Range": "bytes=0-1"}), (416, {"Range": "bytes=99-"}),
                             (304, {"If-None-Match": etag}), (412, {"If-Match": '"x"'})):
         client("GET", "/blobs/{id}", status, blob, headers=headers)
-    client("GET", "/blobs/{id}", 404, NOBODY)
+    client("GET", "/blobs/{id}", 404, NO_ID)
     client("DELETE", "/blobs/{id}", 412, blob, headers={"If-Match": '"x"'})
     operands = {"A": {"blob": blob}, "B": [[1.5]]}
     client.contract.check_body("POST", "/matrix_multiplication", "application/json", operands)
-    client("POST", "/matrix_multiplication", 400, data=json.dumps(operands))  # it is no NumPy file
-    client("POST", "/matrix_multiplication", 422, data=json.dumps({**operands, "A": {"blob": NOBODY}}))
-    before = names_of(client.fleet)
-    waits = client.submit("/jobs/command", "command=upper", LARGE)
-    used, = names_of(client.fleet) - before
+    client("POST", "/matrix_multiplication", 400, data=json.dumps(operands))  # the blob is not a NumPy file
+    client("POST", "/matrix_multiplication", 422, data=json.dumps({**operands, "A": {"blob": NO_ID}}))
+    before = blob_names(client.fleet)
+    waiting_job = client.submit("/jobs/command", "command=upper", LARGE)
+    used, = blob_names(client.fleet) - before
     client("DELETE", "/blobs/{id}", 409, used)
-    client("DELETE", "/jobs/{id}", 202, waits)
+    client("DELETE", "/jobs/{id}", 202, waiting_job)
     client("DELETE", "/blobs/{id}", 204, blob)
     client("DELETE", "/blobs/{id}", 404, blob)
 
 
-def programs(client):
+def program_calls(client):
     program = client("PUT", "/programs", 201, query="name=run.sh", data=b"echo").json()["id"]
     client("PUT", "/programs", 200, query="name=run.sh", data=b"echo")
     client("PUT", "/programs", 400, data=b"no archive")
     client("PUT", "/programs", 415, data=b"x", headers={"Content-Encoding": "br"})
     client("GET", "/programs/{id}", 200, program)
-    client("GET", "/programs/{id}", 404, NOBODY)
+    client("GET", "/programs/{id}", 404, NO_ID)
     client("GET", "/environments", 200)
     client("POST", "/jobs/run", 403, query="arg=rev&env=theirs", data=b"x")
     parts = {"a.csv": ("a.csv", "1,2\n"), "b.csv": ("b.csv", "3\n4\n")}
     first, again = (client("POST", "/jobs/run", 202, query="arg=rev&reuse=1", data=b"y").json() for _ in range(2))
     assert again["id"] == first["id"] and again["reused"]
     worker = client.fleet.start_worker(MILLRACE_KINDS="run")
-    client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # behind those of submits()
+    client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
     assert client("GET", "/environments", 200).json()["environments"][0]["versions"] == {}
     worker.stop()
@@ -394,11 +396,11 @@ def programs(client):
     client("GET", "/environments", 400, query="no_such=1")
 
 
-def names_of(fleet):
+def blob_names(fleet):
     return {name for _, _, names in os.walk(fleet.blob_dir) for name in names if not name.endswith(".sum")}
 
 
-def dead_messages(client):
+def dead_queue_calls(client):
     job = client.submit("/jobs/command", "command=upper", b"x")
     with client.fleet.servers.amqp() as connection:
         channel = connection.channel()
@@ -406,7 +408,7 @@ def dead_messages(client):
         inner = json.dumps({"id": str(uuid.uuid4()), "params": '{"iterations":1}', "body": 1}) + "\nx"
         bundle = pika.BasicProperties(message_id=str(uuid.uuid4()), type="hash.bundles")
         channel.basic_publish("", "millrace.dead", f"{len(inner)}\n{inner}".encode(), bundle)
-        while True:  # rejected, as by a foreign consumer
+        while True:  # reject the job's message, as a foreign consumer might
             method, properties, _ = channel.basic_get("millrace.command")
             if properties.message_id == job:
                 break
@@ -421,8 +423,8 @@ def dead_messages(client):
     client("POST", "/dead/{id}/replay", 400, job, "no_such=1")
 
 
-def why_it_waits(client):
-    """The answer for a job that is certain to wait, since the workers are frozen."""
+def why_of_waiting_job(client):
+    """Returns /why for a job that is certain to wait, because the workers are frozen."""
     workers = [worker for worker in client.fleet.workers if worker.is_alive()]
     for worker in workers:
         worker.sigstop()
@@ -436,41 +438,42 @@ def why_it_waits(client):
     return why
 
 
-def the_fleet(client):
-    eventually(lambda: "starts_in" in why_it_waits(client), what="a forecast")  # it needs a recent report of a worker
-    runs = client.submit("/jobs/spin", "seconds=60")
+def fleet_calls(client):
+    # A forecast needs a recent report from a worker.
+    eventually(lambda: "starts_in" in why_of_waiting_job(client), what="a forecast")
+    running = client.submit("/jobs/spin", "seconds=60")
     why = client("GET", "/jobs/{id}/why", 200, client.submit("/jobs/spin", "seconds=0")).json()
     assert why["reason"] in ("queued", "running", "ended")
     eventually(lambda: any(worker["jobs"] for worker in client("GET", "/workers", 200).json()["workers"]),
                what="the job is in its slot")
-    client("DELETE", "/jobs/{id}", 202, runs)
-    assert client("GET", "/audit", 200).json()["exceptions"]  # the record that was deleted
+    client("DELETE", "/jobs/{id}", 202, running)
+    assert client("GET", "/audit", 200).json()["exceptions"]  # the record that group_calls() deleted
     for path in "/stats", "/metrics", "/history", "/healthz", "/openapi.json":
         client("GET", path, 200)
     assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
     with client("GET", "/events", 200, stream=True):
         pass
-    eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="her programs count")
+    eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="ann's usage")
     for path in "/accounts", "/audit", "/workers", "/history", "/events", "/openapi.json":
         client("GET", path, 400, query="no_such=1")
 
 
-def everywhere(client, status, **more):
-    """Makes every call that has this status."""
+def call_all_with_status(client, status, **more):
+    """Makes every call for which the document lists this status, and expects the status."""
     for method, path, operation in client.contract.calls():
         query, body = JOBS.get((method, path), ("", b""))
-        query = query or {"/pullCompleted": "top=1", "/blobs": f"prefix={NOBODY}" * (method == "GET"),
-                          **dict.fromkeys(ACTS.values(), "kind=spin&dry_run=1" * (method != "GET"))}.get(path, "")
+        query = query or {"/pullCompleted": "top=1", "/blobs": f"prefix={NO_ID}" * (method == "GET"),
+                          **dict.fromkeys(BULK_PATHS.values(), "kind=spin&dry_run=1" * (method != "GET"))}.get(path, "")
         query *= (method, path) != ("POST", "/jobs")
         body = json.dumps(SCHEDULE) if (method, path) == ("POST", "/schedules") else body
         if str(status) in operation["responses"]:
-            id = BLOB if path.startswith("/blobs") else "spin" if path.startswith("/kinds") else NOBODY
+            id = BLOB if path.startswith("/blobs") else "spin" if path.startswith("/kinds") else NO_ID
             client(method, path, status, id, query,
                    data=body or (b"x" if method == "PUT" else b""), **more)
 
 
-def the_page(client):
-    """For people: a program that does not ask for HTML finds nothing."""
+def page_calls(client):
+    """GET / returns 404 unless the client asks for HTML."""
     html = {"Accept": "text/html"}
     for path, name in ("/", None), ("/page/{id}", "style.css"):
         etag = client("GET", path, 200, name, headers=html).headers["ETag"]
@@ -481,8 +484,8 @@ def the_page(client):
     client("DELETE", "/session", 204)
 
 
-def bounds(client):
-    """Numbers beyond the bounds that are described are refused by name."""
+def out_of_range(client):
+    """A number outside its documented range is rejected, and the error names the parameter."""
     for method, path, operation in client.contract.calls():
         query, body = JOBS.get((method, path), ("", b""))
         for each in operation["parameters"]:
@@ -490,17 +493,17 @@ def bounds(client):
             others = "&".join(pair for pair in query.split("&") if pair and not pair.startswith(f"{name}="))
             for beyond in (schema.get("minimum", 1) - 1, schema.get("maximum", -2) + 1):
                 if each["in"] == "query" and schema.get("type") in ("integer", "number") and beyond != -1 and beyond:
-                    answer = client(method, path, 400, NOBODY, f"{others}&{name}={beyond}".strip("&"), data=body)
+                    answer = client(method, path, 400, NO_ID, f"{others}&{name}={beyond}".strip("&"), data=body)
                     assert name in answer.json()["detail"], (method, path, name, answer.text)
 
 
-def other_sites(client):
-    everywhere(client, 403, headers=FOREIGN)
+def foreign_origin(client):
+    call_all_with_status(client, 403, headers=FOREIGN)
 
 
 def no_key(client):
     locked = client.fleet.start_gateway(MILLRACE_API_KEY_FILE=client.fleet.keys)
-    everywhere(client, 401, gateway=locked)
+    call_all_with_status(client, 401, gateway=locked)
     client("POST", "/session", 200, gateway=locked, headers={"Authorization": "Bearer secret"})
 
 
@@ -511,19 +514,19 @@ def over_limit(client):
     two = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}, "array": "1-2"}
     second = client("POST", "/jobs", 200, json=two, **limited).text.splitlines()[1]
     client.contract.validate({"$ref": "#/components/schemas/JobAnswer"}, json.loads(second))
-    everywhere(client, 429, **limited)
+    call_all_with_status(client, 429, **limited)
 
 
-def no_blobs(client):
-    """Without a directory for large inputs."""
+def no_blob_dir(client):
+    """A gateway without a directory for large inputs."""
     gateway = client.fleet.start_gateway(MILLRACE_BLOB_DIR="")
-    everywhere(client, 501, gateway=gateway)
+    call_all_with_status(client, 501, gateway=gateway)
     for method, path in ("PUT", "/enqueue"), ("POST", "/jobs/hash"):
         client(method, path, 413, query="iterations=1", data=LARGE, gateway=gateway)
 
 
-def no_room(client):
-    """Little is taken, and there is room for less."""
+def no_blob_space(client):
+    """A gateway with small upload limits (413) and an even smaller blob quota (507)."""
     gateway = client.fleet.start_gateway(MILLRACE_BLOB_QUOTA=500_000, MILLRACE_UPLOAD_MAX=1_000_000,
                                          MILLRACE_RESULT_MAX=1_000_000, MILLRACE_PROGRAM_MAX=1_000_000)
     row = json.dumps({"A": [[0.5] * 70_000], "B": [[1]]})
@@ -532,22 +535,22 @@ def no_room(client):
             ("PUT", "/blobs/{id}", "", 2 * LARGE), ("PUT", "/programs", "name=x", 2 * LARGE),
             ("PUT", "/enqueue", "iterations=1", 2 * LARGE),
             ("POST", "/jobs/hash", "iterations=1", 2 * LARGE)):
-        client(method, path, 507, f"{NOBODY}-2", query, data=body, gateway=gateway)
+        client(method, path, 507, f"{NO_ID}-2", query, data=body, gateway=gateway)
         if "iterations" not in query:
-            client(method, path, 413, f"{NOBODY}-2", query, data=4 * LARGE, gateway=gateway)
+            client(method, path, 413, f"{NO_ID}-2", query, data=4 * LARGE, gateway=gateway)
 
 
 def no_servers(client):
     client.fleet.servers.rabbitmq.kill9()
     assert client("PUT", "/enqueue", 202, query="iterations=1", data=b"held").json()["held"] == "outbox"
     client.fleet.servers.redis.kill9()
-    everywhere(client, 503)
+    call_all_with_status(client, 503)
 
 
-# ---- what has come of it --------------------------------------------------------------------------
+# ---- the checks ----------------------------------------------------------------------------------
 
 
-def test_each_call_says_what_it_does_and_what_comes(document):
+def test_every_call_has_a_summary_a_success_response_and_a_unique_id(document):
     names = []
     for method, path, operation in Contract(document).calls():
         assert operation["summary"], f"{method} {path} has no sentence in api/routes.c"
@@ -561,20 +564,20 @@ def test_schemas_are_valid(document):
         jsonschema.Draft202012Validator.check_schema(schema)
 
 
-def test_references_lead_to_something(document):
-    """All of them are #/components/PART/NAME."""
+def test_every_reference_resolves(document):
+    """Every reference has the form #/components/PART/NAME."""
     for path in set(re.findall(r'"\$ref": "#/(.*?)"', json.dumps(document))):
         components, part, name = path.split("/")
         assert name in document[components][part], path
 
 
-def test_every_status_was_had(contract):
-    def one(method, path):
+def test_every_documented_status_occurs(contract):
+    def route(method, path):
         return (method, "/jobs/KIND" if (method, path) in JOBS and path.startswith("/jobs/") else path)
-    described = {(*one(method, path), status) for method, path, operation in contract.calls()
+    described = {(*route(method, path), status) for method, path, operation in contract.calls()
                  for status in operation["responses"] if status != "default"}
-    assert described - {(*one(method, path), status) for method, path, status in contract.seen} == set()
+    assert described - {(*route(method, path), status) for method, path, status in contract.seen} == set()
 
 
-def test_every_field_was_had(contract):
+def test_every_documented_field_occurs(contract):
     assert contract.all_fields() - contract.fields - RARE == set()

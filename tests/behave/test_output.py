@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the program of a command prints: seen while it runs, kept after its end, and harmless to whoever reads it."""
+"""A command's output can be read while the job runs, is kept after it ends, and cannot harm a terminal or browser."""
 
 import base64
 import os
@@ -11,7 +11,7 @@ import time
 import pytest
 from cli import PROGRAM, Client
 from harness import TERMINAL, eventually, refused, seconds_to_start
-from output_jobs import JSON, is_kept, make_list, output, pieces, submit
+from output_jobs import JSON, is_archived, output, pieces, submit, write_commands
 
 OUTPUT_MAX = 262144
 
@@ -19,13 +19,13 @@ OUTPUT_MAX = 262144
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet = make_standing_fleet(standing_servers, MILLRACE_BACKOFF_BASE_SECONDS=1,
-                                MILLRACE_COMMANDS_FILE=make_list(tmp_path_factory.mktemp("commands")))
+                                MILLRACE_COMMANDS_FILE=write_commands(tmp_path_factory.mktemp("commands")))
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=2)
     return fleet
 
 
-def test_it_is_seen_while_the_program_runs(fleet, tmp_path):
+def test_output_streams_while_the_program_runs(fleet, tmp_path):
     gate = tmp_path / "gate"
     job = submit(fleet, "steps", gate)
     with fleet.call("GET", f"/jobs/{job}/output?follow=1", stream=True) as answer:
@@ -35,16 +35,16 @@ def test_it_is_seen_while_the_program_runs(fleet, tmp_path):
         assert fleet.job(job)["state"] == "in-progress"
         gate.touch()
         assert next(lines) == b"three"
-        assert list(lines) == []  # it ends with the job
+        assert list(lines) == []  # the stream ends with the job
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).content == b"one\nthree\n"
     assert sorted(output(fleet, job).splitlines()) == [b"one", b"three", b"two"]
 
 
-def test_it_is_kept_when_the_job_has_ended(fleet):
+def test_output_is_unchanged_after_it_is_archived(fleet):
     job = submit(fleet, "say", "good")
     fleet.wait_end(job)
     before = output(fleet, job)
-    eventually(lambda: is_kept(fleet, job))
+    eventually(lambda: is_archived(fleet, job))
     assert output(fleet, job) == before == b"good"
     assert output(fleet, job, after=2) == b"od" and output(fleet, job, after=9) == b""
     assert pieces(fleet, job) == {"id": job, "state": "completed", "live": True, "next": 4, "ended": False,
@@ -52,11 +52,11 @@ def test_it_is_kept_when_the_job_has_ended(fleet):
     assert pieces(fleet, job, after=4)["ended"]
 
 
-def test_text_stays_text(fleet, tmp_path):
+def test_json_output_is_valid_text_and_plain_output_is_exact(fleet, tmp_path):
     gate = tmp_path / "gate"
     job = submit(fleet, "wild", gate)
     first = pieces(fleet, job, wait=30)
-    assert first["pieces"] == [{"attempt": 1, "at": 0, "text": "\033[2J<b>"}]  # half a character is not one
+    assert first["pieces"] == [{"attempt": 1, "at": 0, "text": "\033[2J<b>"}]  # an incomplete character waits
     assert not first["ended"]
     gate.touch()
     fleet.wait_end(job)
@@ -71,7 +71,7 @@ def test_text_stays_text(fleet, tmp_path):
 
 
 def on_terminal(fleet, *words):
-    """What a terminal gets from the client."""
+    """Runs the CLI on a pseudo-terminal and returns what the terminal receives."""
     master, slave = pty.openpty()
     client = subprocess.Popen([PROGRAM, *words], env=Client(fleet.gateways[0].url).env, stdout=slave,
                               stderr=subprocess.DEVNULL)
@@ -87,7 +87,7 @@ def on_terminal(fleet, *words):
     return got.replace(b"\r\n", b"\n")
 
 
-def test_the_client_keeps_a_terminal_in_order(fleet):
+def test_cli_replaces_control_characters_on_a_terminal(fleet):
     job = submit(fleet, "wild")
     fleet.wait_end(job)
     assert on_terminal(fleet, "logs", "-f", job) == "?[2J<b>©??1m\ufffd\nend?\n".encode()
@@ -96,7 +96,7 @@ def test_the_client_keeps_a_terminal_in_order(fleet):
     assert Client(fleet.gateways[0].url).run("logs", job, text=False).stdout == raw
 
 
-def test_attempts_are_told_apart(fleet):
+def test_output_marks_the_start_of_each_attempt(fleet):
     job = submit(fleet, "again", "/x")
     assert fleet.wait_end(job, 60)["attempt"] == 3
     assert output(fleet, job) == b"/x\n--- attempt 2 ---\n/x\n--- attempt 3 ---\n/x\n"
@@ -106,7 +106,7 @@ def test_attempts_are_told_apart(fleet):
     assert Client(fleet.gateways[0].url).run("logs", "-n", 2, job).stdout == "/x\n"
 
 
-def test_a_cancel_and_a_time_limit_leave_it(fleet):
+def test_output_survives_cancel_and_timeout(fleet):
     jobs = [submit(fleet, "forever"),
             fleet.submit("command", command="forever", timeout=seconds_to_start(), attempts=1)]
     for job in jobs:
@@ -117,7 +117,7 @@ def test_a_cancel_and_a_time_limit_leave_it(fleet):
         assert output(fleet, job, follow=1) == b"here\n"
 
 
-def test_a_flood_costs_little(fleet):
+def test_huge_output_is_cut_to_its_tail(fleet):
     store = fleet.servers.store()
     job = submit(fleet, "flood")
     most = 0
@@ -132,14 +132,14 @@ def test_a_flood_costs_little(fleet):
     assert int(note[4:]) + len(rest) == 300000004 and rest.endswith(b"xxxend\n")
 
 
-def test_a_result_is_shown_as_far_as_it_is_text(fleet):
+def test_binary_result_appears_in_output_up_to_its_first_nul(fleet):
     job = submit(fleet, "binary")
     fleet.wait_end(job)
     assert sorted(output(fleet, job)) == sorted(b"textsaid\n")
     assert fleet.result(job).content == b"text\0more"
 
 
-def test_jobs_without_output(fleet):
+def test_silent_job_has_empty_output_and_bad_requests_are_rejected(fleet):
     job = submit(fleet, "silent")
     assert output(fleet, job, follow=1) == b"" and pieces(fleet, job, wait=50)["ended"]
     assert fleet.job(job)["state"] == "completed"
@@ -151,7 +151,7 @@ def test_jobs_without_output(fleet):
     refused(fleet.call("GET", f"/jobs/{job}/output?encoding=hex", headers=JSON), 400, "bad-parameter", "base64")
 
 
-def test_who_stops_reading_or_leaves_costs_nothing(fleet):
+def test_gateway_drops_followers_that_disconnect(fleet):
     job = submit(fleet, "forever")
     address = fleet.gateways[0].url.removeprefix("http://").split(":")
     readers = [socket.create_connection((address[0], int(address[1]))) for _ in range(20)]
@@ -160,7 +160,7 @@ def test_who_stops_reading_or_leaves_costs_nothing(fleet):
     eventually(lambda: output(fleet, job) == b"here\n")
     for reader in readers[10:]:
         reader.close()
-    eventually(lambda: fleet.gateways[0].clients() <= 11)  # noticed, though the program is silent
+    eventually(lambda: fleet.gateways[0].clients() <= 11)  # noticed although the program prints nothing more
     fleet.call("DELETE", f"/jobs/{job}")
     fleet.wait_end(job)
     for reader in readers[:10]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page's files, and sessions: what the gateway answers, whoever asks."""
+"""The web page over plain HTTP: its static files and its sessions."""
 
 import gzip
 import hashlib
@@ -11,7 +11,7 @@ import requests
 from harness import refused
 
 BROWSER = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
-OURS = {"X-Millrace-Page": "1"}
+PAGE_HEADER = {"X-Millrace-Page": "1"}
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +23,7 @@ def fleet(standing_servers, make_standing_fleet):
 
 @pytest.fixture(scope="module")
 def key_file(tmp_path_factory):
-    """Writes files of keys: NAME=KEY."""
+    """Returns a function that writes a key file from NAME=KEY arguments."""
     def write(**keys):
         path = tmp_path_factory.mktemp("keys") / "keys"
         path.write_text("".join(f"{name}:{hashlib.sha256(key.encode()).hexdigest()}\n" for name, key in keys.items()))
@@ -51,7 +51,7 @@ def access(gateway, **headers):
 # ---- files ------------------------------------------------------------------------------------
 
 
-def test_browsers_get_the_page_and_programs_what_they_got(fleet):
+def test_root_serves_the_page_to_browsers_and_404_to_programs(fleet):
     page = fleet.call("GET", "/", headers=BROWSER)
     assert page.status_code == 200 and page.headers["Content-Type"] == "text/html; charset=utf-8"
     assert "Accept" in page.headers["Vary"]
@@ -59,7 +59,7 @@ def test_browsers_get_the_page_and_programs_what_they_got(fleet):
         refused(fleet.call("GET", "/", headers={"Accept": accept}), 404, "not-found", "no such path")
 
 
-def test_the_policy_allows_our_own_files_alone(fleet):
+def test_content_security_policy_allows_only_own_files(fleet):
     policy = fleet.call("GET", "/", headers=BROWSER).headers["Content-Security-Policy"]
     rules = dict(rule.split(" ", 1) for rule in policy.split("; "))
     assert rules["default-src"] == rules["frame-ancestors"] == rules["base-uri"] == "'none'"
@@ -67,8 +67,8 @@ def test_the_policy_allows_our_own_files_alone(fleet):
     assert rules["require-trusted-types-for"] == "'script'"
 
 
-def files(fleet):
-    """All files that the page consists of: those that its files name."""
+def page_files(fleet):
+    """Fetches all files of the page by following the references from one file to the next."""
     found, left = {}, ["/"]
     while left:
         path = left.pop()
@@ -80,15 +80,15 @@ def files(fleet):
     return found
 
 
-def test_all_files_are_there_and_small(fleet):
-    found = files(fleet)
+def test_all_files_exist_and_are_small(fleet):
+    found = page_files(fleet)
     assert {"/page/style.css", "/page/app.js", "/page/door.js"} <= set(found)
     assert {answer.headers["Content-Encoding"] for answer in found.values()} == {"gzip"}
     assert sum(int(answer.headers["Content-Length"]) for answer in found.values()) < 150_000
     refused(fleet.call("GET", "/page/none.js"), 404, "not-found")
 
 
-def test_a_file_comes_compressed_or_plain_and_once(fleet):
+def test_files_are_served_gzipped_or_plain_with_etags(fleet):
     packed = fleet.call("GET", "/page/app.js", headers={"Accept-Encoding": "gzip"}, stream=True)
     plain = fleet.call("GET", "/page/app.js", headers={"Accept-Encoding": "identity"})
     assert "Content-Encoding" not in plain.headers
@@ -104,7 +104,7 @@ def test_a_file_comes_compressed_or_plain_and_once(fleet):
 # ---- sessions -----------------------------------------------------------------------------------
 
 
-def test_without_keys_the_page_is_open_on_loopback_alone(fleet):
+def test_page_without_keys_is_open_only_on_loopback(fleet):
     assert access(fleet.gateways[0]) == {"access": "open"}
     reachable = fleet.start_gateway(wait=False, MILLRACE_LISTEN="::", MILLRACE_INSECURE=1)
     reachable.url = reachable.url.replace("http://:::", "http://[::1]:")
@@ -121,7 +121,7 @@ def test_a_key_opens_a_session(fleet, locked):
     refused(fleet.call("GET", "/stats", locked), 401, "no-key")
 
 
-def test_the_cookie_is_for_our_page_alone(locked):
+def test_cookie_is_http_only_same_site_and_hides_the_key(locked):
     cookie = sign_in(locked).headers["Set-Cookie"]
     over_tls = {"Origin": "https://jobs.example", "Sec-Fetch-Site": "same-origin"}
     assert {"HttpOnly", "SameSite=Strict", "Path=/"} <= set(cookie.split("; ")) and "Secure" not in cookie
@@ -130,22 +130,22 @@ def test_the_cookie_is_for_our_page_alone(locked):
 
 
 @pytest.mark.parametrize("key", ["wrong", "", hashlib.sha256(b"secret").hexdigest()], ids=["other", "none", "hash"])
-def test_another_key_opens_none(locked, key):
+def test_wrong_key_opens_no_session(locked, key):
     answer = sign_in(locked, key)
     refused(answer, 401, "no-key")
     assert "Set-Cookie" not in answer.headers
 
 
-def test_a_change_by_cookie_needs_the_header_of_our_script(fleet, locked):
+def test_write_with_a_cookie_needs_the_page_header(fleet, locked):
     cookie = cookie_of(sign_in(locked))
     for method, path in ("POST", "/jobs/spin?seconds=0"), ("POST", "/groups"), ("DELETE", "/jobs/x"), ("PUT", "/blobs"):
         refused(fleet.call(method, path, locked, headers=cookie), 401, "no-key")
-    assert fleet.call("POST", "/groups", locked, headers=cookie | OURS).status_code == 201
-    refused(fleet.call("POST", "/groups", locked, headers=OURS), 401, "no-key")
+    assert fleet.call("POST", "/groups", locked, headers=cookie | PAGE_HEADER).status_code == 201
+    refused(fleet.call("POST", "/groups", locked, headers=PAGE_HEADER), 401, "no-key")
 
 
-def test_a_session_gives_pages_of_other_sites_nothing(fleet, locked):
-    foreign = cookie_of(sign_in(locked)) | OURS | {"Origin": "https://evil.example"}
+def test_session_is_rejected_from_a_foreign_origin(fleet, locked):
+    foreign = cookie_of(sign_in(locked)) | PAGE_HEADER | {"Origin": "https://evil.example"}
     refused(fleet.call("POST", "/groups", locked, headers=foreign), 403, "foreign-origin")
 
 
@@ -158,7 +158,7 @@ def test_a_session_works_at_every_gateway_and_ends_with_its_key(fleet, locked, k
     refused(fleet.call("GET", "/stats", without, headers=cookie), 401, "no-key")
 
 
-def test_an_altered_session_is_none(locked):
+def test_altered_cookie_is_not_a_session(locked):
     session = cookie_of(sign_in(locked))["Cookie"]
     for at in range(len("millrace="), len(session), 7):
         altered = session[:at] + ("0" if session[at] != "0" else "1") + session[at + 1:]
@@ -172,7 +172,7 @@ def test_signing_out_removes_the_cookie(locked):
     assert answer.status_code == 204 and "millrace=; Path=/; Max-Age=0" in answer.headers["Set-Cookie"]
 
 
-def test_a_key_that_no_cookie_can_hold_is_for_programs(fleet, key_file):
+def test_key_too_long_for_a_cookie_still_works_as_bearer_token(fleet, key_file):
     gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=key_file(ann="long" * 600))
     refused(sign_in(gateway, "long" * 600), 401, "no-key", "too long")
     assert fleet.call("GET", "/stats", gateway, headers={"Authorization": "Bearer " + "long" * 600}).status_code == 200

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page in a browser: what somebody sees, and does."""
+"""The web page in a real browser: what a user sees and can do."""
 
 import contextlib
 import hashlib
@@ -35,19 +35,19 @@ def chromium(tmp_path_factory):
 
 @pytest.fixture
 def browser(chromium):
-    """Whatever a test does, the console stays empty and no other host is asked."""
+    """After each test, checks that the console is empty and that the page contacted no other host."""
     chromium.console.clear()
     chromium.requests.clear()
     yield chromium
     assert chromium.console == []
-    strangers = [url for url in chromium.requests if not url.startswith(("http://127.0.0.1:", "data:", "blob:"))]
-    assert strangers == []
+    foreign = [url for url in chromium.requests if not url.startswith(("http://127.0.0.1:", "data:", "blob:"))]
+    assert foreign == []
 
 
 # ---- signing in ---------------------------------------------------------------------------------
 
 
-def test_the_page_opens_with_a_key_and_closes_without(fleet, browser, tmp_path):
+def test_user_signs_in_with_a_key_and_signs_out(fleet, browser, tmp_path):
     keys = tmp_path / "keys"
     keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
     gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=keys)
@@ -56,7 +56,7 @@ def test_the_page_opens_with_a_key_and_closes_without(fleet, browser, tmp_path):
     browser.write("wrong", "#key")
     browser.press("Enter")
     browser.sees("This gateway does not know that key.")
-    assert len(browser.console) == 1 and "401" in browser.console.pop()  # the browser itself says that
+    assert len(browser.console) == 1 and "401" in browser.console.pop()  # logged by the browser itself
     browser.write("secret", "#key")
     browser.press("Enter")
     browser.sees("Signed in as ann")
@@ -64,14 +64,14 @@ def test_the_page_opens_with_a_key_and_closes_without(fleet, browser, tmp_path):
     browser.sees("RabbitMQ and Redis are healthy.")
     assert not any("secret" in url for url in browser.requests)
     assert browser.run("document.cookie") == ""
-    browser.resize(390, 844)  # on a phone, too
+    browser.resize(390, 844)  # phone size
     browser.sees("Signed in as ann")
     browser.click("button", "Sign out")
     browser.resize(1280, 800)
     browser.sees("One of those in the gateway's key file.")
 
 
-def test_the_page_shows_and_offers_what_the_role_may(fleet, browser, tmp_path):
+def test_page_offers_only_what_the_role_allows(fleet, browser, tmp_path):
     keys = tmp_path / "keys"
     roles = {"ann": "submit", "rita": "read", "adam": "admin"}
     keys.write_text("".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}:{role}\n"
@@ -97,7 +97,7 @@ def test_the_page_shows_and_offers_what_the_role_may(fleet, browser, tmp_path):
         browser.sees("Sign in")
 
 
-def test_a_gateway_that_is_open_to_others_says_why_its_page_is_closed(fleet, browser):
+def test_public_gateway_without_keys_explains_why_the_page_is_closed(fleet, browser):
     gateway = fleet.start_gateway(wait=False, MILLRACE_LISTEN="::", MILLRACE_INSECURE=1)
     gateway.url = gateway.url.replace("http://:::", "http://127.0.0.1:")
     gateway.wait_ready()
@@ -108,7 +108,7 @@ def test_a_gateway_that_is_open_to_others_says_why_its_page_is_closed(fleet, bro
 # ---- overview --------------------------------------------------------------------------------------
 
 
-def test_the_overview_follows_the_fleet(fleet, browser):
+def test_overview_updates_live(fleet, browser):
     browser.open(fleet.gateways[0].url)
     browser.sees("RabbitMQ and Redis are healthy.")
     jobs = [fleet.submit("spin", seconds=60) for _ in range(3)]
@@ -118,19 +118,19 @@ def test_the_overview_follows_the_fleet(fleet, browser):
     browser.sees("Nothing is waiting, nothing is running.")
 
 
-def test_a_gateway_that_goes_and_comes_back(fleet, browser):
+def test_page_reports_a_lost_gateway_and_recovers(fleet, browser):
     gateway = fleet.start_gateway()
     browser.open(gateway.url)
     browser.sees("RabbitMQ and Redis are healthy.")
     gateway.kill9()
     browser.sees("The gateway does not answer.")
-    browser.sees("RabbitMQ and Redis are healthy.")  # as it was
+    browser.sees("RabbitMQ and Redis are healthy.")  # the last known state stays visible
     gateway.start()
     eventually(lambda: "does not answer" not in browser.text(), what="the notice is gone")
-    browser.console[:] = [text for text in browser.console if "ERR_" not in text]  # the browser itself says that
+    browser.console[:] = [text for text in browser.console if "ERR_" not in text]  # logged by the browser itself
 
 
-def test_servers_that_are_away_are_named(private_servers, make_fleet, browser):
+def test_page_names_the_server_that_is_down(private_servers, make_fleet, browser):
     browser.open(make_fleet(private_servers).start_gateway().url)
     browser.sees("RabbitMQ and Redis are healthy.")
     private_servers.rabbitmq.kill9()
@@ -140,7 +140,7 @@ def test_servers_that_are_away_are_named(private_servers, make_fleet, browser):
     private_servers.redis.start()
     eventually(lambda: "does not answer" not in browser.text(), what="the notice is gone")
     browser.open("about:blank")
-    browser.console[:] = [text for text in browser.console if "503" not in text]  # the browser itself says that
+    browser.console[:] = [text for text in browser.console if "503" not in text]  # logged by the browser itself
 
 
 # ---- jobs -------------------------------------------------------------------------------------------
@@ -153,11 +153,11 @@ def home(fleet):
 
 @pytest.fixture(scope="module")
 def commands(fleet, tmp_path_factory):
-    """A gateway and a worker with programs that people wrote."""
+    """Starts a gateway and a worker with a list of commands, and returns the gateway."""
     path = tmp_path_factory.mktemp("commands") / "commands.json"
     path.write_text(json.dumps({
         "fail": {"argv": ["/bin/sh", "-c", f"echo '{MARKUP}' >&2; exit 3"], "input": "none"},
-        "talk": {"argv": ["/bin/sh", "-c", TALK], "input": "none"},
+        "talk": {"argv": ["/bin/sh", "-c", NOISY_SCRIPT], "input": "none"},
         "html": {"argv": ["/bin/cat"], "type": "text/html"},
         "svg": {"argv": ["/bin/cat"], "type": "image/svg+xml"}}))
     gateway = fleet.start_gateway(MILLRACE_COMMANDS_FILE=path)
@@ -166,11 +166,12 @@ def commands(fleet, tmp_path_factory):
 
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
-TALK = (rf"printf '\033[31m{MARKUP}\033[0m\nold\rnew\a \303'; echo progress 0.4 >&3; sleep 1; printf '\251\n'; "
-        "while sleep 0.2; do echo more; done")
+NOISY_SCRIPT = (rf"printf '\033[31m{MARKUP}\033[0m\nold\rnew\a \303'; "
+                r"echo progress 0.4 >&3; sleep 1; printf '\251\n'; "
+                "while sleep 0.2; do echo more; done")
 
 
-def test_output_and_progress_are_seen_while_a_job_runs(fleet, browser, commands):
+def test_output_and_progress_are_shown_while_a_job_runs(fleet, browser, commands):
     job = fleet.submit("command", gateway=commands, command="talk")
     browser.open(f"{commands.url}/#/jobs/{job}")
     browser.sees(f"{MARKUP}\nnew\u2407 é\n", ".output")
@@ -202,7 +203,7 @@ def test_jobs_are_counted_and_filtered_by_group_time_and_error(fleet, browser, c
     browser.open(f"{commands.url}/#/jobs?kind=tea")
     browser.sees("there is no kind 'tea'")
     browser.open("about:blank")
-    browser.console.clear()  # the browser itself notes the refusal
+    browser.console.clear()  # the browser itself logs the 400
 
 
 def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
@@ -217,7 +218,7 @@ def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
     browser.sees("Tile of")
 
 
-def test_a_product_whose_tiles_wait_has_no_worker_to_name(fleet, browser, home):
+def test_page_shows_a_running_product_that_has_no_worker(fleet, browser, home):
     inner = 100_000  # so that the tiles last until the pause
     operands = {"A": {"random": {"rows": 400, "cols": inner, "seed": 1}},
                 "B": {"random": {"rows": inner, "cols": 400, "seed": 1}}}
@@ -232,7 +233,7 @@ def test_a_product_whose_tiles_wait_has_no_worker_to_name(fleet, browser, home):
         fleet.call("POST", "/kinds/matrix/resume")
 
 
-def test_filters_and_pages_of_jobs(fleet, browser, home):
+def test_job_list_filters_and_paginates(fleet, browser, home):
     hashes = [fleet.submit_hash(b"x") for _ in range(60)]
     spins = [fleet.submit("spin", seconds=0) for _ in range(3)]
     for job in hashes + spins:
@@ -256,14 +257,14 @@ def test_filters_and_pages_of_jobs(fleet, browser, home):
     browser.sees(MARKUP)
 
 
-def test_all_jobs_that_fit_are_acted_on(fleet, browser, home):
+def test_cancel_all_affects_only_the_jobs_that_were_confirmed(fleet, browser, home):
     fleet.workers[0].sigstop()
     jobs = [fleet.submit_hash(b"x") for _ in range(60)]
     browser.open(f"{home}/#/jobs?kind=hash&state=pending")
     browser.click("button", "Cancel all")
     browser.sees("Cancel 60 jobs?")
     browser.sees("/jobs?state=pending&kind=hash", "dialog")
-    late = fleet.submit_hash(b"x")  # nobody was asked about this one
+    late = fleet.submit_hash(b"x")  # not among the 60 in the dialog
     browser.click("dialog button", "Cancel 60")
     browser.sees("jobs are cancelled.")
     fleet.workers[0].sigcont()
@@ -271,7 +272,7 @@ def test_all_jobs_that_fit_are_acted_on(fleet, browser, home):
     assert [fleet.wait_end(job)["state"] for job in (jobs[0], jobs[-1], late)] == ["cancelled"] * 2 + ["completed"]
 
 
-def test_a_link_puts_nothing_into_the_line_for_a_shell(fleet, browser, home):
+def test_crafted_url_cannot_inject_into_the_shown_shell_command(fleet, browser, home):
     job = fleet.submit("spin", seconds=0)
     fleet.wait_end(job)
     browser.open(f"{home}/#/jobs/{job}")
@@ -282,16 +283,16 @@ def test_a_link_puts_nothing_into_the_line_for_a_shell(fleet, browser, home):
         browser.open(f"{home}/#/jobs/{job}{tail}")
         browser.sees("There is no such job")
         assert "curl" not in browser.run("document.querySelector('main').textContent")
-        # The id that the page has taken from the link, as it would also put it into a line.
+        # The page requests the same id that it would put into a shell command.
         ids = [url.rsplit("/", 1)[1] for url in browser.requests if url.startswith(f"{home}/jobs/{job}")]
-        assert ids and all(re.fullmatch(r"[\w-]+(\?.*)?", taken) for taken in ids), ids
+        assert ids and all(re.fullmatch(r"[\w-]+(\?.*)?", requested) for requested in ids), ids
     browser.open(f"{home}/#/groups/100%")
     browser.sees("There is no such group")
     browser.open("about:blank")
-    browser.console[:] = [text for text in browser.console if "404" not in text]  # the browser itself says that
+    browser.console[:] = [text for text in browser.console if "404" not in text]  # logged by the browser itself
 
 
-def test_a_job_that_may_not_start_yet_says_until_when(fleet, browser, home):
+def test_delayed_job_shows_its_start_time(fleet, browser, home):
     job = fleet.submit("spin", seconds=0, delay=600)
     browser.open(f"{home}/#/jobs/{job}")
     browser.sees("It waits until")
@@ -313,10 +314,10 @@ def test_a_kind_is_paused_and_resumed(fleet, browser, home):
     browser.open(home + "/#/")
     browser.click(".notices button", "Resume")
     browser.sees("Hash jobs start again.")
-    eventually(lambda: "paused" not in fleet.stats()["queues"]["hash"], what="it runs")
+    eventually(lambda: "paused" not in fleet.stats()["queues"]["hash"], what="the kind is resumed")
 
 
-def test_a_run_that_failed_shows_how(fleet, browser, commands):
+def test_failed_attempt_shows_exit_code_and_last_output(fleet, browser, commands):
     job = fleet.submit("command", gateway=commands, command="fail")
     fleet.wait_end(job)
     browser.open(f"{commands.url}/#/jobs/{job}")
@@ -327,29 +328,29 @@ def test_a_run_that_failed_shows_how(fleet, browser, commands):
 def test_a_job_or_a_group_is_found_by_its_id(fleet, browser, home):
     job, group = fleet.submit("spin", seconds=0), fleet.call("POST", "/groups?name=pages").json()["id"]
     browser.open(home + "/#/")
-    browser.sees("Try it")  # the page listens to keys
+    browser.sees("Try it")  # the keyboard shortcuts work from here on
     browser.press("/")
-    eventually(lambda: browser.run("document.activeElement.id") == "search", what="the field of the search")
+    eventually(lambda: browser.run("document.activeElement.id") == "search", what="focus in the search field")
     browser.write(job.upper())
     browser.sees(f"Spin job …{job[-8:]}")
     browser.open(f"{home}/#/jobs")
     browser.write(group, "#search")
     browser.sees("No job has joined it yet.")
-    browser.console.clear()  # the browser itself notes the 404 for this id
+    browser.console.clear()  # the browser itself logs the 404 for this id
     browser.open(f"{home}/#/jobs")
     browser.write("none", "#search")
     browser.press("Enter")
     browser.sees("An id has 36 characters")
 
 
-def test_a_running_job_is_cancelled_after_a_question(fleet, browser, home):
+def test_cancel_of_a_running_job_needs_confirmation(fleet, browser, home):
     job = fleet.submit("spin", seconds=60)
     browser.open(f"{home}/#/jobs/{job}")
     browser.sees("It has run for")
     browser.click("button", "Cancel")
     browser.sees(f"curl -X DELETE '{home}/jobs/{job}'", "dialog")
     browser.press("Enter")  # the safe answer has the focus
-    eventually(lambda: not browser.has("dialog"), what="no question")
+    eventually(lambda: not browser.has("dialog"), what="the dialog is closed")
     assert fleet.job(job)["state"] == "in-progress"
     browser.click("button", "Cancel")
     browser.click("dialog button", "Cancel")
@@ -357,7 +358,7 @@ def test_a_running_job_is_cancelled_after_a_question(fleet, browser, home):
     assert fleet.job(job)["state"] == "cancelled"
 
 
-def test_several_jobs_are_cancelled_from_the_list_by_keys(fleet, browser, home):
+def test_jobs_are_selected_by_keyboard_and_cancelled(fleet, browser, home):
     jobs = [fleet.submit("spin", seconds=60) for _ in range(3)]
     browser.open(f"{home}/#/jobs?kind=spin")
     browser.sees(jobs[0][-8:])
@@ -370,7 +371,7 @@ def test_several_jobs_are_cancelled_from_the_list_by_keys(fleet, browser, home):
     fleet.call("DELETE", f"/jobs/{jobs[0]}")
 
 
-def test_what_a_failed_job_said_stays_text_and_it_is_retried(fleet, browser, commands):
+def test_failed_job_shows_its_error_as_text_and_can_be_retried(fleet, browser, commands):
     job = fleet.submit("command", command="fail", gateway=commands)
     fleet.wait_state(job, "failed")
     browser.open(f"{commands.url}/#/jobs?state=failed")
@@ -381,13 +382,13 @@ def test_what_a_failed_job_said_stays_text_and_it_is_retried(fleet, browser, com
     browser.click("button", "Retry")
     browser.click("dialog button", "Retry")
     browser.sees("The job is waiting again.")
-    eventually(lambda: fleet.job(job)["started"] > fleet.job(job)["queued"], what="it ran again")
+    eventually(lambda: fleet.job(job)["started"] > fleet.job(job)["queued"], what="a new attempt")
 
 
 # ---- results -----------------------------------------------------------------------------------------
 
 
-def test_a_hash_and_a_text_are_read_and_a_result_is_removed(fleet, browser, home):
+def test_hash_result_is_shown_and_can_be_removed(fleet, browser, home):
     job = fleet.submit_hash(b"x")
     fleet.wait_end(job)
     browser.open(f"{home}/#/jobs/{job}")
@@ -417,12 +418,12 @@ def test_a_result_runs_no_script(fleet, browser, commands, kind, text):
     browser.open(f"{commands.url}/#/jobs/{job}")
     browser.sees("9 × 9 pixels" if kind == "svg" else text)
     assert "ran" not in browser.run("document.title")
-    browser.open(f"{commands.url}/jobs/{job}/result")  # as somebody who follows the link
+    browser.open(f"{commands.url}/jobs/{job}/result")  # like a user who follows the link
     assert browser.run("document.title") != "ran"
-    assert len(browser.console) == 1 and "sandbox" in browser.console.pop()  # the browser says that it ran nothing
+    assert len(browser.console) == 1 and "sandbox" in browser.console.pop()  # the browser logs the blocked script
 
 
-def test_a_product_is_a_table_or_a_map_with_a_window(fleet, browser, home):
+def test_product_is_shown_as_a_table_or_as_a_map_with_a_movable_window(fleet, browser, home):
     small = fleet.submit_matrix([[1, 2], [3, 4]], [[5, 6], [7, 8]])
     random = {"A": {"random": {"rows": 300, "cols": 4, "seed": 1}},
               "B": {"random": {"rows": 4, "cols": 500, "seed": 2}}}
@@ -442,10 +443,10 @@ def test_a_product_is_a_table_or_a_map_with_a_window(fleet, browser, home):
     assert fleet.call("GET", link).headers["Content-Type"] == "application/x-npy"
 
 
-# ---- what runs ------------------------------------------------------------------------------------------
+# ---- running jobs, groups, dead messages, schedules ----------------------------------------------
 
 
-def test_running_jobs_stand_in_the_lanes_of_their_slots(fleet, browser, home):
+def test_running_view_lists_jobs_by_slot(fleet, browser, home):
     job = fleet.submit("spin", seconds=60)
     browser.open(f"{home}/#/running")
     browser.sees("1 of")
@@ -457,7 +458,7 @@ def test_running_jobs_stand_in_the_lanes_of_their_slots(fleet, browser, home):
     browser.sees("matrix", "main table")
 
 
-def test_a_band_counts_a_shared_slot_once(fleet, browser, home):
+def test_utilisation_band_counts_a_shared_slot_once(fleet, browser, home):
     store, names = fleet.servers.store(), [f"copy-{i}" for i in range(25)]
     worker = fleet.stats()["workers"][0] | {"kinds": ["hash"], "slots": 2, "busy": 1}
     jobs = [{"slot": 0, "id": f"job-{i}", "kind": "hash", "since": worker["started"]} for i in range(17)]
@@ -478,7 +479,7 @@ def test_a_band_counts_a_shared_slot_once(fleet, browser, home):
         store.zrem("workers", *names)
 
 
-def test_a_group_is_a_map_of_its_jobs(fleet, browser, home):
+def test_group_is_shown_as_a_map_of_its_jobs(fleet, browser, home):
     group = fleet.call("POST", "/groups?name=<i>leaves</i>").json()["id"]
     jobs = [fleet.submit("spin", seconds=second, group=group) for second in (0, 0, 60, 60)]
     for job in jobs[:2]:
@@ -503,14 +504,14 @@ def test_dead_messages_are_read_and_replayed(fleet, browser, home):
         connection.channel().basic_publish("", "millrace.hash", b"x", pika.BasicProperties(
             message_id=job, type="hash", headers={"params": '{"iterations":"many"}'}))
     browser.open(f"{home}/#/dead")
-    browser.sees("1 dead message", deadline=40)  # the page looks each ten seconds
+    browser.sees("1 dead message", deadline=40)  # the page polls every ten seconds
     browser.sees("iterations")
     browser.click("button", "Replay")
     browser.click("dialog button", "Replay it")
-    browser.sees("iterations must be", ".toasts")  # it is still no job
-    browser.console.clear()  # the browser itself notes the refusal
+    browser.sees("iterations must be", ".toasts")  # the message is still invalid
+    browser.console.clear()  # the browser itself logs the rejected request
     for view, text in ("jobs?state=failed&code=bad-parameter", job[-8:]), (f"jobs/{job}", "Why it failed"):
-        browser.open(f"{home}/#/{view}")  # its message does not say when it was sent
+        browser.open(f"{home}/#/{view}")  # the message has no creation time
         browser.sees(text)
         assert "Invalid Date" not in browser.text() and "NaN" not in browser.text()
 
@@ -523,9 +524,9 @@ def test_a_schedule_is_run_paused_and_deleted(fleet, browser, home):
     fleet.servers.store().hset(f"schedule:{schedule}", "text", json.dumps({**document, "zone": "UTC+2"}))
     browser.sees("leap day may not run when you expect")
     browser.resize(1024, 800)
-    room = browser.run("document.querySelector('tbody td').clientWidth")
+    cell_width = browser.run("document.querySelector('tbody td').clientWidth")
     browser.resize(1280, 800)
-    assert room > 100
+    assert cell_width > 100
     browser.click("button", "Run now")
     browser.click("dialog button", "Run now")
     job = eventually(lambda: fleet.call("GET", f"/schedules/{schedule}").json().get("last_job"))
@@ -563,7 +564,7 @@ def test_jobs_are_sent_from_the_page(fleet, browser, home, tmp_path):
     browser.sees("30 × 40 pixels", ".sent")
 
 
-def test_a_job_that_was_sent_is_followed_while_another_view_is_open(fleet, browser, home):
+def test_submitted_job_is_followed_while_another_view_is_open(fleet, browser, home):
     browser.open("about:blank")
     browser.open(f"{home}/#/try")
     fleet.workers[0].sigstop()
@@ -578,20 +579,20 @@ def test_a_job_that_was_sent_is_followed_while_another_view_is_open(fleet, brows
     browser.sees("43\t50", ".sent")
 
 
-def test_a_refused_job_says_why(browser, home):
+def test_rejected_submit_shows_the_reason(browser, home):
     browser.open(f"{home}/#/try")
     browser.write("[[1,2]", "main input")
     browser.click("button", "Send the job")
     browser.sees("expected", "main [role=alert]")
-    assert len(browser.console) == 1 and "400" in browser.console.pop()  # the browser itself says that
+    assert len(browser.console) == 1 and "400" in browser.console.pop()  # logged by the browser itself
 
 
-# ---- for everybody ----------------------------------------------------------------------------------------------
+# ---- accessibility, several windows, phones ------------------------------------------------------
 
 
 @pytest.fixture(scope="module")
 def axe(tmp_path_factory):
-    """The source of a checker of accessibility."""
+    """The source of axe-core, an accessibility checker."""
     folder = install(tmp_path_factory.mktemp("npm"))
     with open(os.path.join(folder, "node_modules", "axe-core", "axe.min.js"), encoding="utf-8") as file:
         return file.read()
@@ -621,8 +622,8 @@ def test_every_view_is_accessible(fleet, browser, home, commands, axe, theme, wi
     assert {view: faults for view, faults in found.items() if faults} == {}
 
 
-def test_ten_windows_share_one_stream_and_another_takes_it_over(fleet, browser, home):
-    """A browser has six connections for a host."""
+def test_ten_windows_share_one_event_stream_and_hand_it_over_on_close(fleet, browser, home):
+    """A browser opens at most six connections to a host."""
     def all_see(text):
         for window in windows:
             browser.turn_to(window)
@@ -637,7 +638,7 @@ def test_ten_windows_share_one_stream_and_another_takes_it_over(fleet, browser, 
             windows.append(browser.new_window())
             browser.open(f"{home}/#/")
         all_see("healthy")
-        browser.open(f"{home}/#/workers")  # it needs an event that the first window does not
+        browser.open(f"{home}/#/workers")  # this view needs an event that the first window does not
         browser.sees("slots busy")
         browser.open(f"{home}/#/")
         browser.turn_to(browser.first_window)
@@ -651,10 +652,10 @@ def test_ten_windows_share_one_stream_and_another_takes_it_over(fleet, browser, 
             browser.call("Page.close")
         browser.turn_to(browser.first_window)
     assert not [url for url in browser.requests if url.endswith(("/stats", "/readyz"))]
-    assert not fleet.servers.store().exists("listeners")  # so Redis writes no state down
+    assert not fleet.servers.store().exists("listeners")  # no window asked for job events, so Redis records none
 
 
-def test_every_view_is_reached_on_a_phone(browser, home):
+def test_every_view_is_reachable_on_a_phone(browser, home):
     browser.resize(390, 844)
     browser.open(f"{home}/#/")
     browser.sees("healthy")

@@ -20,7 +20,7 @@ from harness import REPOSITORY, eventually, free_port, refused
 from python_client import millrace
 
 KEY = {"Authorization": "Bearer secret"}
-TOLD, UNTOLD = "/tools/millrace", "/untold"  # nginx sends X-Forwarded-Prefix for the first only
+FORWARDED, STRIPPED = "/tools/millrace", "/untold"  # nginx sends X-Forwarded-Prefix only for the first
 SCHEDULE = {"cron": "0 0 29 2 *", "name": "leap day", "job": {"kind": "spin", "params": {"seconds": 0}}}
 
 
@@ -43,20 +43,20 @@ def is_served(url):
 
 @pytest.fixture(scope="module")
 def site(fleet, tmp_path_factory):
-    """The origin of nginx, which answers 404 outside the two prefixes."""
+    """Starts nginx and returns its origin. Outside the two prefixes it answers 404."""
     folder, port = tmp_path_factory.mktemp("nginx"), free_port()
     page = Path(REPOSITORY, "docs/operate/proxies.md").read_text(encoding="utf-8")
     block = re.search(r"```nginx\n(.*?)```", page, re.DOTALL)[1].replace("http://127.0.0.1:8080", fleet.gateways[0].url)
-    untold = re.sub(r".*X-Forwarded-Prefix.*", "", block).replace("/millrace", UNTOLD)
+    stripped = re.sub(r".*X-Forwarded-Prefix.*", "", block).replace("/millrace", STRIPPED)
     temporary = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     (folder / "nginx.conf").write_text(f"""daemon off; master_process off; pid nginx.pid; events {{}}
         http {{ access_log off; {temporary}
             server {{ listen 127.0.0.1:{port}; location / {{ return 404; }}
-                {block.replace("/millrace", TOLD)} {untold} }} }}""")
+                {block.replace("/millrace", FORWARDED)} {stripped} }} }}""")
     program = shutil.which("nginx") or "/usr/sbin/nginx"
     with subprocess.Popen([program, "-p", folder, "-c", "nginx.conf", "-e", "stderr"]) as nginx:
         try:
-            eventually(lambda: is_served(f"http://127.0.0.1:{port}{TOLD}/healthz"), deadline=60)
+            eventually(lambda: is_served(f"http://127.0.0.1:{port}{FORWARDED}/healthz"), deadline=60)
             yield f"http://127.0.0.1:{port}"
         finally:
             nginx.kill()
@@ -73,8 +73,8 @@ def links_in(answer):
     return found + ([answer.headers["Location"]] if "Location" in answer.headers else [])
 
 
-def test_every_link_and_location_leads_through_the_proxy(site):
-    base = site + TOLD
+def test_every_link_and_location_has_the_prefix(site):
+    base = site + FORWARDED
     group = call("POST", f"{base}/groups")
     job = call("POST", f"{base}/jobs/hash?iterations=1&group={group.json()['id']}", data=b"x")
     answers = [group, job, call("GET", f"{base}/jobs/{job.json()['id']}?wait=50"),
@@ -85,26 +85,26 @@ def test_every_link_and_location_leads_through_the_proxy(site):
     for answer in answers:
         assert links_in(answer), answer.url
         for link in links_in(answer):
-            assert link.startswith(TOLD + "/"), answer.url
+            assert link.startswith(FORWARDED + "/"), answer.url
             call("GET", urljoin(answer.url, link))
 
 
-def test_a_link_may_be_appended_to_the_url_but_other_paths_get_no_second_name(site):
-    base = site + TOLD
+def test_link_works_when_appended_to_the_base_url_but_other_doubled_prefixes_return_404(site):
+    base = site + FORWARDED
     job = call("POST", f"{base}/jobs/spin?seconds=0").json()
     assert call("GET", base + job["links"]["self"]).json()["id"] == job["id"]
-    refused(requests.get(f"{base}{TOLD}/metrics", headers=KEY, timeout=60), 404, "not-found")
-    refused(requests.post(f"{base}{TOLD}/jobs/spin?seconds=0", headers=KEY, timeout=60), 404, "not-found")
+    refused(requests.get(f"{base}{FORWARDED}/metrics", headers=KEY, timeout=60), 404, "not-found")
+    refused(requests.post(f"{base}{FORWARDED}/jobs/spin?seconds=0", headers=KEY, timeout=60), 404, "not-found")
 
 
 def test_openapi_and_the_cookie_have_the_prefix_of_each_request(site):
-    for prefix, path in (TOLD, TOLD), (UNTOLD, "/"), (TOLD, TOLD):
+    for prefix, path in (FORWARDED, FORWARDED), (STRIPPED, "/"), (FORWARDED, FORWARDED):
         assert call("GET", f"{site}{prefix}/openapi.json").json()["servers"] == [{"url": path}]
         for method in "POST", "DELETE":
             assert f"; Path={path};" in call(method, f"{site}{prefix}/session").headers["Set-Cookie"]
 
 
-def test_the_page_finds_its_files_from_a_url_without_a_slash_at_the_end(fleet):
+def test_page_finds_its_files_without_a_trailing_slash(fleet):
     page = fleet.call("GET", "/", headers={"Accept": "text/html", "X-Forwarded-Prefix": "/a/"}).text
     files = re.findall(r'"([^"]+\.(?:css|js))"', page)
     assert files and all(urljoin("http://host/a", file).startswith("http://host/a/page/") for file in files)
@@ -121,9 +121,9 @@ def test_a_prefix_from_an_untrusted_peer_is_ignored_with_one_warning(fleet):
     assert warning["peer"] == "127.0.0.1" and "MILLRACE_TRUSTED_PROXIES" in warning["reason"]
 
 
-@pytest.mark.parametrize("prefix", [TOLD, UNTOLD])
-def test_both_clients_take_a_url_with_a_path(site, prefix, tmp_path):
-    data = bytes(3 << 20)  # more than nginx takes by default
+@pytest.mark.parametrize("prefix", [FORWARDED, STRIPPED])
+def test_both_clients_accept_a_url_with_a_path(site, prefix, tmp_path):
+    data = bytes(3 << 20)  # more than nginx accepts by default
     (tmp_path / "data").write_bytes(data)
     program = Client(f"{site}{prefix}/", MILLRACE_API_KEY="secret")
     job = program.out("submit", "hash", "iterations=1", "-f", tmp_path / "data")
@@ -145,11 +145,11 @@ def sign_in(browser, base):
     browser.sees("Sign in", deadline=60)
     browser.write("secret", "#key")
     browser.press("Enter")
-    browser.sees("RabbitMQ and Redis are healthy.", deadline=60)  # from the stream of events
+    browser.sees("RabbitMQ and Redis are healthy.", deadline=60)  # comes from the event stream
 
 
-@pytest.mark.parametrize("prefix", [TOLD, UNTOLD])
-def test_the_page_works_and_stays_below_the_prefix(site, prefix, browser):
+@pytest.mark.parametrize("prefix", [FORWARDED, STRIPPED])
+def test_page_requests_only_urls_under_the_prefix(site, prefix, browser):
     base, picture = site + prefix, io.BytesIO()
     Image.new("RGB", (8, 8)).save(picture, "png")
     job = call("POST", f"{base}/jobs/image?ops=gray", data=picture.getvalue()).json()["id"]
@@ -163,29 +163,29 @@ def test_the_page_works_and_stays_below_the_prefix(site, prefix, browser):
     browser.open(f"{base}/#/schedules")
     browser.click("button", "Pause")
     paused = browser.text("tbody").count("paused")
-    browser.sees(f"'{base}/schedules/", "dialog")  # the line for a shell
+    browser.sees(f"'{base}/schedules/", "dialog")  # the equivalent shell command
     browser.click("dialog button", "Pause")
     eventually(lambda: browser.text("tbody").count("paused") > paused, deadline=60)
     browser.click("button", "Sign out")
     browser.sees("One of those in the gateway's key file.", deadline=60)
     assert [url for url in browser.requests if not url.startswith((base + "/", "data:"))] == []
-    assert [line for line in browser.console if "401" not in line] == []  # a call may cross the sign-out
+    assert [line for line in browser.console if "401" not in line] == []  # a request may race with the sign-out
 
 
-def test_a_link_puts_nothing_into_the_line_for_a_shell(site, browser):
+def test_crafted_url_cannot_inject_into_the_shown_shell_command(site, browser):
     """nginx resolves the encoded dots and slash, so the page also loads from this URL."""
-    call("POST", f"{site}{TOLD}/schedules", json=SCHEDULE)
-    sign_in(browser, site + UNTOLD)
-    browser.open(f"{site}{UNTOLD}/'$(id)'/..%2F/#/schedules")
+    call("POST", f"{site}{FORWARDED}/schedules", json=SCHEDULE)
+    sign_in(browser, site + STRIPPED)
+    browser.open(f"{site}{STRIPPED}/'$(id)'/..%2F/#/schedules")
     browser.click("button", "Run now")
     browser.sees("/%27%24%28id%29%27/", "dialog")
 
 
 def test_tabs_under_different_prefixes_share_no_stream(site, browser):
     """The prefixes could be two fleets, and a tab would then show the numbers of the other one."""
-    sign_in(browser, site + UNTOLD)  # its cookie is for the whole host
+    sign_in(browser, site + STRIPPED)  # this cookie is valid for the whole host
     browser.requests.clear()
     browser.new_window()
-    browser.open(f"{site}{TOLD}/")
+    browser.open(f"{site}{FORWARDED}/")
     browser.sees("RabbitMQ and Redis are healthy.", deadline=60)
-    assert any(url.startswith(f"{site}{TOLD}/events") for url in browser.requests)
+    assert any(url.startswith(f"{site}{FORWARDED}/events") for url in browser.requests)

@@ -33,18 +33,18 @@ def send(fleet, request):
 
 
 def statuses(client, count):
-    heard = b""
-    while heard.count(b"HTTP/1.1 ") < count:
+    received = b""
+    while received.count(b"HTTP/1.1 ") < count:
         piece = client.recv(65536)
-        assert piece, heard
-        heard += piece
-    return [int(answer[:3]) for answer in heard.split(b"HTTP/1.1 ")[1:]]
+        assert piece, received
+        received += piece
+    return [int(answer[:3]) for answer in received.split(b"HTTP/1.1 ")[1:]]
 
 
-def test_a_job_whose_client_is_reset_goes_its_way_and_holds_up_no_stop(servers, fleet):
+def test_submit_of_a_reset_connection_completes_and_does_not_block_shutdown(servers, fleet):
     for i in range(60):
         with send(fleet, SUBMIT) as client:
-            time.sleep(i % 6 / 1000)  # the reset comes before it is read, and while it waits
+            time.sleep(i % 6 / 1000)  # the reset arrives before the request is read, or while the submit waits
             client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     servers.rabbitmq.sigcont()
 
@@ -56,14 +56,14 @@ def test_a_job_whose_client_is_reset_goes_its_way_and_holds_up_no_stop(servers, 
     assert fleet.gateways[0].wait() == 0
 
 
-def test_a_client_that_has_closed_its_half_is_answered(servers, fleet):
+def test_half_closed_connection_gets_its_response(servers, fleet):
     with send(fleet, SUBMIT) as client:
         client.shutdown(socket.SHUT_WR)
         servers.rabbitmq.sigcont()
         assert statuses(client, 1) == [202]
 
 
-def test_requests_in_a_row_are_answered_beside_it_and_behind_it(servers, fleet):
+def test_waiting_submit_keeps_pipeline_order_and_blocks_no_other_connection(servers, fleet):
     long_head = HEALTH % (b"X-Filler: " + b"x" * 20_000 + b"\r\n")
     with send(fleet, SUBMIT + HEALTH % b"" + SUBMIT) as waiting, send(fleet, long_head + HEALTH % b"" * 30) as other:
         assert statuses(other, 31) == [200] * 31
@@ -71,10 +71,10 @@ def test_requests_in_a_row_are_answered_beside_it_and_behind_it(servers, fleet):
         assert statuses(waiting, 3) == [202, 200, 202]
 
 
-@pytest.mark.parametrize("beside", [b"", SUBMIT[:-1]], ids=["alone", "beside half a request"])
-def test_the_gateway_sleeps_while_it_waits(fleet, beside):
-    with send(fleet, beside), send(fleet, SUBMIT) as waiting:
-        assert fleet.call("GET", "/healthz").status_code == 200  # by now it has read both
+@pytest.mark.parametrize("other", [b"", SUBMIT[:-1]], ids=["alone", "beside half a request"])
+def test_gateway_does_not_spin_while_a_submit_waits(fleet, other):
+    with send(fleet, other), send(fleet, SUBMIT) as waiting:
+        assert fleet.call("GET", "/healthz").status_code == 200  # by now the gateway has read both requests
         eventually(lambda: set(thread_states(fleet.gateways[0].pid)) == {"S"})
         with pytest.raises(BlockingIOError):
             waiting.setblocking(False)

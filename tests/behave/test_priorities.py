@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""priority=high|normal|low: among the jobs of an owner, and among all for admins."""
+"""priority=high|normal|low orders a sender's own jobs. An admin's priority applies across all senders."""
 
 import contextlib
 
@@ -10,22 +10,22 @@ from python_client import millrace
 
 
 @contextlib.contextmanager
-def gathered(fleet):
-    """The one slot is taken until all jobs are there."""
+def slot_blocked(fleet):
+    """Occupies the only slot, so that the jobs submitted in the block all wait in the queues."""
     start_reader(fleet)
-    plug = fleet.submit("hash", b"x", iterations=1_000_000_000)
-    fleet.wait_state(plug, "in-progress")
+    blocker = fleet.submit("hash", b"x", iterations=1_000_000_000)
+    fleet.wait_state(blocker, "in-progress")
     yield
-    fleet.call("DELETE", f"/jobs/{plug}")
+    fleet.call("DELETE", f"/jobs/{blocker}")
 
 
-def begun_during(fleet, jobs, others):
-    """How many of the others began between the first and the last of these."""
+def started_during(fleet, jobs, others):
+    """Counts the `others` that started between the first and the last start of `jobs`."""
     starts = [record["started"] for record in completed(fleet, jobs)]
     return sum(min(starts) < (fleet.job(other).get("started") or "") < max(starts) for other in others)
 
 
-def test_every_client_can_say_it_and_the_record_has_it(fleet):
+def test_every_client_sets_priority_and_the_record_shows_it(fleet):
     url = fleet.start_gateway().url
     jobs = [fleet.submit("spin", seconds=0, priority="low"), *submit_many(fleet, None, 1, seconds=0, priority="low"),
             Client(url).out("submit", "spin", "seconds=0", "priority=low").strip(),
@@ -39,27 +39,27 @@ def test_every_client_can_say_it_and_the_record_has_it(fleet):
 
 def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
     fleet.start_gateway()
-    with gathered(fleet):
+    with slot_blocked(fleet):
         low = submit_many(fleet, None, 100, seconds=0.1, priority="low")
         normal = submit_many(fleet, None, 200, seconds=0.1)
         high = submit_many(fleet, None, 5, seconds=0.1, priority="high")
         why = fleet.call("GET", f"/jobs/{high[0]}/why").json()
         assert why["ahead"] < 10 and "Its priority is high" in why["says"]
-    assert begun_during(fleet, high, low + normal) == 0
-    assert begun_during(fleet, normal[:4], low) == 0
+    assert started_during(fleet, high, low + normal) == 0
+    assert started_during(fleet, normal[:4], low) == 0
     lows_done = max(record["finished"] for record in completed(fleet, low[:2]))
     last = fleet.job(normal[-1])
     assert last["state"] == "pending" or last["started"] >= lows_done
 
 
-def test_an_owner_passes_his_own_jobs_and_an_admin_everybodys(fleet, tmp_path):
-    with gathered(with_owners(fleet, tmp_path)):
+def test_high_priority_overtakes_own_jobs_and_an_admins_overtakes_all(fleet, tmp_path):
+    with slot_blocked(with_owners(fleet, tmp_path)):
         bobs = submit_many(fleet, "bob", 100, seconds=0.1)
         eves = submit_many(fleet, "eve", 100, seconds=0.1)
         urgent = submit_many(fleet, "eve", 10, seconds=0.1, priority="high")
-    assert begun_during(fleet, urgent, eves) == 0
-    assert begun_during(fleet, urgent, bobs) >= 3
-    assert begun_during(fleet, submit_many(fleet, "ann", 10, seconds=0.1, priority="high"), bobs + eves) <= 1
+    assert started_during(fleet, urgent, eves) == 0
+    assert started_during(fleet, urgent, bobs) >= 3
+    assert started_during(fleet, submit_many(fleet, "ann", 10, seconds=0.1, priority="high"), bobs + eves) <= 1
 
 
 def test_small_and_delayed_jobs_keep_their_priority(fleet):

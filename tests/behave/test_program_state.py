@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a program leaves in its state folder is there for the next attempt, however this one ended."""
+"""A program's state folder is available to the next attempt, however the previous attempt ended."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import pytest
 
 from harness import eventually, seconds_to_start
 
-# It is continued until it has counted to the number that it was given; each run counts by one.
+# Each run counts up by one, and exits with 85 (continue me) until the count reaches the given number.
 COUNT = """
 import os, sys
 state, end = sys.argv[1], int(sys.argv[2])
@@ -24,7 +24,7 @@ print("counted to", count + 1)
 sys.exit(85 if count + 1 < end else 0)
 """
 
-# The first run never ends by itself. The next one tells what it has found.
+# The first run never ends by itself. The next run prints the state that it finds.
 STUCK = """
 import os, sys, time
 path = os.path.join(os.environ["MILLRACE_STATE"], "note")
@@ -37,13 +37,13 @@ print("written", file=sys.stderr, flush=True)
 time.sleep(3600)
 """
 
-# The same, but it ends with an exit code that asks for another run.
+# Like STUCK, but the first run exits with a code that is configured for retry.
 BROKEN = STUCK.replace("time.sleep(3600)", "sys.exit(75)")
 
 # Each run adds a megabyte.
 GROW = 'cd "$MILLRACE_STATE"; n=$(ls | wc -l); [ $n = 2 ] && exec echo grown; head -c 1000000 /dev/zero > $n; exit 85'
 
-# The first run leaves 3 MB and never ends by itself. The next one tells what it has found.
+# The first run saves 3 MB and never ends by itself. The next run prints the size that it finds.
 LARGE = 'cd "$MILLRACE_STATE"; [ -e n ] && exec wc -c n; head -c 3000000 /dev/zero > ../n; mv ../n n; exec sleep 3600'
 
 COMMANDS = {
@@ -69,27 +69,27 @@ def fleet(make_fleet, servers, tmp_path):
     return fleet
 
 
-def kept(fleet, job):
-    """The blobs with its state."""
+def state_blobs(fleet, job):
+    """Returns the paths of the blobs that hold the job's state."""
     return sorted(path for path in fleet.blobs.rglob(f"{job}-*-*") if path.suffix != ".sum")
 
 
-def ends(fleet, job):
+def attempt_ends(fleet, job):
     return [attempt.get("ended_by") for attempt in fleet.job(job)["attempts"]]
 
 
-def test_a_program_that_ends_with_85_is_continued(fleet):
+def test_exit_code_85_continues_the_program(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="count", end=4, deadline=60)
     record = fleet.wait_end(job)
     assert record["state"] == "completed" and fleet.result(job).text == "counted to 4\n"
     assert (record["errors"], record["losses"], record["attempt"]) == (0, 0, 1) and record["resumed_from"]
-    assert ends(fleet, job) == ["pause"] * 3 + ["completed"]
-    eventually(lambda: not kept(fleet, job), what="nobody needs them any more")
+    assert attempt_ends(fleet, job) == ["pause"] * 3 + ["completed"]
+    eventually(lambda: not state_blobs(fleet, job), what="the state blobs are removed")
     fleet.assert_adds_up()
 
 
-def test_whoever_waits_has_his_turn_in_between(fleet):
+def test_waiting_job_runs_before_the_program_continues(fleet):
     first = fleet.submit("command", command="count", end=2)
     second = fleet.submit("command", command="count", end=1)
     fleet.start_worker()
@@ -97,7 +97,7 @@ def test_whoever_waits_has_his_turn_in_between(fleet):
     assert fleet.job(first)["attempts"][1]["started"] >= fleet.job(second)["finished"]
 
 
-def test_without_anything_new_85_is_an_error_as_any_other(fleet):
+def test_exit_code_85_without_new_state_is_an_ordinary_failure(fleet):
     fleet.start_worker()
     record = fleet.wait_end(fleet.submit("command", command="mute"))
     assert record["error"]["code"] == "command-failed" and "status 85" in record["error"]["detail"]
@@ -109,14 +109,14 @@ def test_a_parameter_may_be_called_state(fleet):
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "solid\n"
 
 
-def test_an_attempt_after_an_error_finds_it(fleet):
+def test_state_survives_an_error(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="broken")
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "found this\n"
-    assert ends(fleet, job) == ["error", "completed"]
+    assert attempt_ends(fleet, job) == ["error", "completed"]
 
 
-def test_the_next_worker_finds_what_the_lost_one_had(fleet):
+def test_state_survives_the_loss_of_the_worker(fleet):
     worker = fleet.start_worker()
     job = fleet.submit("command", command="stuck")
     eventually(lambda: fleet.servers.store().hget(f"job:{job}", "marked"), deadline=30)
@@ -124,10 +124,10 @@ def test_the_next_worker_finds_what_the_lost_one_had(fleet):
     fleet.start_worker()
     record = fleet.wait_end(job)
     assert record["state"] == "completed" and fleet.result(job).text == "found this\n"
-    assert record["losses"] == 0 and ends(fleet, job) == ["worker-lost", "completed"]
+    assert record["losses"] == 0 and attempt_ends(fleet, job) == ["worker-lost", "completed"]
 
 
-def test_a_worker_that_stops_keeps_it_before(fleet):
+def test_draining_worker_saves_the_state(fleet):
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=4)
     job = fleet.submit("command", command="stuck")
     eventually(lambda: "written" in fleet.call("GET", f"/jobs/{job}/output").text, deadline=30)
@@ -135,24 +135,24 @@ def test_a_worker_that_stops_keeps_it_before(fleet):
     assert worker.wait(20) == 0
     fleet.start_worker()
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "found this\n"
-    assert ends(fleet, job) == ["drain", "completed"]
+    assert attempt_ends(fleet, job) == ["drain", "completed"]
 
 
-def test_on_a_full_disk_the_last_state_stays(fleet, small_disk):
+def test_full_disk_keeps_the_previous_state(fleet, small_disk):
     ballast = pathlib.Path(small_disk, "ballast")
     ballast.write_bytes(bytes(2_000_000))
     fleet.blobs = pathlib.Path(small_disk, "blobs")
     fleet.start_worker(MILLRACE_BLOB_DIR=fleet.blobs)
     job = fleet.submit("command", command="grow", attempts=1)
-    assert fleet.wait_end(job)["error"]["code"] == "disk-full" and ends(fleet, job) == ["pause", "error"]
-    assert len(kept(fleet, job)) == 1
+    assert fleet.wait_end(job)["error"]["code"] == "disk-full" and attempt_ends(fleet, job) == ["pause", "error"]
+    assert len(state_blobs(fleet, job)) == 1
     ballast.unlink()
     fleet.call("POST", f"/jobs/{job}/retry")
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "grown\n"
-    assert ends(fleet, job) == ["pause", "error", "pause", "completed"]
+    assert attempt_ends(fleet, job) == ["pause", "error", "pause", "completed"]
 
 
-def test_a_state_without_room_is_logged_and_kept_when_there_is_room(fleet, small_disk):
+def test_failed_save_is_logged_and_repeated_when_space_is_free(fleet, small_disk):
     ballast = pathlib.Path(small_disk, "ballast")
     ballast.write_bytes(bytes(2_000_000))
     worker = fleet.start_worker(MILLRACE_BLOB_DIR=pathlib.Path(small_disk, "blobs"))
@@ -164,7 +164,7 @@ def test_a_state_without_room_is_logged_and_kept_when_there_is_room(fleet, small
     fleet.call("DELETE", f"/jobs/{job}")
 
 
-def test_a_state_that_cannot_be_unpacked_for_lack_of_room_is_not_lost(fleet, small_disk):
+def test_state_survives_a_full_disk_during_unpacking(fleet, small_disk):
     worker = fleet.start_worker()
     job = fleet.submit("command", command="large", attempts=1)
     eventually(lambda: fleet.servers.store().hget(f"job:{job}", "marked"), deadline=30)
@@ -178,21 +178,21 @@ def test_a_state_that_cannot_be_unpacked_for_lack_of_room_is_not_lost(fleet, sma
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "3000000 n\n"
 
 
-def test_a_time_limit_costs_what_came_behind_it(fleet):
+def test_state_survives_a_timeout(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="stuck", timeout=seconds_to_start())
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "found this\n"
-    assert ends(fleet, job) == ["time-limit", "completed"]
+    assert attempt_ends(fleet, job) == ["time-limit", "completed"]
 
 
 @pytest.mark.parametrize("harm", ["gone", "changed"])
-def test_a_state_that_was_damaged_is_none(fleet, harm):
-    """The job begins at its beginning."""
+def test_damaged_state_is_ignored(fleet, harm):
+    """The job starts from the beginning."""
     worker = fleet.start_worker()
     job = fleet.submit("command", command="stuck")
     eventually(lambda: fleet.servers.store().hget(f"job:{job}", "marked"), deadline=30)
     worker.kill9()
-    path, = kept(fleet, job)
+    path, = state_blobs(fleet, job)
     if harm == "gone":
         path.unlink()
     else:
@@ -203,8 +203,8 @@ def test_a_state_that_was_damaged_is_none(fleet, harm):
 
     def replacement():
         """A file in tmp is still being written."""
-        paths = kept(fleet, job)
+        paths = state_blobs(fleet, job)
         return len(paths) == 1 and paths != [path] and paths[0].parent.name != "tmp" and paths[0]
-    assert b"this" in eventually(replacement, deadline=30, what="a new one is kept").read_bytes()
+    assert b"this" in eventually(replacement, deadline=30, what="a new state blob").read_bytes()
     fleet.call("DELETE", f"/jobs/{job}")
-    eventually(lambda: not kept(fleet, job))
+    eventually(lambda: not state_blobs(fleet, job))
