@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A function on the fleet gives the result of a local ProcessPoolExecutor, or its user is warned. The table of
-functions is functions/script.py; the tests below it cover what a pool leaves open."""
+"""A function gives the same result on the fleet as in a local ProcessPoolExecutor, or the user gets a warning or error.
+functions/script.py has the cases; TestScripts covers behaviour that a local pool does not define."""
 import hashlib
 import json
 import pathlib
@@ -42,13 +42,14 @@ def output_of(fleet, folder, *arguments):
     return ended.stdout
 
 
-def table(fleet, folder, side):
+def run_cases(fleet, folder, side):
+    """Runs a copy of functions/script.py on one side, `pool` or `fleet`, and returns the outcome of each case."""
     return json.loads(output_of(fleet, shutil.copytree(FOLDER, folder / side), "script.py", side))
 
 
 @pytest.fixture(scope="module")
 def in_a_pool(no_workers, tmp_path_factory):
-    outcomes = table(no_workers, tmp_path_factory.mktemp("table"), "pool")
+    outcomes = run_cases(no_workers, tmp_path_factory.mktemp("table"), "pool")
     assert {name: one for name, one in outcomes.items() if "error" in one} == {}
     return outcomes
 
@@ -56,18 +57,19 @@ def in_a_pool(no_workers, tmp_path_factory):
 @pytest.mark.parametrize("sandbox", [
     "namespaces",
     pytest.param("landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
-def test_functions_give_the_result_of_a_pool_or_the_user_is_told(no_workers, in_a_pool, sandbox, tmp_path):
+def test_functions_give_the_pools_result_or_a_warning(no_workers, in_a_pool, sandbox, tmp_path):
     within = {"within": lacking("namespaces")} if sandbox == "landlock" else {}
     worker = no_workers.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1, **within)
     try:
         assert bool(worker.events("landlock")) == (sandbox == "landlock")
-        outcomes = table(no_workers, tmp_path, "fleet")
+        outcomes = run_cases(no_workers, tmp_path, "fleet")
     finally:
         worker.stop()
     patterns = {name: one.pop("pattern") for name, one in outcomes.items()}
     assert {name: one for name, one in outcomes.items() if not patterns[name]} == in_a_pool
-    told = {name: " ".join([one.get("error") or one["value"], *one["warnings"]]) for name, one in outcomes.items()}
-    assert {name: text for name, text in told.items() if patterns[name] and not re.search(patterns[name], text)} == {}
+    messages = {name: " ".join([one.get("error") or one["value"], *one["warnings"]]) for name, one in outcomes.items()}
+    assert {name: text for name, text in messages.items()
+            if patterns[name] and not re.search(patterns[name], text)} == {}
 
 
 class TestScripts:
@@ -81,7 +83,7 @@ class TestScripts:
     def run(self, fleet, tmp_path):
         return lambda text: output_of(fleet, tmp_path, "-W", "error::RuntimeWarning", "-c", text)
 
-    def test_a_call_is_sent_as_it_was_when_it_was_submitted(self, run):
+    def test_call_captures_its_values_at_submit(self, run):
         run("""
 import numpy, millrace
 TABLE = list(range(100_000))
@@ -124,7 +126,7 @@ with millrace.Executor(files=["data"]) as fleet:
         assert fleet.submit(pathlib.Path(name).read_text).result() == text
 """)
 
-    def test_an_initializer_runs_before_the_calls_and_a_forked_child_is_refused(self, run, tmp_path):
+    def test_initializer_runs_before_the_calls_and_a_forked_child_cannot_submit(self, run, tmp_path):
         shutil.copy(FOLDER / "helpers.py", tmp_path)
         run("""
 import os, sys, helpers, millrace
@@ -144,7 +146,7 @@ with millrace.Executor(initializer=prepare, initargs=[1000]) as fleet:
     assert fleet.submit(lambda: helpers.scale(2) + OFFSET).result() == 2001
 """)
 
-    def test_submit_waits_while_the_calls_that_wait_hold_much_memory(self, run):
+    def test_submit_blocks_while_queued_calls_hold_too_much_memory(self, run):
         run("""
 import millrace.executor
 millrace.executor.WAITING_BYTES, millrace.executor.WAITING_SECONDS = 15_000, 900
@@ -156,8 +158,8 @@ with millrace.Executor() as fleet:
     assert {future.result() for future in futures} == {10_000}
 """)
 
-    def test_joblib_finds_what_its_generators_and_parallel_config_need(self, run):
-        """They came with joblib 1.3, so the backend is called here as that calls it."""
+    def test_backend_supports_joblib_generators_and_parallel_config(self, run):
+        """Both features need joblib 1.3, so the test calls the backend directly, as that version does."""
         run("""
 import queue, joblib.parallel, millrace.joblib
 backend, ended = millrace.joblib.FleetBackend(nesting_level=0), queue.Queue()
@@ -167,7 +169,7 @@ backend.submit(batch, lambda future: ended.put(backend.retrieve_result_callback(
 assert ended.get() == [1]
 """)
 
-    def test_ctrl_c_in_joblib_cancels_what_runs(self, fleet):
+    def test_ctrl_c_in_joblib_cancels_running_jobs(self, fleet):
         def jobs(state):
             return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]
         with subprocess.Popen([PYTHON, "-c", """
@@ -182,9 +184,9 @@ with joblib.parallel_backend("millrace"):
                 script.wait(120)
             finally:
                 script.kill()
-        eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="nothing is left")
+        eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="no live job")
 
-    def test_environments_tell_whether_the_key_may_use_them(self, fleet):
+    def test_environment_list_shows_which_the_key_may_use(self, fleet):
         for headers, allowed in ({"Authorization": "Bearer one"}, [False, True]), ({}, [False, False]):
             listed = fleet.call("GET", "/environments", headers=headers).json()["environments"]
             assert [one["allowed"] for one in listed] == allowed

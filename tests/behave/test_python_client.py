@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""clients/python on a real fleet: jobs of each kind, waits, groups, blobs, arrays, and what is said when one fails."""
+"""The Python client on a real fleet: jobs of each kind, waiting, groups, blobs, arrays, and error messages."""
 import contextlib
 import hashlib
 import io
@@ -17,7 +17,7 @@ KEY = "secret"
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    """Its second gateway wants a key."""
+    """A fleet with an open gateway and a second one, `locked`, that requires a key."""
     folder = tmp_path_factory.mktemp("settings")
     (folder / "keys").write_text(f"ann:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
     (folder / "commands.json").write_text(json.dumps({
@@ -36,7 +36,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.fixture
 def client(fleet):
-    with millrace.Client(fleet.gateways[0].url, KEY) as client:  # that only programs need
+    with millrace.Client(fleet.gateways[0].url, KEY) as client:  # only the kind run needs the key
         yield client
 
 
@@ -89,7 +89,7 @@ def test_an_input_is_bytes_a_path_an_open_file_or_a_form(client, tmp_path):
     assert form.array().tolist() == [[1, 0], [0, 1]]
 
 
-def test_text_is_refused_with_the_two_things_it_may_mean(client):
+def test_str_input_is_rejected_and_the_error_suggests_path_or_bytes(client):
     with pytest.raises(TypeError, match="pathlib.Path.* is a file, text.encode"):
         client.submit("hash", "LICENSE", iterations=1)
 
@@ -106,14 +106,14 @@ def test_results_are_saved_as_files(client, tmp_path):
         job.result()
 
 
-def test_the_same_idempotency_key_is_the_same_job(client):
+def test_same_idempotency_key_returns_the_same_job(client):
     jobs = {client.submit("hash", b"once", iterations=1, idempotency_key="monday") for _ in range(2)}
     assert len(jobs) == 1
     with pytest.raises(millrace.Refused, match="key-reused.*Use a new idempotency_key"):
         client.submit("hash", b"other", iterations=1, idempotency_key="monday")
 
 
-def test_a_failed_job_raises_its_error_and_runs_again(client):
+def test_failed_job_raises_its_error_and_can_be_retried(client):
     job = client.submit("command", b"", command="fail")
     for _ in range(2):
         with pytest.raises(millrace.JobFailed, match=f"job {job.id} failed, command-failed: .*no luck") as caught:
@@ -122,7 +122,7 @@ def test_a_failed_job_raises_its_error_and_runs_again(client):
         job.retry()
 
 
-def test_a_cancelled_job_raises_and_one_that_has_ended_cannot_be_cancelled(client):
+def test_cancelled_job_raises_and_an_ended_job_cannot_be_cancelled(client):
     job = client.submit("spin", seconds=600)
     with pytest.raises(TimeoutError, match=f"{job.id} has no result yet"):
         job.result(timeout=0.01)
@@ -143,7 +143,7 @@ def test_jobs_are_found_by_id_and_listed_over_several_pages(client, monkeypatch)
         client.job("00000000-0000-7000-8000-000000000000")
 
 
-def test_a_group_gives_each_job_as_it_ends(client):
+def test_group_yields_each_job_as_it_ends(client):
     with client.group("letters") as group:
         inputs = {group.submit("hash", letter.encode(), iterations=1): letter for letter in "abcdef"}
     assert {inputs[job]: job.json()["value"] for job in group.as_completed()} == {
@@ -176,19 +176,19 @@ def test_a_blob_is_uploaded_used_read_and_deleted(client, tmp_path):
 # ---- matmul ---------------------------------------------------------------------------------
 
 
-def test_matmul__is_the_product_of_numpy(client):
-    dice = numpy.random.default_rng(1)
-    a, b = dice.random((30, 20)), dice.random((20, 10)).astype("float32")
+def test_matmul__matches_numpy(client):
+    rng = numpy.random.default_rng(1)
+    a, b = rng.random((30, 20)), rng.random((20, 10)).astype("float32")
     vectors = (a, b[:, 0]), (a[0], b), (a[0], b[:, 0])
     views = (a.T, a), (a[::2], b[:, ::-1]), (a[:, :0], b[:0])
     for left, right in (a, b), *vectors, *views:
         product = client.matmul(left, right)
         assert product.shape == (left @ right).shape and numpy.allclose(product, left @ right)
-    whole = dice.integers(-9, 9, (5, 5), "int8")
-    assert client.matmul(whole, whole.astype(">i8")).tolist() == (whole @ whole.astype(int)).tolist()
+    integers = rng.integers(-9, 9, (5, 5), "int8")
+    assert client.matmul(integers, integers.astype(">i8")).tolist() == (integers @ integers.astype(int)).tolist()
 
 
-def test_matmul__sends_large_arrays_as_blobs_and_leaves_none(client, monkeypatch, tmp_path):
+def test_matmul__sends_large_arrays_as_blobs_and_deletes_them(client, monkeypatch, tmp_path):
     blobs, upload = [], client.upload
     monkeypatch.setattr(client, "upload", lambda file: blobs.append(upload(file)) or blobs[-1])
     a = numpy.random.default_rng(2).random((700, 300))
@@ -207,12 +207,12 @@ def test_matmul__sends_large_arrays_as_blobs_and_leaves_none(client, monkeypatch
     (numpy.ones((2, 2), complex), numpy.ones((2, 2)), TypeError, "the fleet does not support complex128"),
     (numpy.full((1, 1), 2 ** 63, "uint64"), numpy.ones((1, 1)), OverflowError, "larger than int64"),
 ])
-def test_matmul__refuses_what_the_fleet_cannot_multiply(client, a, b, error, words):
+def test_matmul__rejects_unsupported_operands(client, a, b, error, words):
     with pytest.raises(error, match=words):
         client.matmul(a, b)
 
 
-def test_matmul__that_takes_too_long_is_cancelled(fleet, client):
+def test_matmul__cancels_its_job_on_timeout(fleet, client):
     a = numpy.ones((2000, 2000))
     fleet.workers[0].sigstop()  # so that the product cannot be finished before the cancel
     try:
@@ -236,14 +236,14 @@ def test_address_and_key_come_from_the_environment(fleet, monkeypatch, tmp_path)
         assert millrace.Client().submit("spin", seconds=0).wait().state == "completed"
 
 
-def test_the_key_of_a_fleet_of_this_machine_is_found_if_it_is_nobody_elses(fleet, monkeypatch, tmp_path):
+def test_key_file_of_a_local_fleet_is_used_only_if_private(fleet, monkeypatch, tmp_path):
     path = tmp_path / "millrace" / f"{fleet.locked.url.rpartition(':')[2]}.key"
     path.parent.mkdir()
     path.write_text(KEY + "\n")
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    for mode, is_taken in (0o600, True), (0o644, False):
+    for mode, is_used in (0o600, True), (0o644, False):
         path.chmod(mode)
-        with contextlib.nullcontext() if is_taken else pytest.raises(millrace.Refused, match="no-key"):
+        with contextlib.nullcontext() if is_used else pytest.raises(millrace.Refused, match="no-key"):
             millrace.Client(fleet.locked.url).submit("spin", seconds=0)
     with pytest.raises(millrace.Refused, match="no-key"):
         path.chmod(0o600)
@@ -251,11 +251,11 @@ def test_the_key_of_a_fleet_of_this_machine_is_found_if_it_is_nobody_elses(fleet
 
 
 @pytest.mark.parametrize("url", ["localhost:8080", "ftp://host", ",", "http://"])
-def test_what_is_no_address_is_refused_at_once(url):
+def test_invalid_url_is_rejected_at_once(url):
     with pytest.raises(ValueError, match="such as http://HOST:PORT|0 gateways"):
         millrace.Client(url)
 
 
-def test_a_key_with_blanks_is_refused_at_once():
+def test_key_with_spaces_is_rejected_at_once():
     with pytest.raises(ValueError, match="blanks"):
         millrace.Client(key="a b")

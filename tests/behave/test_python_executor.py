@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""clients/python: functions of a script on a real fleet, by Executor and by joblib. Scripts run as users run them."""
+"""Python functions on a real fleet, through millrace.Executor and joblib. Most tests run a script as a user would."""
 import hashlib
 import json
 import pathlib
@@ -36,7 +36,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.fixture
 def start(fleet, tmp_path):
-    """Starts a script; its folder is tmp_path."""
+    """Returns a function that starts a script in tmp_path."""
     env = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
                       PYTHONDONTWRITEBYTECODE=1)
 
@@ -49,7 +49,7 @@ def start(fleet, tmp_path):
 
 @pytest.fixture
 def run(start):
-    """Runs a script to its end, which is a good one, and gives what it printed."""
+    """Returns a function that runs a script, checks that it succeeds, and returns its stdout."""
     def run(text, **more):
         with start(text, **more) as script:
             output, errors = script.communicate(timeout=300)
@@ -58,7 +58,7 @@ def run(start):
     return run
 
 
-def test_the_results_of_a_map_come_in_order(run):
+def test_map_returns_results_in_order(run):
     assert run("""
 from millrace import Executor
 
@@ -76,7 +76,7 @@ with Executor() as fleet:
     "fleet.map(draw, range(2_000))",
     "future.result() for future in [fleet.submit(draw, i) for i in range(2_000)]",
     "joblib.Parallel(-1, 'millrace')(joblib.delayed(draw)(i) for i in range(2_000))"], ids=["map", "submit", "joblib"])
-def test_many_calls_travel_in_one_job_and_draw_different_numbers(run, fleet, calls):
+def test_many_calls_share_a_job_and_draw_different_random_numbers(run, fleet, calls):
     before = fleet.stats()["jobs"]["accepted"]
     run(f"""
 import joblib, millrace.joblib, numpy
@@ -88,7 +88,7 @@ with millrace.Executor() as fleet:
     assert fleet.stats()["jobs"]["accepted"] - before < 200
 
 
-def test_own_modules_come_along_and_new_versions_of_them_count(run, tmp_path):
+def test_own_modules_are_sent_in_their_current_version(run, tmp_path):
     text = """
 from millrace import Executor
 import helpers
@@ -120,7 +120,7 @@ with Executor() as fleet:
     assert errors.rstrip().endswith("ZeroDivisionError: division by zero")
 
 
-def test_a_call_that_dies_or_cannot_be_sent_harms_no_other(run):
+def test_call_that_crashes_or_cannot_be_pickled_fails_alone(run):
     assert run("""
 import os, signal, threading
 from millrace import Executor, JobFailed
@@ -151,16 +151,16 @@ with Executor() as fleet:
 """
 
 
-def test_the_calls_of_a_worker_that_was_killed_run_again(start, fleet):
+def test_calls_of_a_killed_worker_run_again(start, fleet):
     worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
     with start(MAP) as script:
-        eventually(lambda: worker.events("job-completed"), deadline=60, what="it has a part in the work")
+        eventually(lambda: worker.events("job-completed"), deadline=60, what="the new worker has run a job")
         worker.kill9()
         output, errors = script.communicate(timeout=300)
     assert output == "True\n", errors
 
 
-def test_a_map_goes_on_when_its_gateway_was_killed(start, fleet):
+def test_map_survives_a_gateway_restart(start, fleet):
     before = fleet.stats()["jobs"]["completed"]
     with start(MAP) as script:
         eventually(lambda: fleet.stats()["jobs"]["completed"] > before, deadline=60, what="the first calls have ended")
@@ -190,7 +190,7 @@ print(set(sums), len(uploads), table.sum())
 """) == "{200.0} 1 100000.0\n"
 
 
-def test_a_call_does_not_see_what_others_of_its_job_did_to_their_arguments(run, fleet):
+def test_calls_in_one_job_get_separate_copies_of_their_arguments(run, fleet):
     before = fleet.stats()["jobs"]["accepted"]
     assert run("""
 import functools, itertools, numpy, millrace
@@ -212,7 +212,7 @@ with millrace.Executor() as fleet:
     assert fleet.stats()["jobs"]["accepted"] - before < 300
 
 
-def test_joblib_in_a_loop_leaves_no_threads_and_connections(run):
+def test_joblib_in_a_loop_leaks_no_threads_or_connections(run):
     run("""
 import os, threading, time, joblib, millrace.joblib
 
@@ -262,8 +262,8 @@ with Executor(progress=True) as fleet:
     assert script.returncode == 0 and "50/50" in errors
 
 
-def test_shutdown_cancels_what_was_not_sent(run):
-    """Two functions take turns, so each job has one call, however slow the first job was."""
+def test_shutdown_cancels_unsent_calls(run):
+    """Two functions alternate, so each job has one call however slow the first job was."""
     assert run("""
 import time
 from millrace import Executor
@@ -279,7 +279,7 @@ except RuntimeError as error:
 """) == "True True\nthis executor was shut down: make a new one\n"
 
 
-def test_ctrl_c_cancels_what_runs(start, fleet):
+def test_ctrl_c_cancels_running_jobs(start, fleet):
     def jobs(state):
         return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]
     with start("""
@@ -292,13 +292,13 @@ with Executor() as fleet:
         script.send_signal(signal.SIGINT)
         _, errors = script.communicate(timeout=120)
     assert errors.rstrip().endswith("KeyboardInterrupt")
-    eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="nothing is left")
+    eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="no live job")
 
 
 # ---- before anything is sent ------------------------------------------------------------------
 
 
-def test_without_a_key_no_function_is_taken(start):
+def test_executor_needs_a_key(start):
     with start("from millrace import Executor; Executor().submit(abs, 1).result()", MILLRACE_API_KEY="") as script:
         _, errors = script.communicate(timeout=120)
     assert script.returncode == 1 and "no-key" in errors and "Set MILLRACE_API_KEY" in errors
@@ -312,8 +312,8 @@ def environments(*rows):
 HERE = "{}.{}.1".format(*sys.version_info[:2])
 
 
-def test_what_the_fleet_has_lost_is_sent_again(fleet):
-    """Programs and blobs that nobody uses are removed after a day."""
+def test_programs_and_blobs_that_the_fleet_lost_are_sent_again(fleet):
+    """The fleet removes unused programs and blobs after a day."""
     with millrace.Executor(fleet.gateways[0].url, KEY) as executor:
         array = numpy.ones(50_000)
         assert executor.submit(numpy.sum, array).result() == 50_000
@@ -329,14 +329,14 @@ def test_what_the_fleet_has_lost_is_sent_again(fleet):
     ([("py", PYTHON, {"python": HERE})], "other", millrace.MillraceError, "no environment 'other', only py"),
     ([("sh", "/bin/sh", {})], None, millrace.MillraceError, "no environment with Python"),
 ])
-def test_without_a_fitting_environment_nothing_is_sent(gateway, rows, env, error, words):  # noqa: F811
+def test_nothing_is_sent_without_a_matching_environment(gateway, rows, env, error, words):  # noqa: F811
     gateway.answers = [environments(*rows)]
     with pytest.raises(error, match=words):
         millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", env=env)
     assert [call.command for call in gateway.calls] == ["GET"]
 
 
-def test_the_choice_waits_until_workers_have_reported_on_this_interpreter(gateway):  # noqa: F811
+def test_choice_of_environment_waits_for_the_workers_version_report(gateway):  # noqa: F811
     other = "bare", "/opt/venv/bin/python3", {"python": HERE}
     gateway.answers = [environments(other, ("own", sys.executable, versions)) for versions in ({}, {"python": HERE})]
     with millrace.Client(f"http://127.0.0.1:{gateway.server_address[1]}") as client:
@@ -350,9 +350,9 @@ def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
             assert executor.submit(sum, [1, 2]).result() == 3
 
 
-def test_a_fleet_that_goes_away_ends_all_calls_and_one_without_workers_is_told(gateway):  # noqa: F811
+def test_fleet_without_workers_warns_and_a_lost_fleet_fails_all_calls(gateway):  # noqa: F811
     gateway.answers = [environments(("py", PYTHON, {"python": HERE})), says(201, {"id": "a", "state": "open"}),
-                       says(200, {"workers": []})]  # and then none
+                       says(200, {"workers": []})]  # no further answers
     with pytest.warns(UserWarning, match="no worker of the fleet takes functions now"):
         executor = millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", patience=0)
     with executor:
@@ -360,12 +360,12 @@ def test_a_fleet_that_goes_away_ends_all_calls_and_one_without_workers_is_told(g
     assert {type(error) for error in errors} == {millrace.GatewayAway}
 
 
-def test_a_file_that_is_missing_is_said_at_once(fleet, tmp_path):
+def test_missing_file_is_reported_at_once(fleet, tmp_path):
     with pytest.raises(FileNotFoundError, match="table.csv"):
         millrace.Executor(fleet.gateways[0].url, KEY, files=[tmp_path / "table.csv"])
 
 
-def test_cloudpickle_is_named_where_it_is_missing(fleet, monkeypatch):
+def test_missing_cloudpickle_is_reported_with_install_commands(fleet, monkeypatch):
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     with pytest.raises(ImportError, match="apt install python3-cloudpickle, or pip install cloudpickle"):
         millrace.Executor(fleet.gateways[0].url, KEY)

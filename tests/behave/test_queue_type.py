@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Queues of the other type, which no other test may find."""
+"""MILLRACE_QUEUE_TYPE=classic. The test has its own servers, because other tests must not find classic queues."""
 from test_states import QUICK
 
 
-def test_classic_queues_carry_the_same_life(make_fleet, bare_servers):
+def test_jobs_complete_and_retry_on_classic_queues(make_fleet, bare_servers):
     fleet = make_fleet(bare_servers, MILLRACE_QUEUE_TYPE="classic", **QUICK)
     fleet.start_gateway()
     fleet.start_worker()

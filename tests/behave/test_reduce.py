@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /jobs/ID/result?reduce=N: a product of any size as at most N x N numbers. Results lie as workers leave them."""
+"""GET /jobs/ID/result?reduce=N returns a product of any size as at most N x N numbers. The tests store results
+directly, in the form in which workers write them."""
 import json
 
 import numpy
@@ -10,14 +11,14 @@ from harness import refused
 from test_results import JSON, NPY, new_id, results  # noqa: F401  (a fixture)
 
 
-def picture(results, job, side, query="", accept=JSON):
+def reduced(results, job, side, query="", accept=JSON):
     answer = results.get(job, f"?reduce={side}{query}", accept=accept)
     assert answer.status_code == 200 and answer.headers["Content-Type"] == JSON, answer.text
     return answer.json()
 
 
 def means(matrix, side):
-    """Of the blocks into which side x side numbers divide it."""
+    """Divides the matrix into at most side x side blocks and returns the mean of each."""
     matrix = matrix.astype(float)
     for axis in (0, 1):
         size = matrix.shape[axis]
@@ -30,21 +31,21 @@ def means(matrix, side):
 
 @pytest.mark.parametrize("place", ["inline", "single", "group"])
 @pytest.mark.parametrize("dtype", ["f8", "f4", "i8", "i4"])
-def test_picture__has_the_means_of_blocks(results, place, dtype):
+def test_reduce__returns_block_means(results, place, dtype):
     matrix = (numpy.random.default_rng(7).random((70, 53)) * 1000 - 300).astype(dtype)
     job = results.group(matrix, 30, 20) if place == "group" else getattr(results, place)(matrix)
     for side in (1, 2, 7, 53, 60, 256):
-        got = picture(results, job, side)
+        got = reduced(results, job, side)
         assert (got["rows"], got["cols"], got["by"]) == (70, 53, "mean")
         assert numpy.array(got["C"]).shape == (min(side, 70), min(side, 53))
         assert numpy.allclose(got["C"], means(matrix, side), rtol=1e-5)
-    part = picture(results, job, 4, "&rows=10:31&cols=5:")
+    part = reduced(results, job, 4, "&rows=10:31&cols=5:")
     assert (part["rows"], part["cols"]) == (21, 48)
     assert numpy.allclose(part["C"], means(matrix[10:31, 5:], 4), rtol=1e-5)
 
 
-def test_picture__of_a_large_product_has_samples_and_reads_no_more_for_a_larger_one(results):
-    """Both are holes on the disk; the number in the middle of one block is written."""
+def test_reduce__samples_a_large_product_and_reads_a_bounded_amount(results):
+    """Both products are sparse files. Only the number in the middle of one block is written."""
     gateway, read_bytes = psutil.Process(results.fleet.gateways[0].pid), []
     for rows, cols in ((4096, 2048), (400_000, 300_000)):
         job = results.zeros(rows, cols)
@@ -53,28 +54,28 @@ def test_picture__of_a_large_product_has_samples_and_reads_no_more_for_a_larger_
             file.seek(128 + (row * cols + col) * 8)
             file.write(numpy.float64(2.5).tobytes())
         before = gateway.io_counters().read_chars
-        got = picture(results, job, 256)
+        got = reduced(results, job, 256)
         read_bytes.append(gateway.io_counters().read_chars - before)
-        right = numpy.zeros((256, 256))
-        right[100, 7] = 2.5
+        expected = numpy.zeros((256, 256))
+        expected[100, 7] = 2.5
         assert (got["rows"], got["cols"], got["by"]) == (rows, cols, "sample")
-        assert (numpy.array(got["C"]) == right).all()
+        assert (numpy.array(got["C"]) == expected).all()
     assert read_bytes[1] < 2 * read_bytes[0], read_bytes
 
 
-def test_picture__of_tiles_beyond_those_that_are_open_at_a_time(results):
+def test_reduce__works_with_more_tiles_than_can_be_open_at_once(results):
     matrix = numpy.arange(3000 * 1500, dtype="f8").reshape(3000, 1500)  # 34 MiB
-    got = picture(results, results.group(matrix, 300, 100), 150)
+    got = reduced(results, results.group(matrix, 300, 100), 150)
     rows, cols = ([(2 * i + 1) * size // 300 for i in range(150)] for size in matrix.shape)
     assert got["by"] == "sample" and numpy.allclose(got["C"], matrix[numpy.ix_(rows, cols)], rtol=1e-5)
 
 
-def test_what_is_no_number__is_null(results):
+def test_reduce__returns_null_for_nan_and_infinity(results):
     job = results.single(numpy.array([[1, numpy.inf, 2], [3, 4, numpy.nan]]))
-    assert picture(results, job, 3)["C"] == [[1, None, 2], [3, 4, None]]
+    assert reduced(results, job, 3)["C"] == [[1, None, 2], [3, 4, None]]
 
 
-def test_forms_and_conditions(results):
+def test_reduce__is_json_only_and_has_its_own_etag(results):
     job = results.single(numpy.ones((9, 9)))
     refused(results.get(job, "?reduce=3", accept=NPY), 406, "not-acceptable", "application/json")
     whole, small = (results.get(job, query, accept=JSON) for query in ("", "?reduce=3"))
@@ -85,11 +86,11 @@ def test_forms_and_conditions(results):
 
 
 @pytest.mark.parametrize("query", ["reduce=0", "reduce=257", "reduce=x", "reduce=", "reduce=2&reduce=2"])
-def test_sides_that_cannot_be__are_refused_before_the_job_has_ended(results, query):
+def test_reduce__rejects_an_invalid_size_before_looking_at_the_job(results, query):
     refused(results.fleet.call("GET", f"/jobs/{new_id()}/result?{query}"), 400, "bad-parameter", "reduce")
 
 
-def test_results_that_are_no_matrix__are_refused(results):
+def test_reduce__rejects_a_result_that_is_not_a_matrix(results):
     job = new_id()
     store = results.fleet.servers.store()
     store.hset(f"job:{job}", mapping={"state": "completed", "kind": "hash", "created": 1, "fence": 1, "out": "x" * 64,

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Over HTTP: results that others need stay, answers name what they lack, and programs belong to their senders."""
+"""References between jobs, groups and programs, over HTTP: a result stays while another job needs it, responses name
+what is missing, and a program belongs to its senders."""
 
 import hashlib
 import io
@@ -46,7 +47,7 @@ def result(caller, job):
     return answer.content
 
 
-def test_deleted_results_are_joined_for_a_job_that_waited_for_them(fleet, ann):
+def test_deleted_results_still_reach_a_job_that_waits_for_them(fleet, ann):
     picture = io.BytesIO()
     Image.effect_noise((200, 200), 90).save(picture, "PNG")
     parts = [ann.job(), ann.made("POST", "/jobs/image?ops=rotate:90", data=picture.getvalue())]
@@ -62,7 +63,7 @@ def test_deleted_results_are_joined_for_a_job_that_waited_for_them(fleet, ann):
     eventually(lambda: not list(pathlib.Path(fleet.blob_dir).rglob(f"{parts[1]}*")), 60, what="the blob is removed")
 
 
-# ---- incomplete answers ---------------------------------------------------------------------------------------------
+# ---- incomplete responses ------------------------------------------------------------------------
 
 
 def ended_group(caller):
@@ -87,7 +88,7 @@ def unpacked(caller, group, folder):
 
 
 @pytest.mark.parametrize("gone", range(3))
-def test_an_expired_job_has_a_line_in_its_place(ann, gone, tmp_path):
+def test_expired_job_keeps_its_line_in_the_groups_results(ann, gone, tmp_path):
     group, jobs = ended_group(ann)
     assert ann("POST", f"/jobs/forget?group={group}&label=part{gone}").json()["jobs"] == 1
     wanted = [(job, "expired" if job == jobs[gone] else "completed") for job in jobs]
@@ -100,7 +101,7 @@ def test_an_expired_job_has_a_line_in_its_place(ann, gone, tmp_path):
     assert "MILLRACE_RETENTION_SECONDS" in json.loads(files[f"{jobs[gone]}.missing"])["detail"]
 
 
-def test_an_expired_job_that_had_ended_twice_has_one_line(ann):
+def test_expired_job_that_ended_twice_has_one_line(ann):
     group = ann.made("POST", "/groups")
     job = ann.made("POST", f"/jobs/image?group={group}", data=b"no image")
     ann("GET", f"/jobs/{job}?wait=50")
@@ -110,7 +111,7 @@ def test_an_expired_job_that_had_ended_twice_has_one_line(ann):
     assert states(ann, group) == [(job, "expired")]
 
 
-def test_a_result_that_was_lost_is_named_in_a_tar(fleet, ann, tmp_path):
+def test_lost_result_is_marked_missing_in_the_tar(fleet, ann, tmp_path):
     group = ann.made("POST", "/groups")
     operands = {name: {"random": {"rows": 100, "cols": 100, "seed": 1}} for name in "AB"}
     job = ann.made("POST", f"/jobs/matrix?group={group}", json=operands)
@@ -120,14 +121,14 @@ def test_a_result_that_was_lost_is_named_in_a_tar(fleet, ann, tmp_path):
     assert list(unpacked(ann, group, tmp_path)) == [f"{job}.missing"]
 
 
-def test_a_group_that_has_forgotten_an_end_and_its_record_says_so(fleet, ann):
+def test_group_that_lost_an_end_entry_and_its_record_reports_incomplete(fleet, ann):
     group, jobs = ended_group(ann)
     ann("POST", f"/jobs/forget?group={group}&label=part0")
-    fleet.servers.store().xtrim(f"set-ends:{group}", 2, approximate=False)  # as beyond a million
+    fleet.servers.store().xtrim(f"set-ends:{group}", 2, approximate=False)  # as happens beyond a million entries
     assert states(ann, group) == [(jobs[1], "completed"), (jobs[2], "completed"), (group, "incomplete")]
 
 
-def test_so_does_one_that_was_lost(fleet, ann, tmp_path):
+def test_group_whose_own_record_was_lost_reports_incomplete(fleet, ann, tmp_path):
     group = ann.made("POST", "/groups")
     ann.job(query=f"group={group}")
     last = ann.made("POST", f"/jobs/spin?seconds=0&delay=3000&group={group}")
@@ -147,7 +148,7 @@ def run(caller, program, more=""):
     return caller("POST", f"/jobs/run?program={program}&arg=sh&arg=a.sh{more}")
 
 
-def test_a_key_uses_only_the_programs_that_it_has_sent(fleet, ann):
+def test_key_can_use_only_programs_that_it_sent(fleet, ann):
     bob = Caller(fleet, "bob")
     program = ann.made("PUT", "/programs?name=a.sh", data=b"echo secret")
     (stored,) = pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*{program[18:30]}")
@@ -171,25 +172,26 @@ def test_a_key_uses_only_the_programs_that_it_has_sent(fleet, ann):
 
 def test_a_program_of_release_0_2_is_open_until_it_is_sent_again(fleet, ann):
     bob, program = Caller(fleet, "bob"), ann.made("PUT", "/programs?name=a.sh", data=b"echo old")
-    for note in pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*"):
-        note.unlink()
+    for marker in pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*"):
+        marker.unlink()
     assert [caller("GET", f"/programs/{program}").status_code for caller in (ann, bob)] == [200, 200]
     ann("PUT", "/programs?name=a.sh", data=b"echo old")
     assert [caller("GET", f"/programs/{program}").status_code for caller in (ann, bob)] == [200, 404]
 
 
-def test_the_note_of_a_sender_goes_after_its_program(fleet, ann):
+def test_sender_marker_is_swept_after_its_program_is_deleted(fleet, ann):
     kept, gone = (ann.made("PUT", "/programs?name=a.sh", data=text) for text in (b"kept", b"gone"))
-    notes = [next(pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*")) for program in (kept, gone)]
-    for note in notes:
-        os.utime(note, (time.time() - 7200,) * 2)
-    assert Caller(fleet, "adam")("DELETE", f"/blobs/{notes[1].stem}").status_code == 204
-    fleet.start_gateway().stop()  # it walks through the directory at its start
-    assert [note.exists() for note in notes] == [True, False]
+    markers = [next(pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*")) for program in (kept, gone)]
+    for marker in markers:
+        os.utime(marker, (time.time() - 7200,) * 2)
+    assert Caller(fleet, "adam")("DELETE", f"/blobs/{markers[1].stem}").status_code == 204
+    fleet.start_gateway().stop()  # a gateway sweeps the blob directory when it starts
+    assert [marker.exists() for marker in markers] == [True, False]
 
 
-def test_a_delayed_job_with_a_program_comes_back_before_a_sweep_could_take_that(fleet, ann):
-    """After a loss of data nothing is swept for the retention, 900 s here. Other jobs wait 512 s at a time."""
+def test_delayed_job_with_a_program_wakes_before_a_sweep_could_remove_the_program(fleet, ann):
+    """After Redis loses its data, nothing is swept for one retention period (900 s here). The job's message must come
+    back within that time, so it waits for 256 s where other jobs wait for 512 s."""
     program = ann.made("PUT", "/programs?name=a.sh", data=b"echo later")
     assert run(ann, program, "&delay=3000").status_code == 202
     with fleet.servers.amqp() as connection:
@@ -197,7 +199,7 @@ def test_a_delayed_job_with_a_program_comes_back_before_a_sweep_could_take_that(
     assert program[:8] in properties.headers["input"]
 
 
-def test_senders_and_accepted_jobs_keep_their_programs_when_redis_loses_all(fleet, ann):
+def test_senders_and_accepted_jobs_keep_their_programs_when_redis_loses_its_data(fleet, ann):
     program = ann.made("PUT", "/programs?name=a.sh", data=b"echo still")
     adam = Caller(fleet, "adam")
     adam("POST", "/kinds/run/pause")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may make which call, and about whose jobs: every route, as every role."""
+"""Access control: every route is called with every role, on the sender's own objects and on those of others."""
 
 import hashlib
 import itertools
@@ -11,17 +11,17 @@ import pytest
 from harness import kinds, refused
 from people import Caller
 
-HOLDERS = {"ann": "submit", "bob": "submit", "rita": "read", "adam": "admin", "wim": "worker", "olaf": None}
+ROLES = {"ann": "submit", "bob": "submit", "rita": "read", "adam": "admin", "wim": "worker", "olaf": None}
 KINDS = kinds()
 SCHEDULE = {"cron": "0 0 1 1 *", "job": {"kind": "spin", "params": {"seconds": 0}}}
 
-# What ann, bob, rita, adam and olaf (a line without a role), and wim get for a thing of ann's: y: the call is made;
-# n: 403, for the role; -: 404, as if there were no such thing.
+# One letter each for ann, bob, rita, adam, olaf (a key without a role) and wim, calling on an object of ann's.
+# y: allowed; n: 403 because of the role; -: 404, as if the object did not exist.
 EVERYBODY, FLEET, WATCH, OPERATE = "yyyyyy", "yyyyyn", "nnyyyn", "nnnyyn"
 SUBMIT, LIST = "yynyyn", "yyyyyn"
 SEE, CHANGE = "y-yyyn", "y-nyyn"
 
-CALLS = {  # (method, path): who may, what "{id}" is, query, body
+CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("POST", "/matrix_multiplication"): (SUBMIT, None, "", b'{"A":[[1]],"B":[[1]]}'),
     ("PUT", "/enqueue"): (SUBMIT, None, "iterations=1", b"x"),
     **{("POST", f"/jobs/{kind}"): (SUBMIT, None, "", b"") for kind in KINDS},
@@ -91,8 +91,8 @@ CALLS = {  # (method, path): who may, what "{id}" is, query, body
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("roles")
     keys, environments = folder / "keys", folder / "environments.json"
-    hashes = {name: hashlib.sha256(f"key-of-{name}".encode()).hexdigest() for name in HOLDERS}
-    lines = [":".join(filter(None, (name, hashes[name], role))) for name, role in HOLDERS.items()]
+    hashes = {name: hashlib.sha256(f"key-of-{name}".encode()).hexdigest() for name in ROLES}
+    lines = [":".join(filter(None, (name, hashes[name], role))) for name, role in ROLES.items()]
     keys.write_text("\n".join(lines))
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys, MILLRACE_ENVIRONMENTS_FILE=environments)
@@ -103,7 +103,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def people(fleet):
-    return {name: Caller(fleet, name) for name in HOLDERS}
+    return {name: Caller(fleet, name) for name in ROLES}
 
 
 @pytest.fixture(scope="module")
@@ -116,13 +116,13 @@ def bob(people):
     return people["bob"]
 
 
-THINGS = {
+MAKE_OBJECT = {
     "job": Caller.job,
     "group": lambda ann: ann.made("POST", "/groups"),
     "schedule": lambda ann: ann.made("POST", "/schedules", data=json.dumps(SCHEDULE)),
     "act": lambda ann: ann.made("POST", "/jobs/forget?kind=image"),
     "blob": lambda ann: ann.made("PUT", "/blobs", data=b"x"),
-    "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),  # not the one that all send
+    "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),  # differs from CALLS' program
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
     "dead": lambda _: str(uuid.uuid4()),
@@ -136,15 +136,15 @@ def test_every_route_has_a_row(ann):
 
 
 @pytest.mark.parametrize("call", CALLS, ids=" ".join)
-def test_who_may_make_the_call(people, call):
+def test_each_role_gets_the_access_in_the_table(people, call):
     (method, path), (letters, thing, *rest) = call, CALLS[call]
     query, body = (rest + ["", None])[:2] if len(rest) < 2 else rest
     for name, letter in zip(("ann", "bob", "rita", "adam", "olaf", "wim"), letters):
-        id = THINGS[thing](people["ann"]) if thing else ""
+        id = MAKE_OBJECT[thing](people["ann"]) if thing else ""
         answer = people[name](method, f"{path.replace('{id}', id)}?{query}", data=body, stream=letter == "y")
         answer.close()
         if letter == "n":
-            refused(answer, 403, "not-allowed", HOLDERS[name])
+            refused(answer, 403, "not-allowed", ROLES[name])
         elif letter == "-":
             refused(answer, 404, "not-found")
         else:
@@ -153,15 +153,15 @@ def test_who_may_make_the_call(people, call):
         refused(people["ann"].fleet.call(method, f"{path.replace('{id}', 'x')}?{query}", data=body), 401, "no-key")
 
 
-def test_a_thing_of_somebody_else_is_answered_for_as_one_that_is_not_there(ann, bob):
+def test_another_senders_object_looks_like_a_missing_one(ann, bob):
     for path, thing in ("/jobs/{}", "job"), ("/jobs/{}/result", "job"), ("/groups/{}", "group"), ("/acts/{}", "act"), \
             ("/schedules/{}", "schedule"):
-        theirs = bob("GET", path.format(THINGS[thing](ann)))
-        nobodys = bob("GET", path.format(f"{hex(2**48 - 1)[2:][:8]}-ffff-7000-8000-000000000000"))
-        assert theirs.json() == nobodys.json() and theirs.status_code == 404
+        theirs = bob("GET", path.format(MAKE_OBJECT[thing](ann)))
+        missing = bob("GET", path.format(f"{hex(2**48 - 1)[2:][:8]}-ffff-7000-8000-000000000000"))
+        assert theirs.json() == missing.json() and theirs.status_code == 404
 
 
-def test_lists_have_the_own_jobs_and_groups(people, ann, bob):
+def test_lists_show_a_submit_key_only_its_own_jobs_and_groups(people, ann, bob):
     jobs = {name: people[name].job(query="label=listed") for name in ("ann", "bob", "olaf")}
     groups = {name: people[name].made("POST", "/groups") for name in jobs}
 
@@ -180,7 +180,7 @@ def test_lists_have_the_own_jobs_and_groups(people, ann, bob):
     assert act["jobs"] == 1 and bob("GET", f"/jobs/{jobs['bob']}").status_code == 200
 
 
-def test_jobs_use_no_groups_and_blobs_of_others(ann, bob):
+def test_job_cannot_refer_to_another_senders_jobs_groups_or_blobs(ann, bob):
     group, blob = ann.made("POST", "/groups"), ann.made("PUT", "/blobs", data=bytes(8))
     closed, job = ann.made("POST", "/groups"), ann.job()
     ann("POST", f"/groups/{closed}/close")
@@ -193,14 +193,14 @@ def test_jobs_use_no_groups_and_blobs_of_others(ann, bob):
     for caller, status in (ann, 202), (bob, 422):
         answer = caller("POST", f"/jobs/run?arg=true&blob={blob}/a", data=b"")
         assert answer.status_code == status, answer.text
-    looked_into = {"A": {"blob": blob}, "B": [[1]]}  # ann hears that it is no matrix
-    assert [caller("POST", "/jobs/matrix", json=looked_into).json()["code"] == "no-blob" for caller in (ann, bob)] == \
+    operands = {"A": {"blob": blob}, "B": [[1]]}  # ann gets another error: the blob is not a matrix
+    assert [caller("POST", "/jobs/matrix", json=operands).json()["code"] == "no-blob" for caller in (ann, bob)] == \
         [False, True]
-    large = bob("POST", "/jobs/hash?iterations=1", data=bytes(300_000))  # a blob that comes with its job
+    large = bob("POST", "/jobs/hash?iterations=1", data=bytes(300_000))  # stored as a blob of bob's own job
     assert large.status_code == 202, large.text
 
 
-def test_no_answer_tells_of_the_result_of_another(people, ann, bob):
+def test_errors_do_not_reveal_whether_another_senders_result_exists(people, ann, bob):
     job = ann.job()
     assert people["wim"]("PUT", f"/blobs/{job}-1", data=bytes(80)).status_code == 201
     there, missing = ({"A": {"blob": f"{job}-{fence}"}, "B": [[1]]} for fence in (1, 2))
@@ -209,7 +209,7 @@ def test_no_answer_tells_of_the_result_of_another(people, ann, bob):
         refused(bob("POST", "/jobs/matrix", json=operands), 422, "no-blob", "a blob that is to be input")
 
 
-def test_each_owner_has_idempotency_keys_of_his_own(people, ann, bob):
+def test_idempotency_keys_and_reuse_are_per_sender(people, ann, bob):
     def submit(caller, data=b"x", key="monday"):
         return caller("PUT", "/enqueue?iterations=1", data=data, headers={"Idempotency-Key": key})
     first = submit(ann).json()["id"]
@@ -221,21 +221,21 @@ def test_each_owner_has_idempotency_keys_of_his_own(people, ann, bob):
     assert one != other and ann.job(b"reused", "reuse=1") == one
 
 
-def test_events_are_those_of_the_own_jobs(people, ann, bob):
-    """rita reads until bob's job has ended, which comes after ann's. Jobs of earlier tests may end meanwhile."""
+def test_submit_key_gets_events_only_for_its_own_jobs(people, ann, bob):
+    """rita sees the end of both jobs, ann only that of her own. Jobs of earlier tests may end meanwhile."""
     readers = {name: people[name]("GET", "/events", stream=True) for name in ("ann", "rita")}
     lines = {name: reader.iter_lines(chunk_size=1, decode_unicode=True) for name, reader in readers.items()}
     for name in lines:
         next(line for line in lines[name] if line.startswith("id:"))
     jobs = [bob.job(), ann.job()]
     for name, expected in ("rita", jobs), ("ann", jobs[1:]):
-        told = (json.loads(line[5:]) for line in lines[name] if line.startswith('data: {"id"'))
-        ended = (event["id"] for event in told if event["state"] == "completed" and event["id"] in jobs)
+        events = (json.loads(line[5:]) for line in lines[name] if line.startswith('data: {"id"'))
+        ended = (event["id"] for event in events if event["state"] == "completed" and event["id"] in jobs)
         assert list(itertools.islice(ended, len(expected))) == expected
         readers[name].close()
 
 
-def test_the_numbers_of_the_fleet_name_no_job(ann, bob):
+def test_fleet_statistics_contain_no_job_ids(ann, bob):
     job = bob.made("POST", "/jobs/spin?seconds=60")
     for path in "/stats", "/history", "/metrics":
         assert job not in ann("GET", path).text

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The kind run: programs that clients send, from the upload to the result, and what they can reach: nothing else."""
+"""The kind run: programs that clients send, from upload to result, and the sandbox that confines them."""
 
 import contextlib
 import gzip
@@ -54,7 +54,8 @@ def start_gateway(standing_servers, make_standing_fleet, folder):
 
 
 def send(fleet, **files):
-    """A program of these files; its id."""
+    """Uploads these files as a program and returns its id. In a name, `_py` stands for `.py`, `____` for `/__` and
+    `data__` for `data/`."""
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
         for name, text in files.items():
@@ -86,11 +87,12 @@ def output(fleet, *arguments, **more):
 
 
 def python(fleet, text, **more):
-    """What these lines print."""
+    """Runs Python code as a job and returns what it prints."""
     return output(fleet, "python3", "-c", text, **more).text
 
 
 def failed(fleet, code, *words, arguments, **more):
+    """Runs a job, and checks that it fails with this error code and with these words in the detail."""
     record = run(fleet, *arguments, **more)
     assert record["state"] == "failed" and record["error"]["code"] == code, record
     for word in words:
@@ -98,7 +100,7 @@ def failed(fleet, code, *words, arguments, **more):
     return record
 
 
-# ---- what it is for ------------------------------------------------------------------------
+# ---- inputs and results --------------------------------------------------------------------------
 
 
 def test_a_script_runs_on_a_file(fleet):
@@ -114,7 +116,7 @@ def test_a_script_runs_on_a_file(fleet):
     eventually(lambda: fleet.runs() == [])
 
 
-def test_without_placeholders_it_reads_and_prints(fleet):
+def test_without_placeholders_the_program_uses_stdin_and_stdout(fleet):
     program = send(fleet, count_sh="#!/bin/sh\nwc -l\n")
     assert output(fleet, "./count_sh", program=program, data=b"a\nb\n").text.strip() == "2"
     assert output(fleet, "awk", "{print $1}", data=b"a b\n").text == "a\n"  # other braces stay
@@ -125,14 +127,14 @@ def test_without_placeholders_it_reads_and_prints(fleet):
 def test_the_result_is_a_file_with_any_extension_or_a_folder(fleet):
     table = output(fleet, "sh", "-c", "echo 1,2 > $0.csv", "{out}")
     assert table.text == "1,2\n" and table.headers["Content-Type"] == "text/csv"
-    for place in "{out}", "{out}/":  # the program makes the folder, or finds it
+    for place in "{out}", "{out}/":  # the program creates the folder, or it already exists
         made = "mkdir $0 && " if place == "{out}" else ""
         both = output(fleet, "sh", "-c", f"{made}cd $0 && echo 1 > a && mkdir b && echo 2 > b/c", place)
         with tarfile.open(fileobj=io.BytesIO(both.content)) as tar:
             assert tar.getnames() == ["a", "b/c"]
 
 
-def test_several_files_are_in_one_folder(fleet):
+def test_several_input_files_arrive_in_one_folder(fleet):
     arguments = "sh", "-c", "cd $0 && head -c 5 -- *", "{in}"
     small = output(fleet, *arguments, files={"a.csv": b"one", "b.csv": b"two"}).text
     assert small == "==> a.csv <==\none\n==> b.csv <==\ntwo"
@@ -146,8 +148,9 @@ def test_several_files_are_in_one_folder(fleet):
     assert output(fleet, "cat", "{in}/m.npy", blob=[f"{blob}/m.npy", f"{blob}/n.npy"]).text == "model"
 
 
-def test_a_program_goes_on_from_its_state(fleet):
-    """As an argument, in one, and as a variable; a text with the same in it stays as it is."""
+def test_program_continues_from_its_state(fleet):
+    """{state} is replaced as an argument and within one, but not in the program's text; MILLRACE_STATE has the same
+    path."""
     text = ("import os, sys\n"
             "state = sys.argv[1]\n"
             "assert os.environ['MILLRACE_STATE'] == state and sys.argv[2] == '--to=' + state + '/seen', sys.argv\n"
@@ -161,18 +164,18 @@ def test_a_program_goes_on_from_its_state(fleet):
         assert fleet.result(record["id"]).text == "['0', '1'] True\n"
 
 
-def test_it_works_in_a_folder_of_its_own(fleet):
+def test_program_gets_its_own_folder_and_a_fixed_environment(fleet):
     program = send(fleet, fit_py="open('notes', 'w').write('x'); print(open('data/table').read())", data__table="1 2")
     for _ in range(2):
         assert output(fleet, "python3", "fit.py", program=program).text == "1 2\n"
-    told = json.loads(python(fleet, "import json, os; print(json.dumps([dict(os.environ), os.getcwd()]))"))
-    assert told == [{"HOME": "/job", "TMPDIR": "/job/tmp", "MILLRACE_STATE": "/job/.state", "COLOUR": "green",
+    seen = json.loads(python(fleet, "import json, os; print(json.dumps([dict(os.environ), os.getcwd()]))"))
+    assert seen == [{"HOME": "/job", "TMPDIR": "/job/tmp", "MILLRACE_STATE": "/job/.state", "COLOUR": "green",
                      "OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1",
-                     "LANG": told[0]["LANG"], "PATH": "/usr/bin:/usr/local/bin:/usr/bin:/bin"}, "/job/work"]
+                     "LANG": seen[0]["LANG"], "PATH": "/usr/bin:/usr/local/bin:/usr/bin:/bin"}, "/job/work"]
 
 
-def test_workers_tell_the_versions_of_each_environment(fleet):
-    """Also when the store has lost them."""
+def test_workers_report_the_versions_of_each_environment(fleet):
+    """The versions appear even if Redis has lost them."""
     def versions():
         listed = fleet.call("GET", "/environments").json()["environments"]
         return {one["name"]: one["versions"] for one in listed}
@@ -181,11 +184,11 @@ def test_workers_tell_the_versions_of_each_environment(fleet):
              "open": {"python": python}, "large": {"python": python}, "bob": {},
              "numpy": {"python": python, "numpy": numpy.__version__}}
     eventually(lambda: versions() == known, what=known)
-    told, = eventually(lambda: fleet.workers[0].events("environment-broken"))
-    assert told["environment"] == "bob" and "No module named 'no_such'" in told["reason"]
+    event, = eventually(lambda: fleet.workers[0].events("environment-broken"))
+    assert event["environment"] == "bob" and "No module named 'no_such'" in event["reason"]
 
 
-def test_an_earlier_result_is_given_to_who_wants_it(fleet):
+def test_reuse_returns_an_earlier_identical_job(fleet):
     def ask(text, data=b"x", **more):
         answer = submit(fleet, "sh", "-c", text, data=data, reuse=1, **more).json()
         return answer["id"], answer.get("reused"), fleet.wait_end(answer["id"])["state"]
@@ -207,10 +210,10 @@ def test_an_earlier_result_is_given_to_who_wants_it(fleet):
     refused(submit(fleet, "true", reuse=2), 400, "bad-parameter", "reuse")
 
 
-# ---- how it ends ----------------------------------------------------------------------------
+# ---- failures ------------------------------------------------------------------------------------
 
 
-def test_what_the_program_does_wrong_is_told(fleet):
+def test_error_describes_how_the_program_failed(fleet):
     record = failed(fleet, "command-failed", "exited with status 1", "ZeroDivisionError",
                     arguments=["python3", "-c", "1 / 0"])
     assert record["attempt"] == 1
@@ -222,7 +225,7 @@ def test_what_the_program_does_wrong_is_told(fleet):
     eventually(lambda: fleet.runs() == [])
 
 
-def test_what_cannot_run_is_refused(fleet):
+def test_invalid_submits_are_rejected(fleet):
     refused(submit(fleet), 400, "bad-parameter", "arg is missing")
     refused(submit(fleet, ""), 400, "bad-parameter", "the first arg")
     refused(submit(fleet, "true", env="no"), 400, "bad-parameter", "no environment 'no'")
@@ -232,8 +235,8 @@ def test_what_cannot_run_is_refused(fleet):
     refused(submit(fleet, "true", name="../x"), 400, "bad-parameter", "name must be")
     refused(submit(fleet, "true", files={"a/b": b"x"}), 400, "bad-parameter", "name must be")
     refused(submit(fleet, "true", blob="x"), 400, "bad-parameter", "blob")
-    nobody = "019b0000-0000-7000-8000-000000000000"
-    refused(submit(fleet, "true", blob=f"{nobody}/x"), 422, "no-blob")
+    unknown = "019b0000-0000-7000-8000-000000000000"
+    refused(submit(fleet, "true", blob=f"{unknown}/x"), 422, "no-blob")
     refused(fleet.call("POST", "/jobs/run?arg=true"), 401, "no-key")
     refused(submit(fleet, "true", *["x" * 1000] * 5), 400, "bad-parameter", "4096 bytes")
 
@@ -241,8 +244,9 @@ def test_what_cannot_run_is_refused(fleet):
 # ---- the warm interpreter -------------------------------------------------------------------
 
 
-def test_calls_of_an_interpreter_behave_as_those_of_a_new_one(fleet):
-    """A fork of the warm one runs them, but not with an option in front that it does not know. -E changes nothing."""
+def test_warm_interpreter_behaves_like_a_new_one(fleet):
+    """A call runs in a fork of the warm interpreter unless it has an unknown option. -E, which has no effect here,
+    forces a new interpreter."""
     script = """import atexit, os, sys, threading
 atexit.register(print, 'last')
 print(__name__, __file__ if '__file__' in globals() else None, sys.argv, sys.path[0], sorted(os.environ), os.getcwd())
@@ -270,7 +274,7 @@ def test_files_that_a_script_leaves_open_are_complete(fleet):
     assert made("sys.kept = open(out, 'w'); sys.kept.write('pear')") == b"pear"
     for holder in "f", "sys.kept":
         assert gzip.decompress(made(f"{holder} = gzip.open(out, 'wt'); {holder}.write('pear')")) == b"pear"
-    assert b"PK\5\6" in made("f = open(out, 'wb'); z = zipfile.ZipFile(f, 'w'); z.writestr('a', 'pear')")  # its end
+    assert b"PK\5\6" in made("f = open(out, 'wb'); z = zipfile.ZipFile(f, 'w'); z.writestr('a', 'pear')")  # end record
     assert python(fleet, "import ctypes; ctypes.CDLL(None).printf(b'pear')") == "pear"
 
 
@@ -295,14 +299,14 @@ def test_a_folder_with_a_main_is_a_script(fleet):
     assert output(fleet, "python3", "app", program=send(fleet, **{"app/__main__.py": "print(1)"})).text == "1\n"
 
 
-def test_modules_are_there_and_nothing_else_of_an_earlier_job(fleet):
+def test_fork_has_the_preloaded_modules_and_nothing_from_earlier_jobs(fleet):
     code = "import os, sys; print('json' in sys.modules, hasattr(os, 'mark'), os.getppid()); os.mark = 1"
     for _ in range(2):
-        assert python(fleet, code) == "True False 0\n"  # the keeper is outside of the room
+        assert python(fleet, code) == "True False 0\n"  # parent 0: outside the PID namespace
 
 
-def test_forks_do_not_draw_the_same_numbers(fleet):
-    """Nor use the same temporary files."""
+def test_forks_draw_different_random_numbers(fleet):
+    """Each fork also uses its own job's temporary directory."""
     code = "import numpy, random, tempfile; print(numpy.random.random(), random.random(), tempfile.gettempdir())"
     lines = [python(fleet, code, env="numpy").split() for _ in range(6)]
     assert len({line[0] for line in lines}) == len({line[1] for line in lines}) == 6
@@ -316,7 +320,7 @@ def test_a_fork_has_a_thread_for_each_core(fleet):
         assert python(fleet, code, env="numpy", cores=cores) == f"500.0 {cores}\n"
 
 
-def test_a_fork_that_is_killed_costs_its_job_alone(fleet):
+def test_killed_fork_fails_only_its_job(fleet):
     failed(fleet, "command-failed", "signal 9", arguments=["python3", "-c", "import os; os.kill(os.getpid(), 9)"])
     code = "import os, time; os.fork(); os.fork(); x = b'x' * (120 << 20); time.sleep(60)"  # each is within its limit
     failed(fleet, "out-of-memory", arguments=["python3", "-c", code], env="large", attempts=1)
@@ -325,8 +329,8 @@ def test_a_fork_that_is_killed_costs_its_job_alone(fleet):
 
 
 @pytest.mark.parametrize("victim", ["interpreter", "executor"])
-def test_a_job_runs_again_when_what_is_above_its_fork_is_killed(fleet, victim):
-    """As the kernel may do when memory is short."""
+def test_job_runs_again_when_a_parent_of_its_fork_is_killed(fleet, victim):
+    """The kernel may kill these processes when memory is short."""
     def sleeping():
         with contextlib.suppress(psutil.NoSuchProcess):
             return [one for one in worker.children(recursive=True) if one.name() == "sleep"]
@@ -335,7 +339,7 @@ def test_a_job_runs_again_when_what_is_above_its_fork_is_killed(fleet, victim):
     job = submit(fleet, "python3", "-c", code, env="large").json()["id"]
     program, = eventually(sleeping)
     again.touch()
-    worker.suspend()  # or its next executor would tidy up
+    worker.suspend()  # otherwise the worker's next executor would clean up
     try:
         {"interpreter": program.parent(), "executor": program.parent().parent()}[victim].kill()
         eventually(lambda: fleet.runs() == [] and not program.is_running(), what="nothing is left of the run")
@@ -345,19 +349,19 @@ def test_a_job_runs_again_when_what_is_above_its_fork_is_killed(fleet, victim):
     assert (record["state"], record["attempt"]) == ("completed", 2) and fleet.result(job).text == "whole\n"
 
 
-def test_files_in_memory_are_no_larger_than_the_memory_of_the_job(fleet):
+def test_dev_shm_is_limited_to_the_jobs_memory(fleet):
     fill = "head -c 40M /dev/zero > /dev/shm/a; echo one; head -c 40M /dev/zero > /dev/shm/b"
     failed(fleet, "command-failed", "No space left", arguments=["sh", "-c", fill], memory="64M")
     assert output(fleet, "sh", "-c", fill).text == "one\n"
 
 
-# ---- what it can reach ------------------------------------------------------------------------
+# ---- the sandbox ---------------------------------------------------------------------------------
 
 
 SECRET = "a password of the worker's user"
 
 
-def test_it_sees_no_file_of_its_user(fleet):
+def test_program_cannot_read_files_of_the_workers_user(fleet):
     secret = fleet.folder / "secret"
     secret.write_text(SECRET)
     for path in (secret, fleet.folder / "keys", "/root", "/home", "/var/lib", "/etc/shadow", "/proc/1/environ",
@@ -368,7 +372,7 @@ def test_it_sees_no_file_of_its_user(fleet):
     assert output(fleet, "cat", str(fleet.folder / "shown" / "model"), env="sh").text == "weights"
 
 
-def test_it_changes_nothing_but_its_own_folder(fleet):
+def test_program_can_write_only_to_its_own_folder(fleet):
     program = send(fleet, fit_py="x = 1")
     for path in "/usr/x", "/etc/x", "/x":
         failed(fleet, "command-failed", "ile system", arguments=["sh", "-c", f"echo x > {path}"], program=program)
@@ -378,7 +382,7 @@ def test_it_changes_nothing_but_its_own_folder(fleet):
     assert python(fleet, "import os; print(os.listdir('/tmp'), os.listdir('/dev/shm'))") == "[] []\n"
 
 
-def test_it_sees_no_other_process_and_ends_none(fleet):
+def test_program_cannot_see_or_kill_other_processes(fleet):
     other = submit(fleet, "sleep", "60").json()["id"]
     fleet.wait_state(other, "in-progress")
     seen = python(fleet, "import os; print(sorted(int(p) for p in os.listdir('/proc') if p.isdigit()))")
@@ -388,20 +392,20 @@ def test_it_sees_no_other_process_and_ends_none(fleet):
     fleet.call("DELETE", f"/jobs/{other}")
 
 
-def test_settings_of_the_kernel_and_keys_of_the_host_are_closed_also_to_root(fleet):
+def test_kernel_settings_and_host_keys_are_closed_even_to_root(fleet):
     code = ("import os; print(os.statvfs('/proc').f_flag & os.ST_RDONLY, os.path.exists('/etc/ssl/private'), "
             "os.path.exists('/etc/ssl/certs'), file=open('/dev/stdout', 'w'))")
     assert python(fleet, code) == "1 False True\n"
 
 
-def test_it_has_a_network_only_where_the_environment_says_so(fleet):
+def test_program_has_a_network_only_if_its_environment_allows_it(fleet):
     port = urllib.parse.urlsplit(fleet.gateways[0].url).port
     code = f"import socket; socket.create_connection(('127.0.0.1', {port})); print('connected')"
     failed(fleet, "command-failed", "Permission denied", arguments=["python3", "-c", code])
     assert python(fleet, code, env="open") == "connected\n"
 
 
-def test_nothing_that_it_starts_outlives_it(fleet):
+def test_no_child_process_outlives_the_program(fleet):
     mark = "31.41592"
     output(fleet, "sh", "-c", f"setsid sleep {mark} > /dev/null 2>&1 &")
     eventually(lambda: subprocess.run(["pgrep", "-f", f"sleep {mark}"], check=False, capture_output=True).stdout == b"")
@@ -418,8 +422,8 @@ if __name__ == '__main__':
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="it changes the user")
-def test_a_worker_without_any_right_makes_the_same_rooms(fleet):
-    """One that shares no directory with the gateways, either: the program comes by HTTP."""
+def test_unprivileged_worker_builds_the_same_sandbox(fleet):
+    """The worker also shares no directory with the gateways, so it fetches the program over HTTP."""
     with tempfile.TemporaryDirectory() as home:
         os.chmod(home, 0o711)
         place = os.path.join(home, "place")

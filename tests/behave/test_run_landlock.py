@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sent programs on hosts that allow no namespaces: with Landlock, and without."""
+"""Sent programs on hosts that do not allow namespaces, with and without Landlock."""
 
 import ctypes
 import fcntl
@@ -35,7 +35,7 @@ for line in sys.stdin:
 
 
 def allowed(fleet, options, *expressions, **more):
-    """Those that a program is not refused."""
+    """Evaluates the expressions in a job, and returns those that raise no PermissionError."""
     return output(fleet, "python3", *options, "-c", ALLOWED, data="\n".join(expressions), **more).text.splitlines()
 
 
@@ -58,14 +58,14 @@ class TestLandlock:
 
     @pytest.mark.parametrize("test", [
         test_run.test_a_script_runs_on_a_file,
-        test_run.test_without_placeholders_it_reads_and_prints,
-        test_run.test_a_program_goes_on_from_its_state,
-        test_run.test_a_fork_that_is_killed_costs_its_job_alone,
-        test_run.test_it_has_a_network_only_where_the_environment_says_so])
-    def test_as_in_namespaces(self, fleet, test):
+        test_run.test_without_placeholders_the_program_uses_stdin_and_stdout,
+        test_run.test_program_continues_from_its_state,
+        test_run.test_killed_fork_fails_only_its_job,
+        test_run.test_program_has_a_network_only_if_its_environment_allows_it])
+    def test_behaves_as_with_namespaces(self, fleet, test):
         test(fleet)
 
-    def test_common_work_with_files_succeeds(self, fleet):
+    def test_common_file_operations_succeed(self, fleet):
         assert python(fleet, "import numpy, os, pathlib, shutil, tempfile\n"
                              "pathlib.Path('a').touch(); shutil.copy2('a', 'b')\n"
                              "os.rename(tempfile.mkstemp()[1], 'c')\n"
@@ -74,7 +74,7 @@ class TestLandlock:
         assert output(fleet, "sh", "-ec", script, env="sh").text == "heights"
 
     @warm_and_new
-    def test_files_of_its_user_are_closed(self, fleet, options):
+    def test_files_of_the_workers_user_are_inaccessible(self, fleet, options):
         secret, model = fleet.folder / "keys", fleet.folder / "shown" / "model"
         program = send(fleet, fit_py="x = 1")
         shared = f"{fleet.scratch}/millrace-programs-{os.geteuid()}/{program}/files/fit.py"
@@ -93,7 +93,7 @@ class TestLandlock:
     @warm_and_new
     def test_other_jobs_are_out_of_reach(self, fleet, options):
         job = submit(fleet, "sleep", "60").json()["id"]
-        other = eventually(lambda: below(fleet, "sleep"))[0]
+        other = eventually(lambda: descendants(fleet, "sleep"))[0]
         own = "os.kill(os.getpid(), 0)"
         assert [own] == allowed(
             fleet, options, own, f"os.kill({other.pid}, 15)", f"os.killpg({other.pid}, 15)", "os.kill(os.getppid(), 0)",
@@ -102,10 +102,10 @@ class TestLandlock:
         fleet.call("DELETE", f"/jobs/{job}")
         eventually(lambda: not other.is_running())
 
-    def test_it_signals_its_children_where_they_can_be_told_from_others(self, fleet):
+    def test_program_can_signal_its_children_only_if_the_executor_assists(self, fleet):
         assert bool(allowed(fleet, [], "__import__('subprocess').Popen(['sleep', '9']).kill()")) == fleet.is_assisted
 
-    def test_links_do_not_lead_a_change_out_of_its_folder(self, fleet):
+    def test_symlinks_cannot_change_files_outside_the_jobs_folder(self, fleet):
         secret = fleet.folder / "keys"
         before = secret.stat().st_ctime_ns
         script = (f"ln -s {secret} link; chmod 777 link; touch -c -d 2001-01-01 link; chmod 777 ~ ~/..; "
@@ -115,24 +115,25 @@ class TestLandlock:
         assert secret.stat().st_ctime_ns == before
 
     @warm_and_new
-    def test_shared_memory_is_that_of_the_job_or_the_error_says_what_works(self, fleet, options):
+    def test_shared_memory_is_private_or_the_error_names_an_alternative(self, fleet, options):
         name = f"millrace-test-{fleet.worker.pid}"
         code = (f"import _posixshmem, multiprocessing, os; multiprocessing.Lock(); "
                 f"_posixshmem.shm_open('/{name}', os.O_CREAT | os.O_EXCL | os.O_RDWR)")
         if not fleet.is_assisted:
             failed(fleet, "command-failed", "ThreadPoolExecutor", arguments=["python3", *options, "-c", code])
             return
-        for _ in range(2):  # the second would find the name taken
+        for _ in range(2):  # if the memory were not private, the second job would find the name in use
             output(fleet, "python3", *options, "-c", code)
         assert not os.path.exists(f"/dev/shm/{name}")
 
     @warm_and_new
-    def test_it_gets_no_listener_of_its_own(self, fleet, options):
-        """With one it could permit its own chmod, once the executor has died. The missing filter would give EFAULT."""
+    def test_program_cannot_install_a_seccomp_listener(self, fleet, options):
+        """With a listener, the program could permit its own chmod after the executor died. The call passes no filter,
+        so it would fail with EFAULT if it were allowed."""
         if fleet.is_assisted:
             assert not allowed(fleet, options, f"libc('syscall', {SECCOMP}, 1, 8, None)")
 
-    def test_truncate_keeps_to_the_limit_of_the_job(self, fleet):
+    def test_truncate_respects_the_jobs_file_size_limit(self, fleet):
         sizes = [f"os.truncate('a', {size})" for size in ("1000", "limit", "limit + 1")]
         code = ("import os, resource\nopen('a', 'w'); limit = resource.getrlimit(resource.RLIMIT_FSIZE)[0]\n" +
                 "".join(f"try: print({one})\nexcept OSError as error: print(error.strerror)\n" for one in sizes))
@@ -140,12 +141,13 @@ class TestLandlock:
         for more in {}, {"program": send(fleet, b="")}, {}:  # the executor's own limit depends on the jobs so far
             assert python(fleet, code, **more).splitlines() == expected
 
-    def test_it_cannot_hold_up_the_executor_with_a_lease(self, fleet):
-        """Its truncate would wait 45 seconds for the lease, and nobody would watch the job's memory."""
+    def test_program_cannot_block_the_executor_with_a_file_lease(self, fleet):
+        """The executor truncates on the program's behalf. It would wait 45 seconds for the lease, and would not watch
+        the job's memory meanwhile."""
         assert not allowed(fleet, [], *(f"libc('fcntl', os.open('a', os.O_CREAT), {command}, 0)"
                                         for command in (fcntl.F_SETLEASE, F_SETDELEG)))
 
-    def test_the_executor_does_not_open_a_pipe_of_others_that_a_leftover_points_to(self, fleet):
+    def test_executor_does_not_open_a_foreign_pipe_held_by_a_leftover_process(self, fleet):
         os.mkfifo(path := fleet.folder / f"pipe-{fleet.worker.pid}")
         code = (f"import os, time\nos.dup2(os.open('{path}', os.O_PATH), 0)\nparent = os.getpid()\n"
                 "if not os.fork():\n while os.getppid() == parent: time.sleep(0.01)\n time.sleep(0.3)")
@@ -157,7 +159,7 @@ class TestLandlock:
             python(fleet, code)
             assert not openings.read(4096)
 
-    def test_an_error_names_what_is_closed(self, fleet):
+    def test_error_explains_what_the_sandbox_denied(self, fleet):
         failed(fleet, "command-failed", "Use $TMPDIR", arguments=["sh", "-c", "echo > /tmp/millrace-test"])
         failed(fleet, "command-failed", "/proc are closed", arguments=["cat", "/proc/self/status"])
         if fleet.is_assisted:
@@ -170,7 +172,7 @@ class TestLandlock:
         code = "import subprocess, sys; subprocess.Popen(['tail', '-f', '/dev/null'], stdout=open(sys.argv[1], 'w'))"
         job = submit(fleet, "python3", "-c", code, "{out}").json()["id"]
         eventually(lambda: "still running" in fleet.call("GET", f"/jobs/{job}/output").text)
-        writer, = eventually(lambda: below(fleet, "tail"))
+        writer, = eventually(lambda: descendants(fleet, "tail"))
         writer.parent().kill()
         eventually(lambda: fleet.job(job)["attempt"] == 2)
         assert not writer.is_running()
@@ -178,17 +180,17 @@ class TestLandlock:
         assert fleet.wait_end(job)["state"] != "completed"
         eventually(lambda: fleet.runs() == [])
 
-    def test_a_network_does_not_open_sockets_in_the_file_system(self, fleet):
+    def test_network_access_does_not_include_unix_sockets(self, fleet):
         path = str(fleet.folder / str(fleet.worker.pid))
         with socket.create_server(path, family=socket.AF_UNIX):
             assert not allowed(fleet, [], f"socket.socket(socket.AF_UNIX).connect('{path}')", env="open")
 
     @pytest.mark.parametrize("victim", ["program", "interpreter", "executor", "guard"])
-    def test_no_daemon_of_a_fork_is_left_whoever_is_killed(self, fleet, victim):
+    def test_daemon_of_a_fork_ends_whichever_process_is_killed(self, fleet, victim):
         code = "import os; os.system('setsid sleep 60 &'); os.execlp('tail', 'tail', '-f', '/dev/null')"
         job = submit(fleet, "python3", "-c", code + " if not os.path.exists(input()) else 0", attempts=1,
                      data=str(again := fleet.folder / f"{victim}-{fleet.worker.pid}")).json()["id"]
-        daemon, program, guard = (eventually(lambda name=name: below(fleet, name))[0]
+        daemon, program, guard = (eventually(lambda name=name: descendants(fleet, name))[0]
                                   for name in ("sleep", "tail", "millrace-guard"))
         again.touch()
         {"program": program, "interpreter": program.parent(), "executor": guard.parent(), "guard": guard}[victim].kill()
@@ -198,8 +200,8 @@ class TestLandlock:
         eventually(lambda: fleet.runs() == [])
 
 
-def below(fleet, name):
-    """The worker's processes of this name."""
+def descendants(fleet, name):
+    """Returns the worker's descendant processes with this name."""
     try:
         return [one for one in fleet.worker.children(recursive=True) if one.name() == name]
     except psutil.NoSuchProcess:
@@ -217,7 +219,7 @@ def test_namespaces_without_mount_setattr_are_not_chosen(no_workers):
 NEITHER = lacking("namespaces,landlock")
 
 
-def test_without_landlock_a_worker_does_not_serve_several_owners(no_workers):
+def test_without_landlock_a_worker_refuses_to_serve_several_senders(no_workers):
     worker = no_workers.start_worker(within=NEITHER, MILLRACE_KINDS="")
     assert '"keys"' in worker.events("no-rooms")[0]["reason"]
     worker.stop()
@@ -226,22 +228,22 @@ def test_without_landlock_a_worker_does_not_serve_several_owners(no_workers):
     assert "MILLRACE_KINDS names 'run'" in named.log() and "of every environment" in named.log()
 
 
-def test_without_landlock_a_worker_serves_one_owner_and_says_so(no_workers):
-    def start(owner):
-        path = fleet.folder / f"{owner}.json"
-        path.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": [owner]}}))
+def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
+    def start(sender):
+        path = fleet.folder / f"{sender}.json"
+        path.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": [sender]}}))
         worker = fleet.start_worker(within=NEITHER, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=path)
-        assert worker.events("one-owner")[0]["sender"] == owner
+        assert worker.events("one-owner")[0]["sender"] == sender
         return worker
 
     fleet = no_workers
-    of_bob = start("bob")
+    bobs_worker = start("bob")
     job = submit(fleet, "true").json()["id"]
-    assert eventually(lambda: of_bob.events("job-of-other-owner"))[0]["sender"] == "ann"
+    assert eventually(lambda: bobs_worker.events("job-of-other-owner"))[0]["sender"] == "ann"
     assert fleet.job(job)["state"] == "pending"
-    of_bob.stop()
-    of_ann = start("ann")
+    bobs_worker.stop()
+    anns_worker = start("ann")
     assert fleet.wait_end(job)["state"] == "completed"
     test_run.test_a_script_runs_on_a_file(fleet)
     assert not allowed(fleet, [], "socket.socket()", "os.kill(os.getppid(), 0)")
-    of_ann.stop()
+    anns_worker.stop()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The name of the key that has sent a job goes with it, whatever way the job takes."""
+"""A job keeps its sender, the name of the key that submitted it, on every path through the fleet."""
 
 import hashlib
 import json
@@ -28,16 +28,16 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     return fleet
 
 
-def by(name, **more):
+def auth(name, **more):
     return {"headers": {"Authorization": f"Bearer {KEYS[name]}", **more} if name else more}
 
 
-def sent(fleet, name, kind="spin", data=b"", **params):
-    return fleet.submit(kind, data, **by(name), **({"seconds": 0} if kind == "spin" else {}), **params)
+def submit_as(fleet, name, kind="spin", data=b"", **params):
+    return fleet.submit(kind, data, **auth(name), **({"seconds": 0} if kind == "spin" else {}), **params)
 
 
 def test_the_record_the_lists_and_the_log_name_the_sender(fleet):
-    jobs = {name: sent(fleet, name) for name in ("ann", "bob", None)}
+    jobs = {name: submit_as(fleet, name) for name in ("ann", "bob", None)}
     for name, job in jobs.items():
         assert fleet.wait_end(job).get("sender") == name
         assert [event.get("sender") for event in fleet.events("job-accepted") if event["job_id"] == job] == [name]
@@ -46,14 +46,14 @@ def test_the_record_the_lists_and_the_log_name_the_sender(fleet):
     assert jobs["bob"] in client.out("ls", "--sender", "bob") and "bob" in client.out("status", jobs["bob"])
 
 
-def test_small_jobs_that_travel_together_have_one_sender(fleet):
+def test_jobs_in_a_bundle_have_the_same_sender(fleet):
     fleet.await_bundles()
     jobs = {}
 
     def send(name, number):
         for i in range(60):
-            more = {"label": "x"} if i % 4 == 0 else {}  # which has its record before the message
-            jobs[sent(fleet, name, "hash", f"{name} {number} {i}".encode(), iterations=1, **more)] = name
+            more = {"label": "x"} if i % 4 == 0 else {}  # with a label, the record precedes the message
+            jobs[submit_as(fleet, name, "hash", f"{name} {number} {i}".encode(), iterations=1, **more)] = name
     threads = [threading.Thread(target=send, args=(name, number))
                for number in range(4) for name in ("ann", "bob", None)]
     for thread in threads:
@@ -73,16 +73,16 @@ def test_small_jobs_that_travel_together_have_one_sender(fleet):
 
 def test_tiles_have_the_sender_of_their_product(fleet):
     operands = {name: {"random": {"rows": 64, "cols": 64, "seed": 1}} for name in "AB"}
-    job = fleet.call("POST", "/matrix_multiplication?tile_m=32&tile_n=32", json=operands, **by("ann")).json()["id"]
+    job = fleet.call("POST", "/matrix_multiplication?tile_m=32&tile_n=32", json=operands, **auth("ann")).json()["id"]
     fleet.wait_end(job)
     tiles = fleet.call("GET", f"/jobs/{job}/states?ids=0:4").json()["ids"]
     assert len(tiles) == 4 and all(fleet.job(tile)["sender"] == "ann" for tile in tiles)
 
 
 def test_a_sender_survives_the_loss_of_the_record(fleet):
-    """It travels in the message, also with jobs that travel together."""
+    """The sender is also in the AMQP message, for bundled jobs too."""
     fleet.workers[0].stop()
-    jobs = [sent(fleet, "ann"), *(sent(fleet, "bob", "hash", b"%d" % i, iterations=1) for i in range(3))]
+    jobs = [submit_as(fleet, "ann"), *(submit_as(fleet, "bob", "hash", b"%d" % i, iterations=1) for i in range(3))]
     fleet.servers.store().flushall()
     fleet.workers[0].start()
     for job, name in zip(jobs, ["ann"] + 3 * ["bob"]):
@@ -90,9 +90,9 @@ def test_a_sender_survives_the_loss_of_the_record(fleet):
         assert record["sender"] == name
 
 
-def test_nobody_chooses_the_name(fleet):
+def test_parameter_cannot_set_the_sender(fleet):
     for name in "sender", "job.sender":
-        answer = fleet.call("PUT", f"/enqueue?iterations=1&{name}=bob", data=b"x", **by("ann"))
+        answer = fleet.call("PUT", f"/enqueue?iterations=1&{name}=bob", data=b"x", **auth("ann"))
         refused(answer, 400, "bad-parameter", name)
-    job = sent(fleet, "ann", "command", command="print", sender="of a command")
+    job = submit_as(fleet, "ann", "command", command="print", sender="of a command")
     assert fleet.wait_end(job)["sender"] == "ann" and fleet.result(job).text == "of a command\n"

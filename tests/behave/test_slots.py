@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /workers: who is there, what runs in each slot, and who takes no more jobs."""
+"""GET /workers lists the workers, the job in each slot, and which workers are draining."""
 import time
 
 from harness import eventually, refused
@@ -11,7 +11,7 @@ def workers(fleet):
     return answer.json()["workers"]
 
 
-def test_slots__name_their_jobs(renewed_fleet):
+def test_workers__lists_the_job_in_each_slot(renewed_fleet):
     fleet = renewed_fleet
     assert workers(fleet) == []
     worker = fleet.start_worker(MILLRACE_SLOTS=3)
@@ -29,7 +29,7 @@ def test_slots__name_their_jobs(renewed_fleet):
     eventually(lambda: workers(fleet)[0]["jobs"] == [])
 
 
-def test_worker_that_stops__drains_and_leaves(renewed_fleet):
+def test_stopping_worker__is_listed_as_draining_and_then_removed(renewed_fleet):
     fleet = renewed_fleet
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=60)
     job = fleet.submit("spin", seconds=60)
@@ -44,7 +44,7 @@ def test_worker_that_stops__drains_and_leaves(renewed_fleet):
 
 
 def test_worker_of_an_older_release__is_listed_without_jobs(renewed_fleet):
-    """What it reports lacks the fields; and what is no report is left out."""
+    """An older worker's report lacks the newer fields. An invalid report is left out."""
     fleet, store = renewed_fleet, renewed_fleet.servers.store()
     now = time.time() * 1000
     store.set("worker:old", '{"id":"old","slots":2,"busy":1,"kinds":["hash"]}', px=60000)
@@ -53,5 +53,5 @@ def test_worker_of_an_older_release__is_listed_without_jobs(renewed_fleet):
     assert workers(fleet) == [{"id": "old", "slots": 2, "busy": 1, "kinds": ["hash"]}]
 
 
-def test_parameter__is_refused(standing_fleet):
+def test_unknown_parameter__is_rejected(standing_fleet):
     refused(standing_fleet.call("GET", "/workers?limit=3"), 400, "bad-parameter", "limit")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A module of the program's own, for script.py."""
+"""A module of the user's own, which script.py imports."""
 import functools
 
 NOTHING = object()

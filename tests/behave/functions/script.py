@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """script.py pool|fleet [CASE..]: a user's main file with ordinary functions, for test_python_as_a_pool.py.
 
-Runs each case with a local ProcessPoolExecutor or on the fleet of MILLRACE_URL, and prints as JSON what it gave and
-which warnings it caused. It writes into its folder, so it runs in a copy.
-"""
+Runs each case in a local ProcessPoolExecutor or on the fleet at MILLRACE_URL, and prints each case's outcome and
+warnings as JSON. A case is known by its function's name. The script writes into its own folder, so run a copy."""
 import abc
 import argparse
 import asyncio
@@ -56,8 +55,8 @@ from numpy.random import rand
 import helpers
 from helpers import NOTHING, REGISTRY, UNSET
 
-SAME = {}  # cases that give the same on both sides, without a warning
-TOLD = {}  # cases that cannot, and a pattern for what the user of a fleet reads
+SAME = {}  # cases with the same outcome in a pool and on the fleet, and no warning
+DIFFERENT = {}  # cases that differ on the fleet, each with a pattern for the warning or error
 
 
 def same(case):
@@ -65,22 +64,22 @@ def same(case):
     return case
 
 
-def told(pattern):
+def differs(pattern):
     def register(case):
-        TOLD[case.__name__] = case, pattern
+        DIFFERENT[case.__name__] = case, pattern
         return case
     return register
 
 
 def call(function, *args, **kwargs):
-    """A case of one call. It has the name of the function."""
+    """Registers a case that makes one call. The case has the function's name."""
     assert function.__name__ not in SAME
     SAME[function.__name__] = lambda pool: pool.submit(function, *args, **kwargs).result()
     return function
 
 
 def each(pool, function, count):
-    """One after the other, so each call has a job of its own."""
+    """Makes `count` calls in sequence, so that each call gets its own job."""
     return [pool.submit(function).result() for _ in range(count)]
 
 
@@ -295,7 +294,7 @@ def make_loan_method():
 
 
 @same
-def results_leave_the_classes_of_the_client_alone(pool):
+def results_do_not_modify_the_clients_classes(pool):
     global RATE
     method = Loan.interest
     loan, kind = pool.submit(Loan).result(), pool.submit(identity, Loan).result()
@@ -374,7 +373,7 @@ UNSET.name = "renamed"
 
 
 @call
-def a_table_imported_from_a_module_is_that_of_the_module():
+def imported_dict_is_the_same_object_as_in_its_module():
     helpers.register("late")
     return REGISTRY, helpers.look_up("early")
 
@@ -446,7 +445,7 @@ def large_values(pool):
 
 
 class Record:
-    """Answers for any attribute, as the settings of many programs do."""
+    """Has every attribute, like the settings objects of many programs."""
 
     def __init__(self, **values):
         self.__dict__["values"] = values
@@ -569,7 +568,7 @@ def context_managers_and_variables():
         return decimal.Decimal(1) / 3, HEADER.pack(1), TEMPLATE.substitute(a=1)
 
 
-@told("cannot pickle 'sqlite3.Connection'.*initializer=")
+@differs("cannot pickle 'sqlite3.Connection'.*initializer=")
 def a_global_connection(pool):
     return pool.submit(lambda: DATABASE.total_changes).result()
 
@@ -591,7 +590,7 @@ def step_and_return(step):
 
 @same
 def closures(pool):
-    """A pool cannot pickle them, so they are compared with a plain call."""
+    """A pool cannot pickle closures, so the pool side makes plain calls."""
     step = make_counter()
     if sys.argv[1] == "pool":
         return step_and_return(step)(), make_counter()(), [1, 1, 1]
@@ -607,7 +606,7 @@ def fail_because():
 
 
 @same
-def the_traceback_has_the_chain(pool):
+def traceback_includes_the_cause(pool):
     text = str(pool.submit(fail_because).exception().__cause__)
     return "ZeroDivisionError" in text, "raise ValueError(" in text, text.splitlines()[-2]
 
@@ -648,7 +647,7 @@ def a_module_that_is_saved_but_not_reloaded(pool):
     return before, after
 
 
-@told(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
+@differs(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
 def a_module_that_is_edited_before_it_is_sent(pool):
     pathlib.Path("edited.py").write_text("def price():\n    return 1\n")
     edited = importlib.import_module("edited")
@@ -659,12 +658,12 @@ def a_module_that_is_edited_before_it_is_sent(pool):
         del sys.modules["edited"]
 
 
-@told(r"No module named 'late_by_name'.*environment 'python3'.*files=.*installed.*env=")
+@differs(r"No module named 'late_by_name'.*environment 'python3'.*files=.*installed.*env=")
 def a_module_that_is_imported_by_a_computed_name(pool):
     return pool.submit(importlib.import_module, "late_by_name").result()
 
 
-# ---- what the program has set -------------------------------------------------------------------
+# ---- process and module state --------------------------------------------------------------------
 
 @contextlib.contextmanager
 def own_module(name, text):
@@ -704,12 +703,12 @@ def the_recursion_limit(pool):
 os.environ.update(SCRIPT_UNIT="mile", SCRIPT_SECRET="hidden", COLUMNS="70")
 
 
-@told("environment variable SCRIPT_UNIT.*initializer=")
+@differs("environment variable SCRIPT_UNIT.*initializer=")
 def an_environment_variable(pool):
     return pool.submit(lambda name: os.getenv(f"SCRIPT_{name}", "km"), "UNIT").result()
 
 
-@told("^False .*environment variable SCRIPT_SECRET")
+@differs("^False .*environment variable SCRIPT_SECRET")
 def the_environment_in_a_global_variable_is_not_sent(pool):
     return pool.submit(lambda: "SCRIPT_SECRET" in environ).result()
 
@@ -739,14 +738,14 @@ UNIT, STEPS = Unit(), {"scale": lambda length: scale(length)[0]}
 """
 
 
-@told(r"units.FACTOR, units.OPTIONS, units.UNIT, units.Unit.offset: .*initializer=")
+@differs(r"units.FACTOR, units.OPTIONS, units.UNIT, units.Unit.offset: .*initializer=")
 def variables_that_were_set_in_a_module(pool):
     with own_module("units", UNITS) as units:
         units.FACTOR, units.OPTIONS["digits"][0], units.UNIT.name, units.Unit.offset = 1000, 2, "km", 1
         return pool.submit(units.Unit().convert, 2).result()
 
 
-@told(r"helpers.FACTOR: ")
+@differs(r"helpers.FACTOR: ")
 def a_variable_that_is_set_only_during_submit(pool):
     helpers.FACTOR = 2
     future = pool.submit(lambda: helpers.scale(1))
@@ -775,7 +774,7 @@ def draw():
 
 
 @same
-def the_generators_of_libraries_give_each_call_other_numbers(pool):
+def library_generators_give_each_call_different_numbers(pool):
     return [len(set(column)) for column in zip(*each(pool, draw, 3))]
 
 
@@ -802,17 +801,17 @@ def draw_from_global():
     return GENERATOR.random()
 
 
-@told("random generator in a global.*same numbers.*seed that is an argument")
+@differs("random generator in a global.*same numbers.*seed that is an argument")
 def a_global_generator(pool):
     return each(pool, draw_from_global, 1)
 
 
-@told("global random generator.*same numbers")
+@differs("global random generator.*same numbers")
 def a_method_of_the_hidden_generator(pool):
     return each(pool, random.random, 1)
 
 
-@told("random generator seeded.GENERATOR anew")
+@differs("random generator seeded.GENERATOR anew")
 def a_generator_of_an_own_module(pool):
     with own_module("seeded", "import random\nGENERATOR = random.Random(1)\n"
                               "def draw():\n    return GENERATOR.random()\n") as seeded:
@@ -874,7 +873,7 @@ def nan_in_global_containers():
 HEAD, NECK = (lambda large: (large[:4], large[2:6]))(numpy.zeros(1_000_000))
 
 
-@told("share memory.*separate copies")
+@differs("share memory.*separate copies")
 def small_views_of_a_large_array(pool):
     return pool.submit(lambda: HEAD + NECK).result()
 
@@ -901,12 +900,12 @@ def fill(table):
     table[0] = 1
 
 
-@told("memmap.*copy.*lost")
+@differs("memmap.*copy.*lost")
 def a_view_of_a_writable_memmap(pool):
     return pool.submit(fill, numpy.asarray(numpy.memmap("table.bin", "f8", "w+", shape=4))[1:]).result()
 
 
-@told("shared memory.*copy.*lost")
+@differs("shared memory.*copy.*lost")
 def an_array_in_shared_memory(pool):
     table = numpy.frombuffer(multiprocessing.RawArray("d", 4))
     return pool.submit(lambda: fill(table)).result()
@@ -918,27 +917,27 @@ def memmaps_that_are_not_written(pool):
     return [float(pool.submit(numpy.sum, numpy.memmap("read.bin", "f8", mode)).result()) for mode in "rc"]
 
 
-# ---- what stays on one side ---------------------------------------------------------------------
+# ---- files and other state that stays on one side ------------------------------------------------
 
-@told("files that calls write.*deleted")
+@differs("files that calls write.*deleted")
 def a_file_that_the_function_writes(pool):
     return pool.submit(pathlib.Path("out.txt").write_text, "result").result()
 
 
-@told("open file log.txt.*lost")
+@differs("open file log.txt.*lost")
 def an_open_file(pool):
     with open("log.txt", "w+") as file:
         return pool.submit(lambda: file.write("a")).result()
 
 
-@told(r"read.txt exists here.*files=")
+@differs(r"read.txt exists here.*files=")
 def a_file_that_was_not_sent(pool):
     pathlib.Path("read.txt").write_text("a")
     return pool.submit(pathlib.Path("read.txt").read_text).result()
 
 
 def with_files(pool, function, files=("survey",)):
-    """The result of a function in an executor that sends these of some new files."""
+    """Creates some files, and returns the function's result from an executor that sends `files`."""
     pathlib.Path("survey").mkdir(exist_ok=True)
     for name in "survey/a.csv", "survey/b.csv", "app.ini":
         pathlib.Path(name).write_text("[a]")
@@ -983,8 +982,8 @@ FILE_CASES = {
     "found_twice": (lambda: [*pathlib.Path().rglob("*.csv")], PARTS, "a.csv, which is a second name.*below survey"),
     "walked_twice": (count_files, PARTS, "a.csv, which is a second name"),
 }
-TOLD.update({f"files_{name}": (functools.partial(with_files, function=function, files=files), pattern)
-             for name, (function, files, pattern) in FILE_CASES.items()})
+DIFFERENT.update({f"files_{name}": (functools.partial(with_files, function=function, files=files), pattern)
+                  for name, (function, files, pattern) in FILE_CASES.items()})
 
 
 def read_sent_files():
@@ -1015,7 +1014,7 @@ def scale_option():
     return parser.parse_known_args()[0].scale
 
 
-@told(r"^\['\S*millrace_call.py")
+@differs(r"^\['\S*millrace_call.py")
 def the_command_line_is_not_sent_unless_it_is_mentioned(pool):
     return pool.submit(lambda: vars(sys)["argv"]).result()
 
@@ -1034,22 +1033,22 @@ def registrations_of_a_class():
     return isinstance(Registered(), numbers.Number), copy.copy(Registered()).value
 
 
-@told("environment variable MILLRACE_URL")
+@differs("environment variable MILLRACE_URL")
 def an_environment_variable_in_a_path(pool):
     return pool.submit(lambda: os.path.expandvars("$MILLRACE_URL")).result()
 
 
-@told("RATE was not sent")
+@differs("RATE was not sent")
 def a_variable_in_a_string(pool):
     return pool.submit(lambda: eval("RATE")).result()
 
 
-@told(r"uses globals\(\)")
+@differs(r"uses globals\(\)")
 def a_variable_from_globals(pool):
     return pool.submit(lambda: globals().get("RATE")).result()
 
 
-@told(r"uses __subclasses__\(\)")
+@differs(r"uses __subclasses__\(\)")
 def subclasses_that_nothing_mentions(pool):
     return pool.submit(lambda: Loan.__subclasses__()).result()
 
@@ -1067,7 +1066,7 @@ class Graph:
 
 
 @same
-def an_argument_that_is_part_of_the_object_of_the_method(pool):
+def argument_that_is_also_part_of_the_methods_object(pool):
     graph = Graph()
     return [*pool.map(graph.degree, graph.degrees)]
 
@@ -1084,7 +1083,7 @@ def each_call_has_its_own_arguments(pool):
 
 def leave_a_thread():
     threading.Thread(target=threading.Timer(1, int).run if multiprocessing.parent_process() else
-                     threading.Event().wait).start()  # a pool waits for it when it is shut down
+                     threading.Event().wait).start()  # a pool joins the thread at shutdown
     return 42
 
 
@@ -1152,7 +1151,7 @@ def caught(function, *args):
         return error
 
 
-# A pool breaks on most of these, so they are compared with the exception itself.
+# A pool breaks on most of these, so the pool side raises the exception directly.
 EXCEPTIONS = {
     "two_arguments": lambda: BadRow(7, "no date"),
     "text_made_by_the_constructor": lambda: Prefixed("ann"),
@@ -1196,7 +1195,7 @@ def throw_with_a_lock():
     raise error
 
 
-@told("^BadRow: line 7: no date")
+@differs("^BadRow: line 7: no date")
 def an_exception_with_a_value_that_cannot_be_pickled(pool):
     return pool.submit(throw_with_a_lock).result()
 
@@ -1211,19 +1210,19 @@ class ExitsWhenUnpickled:
         return sys.exit, (5,)
 
 
-@told(r"^\[SystemExit\(4\), SystemExit\(5\), SystemExit\(4\), SystemExit\(5\)\]")
+@differs(r"^\[SystemExit\(4\), SystemExit\(5\), SystemExit\(4\), SystemExit\(5\)\]")
 def an_exit_during_pickling(pool):
     futures = [pool.submit(identity, kind()) for kind in (ExitsWhenPickled, ExitsWhenUnpickled)]
     return [future.exception() for future in futures + [pool.submit(ExitsWhenPickled), pool.submit(ExitsWhenUnpickled)]]
 
 
 @same
-def what_cannot_be_pickled_fails_its_own_call(pool):
+def unpicklable_argument_fails_only_its_call(pool):
     futures = [pool.submit(identity, one) for one in (1, threading.Lock(), (x for x in ()), 2)]
     return [future.exception() or future.result() for future in futures]
 
 
-# ---- the table ----------------------------------------------------------------------------------
+# ---- running the cases ---------------------------------------------------------------------------
 
 def outcome(case, pool):
     with warnings.catch_warnings(record=True) as warned:
@@ -1247,8 +1246,8 @@ def run(side, *names):
         return outcomes
     import millrace
     with millrace.Executor(timeout=300, attempts=1) as fleet:
-        for name in names or [*SAME, *TOLD]:
-            case, pattern = TOLD.get(name) or (SAME[name], None)
+        for name in names or [*SAME, *DIFFERENT]:
+            case, pattern = DIFFERENT.get(name) or (SAME[name], None)
             outcomes[name] = {**outcome(case, fleet), "pattern": pattern}
     return outcomes
 
