@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a schedule may be, whose its jobs are, and what it keeps: over two gateways with keys."""
+"""Which schedules are accepted, whom their jobs belong to, and what they keep from expiring. The fleet has two gateways
+with keys."""
 
 from __future__ import annotations
 
@@ -16,7 +17,7 @@ from people import Caller, KeyFile, start_fleet
 
 NEVER_SOON = "0 0 29 2 *"
 DAY = 86400
-NOBODY = str(uuid.uuid4())
+NO_ID = str(uuid.uuid4())
 HASH = {"kind": "hash", "params": {"iterations": 1}, "input": "x"}
 WAITING = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
 
@@ -31,7 +32,7 @@ def fleet(standing_servers: Any, make_standing_fleet: Any, tmp_path_factory: Any
 
 @pytest.fixture
 def adam(fleet: Any) -> Any:
-    """An admin, who deletes all schedules after the test."""
+    """An admin. The fixture deletes all schedules after the test."""
     adam = Caller(fleet, "adam")
     yield adam
     for schedule in adam("GET", "/schedules").json()["schedules"]:
@@ -53,14 +54,15 @@ def post(caller: Caller, job: dict[str, Any], key: str | None = None, **more: An
 
 
 def make(caller: Caller, job: dict[str, Any], **more: Any) -> str:
-    """Returns its path."""
+    """Creates a schedule and returns its path."""
     answer = post(caller, job, **more)
     assert answer.status_code == 201, answer.text
     return answer.headers["Location"]
 
 
 def store_as_0_2_0(fleet: Any, sender: str, job: dict[str, Any], **more: Any) -> str:
-    """Returns its path. Only an admin can see it, because its id is not one of the sender's."""
+    """Stores a schedule as release 0.2.0 did, and returns its path. Only an admin can see the schedule, because its id
+    is not derived from the sender."""
     schedule, store = str(uuid.uuid4()), fleet.servers.store()
     seconds, micros = store.time()
     changed, due = seconds * 10**6 + micros, (seconds + DAY) * 1000
@@ -72,7 +74,7 @@ def store_as_0_2_0(fleet: Any, sender: str, job: dict[str, Any], **more: Any) ->
 
 
 def fire(caller: Caller, path: str) -> dict[str, Any]:
-    """Makes the schedule due, and returns it after the timer's turn."""
+    """Makes the schedule due, and returns it after the scheduler has handled it."""
     schedule, store = path.rpartition("/")[2], caller.fleet.servers.store()
     seconds, micros = store.time()
     due = seconds * 1000 + micros // 1000
@@ -102,8 +104,8 @@ def test_a_schedule_is_refused_exactly_as_its_job_would_be(fleet: Any, ann: Call
     bobs_job = bob.job()
     eventually(lambda: "error" in ann("POST", "/jobs", json=run(cores=200)).json(), what="the worker is known")
     jobs = [spin(delay=600, deadline=60), spin(delay=1, not_before="2020-01-01T00:00:00Z"),
-            spin(not_before="2999-01-01T00:00:00Z"), spin(after="yesterday"), spin(after=NOBODY),
-            spin(after=open_group), spin(after=bobs_job), spin(group=NOBODY), spin(group=closed_group),
+            spin(not_before="2999-01-01T00:00:00Z"), spin(after="yesterday"), spin(after=NO_ID),
+            spin(after=open_group), spin(after=bobs_job), spin(group=NO_ID), spin(group=closed_group),
             spin(group=bobs_group), spin(group=open_group, reuse=1), run(cores=200), run(program=new_program(bob)),
             {"kind": "hash", "params": {"iterations": 1, "result_of": bobs_job}},
             {"kind": "hash", "params": {"iterations": 1}, "blob": bob.made("PUT", "/blobs", data=b"x")}]
@@ -113,7 +115,7 @@ def test_a_schedule_is_refused_exactly_as_its_job_would_be(fleet: Any, ann: Call
     assert ann("GET", "/schedules").json()["schedules"] == []
 
 
-def test_the_check_makes_no_job(ann: Caller) -> None:
+def test_validating_a_schedule_creates_no_job(ann: Caller) -> None:
     group = ann.made("POST", "/groups")
     path = make(ann, {**HASH, "params": {"iterations": 1, "group": group}, "input": "x" * 900_000})
     assert ann("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 0
@@ -121,7 +123,7 @@ def test_the_check_makes_no_job(ann: Caller) -> None:
     assert ann("GET", f"/jobs/{job}/result?wait=30").status_code == 200
 
 
-def test_a_repeated_request_finds_its_schedule_though_a_new_one_would_be_refused(ann: Caller) -> None:
+def test_repeated_request_returns_its_schedule_although_a_new_one_would_be_rejected(ann: Caller) -> None:
     group = ann.made("POST", "/groups")
     path = make(ann, spin(group=group), key="repeated")
     ann("POST", f"/groups/{group}/close")
@@ -129,7 +131,7 @@ def test_a_repeated_request_finds_its_schedule_though_a_new_one_would_be_refused
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
-def test_the_body_may_be_saved_as_on_windows(ann: Caller, encoding: str) -> None:
+def test_body_may_use_windows_encodings(ann: Caller, encoding: str) -> None:
     document = {"name": "zwölf 🕛", "cron": NEVER_SOON, "job": {**HASH, "input": "ä\r\n"}}
     body = json.dumps(document, ensure_ascii=False, indent=2).replace("\n", "\r\n").encode(encoding)
     answer = ann("POST", "/schedules", data=body)
@@ -148,7 +150,7 @@ def test_a_misleading_time_is_refused_but_a_stored_one_runs_with_a_warning(adam:
 # ---- run now ------------------------------------------------------------------------------------
 
 
-def test_a_job_that_an_admin_starts_belongs_to_the_owner(fleet: Any, adam: Caller, ann: Caller) -> None:
+def test_job_that_an_admin_starts_belongs_to_the_schedules_sender(fleet: Any, adam: Caller, ann: Caller) -> None:
     path, key = make(ann, HASH), {"Idempotency-Key": "today"}
     jobs = [caller.made("POST", path + "/run", headers=key) for caller in (ann, adam, adam)]
     assert jobs[0] != jobs[1] == jobs[2]
@@ -158,28 +160,28 @@ def test_a_job_that_an_admin_starts_belongs_to_the_owner(fleet: Any, adam: Calle
     eventually(lambda: fleet.events("schedule-changed", act="run", by="adam", job_id=jobs[1]))
 
 
-def test_a_schedule_whose_owner_has_no_key_cannot_be_run(adam: Caller) -> None:
+def test_schedule_cannot_be_run_after_its_key_is_removed(adam: Caller) -> None:
     refused(adam("POST", store_as_0_2_0(adam.fleet, "removed", HASH) + "/run"), 409, "wrong-state", "no key")
 
 
-def test_of_many_requests_at_once_one_makes_a_job_with_overlap_skip(fleet: Any, ann: Caller) -> None:
+def test_concurrent_run_requests_create_one_job_with_overlap_skip(fleet: Any, ann: Caller) -> None:
     path = make(ann, WAITING, overlap="skip")
 
-    def press(number: int) -> Any:
+    def run_now(number: int) -> Any:
         return ann("POST", path + "/run", {"Idempotency-Key": f"press-{number}"}, gateway=fleet.gateways[number % 2])
     with ThreadPoolExecutor(8) as pool:
-        answers = list(pool.map(press, range(8)))
+        answers = list(pool.map(run_now, range(8)))
     statuses = [answer.status_code for answer in answers]
     assert sorted(statuses) == [202] + [409] * 7
     job = answers[statuses.index(202)].json()["id"]
-    assert press(statuses.index(202)).json()["id"] == job
-    refused(press(8), 409, "wrong-state", "overlap=skip", job)
+    assert run_now(statuses.index(202)).json()["id"] == job
+    refused(run_now(8), 409, "wrong-state", "overlap=skip", job)
     assert fire(ann, path)["note"] == "the job before had not ended"
     ann("DELETE", f"/jobs/{job}")
-    assert press(8).status_code == 202
+    assert run_now(8).status_code == 202
 
 
-def test_an_earlier_job_that_was_retried_counts_as_under_way(fleet: Any, ann: Caller) -> None:
+def test_retried_earlier_job_counts_as_an_overlap(fleet: Any, ann: Caller) -> None:
     path, store = make(ann, HASH, overlap="skip"), fleet.servers.store()
     failed = str(uuid.uuid4())
     store.hset(f"job:{failed}", mapping={"state": "failed", "kind": "hash"})
@@ -191,7 +193,7 @@ def test_an_earlier_job_that_was_retried_counts_as_under_way(fleet: Any, ann: Ca
     store.delete(f"job:{failed}")
 
 
-def test_a_refused_job_does_not_block_the_next_turn(ann: Caller) -> None:
+def test_rejected_job_does_not_block_the_next_run(ann: Caller) -> None:
     group = ann.made("POST", "/groups")
     path = make(ann, spin(group=group), overlap="skip")
     ann("POST", f"/groups/{group}/close")
@@ -202,7 +204,7 @@ def test_a_refused_job_does_not_block_the_next_turn(ann: Caller) -> None:
 # ---- limits -------------------------------------------------------------------------------------
 
 
-def test_a_key_that_has_filled_the_pool_leaves_each_other_key_its_reserve(ann: Caller, bob: Caller) -> None:
+def test_full_pool_leaves_each_other_key_its_reserve(ann: Caller, bob: Caller) -> None:
     job = {**HASH, "input": "x" * 250_000}
     for caller, count in (ann, 33), (bob, 4):
         for _ in range(count):
@@ -210,7 +212,7 @@ def test_a_key_that_has_filled_the_pool_leaves_each_other_key_its_reserve(ann: C
         refused(post(caller, job), 409, "schedule-limit", "Delete")
 
 
-def test_schedules_count_for_the_bytes_of_their_key(fleet: Any, adam: Caller) -> None:
+def test_schedules_count_towards_the_keys_byte_quota(fleet: Any, adam: Caller) -> None:
     small, job = Caller(fleet, "small"), {**HASH, "input": "x" * 60_000}
     path = make(small, job, key="first")
     fleet.servers.store().zadd("quota:kept:small", {path.rpartition("/")[2]: 1}, xx=True)  # older than any upload
@@ -221,7 +223,7 @@ def test_schedules_count_for_the_bytes_of_their_key(fleet: Any, adam: Caller) ->
     make(small, job)
 
 
-# ---- what it keeps ------------------------------------------------------------------------------
+# ---- what a schedule keeps from expiring ---------------------------------------------------------
 
 
 def test_a_blob_is_kept_until_its_last_schedule_is_deleted(ann: Caller) -> None:
@@ -245,7 +247,7 @@ def test_a_result_and_a_group_are_kept_for_a_schedule_that_names_them(fleet: Any
     eventually(lambda: all(store.ttl(key) <= DAY for key in keys), deadline=30)
 
 
-def needed_for(fleet: Any, path: str) -> list[str]:
+def blobs_held_by(fleet: Any, path: str) -> list[str]:
     store, holder = fleet.servers.store(), "schedule:" + path.rpartition("/")[2]
     return [key for key in store.scan_iter("blob:*") if store.zscore(key, holder) == float("inf")]
 
@@ -253,12 +255,12 @@ def needed_for(fleet: Any, path: str) -> list[str]:
 def test_a_schedule_of_0_2_0_keeps_its_blob_and_the_program_of_another_key(fleet: Any, adam: Caller) -> None:
     blob, program = Caller(fleet, "ann").made("PUT", "/blobs", data=b"weekly"), new_program(Caller(fleet, "bob"))
     path = store_as_0_2_0(fleet, "ann", run(program=program, blob=f"{blob}/data"))
-    eventually(lambda: len(needed_for(fleet, path)) == 2, deadline=30)
-    assert f"blob:{blob}" in needed_for(fleet, path)
+    eventually(lambda: len(blobs_held_by(fleet, path)) == 2, deadline=30)
+    assert f"blob:{blob}" in blobs_held_by(fleet, path)
     assert fire(adam, path)["runs"] == 1
 
 
-def test_a_schedule_that_0_2_0_deletes_releases_its_blob(fleet: Any, ann: Caller) -> None:
+def test_schedule_deleted_by_0_2_0_releases_its_blob(fleet: Any, ann: Caller) -> None:
     blob, store = ann.made("PUT", "/blobs", data=b"weekly"), fleet.servers.store()
     schedule = make(ann, run(blob=f"{blob}/data")).rpartition("/")[2]
     seconds, micros = store.time()
@@ -270,9 +272,9 @@ def test_a_schedule_that_0_2_0_deletes_releases_its_blob(fleet: Any, ann: Caller
 def test_program_and_blob_are_kept_again_after_redis_has_lost_its_data(fleet: Any, ann: Caller) -> None:
     blob = ann.made("PUT", "/blobs", data=b"weekly")
     path = make(ann, run(program=new_program(ann), blob=f"{blob}/data"))
-    before = sorted(needed_for(fleet, path))
+    before = sorted(blobs_held_by(fleet, path))
     assert len(before) == 2
     fleet.servers.store().flushall()
-    eventually(lambda: sorted(needed_for(fleet, path)) == before, deadline=30)
+    eventually(lambda: sorted(blobs_held_by(fleet, path)) == before, deadline=30)
     refused(ann("DELETE", f"/blobs/{blob}"), 409, "wrong-state")
     eventually(lambda: ann("POST", path + "/run").status_code == 202, deadline=30)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Schedules: jobs that are made again and again. When they are due: tests/unit/test_cron.c."""
+"""Schedules create jobs repeatedly. tests/unit/test_cron.c covers the calculation of due times."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def fleet(standing_servers: Any, make_standing_fleet: Any) -> Any:
     return fleet
 
 
-def made(fleet: Any, **document: Any) -> dict[str, Any]:
+def create(fleet: Any, **document: Any) -> dict[str, Any]:
     answer = fleet.call("POST", "/schedules", json={"cron": NEVER_SOON, "job": HASH, **document})
     assert answer.status_code == 201, answer.text
     schedule = answer.json()
@@ -35,14 +35,14 @@ def made(fleet: Any, **document: Any) -> dict[str, Any]:
     return schedule
 
 
-def look(fleet: Any, schedule: dict[str, Any]) -> dict[str, Any]:
+def fetch(fleet: Any, schedule: dict[str, Any]) -> dict[str, Any]:
     answer = fleet.call("GET", f"/schedules/{schedule['id']}", fleet.gateways[-1])
     assert answer.status_code == 200, answer.text
     return answer.json()
 
 
 def make_due(fleet: Any, schedule: dict[str, Any], seconds_ago: float) -> int:
-    """As if it had been due then. Returns that time in ms."""
+    """Moves the schedule's due time into the past, and returns that time in ms."""
     due = int((datetime.datetime.now(tz=datetime.timezone.utc).timestamp() - seconds_ago) * 1000)
     set_due(fleet, schedule, due)
     return due
@@ -53,18 +53,18 @@ def set_due(fleet: Any, schedule: dict[str, Any], due_ms: int) -> None:
     change.hset(f"schedule:{schedule['id']}", "due", due_ms).zadd("schedules", {schedule["id"]: due_ms}).execute()
 
 
-def test_a_schedule_says_when_it_is_due(fleet: Any) -> None:
-    schedule = made(fleet, name="leap", zone="Europe/Berlin")
+def test_schedule_reports_its_next_due_time(fleet: Any) -> None:
+    schedule = create(fleet, name="leap", zone="Europe/Berlin")
     assert schedule["state"] == "active" and schedule["name"] == "leap" and schedule["job"] == HASH
     assert schedule["next"].endswith("-02-28T23:00:00.000Z") and schedule["runs"] == 0
-    assert look(fleet, schedule) == schedule
+    assert fetch(fleet, schedule) == schedule
     assert schedule["id"] in [each["id"] for each in fleet.call("GET", "/schedules").json()["schedules"]]
 
 
-def test_what_is_due_is_made_once_whatever_the_gateways_do(fleet: Any) -> None:
-    """Each gateway takes the same time, as when the first one is so slow that its hold on the schedule runs out."""
+def test_two_gateways_create_one_job_for_a_due_time(fleet: Any) -> None:
+    """Both gateways handle the same due time, as happens when the first is so slow that its lease expires."""
     label = str(uuid.uuid4())
-    schedule = made(fleet, job={**HASH, "params": {"iterations": 1, "label": label}})
+    schedule = create(fleet, job={**HASH, "params": {"iterations": 1, "label": label}})
     due = int(datetime.datetime.now(tz=datetime.timezone.utc).timestamp() * 1000)
     store = fleet.servers.store()
     for turn, (gateway, other) in enumerate(itertools.permutations(fleet.gateways), 1):
@@ -75,7 +75,7 @@ def test_what_is_due_is_made_once_whatever_the_gateways_do(fleet: Any) -> None:
             eventually(lambda turn=turn: store.hget(f"schedule:{schedule['id']}", "runs") == str(turn))
         finally:
             other.sigcont()
-    seen = look(fleet, schedule)
+    seen = fetch(fleet, schedule)
     for gateway in fleet.gateways:
         lines = eventually(lambda gateway=gateway: gateway.events("schedule-due", schedule=schedule["id"]))
         assert [line["job_id"] for line in lines] == [seen["last_job"]]
@@ -85,44 +85,44 @@ def test_what_is_due_is_made_once_whatever_the_gateways_do(fleet: Any) -> None:
     assert seen["next"] == schedule["next"] and "note" not in seen
 
 
-def test_a_time_that_is_taken_twice_has_one_job(fleet: Any) -> None:
-    """As when a gateway dies between the submit and its note."""
-    schedule = made(fleet)
+def test_due_time_handled_twice_creates_one_job(fleet: Any) -> None:
+    """This happens when a gateway dies after the submit and before it records the run."""
+    schedule = create(fleet)
     due = make_due(fleet, schedule, 1)
-    first = eventually(lambda: look(fleet, schedule).get("last_job"))
+    first = eventually(lambda: fetch(fleet, schedule).get("last_job"))
     set_due(fleet, schedule, due)
-    eventually(lambda: look(fleet, schedule)["runs"] == 2)
-    assert look(fleet, schedule)["last_job"] == first
+    eventually(lambda: fetch(fleet, schedule)["runs"] == 2)
+    assert fetch(fleet, schedule)["last_job"] == first
 
 
 @pytest.mark.parametrize(("missed", "runs"), [("once", 1), ("skip", 0), ("all", 4)])
-def test_what_was_missed_is_made_up_for_as_the_schedule_says(fleet: Any, missed: str, runs: int) -> None:
-    """Three hours and more without a gateway, of a job that is due every hour."""
+def test_missed_runs_follow_the_missed_policy(fleet: Any, missed: str, runs: int) -> None:
+    """An hourly schedule has had no gateway for more than three hours."""
     now = datetime.datetime.now(tz=datetime.timezone.utc)
     zone, minute = ("UTC", now.minute) if now.minute < 30 else ("Asia/Kolkata", now.minute - 30)  # no hour ends soon
-    schedule = made(fleet, cron="@hourly", zone=zone, missed=missed)
+    schedule = create(fleet, cron="@hourly", zone=zone, missed=missed)
     make_due(fleet, schedule, 3 * 3600 + minute * 60 + now.second)
-    eventually(lambda: (seen := look(fleet, schedule)).get("last_at") and seen["next"] == schedule["next"])
-    seen = look(fleet, schedule)
+    eventually(lambda: (seen := fetch(fleet, schedule)).get("last_at") and seen["next"] == schedule["next"])
+    seen = fetch(fleet, schedule)
     assert seen["runs"] == runs and ("note" in seen) == (missed == "skip")
 
 
-def test_no_job_is_made_while_the_last_one_is_under_way(fleet: Any) -> None:
-    schedule = made(fleet, overlap="skip", job={"kind": "spin", "params": {"seconds": 60}})
+def test_overlap_skip_creates_no_job_while_the_last_one_is_live(fleet: Any) -> None:
+    schedule = create(fleet, overlap="skip", job={"kind": "spin", "params": {"seconds": 60}})
     make_due(fleet, schedule, 0)
-    job = eventually(lambda: look(fleet, schedule).get("last_job"))
+    job = eventually(lambda: fetch(fleet, schedule).get("last_job"))
     make_due(fleet, schedule, 0)
-    assert eventually(lambda: look(fleet, schedule).get("note")) == "the job before had not ended"
-    assert look(fleet, schedule)["runs"] == 1
+    assert eventually(lambda: fetch(fleet, schedule).get("note")) == "the job before had not ended"
+    assert fetch(fleet, schedule)["runs"] == 1
     assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
     make_due(fleet, schedule, 0)
-    other = eventually(lambda: (seen := look(fleet, schedule))["runs"] == 2 and seen["last_job"])
-    assert other != job and "note" not in look(fleet, schedule)
+    other = eventually(lambda: (seen := fetch(fleet, schedule))["runs"] == 2 and seen["last_job"])
+    assert other != job and "note" not in fetch(fleet, schedule)
     fleet.call("DELETE", f"/jobs/{other}")
 
 
-def test_a_paused_schedule_rests(fleet: Any) -> None:
-    schedule = made(fleet, cron="* * * * *")
+def test_paused_schedule_is_never_due(fleet: Any) -> None:
+    schedule = create(fleet, cron="* * * * *")
     path = f"/schedules/{schedule['id']}"
     paused = fleet.call("POST", path + "/pause").json()
     assert paused["state"] == "paused" and "next" not in paused
@@ -133,15 +133,15 @@ def test_a_paused_schedule_rests(fleet: Any) -> None:
     refused(fleet.call("GET", path), 404, "not-found")
 
 
-def test_a_time_that_a_dead_gateway_had_taken_is_not_missed(store: Any) -> None:
-    """Another one takes it within the minute behind which a schedule counts it as missed."""
+def test_due_time_taken_by_a_dead_gateway_is_not_missed(store: Any) -> None:
+    """Another gateway takes over in less than the minute after which a due time counts as missed."""
     schedule = str(uuid.uuid4())
     store.call("schedule", "make", schedule, "{}", "", 1)
     assert store.call("schedule", "take", 1)[1] == schedule
     assert 10_000 < store.r.zscore("schedules", schedule) - store.now() < 30_000
 
 
-def test_all_schedules_together_have_a_size_that_one_answer_can_have(fleet: Any) -> None:
+def test_total_size_of_schedules_is_limited_to_fit_one_response(fleet: Any) -> None:
     job = {**HASH, "input": "x" * 250_000}
     document = {"cron": NEVER_SOON, "job": job}
     ids = []
@@ -162,48 +162,48 @@ def test_beyond_the_pool_each_sender_has_a_reserve_up_to_a_ceiling(store: Any) -
             change.hset(f"schedule:{name}", mapping={"text": "{}", "sender": sender}).zadd("schedules", {name: 1})
         change.execute()
 
-    def has_room(sender: str) -> bool:
+    def can_create(sender: str) -> bool:
         return store.call("schedule", "make", str(uuid.uuid4()), "{}", sender, 1) != "full"
     for sender, count in ("ann", 999), ("bob", 99):
         fill(sender, count)
-        assert [has_room(sender), has_room(sender)] == [True, False]
+        assert [can_create(sender), can_create(sender)] == [True, False]
     fill("others", 2899)
-    assert [has_room("carl"), has_room("dora")] == [True, False]
+    assert [can_create("carl"), can_create("dora")] == [True, False]
 
 
-def test_it_can_be_run_now(fleet: Any) -> None:
-    schedule = made(fleet)
+def test_schedule_can_be_run_now(fleet: Any) -> None:
+    schedule = create(fleet)
     path = f"/schedules/{schedule['id']}"
     key = {"Idempotency-Key": str(uuid.uuid4())}
     first, again = (fleet.call("POST", path + "/run", headers=key) for _ in range(2))
     assert first.status_code == 202 and first.json()["id"] == again.json()["id"]
     assert fleet.wait_end(first.json()["id"])["state"] == "completed"
-    assert eventually(lambda: look(fleet, schedule).get("last_job")) == first.json()["id"]
-    assert look(fleet, schedule)["next"] == schedule["next"]
+    assert eventually(lambda: fetch(fleet, schedule).get("last_job")) == first.json()["id"]
+    assert fetch(fleet, schedule)["next"] == schedule["next"]
 
 
-def test_a_job_that_can_no_longer_be_submitted_says_why(fleet: Any) -> None:
-    schedule = made(fleet)
+def test_schedule_reports_why_its_job_was_rejected(fleet: Any) -> None:
+    schedule = create(fleet)
     text = json.dumps({"cron": NEVER_SOON, "job": {"kind": "hash", "params": {"iterations": 0}, "input": "x"}})
     fleet.servers.store().hset(f"schedule:{schedule['id']}", "text", text)
     make_due(fleet, schedule, 0)
-    assert "iterations" in eventually(lambda: look(fleet, schedule).get("note"))
+    assert "iterations" in eventually(lambda: fetch(fleet, schedule).get("note"))
 
 
-def test_a_time_at_which_redis_is_full_stays_due(fleet: Any) -> None:
-    """The job travels alone: one in a bundle has no record that could be refused."""
-    schedule = made(fleet, job={"kind": "spin", "params": {"seconds": 0, "deadline": 600}})
+def test_schedule_stays_due_while_redis_is_full(fleet: Any) -> None:
+    """The job must not be bundled: a bundled job has no record for Redis to reject."""
+    schedule = create(fleet, job={"kind": "spin", "params": {"seconds": 0, "deadline": 600}})
     redis = fleet.servers.store()
     key, limit = f"schedule:{schedule['id']}", redis.config_get("maxmemory")["maxmemory"]
     try:
         change = redis.pipeline().hset(key, "due", 1000).zadd("schedules", {schedule["id"]: 1000})
         change.config_set("maxmemory", 1).execute()
-        assert "maxmemory" in eventually(lambda: look(fleet, schedule).get("note"))
+        assert "maxmemory" in eventually(lambda: fetch(fleet, schedule).get("note"))
     finally:
         redis.config_set("maxmemory", limit)
-    assert look(fleet, schedule)["next"].startswith("1970")
-    redis.zadd("schedules", {schedule["id"]: 1000})  # as after 20 s
-    seen = eventually(lambda: (seen := look(fleet, schedule))["runs"] and seen)
+    assert fetch(fleet, schedule)["next"].startswith("1970")
+    redis.zadd("schedules", {schedule["id"]: 1000})  # skips the 20 s until the next try
+    seen = eventually(lambda: (seen := fetch(fleet, schedule))["runs"] and seen)
     assert seen["next"] == schedule["next"] and "note" not in seen
 
 
@@ -220,12 +220,12 @@ def test_a_time_at_which_redis_is_full_stays_due(fleet: Any) -> None:
     ({"job": {"kind": "cake"}}, "not-found", "cake"),
     ({"job": {**HASH, "array": "1-3"}}, "bad-parameter", "array"),
 ])
-def test_what_is_no_schedule_is_refused(fleet: Any, document: dict[str, Any], code: str, word: str) -> None:
+def test_invalid_schedule_is_rejected(fleet: Any, document: dict[str, Any], code: str, word: str) -> None:
     answer = fleet.call("POST", "/schedules", json={"cron": NEVER_SOON, "job": HASH, **document})
     refused(answer, 404 if code == "not-found" else 400, code, word)
 
 
-def test_a_path_without_a_schedule_is_not_found(fleet: Any) -> None:
+def test_unknown_schedule_returns_404_and_bad_json_400(fleet: Any) -> None:
     for method, path in ("GET", ""), ("DELETE", ""), ("POST", "/pause"), ("POST", "/resume"), ("POST", "/run"):
         for name in str(uuid.uuid4()), "x":
             refused(fleet.call(method, f"/schedules/{name}{path}"), 404, "not-found")
@@ -233,7 +233,7 @@ def test_a_path_without_a_schedule_is_not_found(fleet: Any) -> None:
     refused(fleet.call("POST", "/schedules", data=b"[]"), 400, "bad-json")
 
 
-def test_a_request_that_is_repeated_makes_one_schedule(fleet: Any) -> None:
+def test_repeated_request_creates_one_schedule(fleet: Any) -> None:
     def post(gateway: int, cron: str = NEVER_SOON) -> Any:
         return fleet.call("POST", "/schedules", fleet.gateways[gateway], json={"cron": cron, "job": HASH},
                           headers={"Idempotency-Key": "leap"})
@@ -244,7 +244,7 @@ def test_a_request_that_is_repeated_makes_one_schedule(fleet: Any) -> None:
     assert post(0).json()["id"] != first.json()["id"]
 
 
-def test_of_several_copies_the_latest_is_restored_and_a_deletion_is_final(store: Any) -> None:  # noqa: F811
+def test_latest_backup_is_restored_and_a_deletion_is_final(store: Any) -> None:  # noqa: F811
     old = store.call("schedule", "make", "a", "{}", "", 1, "")[2]
     since = store.call("schedule", "changes", 0)[1]
     assert store.call("schedule", "changes", since) == ["ok", since, ""]
@@ -258,8 +258,8 @@ def test_of_several_copies_the_latest_is_restored_and_a_deletion_is_final(store:
         assert list(map(json.loads, store.call("schedule", "list")[2:])) == ([] if "" in copies else [json.loads(new)])
 
 
-def test_schedules_come_back_when_redis_has_lost_its_data(fleet: Any) -> None:
-    active, paused, deleted = made(fleet, name="zwölf"), made(fleet), made(fleet)
+def test_schedules_are_restored_after_redis_loses_its_data(fleet: Any) -> None:
+    active, paused, deleted = create(fleet, name="zwölf"), create(fleet), create(fleet)
     paused = fleet.call("POST", f"/schedules/{paused['id']}/pause").json()
     fleet.call("DELETE", f"/schedules/{deleted['id']}", fleet.gateways[1])
     fleet.servers.store().flushall()
@@ -271,9 +271,9 @@ def test_schedules_come_back_when_redis_has_lost_its_data(fleet: Any) -> None:
     assert fleet.servers.store().zscore("schedules", active["id"]) < float("inf")
 
 
-def test_what_an_older_gateway_made_or_deleted_stays_so_when_redis_loses_its_data(fleet: Any) -> None:
-    """Such a gateway notes no changes."""
-    redis, deleted, new = fleet.servers.store(), made(fleet)["id"], str(uuid.uuid4())
+def test_changes_by_an_older_gateway_survive_a_loss_of_redis_data(fleet: Any) -> None:
+    """An older gateway does not write to schedule:changes."""
+    redis, deleted, new = fleet.servers.store(), create(fleet)["id"], str(uuid.uuid4())
     change = redis.pipeline().rename(f"schedule:{deleted}", f"schedule:{new}")
     change.zrem("schedules", deleted).zadd("schedules", {new: "inf"}).execute()
     eventually(lambda: redis.zscore("schedule:changes", new), deadline=30)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`millrace run` and `millrace map` with a program of this machine: what is sent, and what comes back."""
+"""`millrace run` and `millrace map` with a local program: which files are sent, and what comes back."""
 
 import hashlib
 import json
@@ -32,7 +32,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.fixture
 def here(tmp_path):
-    """A folder with a program, in which the client runs."""
+    """The client's working directory, which contains a program."""
     (tmp_path / "fit.py").write_text(FIT)
     (tmp_path / "own.py").write_text("END = '!'")
     return tmp_path
@@ -48,17 +48,17 @@ def millrace(fleet, folder, *arguments, status=0, key="one", **more):
     return ended.stdout.decode() if status == 0 else ended.stderr.decode()
 
 
-def sent(fleet):
-    """How many programs the fleet has."""
+def program_count(fleet):
+    """Counts the programs in the fleet's blob directory."""
     return sum(1 for _, _, names in os.walk(fleet.blob_dir) for name in names if name[14:15] == "8" and "." not in name)
 
 
 def test_one_line_runs_a_script_on_a_file(fleet, here):
     line = "run", "--with", "fit.py", "--with", "own.py", "--", "python3", "fit.py", "{in}", "{out}"
     assert millrace(fleet, here, *line, input=b"pear") == "PEAR!"
-    before = sent(fleet)
+    before = program_count(fleet)
     assert millrace(fleet, here, *line, input=b"plum") == "PLUM!"
-    assert sent(fleet) == before  # the fleet had it
+    assert program_count(fleet) == before  # the fleet already had the program
     (here / "own.py").write_text("END = '?'")
     assert millrace(fleet, here, *line, input=b"plum") == "PLUM?"
     (here / "in.txt").write_text("apple")
@@ -66,7 +66,7 @@ def test_one_line_runs_a_script_on_a_file(fleet, here):
     assert (here / "out.txt").read_text() == "APPLE?"
 
 
-def test_without_files_it_runs_what_the_workers_have(fleet, here):
+def test_without_files_run_uses_the_workers_programs(fleet, here):
     assert millrace(fleet, here, "run", "--", "wc", "-c", input=b"12345").strip() == "5"
     assert millrace(fleet, here, "run", "-e", "sh", "-p", "timeout=50", "--", "echo", "-n", "--with") == "--with"
 
@@ -93,7 +93,7 @@ def test_files_keep_their_names_and_folders(fleet, here):
     assert listed == "fit.py\nown.py\n"
 
 
-def test_what_gitignore_leaves_out_stays_here(fleet, here):
+def test_files_in_gitignore_are_not_sent(fleet, here):
     subprocess.run(["git", "init", "-q"], cwd=here, check=True)
     inner = here / "a" / "b"
     inner.mkdir(parents=True)
@@ -123,11 +123,11 @@ def test_nothing_is_sent_if_a_gitignore_cannot_be_read(fleet, here, folder, text
     (here / folder).mkdir(exist_ok=True)
     (here / folder / ".gitignore").write_bytes(text)
     (here / folder / ".env").write_text("secret")
-    said = millrace(fleet, here, "run", "--with", ".", "--", "true", status=5)
-    assert ".gitignore" in said and reason in said
+    errors = millrace(fleet, here, "run", "--with", ".", "--", "true", status=5)
+    assert ".gitignore" in errors and reason in errors
 
 
-def test_what_is_wrong_is_said_before_anything_is_sent(fleet, here):
+def test_errors_are_explained_and_have_distinct_exit_codes(fleet, here):
     assert "give the command after" in millrace(fleet, here, "run", status=2)
     assert "No such file" in millrace(fleet, here, "run", "--with", "no.py", "--", "true", status=5)
     assert "no-key" in millrace(fleet, here, "run", "--with", "fit.py", "--", "true", key=None, status=3)
@@ -136,7 +136,7 @@ def test_what_is_wrong_is_said_before_anything_is_sent(fleet, here):
     assert "not go together" in millrace(fleet, here, "map", "--kind", "hash", "x", "y", "--", "true", status=2)
 
 
-def test_a_folder_of_files_goes_through_a_program(fleet, here):
+def test_map_runs_a_program_on_each_file_of_a_folder(fleet, here):
     inputs = here / "photos"
     (inputs / "deep").mkdir(parents=True)
     for name in "a.txt", "b.txt", "deep/c.txt":
@@ -150,7 +150,7 @@ def test_a_folder_of_files_goes_through_a_program(fleet, here):
     assert (here / "out" / "d.txt").read_text() == "NEW!"
 
 
-def test_what_is_left_out_is_counted_and_the_outputs_of_map_do_not_change_the_program(fleet, here):
+def test_map_reports_ignored_files_and_its_outputs_do_not_change_the_program(fleet, here):
     (here / ".gitignore").write_text("own.py\ntexts\n")
     (here / "texts").mkdir()
     (here / "texts" / "a.txt").write_text("a")
@@ -175,7 +175,7 @@ def test_python_sends_named_files_as_they_are_and_no_hidden_file_of_a_package(fl
     assert "1 hidden in an imported package (model/.env)" in ended.stderr
 
 
-def test_a_file_name_does_not_change_a_shell_line(fleet, here):
+def test_file_name_cannot_inject_into_a_shell_command(fleet, here):
     names = "first draft.txt", "it's $(x); \"y\".txt"
     (here / "texts").mkdir()
     for name in names:
@@ -183,15 +183,16 @@ def test_a_file_name_does_not_change_a_shell_line(fleet, here):
     line = 'out=$(cat {in} | wc -l); echo ${out}; basename "{in}"'
     millrace(fleet, here, "map", "texts", "out", "--", "sh", "-c", line)
     assert [(here / "out" / name).read_text() for name in names] == [f"2\n{name}\n" for name in names]
-    said = millrace(fleet, here, "map", "texts", "raw", "--", "python3", "-c", "print(open(r'{in}').read())", status=1)
-    assert "cannot be quoted" in said and (here / "raw" / names[0]).exists()
+    errors = millrace(fleet, here, "map", "texts", "raw", "--", "python3", "-c", "print(open(r'{in}').read())",
+                      status=1)
+    assert "cannot be quoted" in errors and (here / "raw" / names[0]).exists()
 
 
-def test_map_warns_of_outputs_in_two_forms_and_can_make_one(fleet, here):
+def test_map_warns_of_mixed_output_forms_and_output_tar_unifies_them(fleet, here):
     (here / "texts").mkdir()
     for name, text in ("one.txt", "1\n"), ("two.txt", "1\n2\n"):
         (here / "texts" / name).write_text(text)
-    (here / "texts" / "none.txt").touch()  # it fails, so that the helper returns what the client said
+    (here / "texts" / "none.txt").touch()  # this job fails, so millrace() returns the client's stderr
     line = "--", "split", "-l", "1", "{in}", "{out}/"
     assert "--param output=tar" in millrace(fleet, here, "map", "texts", "mixed", *line, status=1)
     assert (here / "mixed" / "one.txt").read_text() == "1\n"
@@ -202,12 +203,12 @@ def test_map_warns_of_outputs_in_two_forms_and_can_make_one(fleet, here):
     assert "needs {out}" in millrace(fleet, here, "run", "-p", "output=tar", "--", "true", status=3)
 
 
-def test_the_clients_of_this_user_find_the_key_of_his_fleet(fleet, here):
+def test_key_file_of_a_local_fleet_is_used_only_if_private(fleet, here):
     port = fleet.gateways[0].url.rpartition(":")[2]
     folder = here / ".config" / "millrace"
     folder.mkdir(parents=True)
     key = folder / f"{port}.key"
     key.write_text("one\n")
-    assert "no-key" in millrace(fleet, here, "run", "--", "echo", "found", key=None, status=3)  # others can read it
+    assert "no-key" in millrace(fleet, here, "run", "--", "echo", "found", key=None, status=3)  # file is not private
     key.chmod(0o600)
     assert millrace(fleet, here, "run", "--", "echo", "found", key=None) == "found\n"

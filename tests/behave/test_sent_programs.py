@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs that clients send: who may, what is stored, and what is refused."""
+"""PUT /programs: who may upload, what is stored, and what is rejected."""
 
 import gzip
 import hashlib
@@ -18,7 +18,7 @@ ENVIRONMENTS = {"python3": {"interpreter": "/usr/bin/python3", "keys": ["ann"]},
 
 
 def tar(*entries, form=tarfile.PAX_FORMAT):
-    """Of (name, bytes) for a file, and of (name, type, target) for anything else."""
+    """Builds an archive. An entry is (name, bytes) for a file, or (name, type, target) for anything else."""
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w", format=form) as archive:
         for name, what, *target in entries:
@@ -69,7 +69,7 @@ def test_a_program_is_stored_once_under_its_checksum(fleet):
     refused(fleet.call("GET", "/programs/fit.py"), 404, "not-found")
 
 
-def test_one_file_becomes_a_tar_with_this_file(fleet):
+def test_single_file_is_stored_as_a_tar(fleet):
     sent = stored(fleet, b"#!/bin/sh\necho\n", "?name=run.sh")
     assert sent["size"] % 512 == 0
     assert stored(fleet, iter([b"#!/bin/sh\n", b"echo\n"]), "?name=run.sh", status=200) == sent  # chunked: no length
@@ -81,13 +81,13 @@ def test_one_file_becomes_a_tar_with_this_file(fleet):
 
 
 @pytest.mark.parametrize("form", [tarfile.PAX_FORMAT, tarfile.GNU_FORMAT, tarfile.USTAR_FORMAT])
-def test_archives_of_every_form_are_taken(fleet, form):
+def test_every_tar_format_is_accepted(fleet, form):
     deep = "/".join(["folder"] * (40 if form != tarfile.USTAR_FORMAT else 20))
     stored(fleet, tar((".", tarfile.DIRTYPE), ("./a", tarfile.DIRTYPE), ("a/b.py", b"one"), (f"{deep}/c.py", b"two"),
                       ("a/link", tarfile.SYMTYPE, "../folder"), ("twin", tarfile.LNKTYPE, "a/b.py"), form=form))
 
 
-def test_what_gnu_tar_and_git_write_is_taken(fleet, tmp_path):
+def test_archives_from_gnu_tar_and_git_are_accepted(fleet, tmp_path):
     (tmp_path / ("ä" * 60)).write_text("long in bytes")
     (tmp_path / "fit.py").write_text("print(1)\n")
     for arguments in (["tar", "-c", "."], ["tar", "--format=pax", "-c", "."], ["tar", "-c", "fit.py"]):
@@ -115,12 +115,12 @@ def test_what_gnu_tar_and_git_write_is_taken(fleet, tmp_path):
     (("null", tarfile.CHRTYPE), "neither a file"),
     (("disk", tarfile.BLKTYPE), "neither a file"),
 ], ids=lambda value: value if isinstance(value, str) else value[0].replace("/", "_"))
-def test_an_entry_that_leads_elsewhere_is_refused(fleet, entry, words):
+def test_escaping_path_or_special_file_is_rejected(fleet, entry, words):
     for form in tarfile.PAX_FORMAT, tarfile.GNU_FORMAT:
         refused(send(fleet, tar(("fit.py", b"xx"), entry, form=form)), 400, "bad-body", words)
 
 
-def test_what_is_no_archive_is_refused(fleet):
+def test_invalid_upload_is_rejected(fleet):
     whole = tar(("fit.py", b"x" * 5000))
     refused(send(fleet, b"print(1)\n" * 100), 400, "bad-body", "not a tar archive")
     refused(send(fleet, b"print(1)\n"), 400, "bad-body", "cut short")
@@ -134,7 +134,7 @@ def test_what_is_no_archive_is_refused(fleet):
     refused(send(fleet, b"x", "?nmae=x"), 400, "bad-parameter", "nmae")
 
 
-def test_only_who_shows_a_key_sends_programs(fleet):
+def test_uploading_a_program_needs_a_key(fleet):
     data = tar(("fit.py", b"xx"))
     refused(fleet.call("PUT", "/programs", data=data), 401, "no-key", "also on this machine")
     refused(fleet.call("PUT", "/programs", data=data, headers={"Authorization": "Bearer three"}), 401, "no-key")
@@ -148,7 +148,7 @@ def test_only_who_shows_a_key_sends_programs(fleet):
             "MILLRACE_PROGRAM_KEY_FILE")
 
 
-def test_environments_are_listed_in_their_order(fleet):
+def test_environments_are_listed_in_file_order(fleet):
     listed = fleet.call("GET", "/environments").json()["environments"]
     assert [(one["name"], one["interpreter"], one["network"]) for one in listed] == [
         ("python3", "/usr/bin/python3", False), ("sh", "/bin/sh", False)]

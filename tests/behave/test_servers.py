@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Servers as people have them: a Redis user with few rights, a Redis that writes no file, a queue whose leader is
-silent, names with several addresses, URLs with options, gateways on both families of addresses."""
+"""Real-world server setups: a Redis user with few permissions, Redis without persistence, a queue whose leader does not
+respond, names with several addresses, URLs with options, gateways on IPv4 and IPv6."""
 
 import contextlib
 import re
@@ -18,7 +18,7 @@ from test_dead import dead, send
 
 @pytest.fixture
 def fleet(make_fleet, standing_servers):
-    """With nothing running yet, on servers that stay as the last test left them but for jobs."""
+    """A fleet with nothing started. The servers are emptied of jobs, but otherwise stay as the last test left them."""
     standing_servers.empty()
     return make_fleet(standing_servers)
 
@@ -28,7 +28,7 @@ def readyz(fleet):
 
 
 def as_user(servers, name, password):
-    """The URLs of the broker and of Redis with this login."""
+    """Returns the broker's and Redis's URL with this login."""
     login = f"{urllib.parse.quote(name, safe='')}:{urllib.parse.quote(password, safe='')}@"
     return servers.amqp_url.replace("guest:guest@", login), servers.redis_url.replace("://", "://" + login)
 
@@ -36,7 +36,7 @@ def as_user(servers, name, password):
 # ---- Redis ------------------------------------------------------------------------------
 
 
-def test_a_redis_user_without_channels_is_refused_with_the_rights_that_he_lacks(fleet, standing_servers):
+def test_redis_user_without_channels_gets_an_error_that_names_the_missing_permissions(fleet, standing_servers):
     store = standing_servers.store()
     store.execute_command("ACL", "SETUSER", "mill", "reset", "on", ">pw", "~*", "+@all")
     gateway = fleet.start_gateway(wait=False, MILLRACE_REDIS_URL=as_user(standing_servers, "mill", "pw")[1])
@@ -50,7 +50,7 @@ def test_a_redis_user_without_channels_is_refused_with_the_rights_that_he_lacks(
     assert fleet.call("GET", f"/jobs/{job}?wait=30").json()["state"] == "completed"
 
 
-def test_a_redis_that_writes_no_file_is_named(fleet, standing_servers):
+def test_redis_without_persistence_causes_a_warning(fleet, standing_servers):
     store = standing_servers.store()
     store.config_set("appendonly", "no")
     try:
@@ -64,7 +64,7 @@ def test_a_redis_that_writes_no_file_is_named(fleet, standing_servers):
     assert not other.events("store-not-durable") and fleet.stats(gateway=other)["store"] == {"durable": True}
 
 
-def test_a_redis_that_is_nearly_full_is_named_before_it_refuses(fleet, standing_servers):
+def test_nearly_full_redis_causes_a_warning_before_submits_fail(fleet, standing_servers):
     store = standing_servers.store()
     used = store.info("memory")["used_memory"]
     try:
@@ -85,8 +85,8 @@ def test_a_redis_that_is_nearly_full_is_named_before_it_refuses(fleet, standing_
 
 
 @contextlib.contextmanager
-def silent_leader(servers, queue):
-    """The queue's leader answers nobody, as without a majority of its brokers."""
+def suspended_leader(servers, queue):
+    """Suspends the queue's leader, which then behaves as if it had lost its quorum."""
     process = f"whereis('%2F_{queue}')"
     servers.rabbitmq.ctl("eval", f"sys:suspend({process}).")
     try:
@@ -102,11 +102,11 @@ def slow_confirms(fleet):
     return int(buckets["+Inf"]) - int(buckets["1"])
 
 
-def test_a_queue_that_confirms_nothing_is_waited_for_once(fleet, standing_servers):
+def test_only_one_submit_waits_for_a_queue_that_does_not_confirm(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=5000)
     jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
-    with silent_leader(standing_servers, "millrace.hash"):
-        report = fleet.call("GET", "/audit").json()  # of such a queue the broker says that it is empty
+    with suspended_leader(standing_servers, "millrace.hash"):
+        report = fleet.call("GET", "/audit").json()  # the broker reports such a queue as empty
         assert report["ok"] and report["kinds"]["hash"]["messages"] is None, report
         assert report["unchecked"] == ["messages of hash: their queue does not answer"]
         started, before = time.monotonic(), slow_confirms(fleet)
@@ -114,7 +114,7 @@ def test_a_queue_that_confirms_nothing_is_waited_for_once(fleet, standing_server
             answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"later %d" % i)
             assert (answer.status_code, answer.json()["held"]) == (202, "outbox")
             jobs.append(answer.json()["id"])
-        # After a deadline of 5 s the queue is left alone for 5 s; then one more submit may try it.
+        # After the deadline of 5 s the gateway avoids the queue for 5 s; then one more submit may try it.
         assert 1 <= slow_confirms(fleet) - before <= 1 + (time.monotonic() - started) // 10
         assert readyz(fleet) == {"ready": True, "accepts_by": "outbox", "unconfirmed": ["hash"],
                                  "no_worker_for": ["hash"]}
@@ -128,26 +128,26 @@ def test_a_queue_that_confirms_nothing_is_waited_for_once(fleet, standing_server
         ["queue-unconfirmed", "queue-confirmed"]
 
 
-def test_a_queue_that_nobody_tries_any_more_is_not_called_silent_for_ever(fleet, standing_servers):
+def test_unconfirmed_mark_expires_without_further_submits(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=500)
-    with silent_leader(standing_servers, "millrace.hash"):
-        fleet.call("DELETE", f"/jobs/{fleet.submit_hash(b'x')}")  # or another gateway may have published it
+    with suspended_leader(standing_servers, "millrace.hash"):
+        fleet.call("DELETE", f"/jobs/{fleet.submit_hash(b'x')}")  # empties the outbox, as another gateway might
         assert readyz(fleet)["unconfirmed"] == ["hash"]
     eventually(lambda: readyz(fleet)["accepts_by"] == "broker", deadline=60)
 
 
-def test_a_dead_queue_that_does_not_answer_is_not_called_empty(fleet, standing_servers):
+def test_unresponsive_dead_queue_is_not_reported_as_empty(fleet, standing_servers):
     fleet.start_gateway()
     with standing_servers.amqp() as connection:
         id = send(connection.channel(), "millrace.dead")
-    with silent_leader(standing_servers, "millrace.dead"):
+    with suspended_leader(standing_servers, "millrace.dead"):
         refused(fleet.call("GET", "/dead"), 503, "broker-away")
     found = eventually(lambda: dead(fleet), deadline=30)
     assert [letter["id"] for letter in found["dead"]] == [id] and found["count"] == 1
 
 
-def test_a_broker_is_reached_as_other_clients_reach_it(fleet, standing_servers):
-    """A name beyond ASCII, a password as long as a token, and options."""
+def test_amqp_url_accepts_what_other_clients_accept(fleet, standing_servers):
+    """The URL has a non-ASCII user name, a password as long as a token, and options."""
     name, password = "jürgen@mill", "p/ä:" + "t0ken." * 500
     standing_servers.rabbitmq.ctl("add_user", name, password)
     standing_servers.rabbitmq.ctl("set_permissions", name, ".*", ".*", ".*")
@@ -159,7 +159,7 @@ def test_a_broker_is_reached_as_other_clients_reach_it(fleet, standing_servers):
 # ---- addresses --------------------------------------------------------------------------
 
 
-def test_the_next_address_of_a_name_is_tried_after_a_mute_one(fleet, standing_servers, tmp_path):
+def test_next_address_of_a_name_is_tried_when_one_does_not_respond(fleet, standing_servers, tmp_path):
     if subprocess.run(["unshare", "--mount", "true"], check=False, capture_output=True).returncode:
         pytest.skip("no mount namespace can be made here")
     hosts = tmp_path / "hosts"
@@ -167,16 +167,16 @@ def test_the_next_address_of_a_name_is_tried_after_a_mute_one(fleet, standing_se
     within = ["unshare", "--mount", "sh", "-c", f"mount --bind '{hosts}' /etc/hosts && exec \"$@\"", "sh"]
     urls = [url.replace("127.0.0.1", "servers.example")
             for url in (standing_servers.amqp_url + "?connection_timeout=1000", standing_servers.redis_url)]
-    with contextlib.ExitStack() as mute:
+    with contextlib.ExitStack() as stack:
         for port in (standing_servers.amqp_port, standing_servers.redis_port):
-            mute.enter_context(socket.create_server(("::1", port), family=socket.AF_INET6))  # takes, and says nothing
+            stack.enter_context(socket.create_server(("::1", port), family=socket.AF_INET6))  # accepts, never responds
         gateway = fleet.start_gateway(within=within, MILLRACE_AMQP_URL=urls[0], MILLRACE_REDIS_URL=urls[1])
         assert gateway.events("broker-connection-lost", address="::1")
         assert gateway.events("store-up", ip="127.0.0.1")
     fleet.submit_hash(b"x")
 
 
-def test_all_addresses_are_those_of_both_families_and_localhost_is_loopback(fleet):
+def test_listen_on_all_addresses_covers_ipv4_and_ipv6_and_localhost_is_loopback(fleet):
     gateway = fleet.start_gateway(wait=False, MILLRACE_LISTEN="::", MILLRACE_INSECURE=1)
     port = gateway.url.rsplit(":", 1)[1]
     for host in ("127.0.0.1", "[::1]"):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""slots=N in the line of a key: dave has two at a time, over all workers and kinds."""
+"""slots=N in a key's line limits the sender's running jobs across all workers and kinds. dave has slots=2."""
 
 import itertools
 
@@ -11,7 +11,7 @@ from timing import hold
 
 
 @pytest.fixture
-def owners(fleet, tmp_path):
+def senders(fleet, tmp_path):
     return with_owners(fleet, tmp_path)
 
 
@@ -24,40 +24,40 @@ def running(fleet, jobs):
     return [job for job in jobs if fleet.job(job)["state"] == "in-progress"]
 
 
-def test_the_limit_holds_over_workers_kinds_and_priorities(owners):
-    """The first jobs come while there is no worker, and so wait in the queue of everybody."""
-    jobs = submit_many(owners, "dave", 8, seconds=0.2)
-    start_reader(owners, 3), start_reader(owners, 2)
-    jobs += submit_many(owners, "dave", 8, seconds=0.1, priority="high") + submit_many(owners, "dave", 8, seconds=0.1)
-    jobs += submit_many(owners, "dave", 50, "hash", iterations=2000)
-    records = completed(owners, jobs)
+def test_limit_holds_across_workers_kinds_and_priorities(senders):
+    """The first jobs arrive before any worker exists, so they wait in the shared queue instead of a lane."""
+    jobs = submit_many(senders, "dave", 8, seconds=0.2)
+    start_reader(senders, 3), start_reader(senders, 2)
+    jobs += submit_many(senders, "dave", 8, seconds=0.1, priority="high") + submit_many(senders, "dave", 8, seconds=0.1)
+    jobs += submit_many(senders, "dave", 50, "hash", iterations=2000)
+    records = completed(senders, jobs)
     assert most_at_once(records) == 2
     assert {record["attempt"] for record in records} == {1}
-    owners.assert_adds_up()
+    senders.assert_adds_up()
 
 
-def test_jobs_beyond_it_rest_in_their_queue_and_others_get_the_slots(owners, servers):
-    write_keys(owners, dave=":submit:slots=1")
+def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders, servers):
+    write_keys(senders, dave=":submit:slots=1")
     eventually(lambda: servers.store().hget("slot-limits", "dave") == "1", what="the new limit")
-    start_reader(owners, 2), start_reader(owners, 1)
-    jobs = submit_many(owners, "dave", 5, seconds=600)
-    eventually(lambda: running(owners, jobs))
-    why = owners.call("GET", f"/jobs/{jobs[-1]}/why").json()
+    start_reader(senders, 2), start_reader(senders, 1)
+    jobs = submit_many(senders, "dave", 5, seconds=600)
+    eventually(lambda: running(senders, jobs))
+    why = senders.call("GET", f"/jobs/{jobs[-1]}/why").json()
     assert (why["reason"], why["says"]) == ("limited", "The jobs of dave may have 1 slot at a time, and have 1 now.")
-    assert most_at_once(completed(owners, submit_many(owners, "eve", 8, seconds=0.3))) == 2
+    assert most_at_once(completed(senders, submit_many(senders, "eve", 8, seconds=0.3))) == 2
     with servers.amqp() as connection:
         _, first, _ = connection.channel().basic_get("millrace.spin.lane.1")
-        assert first.headers.get("x-delivery-count", 0) <= 2  # both workers may have gone for the one slot
+        assert first.headers.get("x-delivery-count", 0) <= 2  # both workers may have tried for the one slot
 
-    [one] = running(owners, jobs)
-    owners.call("DELETE", f"/jobs/{one}")
-    eventually(lambda: set(running(owners, jobs)) - {one}, what="the next in place of one that was cancelled")
-    write_keys(owners, dave=":submit")
-    eventually(lambda: len(running(owners, jobs)) == 3, what="all slots, now that the limit is gone")
-    owners.call("DELETE", "/jobs?kind=spin")
+    [one] = running(senders, jobs)
+    senders.call("DELETE", f"/jobs/{one}")
+    eventually(lambda: set(running(senders, jobs)) - {one}, what="the next job starts after the cancel")
+    write_keys(senders, dave=":submit")
+    eventually(lambda: len(running(senders, jobs)) == 3, what="all slots, now that the limit is gone")
+    senders.call("DELETE", "/jobs?kind=spin")
 
 
-def test_a_worker_that_is_killed_keeps_no_slot_of_his(make_fleet, servers, tmp_path):
+def test_killed_worker_releases_the_senders_slots(make_fleet, servers, tmp_path):
     fleet = with_owners(make_fleet(servers, MILLRACE_LEASE_SECONDS=3), tmp_path)
     worker = start_reader(fleet, 2, MILLRACE_LOG="debug")
     hold(worker, 2)
@@ -68,7 +68,7 @@ def test_a_worker_that_is_killed_keeps_no_slot_of_his(make_fleet, servers, tmp_p
     assert most_at_once(completed(fleet, jobs)) <= 2
 
 
-def test_a_job_of_several_cores_counts_as_many(make_fleet, servers, tmp_path):
+def test_each_core_of_a_job_counts_as_a_slot(make_fleet, servers, tmp_path):
     (tmp_path / "commands").write_text('{"nap": {"argv": ["/bin/sh", "-c", "sleep 0.3; echo"], "input": "none"}}')
     fleet = with_owners(make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands"), tmp_path)
     start_reader(fleet, 4)

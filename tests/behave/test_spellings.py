@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Times, durations, sizes, numbers and encodings as people write them, on every way into the fleet."""
+"""The gateway, the CLI and the Python client accept times, durations, sizes, numbers and encodings as people write
+them."""
 import hashlib
 import json
 import uuid
@@ -57,7 +58,7 @@ def test_the_gateway_and_python_refuse_the_same_durations(fleet, text):
         millrace.durations.seconds_of(text)
 
 
-def test_every_wait_takes_a_duration(fleet, client, monkeypatch):
+def test_every_wait_accepts_a_duration(fleet, client, monkeypatch):
     job = fleet.submit("command", command="true", delay="1h", memory="1.5GB")
     assert fleet.call("GET", f"/jobs/{job}?wait=1ms").json()["memory"] == 3 << 29
     assert fleet.call("DELETE", "/jobs?label=none&wait=30s").status_code in (200, 202)
@@ -70,7 +71,7 @@ def test_every_wait_takes_a_duration(fleet, client, monkeypatch):
     assert grace_seconds() == 310
 
 
-def test_python_takes_timedeltas_and_datetimes_for_one_job_and_for_many(fleet):
+def test_python_accepts_timedeltas_and_datetimes_in_single_and_batch_submits(fleet):
     when = (datetime.now(timezone.utc) + timedelta(days=2)).replace(microsecond=0)
     params = {"seconds": timedelta(milliseconds=5), "timeout": timedelta(minutes=5),
               "delay": timedelta(hours=1, microseconds=1)}
@@ -99,12 +100,12 @@ def test_python_takes_timedeltas_and_datetimes_for_one_job_and_for_many(fleet):
     ("/jobs/image?background=red", "six hex digits"),
     ("/jobs/matrix", "-t application/json"),
 ], ids=lambda text: text[-24:])
-def test_a_refusal_says_what_to_write(fleet, path, words):
+def test_error_explains_the_expected_format(fleet, path, words):
     refused(fleet.call("POST", path, headers={"Content-Type": "application/octet-stream"}), 400, "bad-parameter", words)
 
 
 @pytest.mark.parametrize("encoding", ENCODINGS)
-def test_a_file_of_jobs_is_read_however_it_was_saved(fleet, client, tmp_path, encoding):
+def test_job_file_may_be_utf_8_with_bom_or_utf_16(fleet, client, tmp_path, encoding):
     line = '{"kind":"hash","params":{"iterations":1},"input":"ä😀{index}"%s}\r\n'
     saved = (line % "" + "\r\n\ufeff" + line % ',"array":"1-2"').encode(encoding)
     (tmp_path / "jobs").write_bytes(saved)
@@ -113,7 +114,7 @@ def test_a_file_of_jobs_is_read_however_it_was_saved(fleet, client, tmp_path, en
     assert digests(fleet, client.out("submit", "--jobs", tmp_path / "jobs").split()) == wanted
 
 
-def test_the_lines_of_a_file_of_jobs_may_end_with_cr_alone(fleet, client, tmp_path):
+def test_job_file_lines_may_end_with_cr_alone(fleet, client, tmp_path):
     line = '{"kind":"hash","params":{"iterations":1},"input":"{index}","array":"%s"}\r'
     (tmp_path / "jobs").write_bytes((line % "1-2" + line % "3-3").encode())
     assert digests(fleet, client.out("submit", "--jobs", tmp_path / "jobs").split()) == sha512("1", "2", "3")
@@ -127,7 +128,7 @@ def test_numbers_reach_a_job_as_they_were_written(fleet, client):
     assert [fleet.job(job)["label"] for job in jobs] == ["1.10"] * 2
 
 
-def test_the_client_prints_numbers_without_made_up_digits(fleet, client):
+def test_cli_prints_numbers_without_spurious_digits(fleet, client):
     for seconds in "0.1", "0.30000000000000004":
         assert f'"seconds":{seconds}}}' in client.out("status", "--json", fleet.submit("spin", seconds=seconds))
 
@@ -140,13 +141,13 @@ def test_numbers_of_a_schedule_stay_as_they_were_written(fleet):
 
 
 @pytest.mark.parametrize("encoding", ["utf-32", "utf-32-be"])
-def test_a_file_of_jobs_in_another_encoding_is_refused_as_such(client, tmp_path, encoding):
+def test_job_file_in_utf_32_is_rejected_with_a_hint(client, tmp_path, encoding):
     (tmp_path / "jobs").write_text('{"kind":"hash","params":{"iterations":1},"input":"a"}\n', encoding=encoding)
     ended = client.run("submit", "--jobs", tmp_path / "jobs", status=LOCAL)
     assert "save the file as UTF-8" in ended.stderr and not ended.stdout
 
 
-def test_the_file_of_an_array_is_not_altered_but_for_the_index(fleet, client, tmp_path):
+def test_array_input_file_is_unchanged_except_for_the_index(fleet, client, tmp_path):
     file, words = tmp_path / "input.json", ("submit", "hash", "iterations=1", "--array", "1-2", "-f")
     file.write_text('{"x": 0.10, "part": {index}}\n')
     assert digests(fleet, client.out(*words, file).split()) == sha512(*(f'{{"x": 0.10, "part": {i}}}\n' for i in "12"))
@@ -162,7 +163,7 @@ def test_the_file_of_an_array_is_not_altered_but_for_the_index(fleet, client, tm
 
 @pytest.mark.parametrize("array", ["1-1000000001", "1-99999999999999999999"])
 def test_a_range_beyond_the_limit_is_refused_as_a_whole(fleet, client, array):
-    """The kind does not exist, so that no job is made if pieces are sent after all."""
+    """The kind does not exist, so no job is created even if a client wrongly sends part of the range."""
     assert "1000000000" in client.run("submit", "none", "--array", array, status=USAGE).stderr
     line = {"kind": "none", "array": array}
     assert "1000000000" in client.run("submit", "--jobs", "-", input=json.dumps(line), status=LOCAL).stderr

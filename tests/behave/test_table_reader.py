@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tables as parts of a form, in the dress in which people, Windows and spreadsheets save them."""
+"""Tables as parts of a multipart form, in the formats in which people, Windows and spreadsheets save them."""
 import csv
 import io
 import random
@@ -22,12 +22,12 @@ def _probe():
 
 
 def read(probe, content, **options):
-    """(the array, None) or (None, why not)."""
+    """Parses `content` as operand A. Returns (array, None), or (None, error detail)."""
     if isinstance(content, str):
         content = content.encode()
-    taken, detail = probe.ask(FORM, [("A", content), ("B", b'{"random":{"rows":3,"cols":1,"seed":1}}')], **options)
-    if taken:
-        return taken.operands()[0], None
+    accepted, detail = probe.ask(FORM, [("A", content), ("B", b'{"random":{"rows":3,"cols":1,"seed":1}}')], **options)
+    if accepted:
+        return accepted.operands()[0], None
     return None, detail
 
 
@@ -43,7 +43,7 @@ GERMAN = "0,5;1,5;2,5\r\n3,5;4,5;5,5\r\n"
     GERMAN.replace(";", "\t"),
     GERMAN.replace(";", " "), '"0.5","1.5","2.5"\n"3.5","4.5","5.5"\n', '"0,5","1,5","2,5"\n"3,5","4,5","5,5"\n',
     "5e-1,+1.5,25E-01\n3.5000,4.5,.55e1\n", "0.5,1.5,2.5\n\n3.5,4.5,5.5\n",
-    # what stands above the numbers
+    # headers and titles
     "x,y,z\n" + PLAIN, '"x","y, in m","z ""3"""\n' + PLAIN, '"x\n(m)",y,z\n' + PLAIN, "sep=;\r\n" + GERMAN,
     "x;y;z\n" + GERMAN,
     "Messung 3\r\n\r\nx;y;z\r\nm;s;kg\r\n" + GERMAN, "Station;12;;\r\nx;y;z\r\n" + GERMAN, "# x 3 4\n" + PLAIN,
@@ -54,7 +54,7 @@ GERMAN = "0,5;1,5;2,5\r\n3,5;4,5;5,5\r\n"
     "высота;y;z\r\n".encode("cp1251") + GERMAN.encode(), ("高さ,y,z\r\n" + PLAIN).encode("cp932"),
     "0,5\u00a0;1,5;2,5\n3,5;4,5;5,5".encode(), "0,5\u00a0;1,5;2,5\n3,5;4,5;5,5".encode("cp1252"),
 ])
-def test_the_same_numbers_in_every_dress(probe, content):
+def test_every_format_gives_the_same_numbers(probe, content):
     array, detail = read(probe, content)
     assert array is not None, detail
     assert array.tolist() == EXPECTED
@@ -95,7 +95,7 @@ def test_the_same_numbers_in_every_dress(probe, content):
     (b"\xef\xbb\xbf", "it is empty"),
     (b"1,2\n3,4\0\n", "row 2, column 2: '4"),
 ])
-def test_what_is_no_number_is_refused_with_its_row_and_column(probe, content, detail):
+def test_invalid_field_is_rejected_with_its_row_and_column(probe, content, detail):
     array, got = read(probe, content)
     assert array is None
     assert got.startswith("part A: " + detail) and (got == "part A: " + detail or b"\0" in content)
@@ -112,15 +112,15 @@ def test_what_is_no_number_is_refused_with_its_row_and_column(probe, content, de
     ("1,500;2,250\n", [[1.5, 2.25]]),
     ("7", [[7]]),
 ])
-def test_what_commas_mean(probe, content, expected):
-    taken, detail = probe.ask(FORM, [("A", b'{"random":{"rows":1,"cols":%d,"seed":1}}' % len(expected)),
-                                     ("B", content.encode())])
-    assert taken, detail
-    assert taken.operands()[1].tolist() == expected
+def test_comma_is_read_as_separator_or_decimal_mark(probe, content, expected):
+    accepted, detail = probe.ask(FORM, [("A", b'{"random":{"rows":1,"cols":%d,"seed":1}}' % len(expected)),
+                                        ("B", content.encode())])
+    assert accepted, detail
+    assert accepted.operands()[1].tolist() == expected
 
 
 @pytest.mark.parametrize("content", ["1,500\t2,250\n300\t400\n", "45,000 -52,300\n", "a|b\n7|1,000\n"])
-def test_commas_that_may_all_separate_thousands_are_refused(probe, content):
+def test_commas_that_could_be_thousands_separators_are_rejected(probe, content):
     array, detail = read(probe, content)
     assert array is None and "without separators of thousands" in detail
 
@@ -130,7 +130,7 @@ def test_commas_that_may_all_separate_thousands_are_refused(probe, content):
     "1+2j", "1.5kg", "<0.01", '="1"', "[1]", "\uff11", "\u0661", "\u00bd", "\u200e1", "1e", "TRUE", "-nan",
     "-Infinity", "<NA>", "1.#INF", "np.float64(1.5)", "5k", "2j", "5EUR", "0xFF",
     pytest.param("9" * 5000, id="long")])
-def test_a_first_row_in_another_spelling_is_no_header(probe, number):
+def test_first_row_of_unsupported_numbers_is_not_skipped_as_a_header(probe, number):
     for above in "", "x,y,z\n":
         for row in f"{number},{number},{number}\n", f"{number},NA,\n":
             array, detail = read(probe, above + row + PLAIN)
@@ -147,7 +147,7 @@ def test_a_first_row_in_another_spelling_is_no_header(probe, number):
     ('"V1" "V2"\n"1" 0.5 1.5\n"2" 3.5 4.5\n', "R: row.names=FALSE"),
     ('"x"\n"1" 0.5\n"2" 3.5\n', "R: row.names=FALSE"),
     ("     a    b\n0  0.5  1.5\n1  3.5  4.5\n", "column 1 has no name and seems to number the rows")])
-def test_a_doubtful_header_is_refused(probe, content, words):
+def test_ambiguous_header_is_rejected(probe, content, words):
     array, detail = read(probe, content)
     assert array is None and words in detail
 
@@ -164,68 +164,68 @@ def test_names_and_titles_may_have_digits(probe, above):
 
 @pytest.mark.parametrize("content", ["0,1,2\n3,4,5\n", "0.0,1,2\n" + PLAIN, "a,b,c\n0,1,2\n" + PLAIN,
                                      "My data\n1 0 0\n0 1 0\n", "# x\n1 0 0\n2 1 0\n", "n a b\n1 0 0\n2 1 0\n"])
-def test_data_may_count(probe, content):
+def test_consecutive_integers_can_be_data(probe, content):
     array, detail = read(probe, content)
     assert array is not None and array.shape == (sum(line[0].isdigit() for line in content.splitlines()), 3), detail
 
 
-def dress(dice, array):
-    """A table with these numbers, as some program may write it."""
-    separator, comma = dice.choice([(",", False), (";", True), (";", False), ("\t", True), ("\t", False), (" ", False)])
-    end = dice.choice(["\n", "\r\n", "\r"])
-    names = [dice.choice(["x", "Länge in m", "a", "Temperatur"]) + str(i) for i in range(array.shape[1])]
+def random_table(rng, array):
+    """Writes the array as a table with a random separator, decimal mark, line end, quoting, header and encoding."""
+    separator, comma = rng.choice([(",", False), (";", True), (";", False), ("\t", True), ("\t", False), (" ", False)])
+    end = rng.choice(["\n", "\r\n", "\r"])
+    names = [rng.choice(["x", "Länge in m", "a", "Temperatur"]) + str(i) for i in range(array.shape[1])]
     rows = [[repr(float(value)).replace(".", "," if comma else ".") for value in row] for row in array]
     text = io.StringIO()
-    quoting = dice.choice([csv.QUOTE_MINIMAL, csv.QUOTE_ALL])
+    quoting = rng.choice([csv.QUOTE_MINIMAL, csv.QUOTE_ALL])
     writer = csv.writer(text, delimiter=separator, lineterminator=end, quoting=quoting)
-    if dice.random() < 0.5:
+    if rng.random() < 0.5:
         writer.writerow(names)
     writer.writerows(rows)
-    return (text.getvalue() + end * dice.randrange(3)).encode(dice.choice(["utf-8", "utf-8-sig", "cp1252", "utf-16"]))
+    return (text.getvalue() + end * rng.randrange(3)).encode(rng.choice(["utf-8", "utf-8-sig", "cp1252", "utf-16"]))
 
 
 @pytest.mark.long_form
-def test_random_tables_come_back_in_memory_and_in_blobs(probe):
-    dice = random.Random(20261222)
+def test_random_tables_round_trip_in_memory_and_in_blobs(probe):
+    rng = random.Random(20261222)
     for _ in range(ROUNDS):
-        m, k, n = dice.randint(1, 7), dice.randint(2, 7), dice.randint(2, 7)
-        numbers = numpy.random.default_rng(dice.randrange(2**32))
-        a, b = numbers.standard_normal((m, k)) * 10.0**dice.randint(-9, 9), numbers.integers(-9, 9, (k, n)) / 4
-        limit = dice.choice([16, 4096])
-        parts = [("A", dress(dice, a)), ("B", dress(dice, b) if dice.random() < 0.7 else to_file(b))]
-        taken, detail = probe.ask(FORM, parts, limit, blobs={})
-        assert taken, (detail, parts)
-        assert [operand.tolist() for operand in taken.operands()] == [a.tolist(), b.tolist()], parts
-        assert taken.places() == (("blob", "blob") if 8 * (m * k + k * n) > limit else ("body", "body"))
+        m, k, n = rng.randint(1, 7), rng.randint(2, 7), rng.randint(2, 7)
+        numbers = numpy.random.default_rng(rng.randrange(2**32))
+        a, b = numbers.standard_normal((m, k)) * 10.0**rng.randint(-9, 9), numbers.integers(-9, 9, (k, n)) / 4
+        limit = rng.choice([16, 4096])
+        parts = [("A", random_table(rng, a)), ("B", random_table(rng, b) if rng.random() < 0.7 else to_file(b))]
+        accepted, detail = probe.ask(FORM, parts, limit, blobs={})
+        assert accepted, (detail, parts)
+        assert [operand.tolist() for operand in accepted.operands()] == [a.tolist(), b.tolist()], parts
+        assert accepted.places() == (("blob", "blob") if 8 * (m * k + k * n) > limit else ("body", "body"))
 
 
 @pytest.mark.long_form
-def test_any_bytes_have_one_end_however_they_are_cut(probe):
-    """The probe ends when two ways of cutting differ."""
-    dice = random.Random(20261223)
+def test_mutated_input_parses_the_same_however_it_is_chunked(probe):
+    """The probe exits if two ways of chunking the input give different outcomes."""
+    rng = random.Random(20261223)
     spare = [b'"', b";", b",", b"\t", b" ", b"\r", b"\n", b"\r\n", b"\0", b"-", b"1e", b"9" * 4097, b"\xff\xfe",
              b"\xa0", b"#",
              b"NA", b"PK\x03\x04", b"x" * 66000]
     archive = io.BytesIO()
     numpy.savez_compressed(archive, A=numpy.ones((2, 3)))
     for _ in range(ROUNDS):
-        integers = numpy.arange(6, dtype=dice.choice(["<u2", ">f8", "<u8"])).reshape(2, 3)
-        content = bytearray(dice.choice([dress(dice, numpy.arange(6.0).reshape(2, 3) / 4), archive.getvalue(),
-                                         to_file(integers)]))
-        for _ in range(dice.randint(1, 4)):
-            at = dice.randrange(len(content) + 1)
-            content[at:at + dice.choice([0, 0, 1, 5])] = dice.choice([*spare, bytes([dice.randrange(256)])])
-        read(probe, bytes(content), inline_max=dice.choice([16, 4096]), blobs={})
+        integers = numpy.arange(6, dtype=rng.choice(["<u2", ">f8", "<u8"])).reshape(2, 3)
+        content = bytearray(rng.choice([random_table(rng, numpy.arange(6.0).reshape(2, 3) / 4), archive.getvalue(),
+                                        to_file(integers)]))
+        for _ in range(rng.randint(1, 4)):
+            at = rng.randrange(len(content) + 1)
+            content[at:at + rng.choice([0, 0, 1, 5])] = rng.choice([*spare, bytes([rng.randrange(256)])])
+        read(probe, bytes(content), inline_max=rng.choice([16, 4096]), blobs={})
 
 
-def test_rows_may_be_longer_than_what_is_looked_at_first(probe):
+def test_rows_may_be_longer_than_the_format_detection_window(probe):
     array = numpy.arange(30000.0).reshape(2, 15000) / 2
     text = io.BytesIO()
     numpy.savetxt(text, array, delimiter=";", header="many numbers")
     parts = [("A", text.getvalue()), ("B", b'{"random":{"rows":15000,"cols":1,"seed":1}}')]
-    taken, detail = probe.ask(FORM, parts, 1 << 20)
-    assert taken, detail
-    assert taken.operands()[0].tolist() == array.tolist()
+    accepted, detail = probe.ask(FORM, parts, 1 << 20)
+    assert accepted, detail
+    assert accepted.operands()[0].tolist() == array.tolist()
 
 
 @pytest.mark.parametrize("start, name, command", [
@@ -236,12 +236,12 @@ def test_rows_may_be_longer_than_what_is_looked_at_first(probe):
     (b"%%MatrixMarket matrix coordinate\n1 1 1\n1 1 5\n", "a Matrix Market file", "scipy.io.mmread("),
     (b"\x1f\x8b\x08", "a gzip file", "gunzip "),
 ])
-def test_formats_that_are_not_taken_are_named_with_a_way_to_convert_them(probe, start, name, command):
+def test_unsupported_format_is_named_with_a_conversion_command(probe, start, name, command):
     _, detail = read(probe, start)
     assert detail.startswith(f"part A: this is {name}") and command in detail
 
 
-def test_limits_hold_for_tables(probe):
+def test_size_limits_apply_to_tables(probe):
     assert read(probe, "1,2,3\n" * 9, inline_max=100)[1] == "the operands take more than 100 bytes, which is the limit"
     assert read(probe, "1,2,3\n", side_max=2)[1] == "row 1 of A has more than 2 numbers, which is the limit"
     assert read(probe, "1\n2\n3\n", side_max=2)[1] == "A has more than 2 rows, which is the limit"

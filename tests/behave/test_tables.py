@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Numbers as people write them, from the file or the document to the product and back, on a real fleet."""
+"""Matrix products on a real fleet: CSV and TSV as input and result, and large integers in JSON."""
 import json
 
 import numpy
@@ -14,7 +14,7 @@ def fleet(standing_fleet):
 
 
 def multiply(fleet, a, b, **query):
-    """The answer to a product of two matrices in JSON."""
+    """Multiplies two JSON matrices and returns the parsed result."""
     path = "/matrix_multiplication" + "".join(f"?{name}={value}" for name, value in query.items())
     job = fleet.call("POST", path, json={"A": a, "B": b}).json()["id"]
     assert fleet.wait_end(job)["state"] == "completed"
@@ -29,7 +29,7 @@ def multiply(fleet, a, b, **query):
     ("text/tab-separated-values", "1.5\t-2\n0.1\t1e+300\n"),
     ("text/html, text/csv;q=0.5", "1.5,-2\n0.1,1e+300\n"),
 ])
-def test_a_product_comes_as_a_table(fleet, accept, expected):
+def test_product_is_returned_as_csv_or_tsv(fleet, accept, expected):
     job = fleet.submit_matrix([[1.5, -2], [0.1, 1e300]], [[1, 0], [0, 1]])
     fleet.wait_end(job)
     answer = fleet.result(job, headers={"Accept": accept})
@@ -37,7 +37,7 @@ def test_a_product_comes_as_a_table(fleet, accept, expected):
     assert fleet.result(job, headers={"Accept": "text/csv"}, params={"rows": "1:2", "cols": ":1"}).text == "0.1\n"
 
 
-# ---- whole numbers in JSON ------------------------------------------------------------
+# ---- integers in JSON ----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("a, b", [
@@ -48,7 +48,7 @@ def test_a_product_comes_as_a_table(fleet, accept, expected):
     ([[10**30]], [[10**30 + 1]]),
     ([[94906267, 1]], [[94906267], [2]]),
 ])
-def test_whole_numbers_that_no_float64_holds_are_said_to_be_rounded(fleet, a, b):
+def test_integers_beyond_float64_are_flagged_as_rounded(fleet, a, b):
     answer = multiply(fleet, a, b)
     assert answer["rounded"] is True
     exact = sum(x * y[0] for x, y in zip(a[0], b))
@@ -63,12 +63,12 @@ def test_whole_numbers_that_no_float64_holds_are_said_to_be_rounded(fleet, a, b)
     ([[0.1]], [[3]]),
     ([[123456789012345678.5]], [[1]]),  # written as a float
 ])
-def test_products_that_are_exact_or_of_floats_say_nothing(fleet, a, b):
+def test_exact_and_float_products_are_not_flagged(fleet, a, b):
     answer = multiply(fleet, a, b)
     assert answer == {"C": [[sum(x * y[0] for x, y in zip(a[0], b))]]}
 
 
-def test_tiles_of_whole_numbers_beyond_2_to_the_53_are_said_to_be_rounded(fleet):
+def test_tiled_products_beyond_2_to_the_53_are_flagged_as_rounded(fleet):
     assert multiply(fleet, [[3037000499], [1]], [[3037000499]], tile_m="1&tile_n=1")["rounded"] is True
     assert multiply(fleet, [[3], [1]], [[5]], tile_m="1&tile_n=1") == {"C": [[15], [5]]}
 
@@ -81,7 +81,7 @@ def _client(fleet):
     return Client(fleet.gateways[0].url)
 
 
-def test_matmul_takes_and_writes_tables(client, tmp_path):
+def test_matmul_reads_and_writes_tables(client, tmp_path):
     (tmp_path / "sizes.csv").write_bytes("\ufeffBreite;Höhe\r\n0,5;1,5\r\n2,5;3,5\r\n;\r\n".encode())
     (tmp_path / "factors.tsv").write_bytes("1\t0\r\n0\t2\r\n".encode("utf-16"))
     for name, content in (("c.csv", "0.5,3\n2.5,7\n"), ("C.TSV", "0.5\t3\n2.5\t7\n")):
@@ -92,7 +92,7 @@ def test_matmul_takes_and_writes_tables(client, tmp_path):
     assert (numpy.load(tmp_path / "c.npy") == 7).all()
 
 
-def test_results_are_what_the_name_of_their_file_says(client, fleet, tmp_path):
+def test_output_file_extension_selects_the_result_format(client, fleet, tmp_path):
     job = fleet.submit_matrix([[1, 2]], [[3], [4]])
     fleet.wait_end(job)
     client.run("result", job, "-o", tmp_path / "C.NPY")
@@ -100,11 +100,11 @@ def test_results_are_what_the_name_of_their_file_says(client, fleet, tmp_path):
     client.run("result", job, "-o", tmp_path / "c.csv")
     assert (tmp_path / "c.csv").read_text() == "11\n"
     job = client.out("submit", "hash", "iterations=1", "-f", tmp_path / "c.csv")
-    client.run("result", "-w", job, "-o", tmp_path / "hash.csv")  # has no table
+    client.run("result", "-w", job, "-o", tmp_path / "hash.csv")  # a hash has no table form
     assert json.loads((tmp_path / "hash.csv").read_text())["value"]
 
 
-def test_what_is_wrong_with_a_table_is_one_line(client, tmp_path):
+def test_table_error_is_printed_as_one_line(client, tmp_path):
     (tmp_path / "a.csv").write_bytes("Länge;Höhe\r\n1,5;\r\n2,5;3,5\r\n".encode("cp1252"))
     refused = client.run("matmul", tmp_path / "a.csv", tmp_path / "a.csv", "-o", tmp_path / "c.csv", status=REFUSED)
     assert refused.stderr == ("millrace: 400 bad-body: part A: row 2, column 2 is empty; "

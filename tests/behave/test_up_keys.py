@@ -48,7 +48,7 @@ def test_a_key_is_added_and_revoked(local, keys, encoding):
     ann, bob = keys.line("ann", "submit"), keys.line("bob", "submit")
     keys.path.write_text(f"{bob}\r\n{ann}", encoding=encoding)
     await_status(local, "bob", 200)
-    draft = keys.path.with_suffix(".new")  # as editors save
+    draft = keys.path.with_suffix(".new")  # save by rename, as editors do
     draft.write_text(ann, encoding=encoding)
     draft.replace(keys.path)
     await_status(local, "bob", 401)

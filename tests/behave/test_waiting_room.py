@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that may not start yet: delay and not_before."""
+"""Jobs with delay or not_before wait in the delay queues until they may start."""
 
 import datetime
 import json
@@ -17,7 +17,7 @@ from worker_bench import new_id
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet):
-    """Two gateways, both of which read what comes back; no worker takes images."""
+    """Two gateways, which both consume due messages. No worker runs the kind image."""
     fleet = make_standing_fleet(standing_servers)
     fleet.start_gateway()
     fleet.start_gateway()
@@ -25,16 +25,16 @@ def fleet(standing_servers, make_standing_fleet):
     return fleet
 
 
-def moment(text):
+def parse_time(text):
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
 def lateness(record):
-    """Seconds between the time before which it may not start, and its start."""
-    return (moment(record["started"]) - moment(record["not_before"])).total_seconds()
+    """Returns the seconds from the job's not_before to its start."""
+    return (parse_time(record["started"]) - parse_time(record["not_before"])).total_seconds()
 
 
-def waiting(fleet):
+def delayed_count(fleet):
     return sum(queue_length(fleet.servers, queue) for queue in ROOM)
 
 
@@ -42,20 +42,20 @@ def test_a_job_starts_at_its_time(fleet):
     job = fleet.submit("hash", b"x", iterations=1, delay=3)
     record = fleet.job(job)
     assert (record["state"] == "pending" or lateness(record) >= 0) and record["delay"] == 3
-    assert (moment(record["not_before"]) - moment(record["created"])).total_seconds() == 3
+    assert (parse_time(record["not_before"]) - parse_time(record["created"])).total_seconds() == 3
     assert lateness(fleet.wait_end(job)) >= 0
     at = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=2))) + datetime.timedelta(seconds=2.5)
     job = fleet.submit("hash", b"x", iterations=1, not_before=at.isoformat(timespec="milliseconds"))
-    assert abs(moment(fleet.job(job)["not_before"]) - at).total_seconds() < 0.001
+    assert abs(parse_time(fleet.job(job)["not_before"]) - at).total_seconds() < 0.001
     assert lateness(fleet.wait_end(job)) >= 0
     past = fleet.submit("hash", b"x", iterations=1, not_before="2020-01-01T00:00:00Z")
     assert fleet.wait_end(past)["state"] == "completed"
 
 
-def test_it_waits_where_no_worker_reads_and_nobody_counts_it(fleet):
+def test_delayed_job_stays_out_of_the_work_queue_and_the_backlog(fleet):
     jobs = [fleet.submit("image", b"x", delay=600), Client(fleet.gateways[1].url).out("submit", "image", "delay=600",
                                                                                       "-f", __file__)]
-    eventually(lambda: waiting(fleet) == 2, what="both in the waiting room")
+    eventually(lambda: delayed_count(fleet) == 2, what="both in the delay queues")
     assert queue_length(fleet.servers, "millrace.image") == 0
     why = fleet.call("GET", f"/jobs/{jobs[0]}/why").json()
     assert why["reason"] == "delayed" and why["until"] == fleet.job(jobs[0])["not_before"]
@@ -73,7 +73,7 @@ def test_it_waits_where_no_worker_reads_and_nobody_counts_it(fleet):
     fleet.assert_adds_up()
 
 
-def test_what_cannot_be_is_refused(fleet):
+def test_invalid_delay_is_rejected(fleet):
     for query, *words in (("delay=-1", "delay"), ("delay=1.5", "delay"), ("delay=99999999", "delay"),
                           ("not_before=tomorrow", "not_before", "2026-12-31T23:59:59Z"),
                           ("not_before=2999-01-01T00:00:00Z", "a year"),
@@ -82,7 +82,7 @@ def test_what_cannot_be_is_refused(fleet):
         refused(fleet.call("POST", f"/jobs/spin?seconds=0&{query}"), 400, "bad-parameter", *words)
 
 
-def test_a_repeated_request_is_the_same_job(fleet):
+def test_repeated_request_returns_the_same_job(fleet):
     def submit(delay):
         return fleet.call("POST", f"/jobs/spin?seconds=0&delay={delay}", headers={"Idempotency-Key": "later"})
     job = submit(1).json()["id"]
@@ -91,13 +91,14 @@ def test_a_repeated_request_is_the_same_job(fleet):
     assert fleet.wait_end(job)["attempt"] == 1
 
 
-def test_a_cancelled_job_leaves_the_room_and_wakes_nobody(fleet):
-    for delay in 2, 8, 32:  # staged again if the cancel came after the message had left the room
-        before = waiting(fleet), queue_length(fleet.servers, "millrace.image")
+def test_cancelled_job_leaves_the_delay_queues_and_never_reaches_the_work_queue(fleet):
+    for delay in 2, 8, 32:  # try a longer delay if the cancel came after the message was due
+        before = delayed_count(fleet), queue_length(fleet.servers, "millrace.image")
         job = fleet.submit("image", b"x", delay=delay)
         record = fleet.call("DELETE", f"/jobs/{job}").json()
-        eventually(lambda before=before: waiting(fleet) == before[0], deadline=10 + delay, what="its message is gone")
-        if (moment(record["not_before"]) - moment(record["finished"])).total_seconds() > 1:
+        eventually(lambda before=before: delayed_count(fleet) == before[0], deadline=10 + delay,
+                   what="its message is gone")
+        if (parse_time(record["not_before"]) - parse_time(record["finished"])).total_seconds() > 1:
             break
     assert queue_length(fleet.servers, "millrace.image") == before[1]
 
@@ -110,8 +111,8 @@ def test_a_deadline_counts_from_the_submit(fleet):
     assert record["error"]["code"] == "expired", record
 
 
-def test_the_tiles_of_a_product_do_not_wait_again(fleet):
-    """As if the day had passed: its message is with the workers."""
+def test_tiles_do_not_repeat_the_delay_of_their_product(fleet):
+    """The test publishes the product's message to the work queue, as if the delay of one day had passed."""
     fleet.start_worker(MILLRACE_KINDS="matrix")
     job, operand = new_id(), {"at": "random", "seed": 1}
     headers = {"params": json.dumps({"m": 64, "k": 64, "n": 64, "tile_m": 32, "tile_n": 32}),

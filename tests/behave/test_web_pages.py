@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What web pages of other sites may send to a gateway: by their headers, and out of a real browser."""
+"""Which requests from other sites' pages a gateway accepts, tested tested with explicit headers and with a real
+browser."""
 
 import contextlib
 import hashlib
@@ -17,9 +18,9 @@ from harness import eventually, refused
 from fleet.folder import free_port
 
 BROWSER = shutil.which("chromium")
-PAGES = free_port()  # where pages of another site come from
-CROSS = {"Sec-Fetch-Site": "cross-site"}
-VISIT = {**CROSS, "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
+OTHER_SITE_PORT = free_port()
+CROSS_SITE = {"Sec-Fetch-Site": "cross-site"}
+NAVIGATION = {**CROSS_SITE, "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
 
 
 @pytest.fixture(scope="module")
@@ -30,9 +31,9 @@ def fleet(standing_servers, make_standing_fleet):
 
 
 @pytest.fixture(scope="module")
-def listing(fleet):
-    """A gateway that knows other pages and names."""
-    return fleet.start_gateway(MILLRACE_ORIGINS=f"https://Jobs.example/, http://localhost:{PAGES}",
+def allowlisting(fleet):
+    """A gateway that allows further origins and host names."""
+    return fleet.start_gateway(MILLRACE_ORIGINS=f"https://Jobs.example/, http://localhost:{OTHER_SITE_PORT}",
                                MILLRACE_HOST_NAMES="jobs.example mill")
 
 
@@ -48,26 +49,26 @@ def post(fleet, gateway=None, **headers):
     return fleet.call("POST", "/groups", gateway, headers=headers)
 
 
-# ---- by headers -----------------------------------------------------------------------------
+# ---- with headers set by the test ----------------------------------------------------------------
 
 
 @pytest.mark.parametrize("headers", [
-    {"Origin": "https://evil.example"}, {"Origin": "null"}, CROSS, {"Origin": "http://localhost:1"},
-    {"Origin": "https://evil.example", **VISIT}])
-def test_a_page_of_another_site_is_refused_by_name(fleet, headers):
+    {"Origin": "https://evil.example"}, {"Origin": "null"}, CROSS_SITE, {"Origin": "http://localhost:1"},
+    {"Origin": "https://evil.example", **NAVIGATION}])
+def test_foreign_origin_is_rejected_and_the_error_names_the_setting(fleet, headers):
     accepted = fleet.stats()["jobs"]["accepted"]
     for method, path in ("POST", "/jobs/spin?seconds=0"), ("POST", "/groups"), ("PUT", "/blobs"), ("DELETE", "/jobs/x"):
         refused(fleet.call(method, path, data=b"x", headers=headers), 403, "foreign-origin", "MILLRACE_ORIGINS")
     assert fleet.stats()["jobs"]["accepted"] == accepted
 
 
-def test_a_page_of_another_site_reads_nothing_and_a_link_works(fleet):
-    refused(fleet.call("GET", "/stats", headers=CROSS), 403, "foreign-origin")
-    refused(fleet.call("GET", "/stats", headers={**VISIT, "Sec-Fetch-Dest": "iframe"}), 403, "foreign-origin")
-    assert fleet.call("GET", "/stats", headers=VISIT).status_code == 200
+def test_foreign_page_cannot_read_but_can_link(fleet):
+    refused(fleet.call("GET", "/stats", headers=CROSS_SITE), 403, "foreign-origin")
+    refused(fleet.call("GET", "/stats", headers={**NAVIGATION, "Sec-Fetch-Dest": "iframe"}), 403, "foreign-origin")
+    assert fleet.call("GET", "/stats", headers=NAVIGATION).status_code == 200
 
 
-def test_own_pages_and_programs_notice_nothing(fleet):
+def test_same_origin_and_non_browser_requests_are_accepted(fleet):
     own = fleet.gateways[0].url
     assert post(fleet).status_code == 201
     assert post(fleet, Origin=own, Sec_Fetch_Site="same-origin").status_code == 201
@@ -78,66 +79,67 @@ def test_own_pages_and_programs_notice_nothing(fleet):
 
 
 @pytest.mark.parametrize("host", ["localhost", "LOCALHOST.:80", "a.localhost", "127.0.0.1", "[::1]:8080", "192.0.2.7"])
-def test_hosts_that_are_ours(fleet, host):
+def test_localhost_and_ip_addresses_are_accepted_as_host(fleet, host):
     assert post(fleet, Host=host).status_code == 201
 
 
-def test_a_host_that_is_not_ours_is_refused_but_to_probes(fleet, listing, locked):
+def test_unknown_host_is_rejected_except_for_health_probes(fleet, allowlisting, locked):
     for host in "evil.example", "evil.example:8080", "localhost.evil.example", "127.0.0.1.evil.example":
         refused(post(fleet, Host=host), 403, "foreign-host", "MILLRACE_HOST_NAMES")
-        refused(fleet.call("GET", "/stats", headers={**VISIT, "Host": host}), 403, "foreign-host")
+        refused(fleet.call("GET", "/stats", headers={**NAVIGATION, "Host": host}), 403, "foreign-host")
         for path in "/healthz", "/readyz":
             assert fleet.call("GET", path, headers={"Host": host}).status_code == 200
-    refused(post(fleet, listing, Host="evil.example"), 403, "foreign-host")
-    assert post(fleet, listing, Host="Jobs.example:443").status_code == 201
-    assert post(fleet, listing, Host="mill").status_code == 201
+    refused(post(fleet, allowlisting, Host="evil.example"), 403, "foreign-host")
+    assert post(fleet, allowlisting, Host="Jobs.example:443").status_code == 201
+    assert post(fleet, allowlisting, Host="mill").status_code == 201
     assert post(fleet, locked, Host="evil.example").status_code == 401
 
 
-def test_a_gateway_for_anyone_has_any_name(fleet):
+def test_insecure_gateway_accepts_any_host_but_no_foreign_origin(fleet):
     gateway = fleet.start_gateway(MILLRACE_INSECURE=1)
     assert post(fleet, gateway, Host="mill.example").status_code == 201
     refused(post(fleet, gateway, Origin="https://evil.example"), 403, "foreign-origin")
 
 
-def test_a_key_opens(fleet, locked):
+def test_valid_key_overrides_the_origin_and_host_checks(fleet, locked):
     key = {"Authorization": "Bearer secret"}
-    assert post(fleet, locked, Origin="https://evil.example", Host="evil.example", **CROSS, **key).status_code == 201
+    assert post(fleet, locked, Origin="https://evil.example", Host="evil.example",
+                **CROSS_SITE, **key).status_code == 201
     wrong = {"Authorization": "Bearer other"}
     refused(post(fleet, locked, Origin="https://evil.example", **wrong), 403, "foreign-origin", "key")
     refused(post(fleet, locked), 401, "no-key")
 
 
-def test_a_listed_page_may_call_and_read(fleet, listing):
-    answer = post(fleet, listing, Origin="https://jobs.example", **CROSS)
+def test_allowed_origin_gets_cors_headers(fleet, allowlisting):
+    answer = post(fleet, allowlisting, Origin="https://jobs.example", **CROSS_SITE)
     assert answer.status_code == 201
     assert answer.headers["Access-Control-Allow-Origin"] == "https://jobs.example"
     assert answer.headers["Vary"] == "Origin"
-    asked = {"Origin": "https://jobs.example", "Access-Control-Request-Method": "PUT",
-             "Access-Control-Request-Headers": "authorization,content-type", **CROSS}
-    answer = fleet.call("OPTIONS", "/blobs", listing, headers=asked)
+    preflight = {"Origin": "https://jobs.example", "Access-Control-Request-Method": "PUT",
+                 "Access-Control-Request-Headers": "authorization,content-type", **CROSS_SITE}
+    answer = fleet.call("OPTIONS", "/blobs", allowlisting, headers=preflight)
     assert answer.status_code == 204
     assert "PUT" in answer.headers["Access-Control-Allow-Methods"]
     assert answer.headers["Access-Control-Allow-Headers"] == "authorization,content-type"
-    asked["Origin"] = "https://evil.example"
-    refused(fleet.call("OPTIONS", "/blobs", listing, headers=asked), 403, "foreign-origin")
-    refused(post(fleet, listing, Origin="http://jobs.example"), 403, "foreign-origin")
-    assert "Access-Control-Allow-Origin" not in post(fleet, listing).headers
+    preflight["Origin"] = "https://evil.example"
+    refused(fleet.call("OPTIONS", "/blobs", allowlisting, headers=preflight), 403, "foreign-origin")
+    refused(post(fleet, allowlisting, Origin="http://jobs.example"), 403, "foreign-origin")
+    assert "Access-Control-Allow-Origin" not in post(fleet, allowlisting).headers
 
 
 @pytest.mark.parametrize("name, value, word", [
     ("MILLRACE_ORIGINS", "https://jobs.example jobs.example", "'jobs.example'"), ("MILLRACE_ORIGINS", "*", "'*'"),
     ("MILLRACE_ORIGINS", "https://jobs.example/page", "/page"), ("MILLRACE_HOST_NAMES", "a,http://b", "'http://b'"),
     ("MILLRACE_HOST_NAMES", "jobs.example:80", ":80")])
-def test_a_word_that_is_none_stops_the_start(fleet, name, value, word):
+def test_invalid_origin_or_host_name_prevents_startup(fleet, name, value, word):
     gateway = fleet.start_gateway(wait=False, **{name: value})
     fleet.gateways.remove(gateway)
-    eventually(lambda: not gateway.is_alive(), what="its end")
+    eventually(lambda: not gateway.is_alive(), what="the gateway exits")
     refusal, = gateway.events("cannot-start")
     assert name in refusal["reason"] and word in refusal["reason"]
 
 
-# ---- out of a browser -------------------------------------------------------------------------
+# ---- with a real browser -------------------------------------------------------------------------
 
 PAGE = """<!doctype html><title>of another site</title><iframe name="hidden"></iframe>
 <form method="post" target="hidden" enctype="text/plain"></form>
@@ -175,7 +177,7 @@ async function sandboxed() {  /* has the origin null */
 
 @contextlib.contextmanager
 def other_site():
-    """Serves the page, and gives the list of what it has seen."""
+    """Serves PAGE, and yields the list of the reports that the page posts back."""
     seen = []
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -196,7 +198,7 @@ def other_site():
         def log_message(self, *_):
             pass
 
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", PAGES), Handler)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", OTHER_SITE_PORT), Handler)
     thread = threading.Thread(target=server.serve_forever)
     thread.start()
     try:
@@ -209,7 +211,7 @@ def other_site():
 
 @contextlib.contextmanager
 def browser(url, folder):
-    """It asks nobody but this machine."""
+    """Opens the URL in a headless browser that can reach only this machine."""
     command = [BROWSER, "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
                "--disable-background-networking", "--disable-component-update", "--disable-sync",
                f"--user-data-dir={folder}", "--remote-debugging-port=0",
@@ -224,7 +226,7 @@ def browser(url, folder):
 
 
 def visits(gateway):
-    """How many requests for /dead were served."""
+    """Counts the successful requests for /dead."""
     lines = requests.get(gateway.url + "/metrics", timeout=60).text.splitlines()
     return sum(float(line.split()[-1]) for line in lines
                if line.startswith("millrace_http_requests_total") and 'route="/dead"' in line and 'code="200"' in line)
@@ -232,15 +234,16 @@ def visits(gateway):
 
 @pytest.mark.skipif(not BROWSER, reason="chromium is not installed")
 @pytest.mark.parametrize("is_listed", [False, True], ids=["stranger", "listed"])
-def test_a_page_in_a_browser(fleet, listing, tmp_path, is_listed):
-    gateway = listing if is_listed else fleet.gateways[0]
+def test_foreign_page_in_a_browser_can_submit_only_if_its_origin_is_allowed(fleet, allowlisting, tmp_path, is_listed):
+    gateway = allowlisting if is_listed else fleet.gateways[0]
     accepted = fleet.stats()["jobs"]["accepted"]
-    with other_site() as seen, browser(f"http://localhost:{PAGES}/?gateway={gateway.url}", tmp_path / "profile"):
+    with other_site() as seen, \
+            browser(f"http://localhost:{OTHER_SITE_PORT}/?gateway={gateway.url}", tmp_path / "profile"):
         eventually(lambda: seen, deadline=60, what="the page's report")
         eventually(lambda: visits(gateway), deadline=20, what="the link is followed")
     if is_listed:
-        assert seen[0] == {"simple": 0, "json": 202, "read": 200}  # 0: the page did not ask to read it
-        assert fleet.stats()["jobs"]["accepted"] == accepted + 3  # two documents and the form, not what has no origin
+        assert seen[0] == {"simple": 0, "json": 202, "read": 200}  # 0: an opaque no-cors response
+        assert fleet.stats()["jobs"]["accepted"] == accepted + 3  # two fetches and the form, not the null origin
     else:
         assert seen[0] == {"simple": 0, "json": "blocked", "read": "blocked"}
         assert fleet.stats()["jobs"]["accepted"] == accepted
