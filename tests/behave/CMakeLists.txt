@@ -3,8 +3,8 @@ add_executable(broker_driver broker_driver.c)
 target_link_libraries(broker_driver broker)
 add_executable(blob_driver blob_driver.c)
 target_link_libraries(blob_driver blob)
-add_library(silent_names SHARED silent_names.c)
-set_target_properties(silent_names PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(hanging_dns SHARED hanging_dns.c)
+set_target_properties(hanging_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # An executor whose first product is wrong: its check has to find it.
 set(executor ${CMAKE_SOURCE_DIR}/worker/executor)

@@ -182,7 +182,7 @@ def test_a_url_of_another_host_is_refused(fleet: Any, url: str, word: str) -> No
 @pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 def test_a_name_server_that_is_silent_holds_up_nobody(private_servers: Any, make_fleet: Any) -> None:
     fleet = make_fleet(private_servers, MILLRACE_CALLBACK_HOSTS="hooks.example.com")
-    fleet.start_gateway(LD_PRELOAD=f"{BUILD}/libsilent_names.so")
+    fleet.start_gateway(LD_PRELOAD=f"{BUILD}/libhanging_dns.so")
     fleet.start_worker()
     record = called(fleet, fleet.submit("hash", b"x", iterations=1, callback="http://hooks.example.com/"))
     assert record["called"]["error"] and record["called"]["next"]

@@ -9,7 +9,7 @@ import pytest
 from cli import Client
 from harness import eventually, refused
 from test_list import listed
-from test_messages import publish
+from test_foreign_messages import publish
 
 COMMANDS = {
     "print": {"argv": ["/bin/echo", "{label}"], "input": "none",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* silent_names.c - for LD_PRELOAD: the name server of example.com never answers. */
+/* hanging_dns.c - for LD_PRELOAD: the name server of example.com never answers. */
 #include <dlfcn.h>
 #include <netdb.h>
 #include <string.h>
