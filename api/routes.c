@@ -7,6 +7,7 @@
  * row lacks or says wrongly. */
 #include "api/routes.h"
 
+#include "api/auth/access.h"
 #include "api/auth/session.h"
 #include "api/blobs/blobs.h"
 #include "api/blobs/environments.h"
@@ -16,11 +17,11 @@
 #include "api/fleet/history.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/workers.h"
-#include "api/gateway.h"
 #include "api/groups/group_list.h"
 #include "api/groups/groups.h"
 #include "api/groups/results.h"
 #include "api/groups/states.h"
+#include "api/input/space.h"
 #include "api/jobs/bulk.h"
 #include "api/jobs/counts.h"
 #include "api/jobs/jobs.h"
@@ -77,7 +78,7 @@
 
 /* How every job is submitted; more: errors that only some kinds give. */
 #define SUBMIT_WITH(more)                                                                                              \
-    .params = PARAMS({"group", "id", .help = "The job joins this group."}),                                            \
+    .space = SPACE_JOB, .params = PARAMS({"group", "id", .help = "The job joins this group."}),                        \
     .headers = PARAMS(REPEATABLE, {"traceparent", "text", .help = "W3C trace context, for the logs."}),                \
     .answers = ANSWERS({202, "Accepted"}),                                                                             \
     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_SHAPE, ERR_BODY, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE,            \
@@ -91,7 +92,7 @@
     .headers = PARAMS({"Idempotency-Key", "text", 1, BATCH_KEY_BYTES, .help = "With a job's number it is its key."},    \
                       {"traceparent", "text", .help = "W3C trace context, for the logs."}),                            \
     .body = CALL_LINES "JobLine", .answers = ANSWERS({200, CALL_LINES "JobAnswer"}),                                   \
-    .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)
+    .space = SPACE_BATCH, .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)
 #define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED
 
 #define JOB "id of a job"
@@ -306,7 +307,7 @@ const struct route gateway_routes[] = {
      .answers = ANSWERS({202, "Group"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
 
-    {"PUT", "/blobs", &blob_put_handler, NULL, NULL, ACCESS_UPLOAD,
+    {"PUT", "/blobs", &blob_put_handler, NULL, NULL, ACCESS_UPLOAD, SPACE_UPLOAD,
      .help = "Uploads a file that jobs can use by its id.",
      .params = PARAMS({"sha256", "sha256", .help = "Checksum of the file: a damaged one is refused."}),
      .body = "*/*",
@@ -317,7 +318,7 @@ const struct route gateway_routes[] = {
      .params = PARAMS({"prefix", "text", .help = "A UUID, or more of a name.", .is_required = true}),
      .answers = ANSWERS({200, "BlobList"}),
      .errors = ERRORS(ERR_PARAM, ERR_NO_BLOBS)},
-    {"PUT", "/blobs/*", &blob_put_handler, NULL, NULL, ACCESS_PUT_RESULT,
+    {"PUT", "/blobs/*", &blob_put_handler, NULL, NULL, ACCESS_PUT_RESULT, SPACE_RESULT,
      .help = "Uploads the result of a job. For workers that share no directory with the gateway.",
      .segment = BLOB,
      .body = "*/*",
@@ -336,7 +337,7 @@ const struct route gateway_routes[] = {
      .answers = ANSWERS({204, NULL}),
      .errors = ERRORS(ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_PRECONDITION, ERR_NO_BLOBS, ERR_STORE_DOWN)},
 
-    {"PUT", "/programs", &program_put_handler, NULL, NULL, ACCESS_SUBMIT,
+    {"PUT", "/programs", &program_put_handler, NULL, NULL, ACCESS_SUBMIT, SPACE_UPLOAD,
      .help = "Sends a program for jobs of the kind `run`: a tar, or one file.",
      .params = PARAMS({"name", "text", 1, 255, .help = "The body is one file, and called so."}),
      .body = "*/*",

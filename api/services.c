@@ -7,6 +7,8 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
+#include "api/auth/access.h"
+#include "api/auth/admit.h"
 #include "api/auth/auth.h"
 #include "api/auth/keyfile.h"
 #include "api/auth/quota.h"
@@ -16,6 +18,7 @@
 #include "api/fleet/stats.h"
 #include "api/gateway.h"
 #include "api/http/origin.h"
+#include "api/input/space.h"
 #include "api/input/spill.h"
 #include "api/queue/bundler.h"
 #include "api/queue/capacity.h"
@@ -369,8 +372,15 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                    .metrics = gw->metrics,
                                    .auth = gw->auth,
                                    .proxies = s->trusted_proxies,
-                                   .senders = gw->senders,
-                                   .visitors = visitors_of(gw)};
+                                   .visitors = visitors_of(gw),
+                                   .hooks = {.identify = admit_identify,
+                                             .admit = admit_request,
+                                             .reserve = space_reserve,
+                                             .space_start = space_start,
+                                             .space_body = space_body,
+                                             .end = access_end,
+                                             .space_release = space_release,
+                                             .release = admit_release}};
     struct http_config     metrics = main;
     enum err               e = http_start(gw->loop, &main, &gw->http, why);
 

@@ -18,6 +18,13 @@ LAYERS = {
     "api": [
         "main routes services",
         "schedules/ openapi/",
+        "submit/ groups/ jobs/",
+        "results/ blobs/ callbacks/ fleet/ repair/ page/",
+        "queue/ input/",
+        "auth/",
+        "reply/",
+        "gateway",
+        "http/",
         "*",
     ],
     "worker": [

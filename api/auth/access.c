@@ -48,16 +48,9 @@ static enum part part_of(const struct request *r)
 
 enum err access_check(const struct request *r, struct fault *why)
 {
-    const struct caller *caller = request_caller(r);
-
-    if (request_route(r)->access == ACCESS_OPEN)
+    if (part_of(r) != NONE)
         return ERR_OK;
-    if (request_gateway(r)->auth && !caller->name)
-        return fault_set(why, ERR_KEY,
-                         caller->is_late ? "this key has expired"
-                                         : "send a key that the gateway knows: Authorization: Bearer KEY");
-    return part_of(r) == NONE ? fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'", role_name(caller->role))
-                              : ERR_OK;
+    return fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'", role_name(request_caller(r)->role));
 }
 
 const char *access_only(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }

@@ -43,7 +43,7 @@ enum access {
     ACCESS_COUNT
 };
 
-/* Whether the caller's role may make the call at all. ERR_KEY, ERR_NOT_ALLOWED. */
+/* Whether the caller's role may make the call at all. ERR_NOT_ALLOWED. */
 enum err access_check(const struct request *r, struct fault *why) MUST_CHECK;
 
 /* The end of the route's handler, or a 404 where the path names something of somebody else. */

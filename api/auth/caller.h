@@ -8,22 +8,18 @@
 #include "api/auth/keyfile.h"
 
 struct auth;
-struct request;
 
 struct caller {
     char     *name;        /* of the key, owned; "": the key has no name. NULL: the request has no valid key */
     enum role role;        /* admin where no key is needed */
     bool      is_plain;    /* the key's line has no role, or the request has no key */
     bool      by_session;  /* a browser that has signed in */
-    bool      is_late;     /* the key has expired, so name is NULL */
+    bool      has_expired; /* the key has expired, so name is NULL */
     bool      is_recalled; /* made by caller_recall: its programs were checked when the schedule was accepted */
 
-    struct quota quota; /* of the key */
+    struct quota quota;      /* of the key */
+    int64_t      checked_ms; /* mono: when request_has_lost_key last found the key */
 };
-
-/* Finds out who it is: by the header, else by a session of `keys`. Where all calls are open, keys is NULL and a key of
- * those who send programs gives a name; senders: theirs, or NULL. */
-void caller_find(const struct request *r, const struct auth *keys, const struct auth *senders, struct caller *out);
 
 /* The same for who has asked for something earlier, such as a schedule. False, and out is untouched: he may no
  * longer send jobs. */

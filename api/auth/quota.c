@@ -40,7 +40,7 @@ struct line {
 struct quotas {
     struct gateway *gw;
     struct line    *lines;
-    struct ticker ticker;
+    struct ticker   ticker;
     bool            is_idle; /* the store has no entries to look at */
 };
 
@@ -217,6 +217,7 @@ static void join(struct quotas *q, const struct caller *c, const struct asker *a
 
 void quota_count_request(struct request *r)
 {
+    request_hold(r);
     join(request_gateway(r)->quotas, request_caller(r), &(struct asker){.ctx = r});
 }
 

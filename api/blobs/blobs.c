@@ -17,6 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/auth/access.h"
 #include "api/auth/caller.h"
 #include "api/auth/quota.h"
 #include "api/gateway.h"

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/auth/access.h"
 #include "api/auth/caller.h"
 #include "api/http/form.h"
 #include "api/gateway.h"

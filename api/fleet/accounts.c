@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "api/auth/access.h"
+#include "api/auth/admit.h"
 #include "api/fleet/snapshots.h"
 #include "api/gateway.h"
 #include "api/http/query.h"

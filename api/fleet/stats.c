@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/fleet/accounts.h"
 #include "api/gateway.h"
 #include "api/queue/capacity.h"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"

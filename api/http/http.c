@@ -20,7 +20,6 @@
 #include <unistd.h>
 
 #include "api/http/inflate.h"
-#include "api/auth/quota.h"
 #include "api/http/origin.h"
 #include "common/net/address.h"
 #include "common/clock.h"
@@ -176,7 +175,7 @@ static void cut_connections(struct http *h)
     int64_t now = mono_ms();
 
     for (struct connection *c = h->connections; c; c = c->next) {
-        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest || c->request->space.wait);
+        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest || c->request->is_paused);
 
         if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && talk_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
@@ -249,9 +248,6 @@ static void route_appended_link(struct request *r, const char *path)
 
 /* ---- who asks ---------------------------------------------------------------- */
 
-/* Not by a session: a page of another site may make use of it. */
-static bool has_key(const struct request *r) { return r->http->config.auth && r->caller.name && !r->caller.by_session; }
-
 /* Refuses what a web page of somebody else sends. One that the rules list may read the answer, too. */
 static bool is_welcome(struct request *r, const char *method, const char *host)
 {
@@ -264,13 +260,13 @@ static bool is_welcome(struct request *r, const char *method, const char *host)
                                     .dest = request_header(r, "Sec-Fetch-Dest")};
     struct fault         why;
 
-    rules.has_any_names |= r->route && r->route->access == ACCESS_OPEN; /* probes call a host as they like */
+    rules.has_any_names |= r->client.is_public; /* probes call a host as they like */
     if (visitor_is_listed(&rules, visitor.origin)) {
         request_add_header(r, MHD_HTTP_HEADER_ACCESS_CONTROL_ALLOW_ORIGIN, visitor.origin);
         request_add_header(r, "Access-Control-Expose-Headers", "*");
         request_add_header(r, MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ORIGIN);
     }
-    if (!rules.origins || !visitor_check(&rules, &visitor, &why) || has_key(r))
+    if (!rules.origins || !visitor_check(&rules, &visitor, &why) || r->client.has_key)
         return true;
     request_fail_why(r, &why);
     return false;
@@ -302,7 +298,6 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
     struct request *r = xcalloc(1, sizeof *r);
     const char     *encoding;
     char            allow[64], host[HOST_BYTES] = "";
-    struct fault    why;
 
     r->http = h;
     r->connection = connection;
@@ -320,7 +315,7 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
     if (r->segment)
         job_id_lower(r->segment);
     if (r->route)
-        caller_find(r, h->config.auth, h->config.senders, &r->caller);
+        r->client = h->config.hooks.identify(r, h->config.auth);
     if (!is_framed(r)) {
         /* answered */
     } else if (h->is_refusing) {
@@ -336,12 +331,8 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
         request_fail(r, ERR_METHOD, "the Allow header lists the methods of this path");
     } else if (!r->route) {
         request_fail(r, ERR_NOT_FOUND, "no such path");
-    } else if (access_check(r, &why)) {
-        request_fail_why(r, &why);
-    } else if (r->caller.quota.rate && r->route->access != ACCESS_OPEN) {
-        r->is_counting = true;
-        request_hold(r);
-        quota_count_request(r);
+    } else {
+        h->config.hooks.admit(r);
     }
     return r;
 }
@@ -384,14 +375,21 @@ static void start_handler(struct request *r)
         request_fail_why(r, &why);
     } else {
         r->has_started = true;
-        space_start(r);
+        if (r->space)
+            r->http->config.hooks.space_start(r->space);
+        else if (r->route->handler->start)
+            r->route->handler->start(r);
     }
 }
 
 /* The head has arrived. If the request is suspended here, libmicrohttpd repeats this call when it is resumed. */
 static enum MHD_Result on_head(struct request *r)
 {
-    r->is_counting = r->is_held || (!r->is_answered && space_announce(r));
+    if (!r->is_held && !r->is_answered && !r->has_reserved) {
+        r->has_reserved = true;
+        r->space = r->http->config.hooks.reserve(r);
+    }
+    r->is_counting = r->is_held || (!r->is_answered && r->is_paused);
     if (r->is_counting)
         return suspend(r);
     if (!r->is_answered)
@@ -422,11 +420,11 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
         bool is_wanted = incoming_take(r, bytes, *len);
 
         *len = 0;
-        if (is_wanted && (r->is_held || r->has_rest || r->space.wait))
+        if (is_wanted && (r->is_held || r->has_rest || r->is_paused))
             return suspend(r);
         return is_wanted ? MHD_YES : MHD_NO;
     }
-    if (r->has_rest || r->space.wait)
+    if (r->has_rest || r->is_paused)
         return suspend(r);
     r->link->part = IN_ANSWER;
     if (r->is_early)
@@ -438,7 +436,7 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
             request_fail_why(r, &why);
     }
     if (!request_is_done(r) && !r->has_ended) {
-        access_end(r);
+        r->http->config.hooks.end(r);
         r->has_ended = !r->is_held;
     }
     if (r->is_early)
@@ -460,13 +458,15 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     if (r->has_started && r->route->handler->gone)
         r->route->handler->gone(r);
     incoming_free(r);
-    space_end(r);
+    if (r->space)
+        r->http->config.hooks.space_release(r->space);
     r->http->streams -= r->is_stream;
     if (r->response)
         MHD_destroy_response(r->response);
     for (int i = 0; i < r->header_count; i++)
         free(r->headers[i].value);
-    caller_free(&r->caller);
+    if (r->client.caller)
+        r->http->config.hooks.release(r->client.caller);
     free(r->segment);
     free(r->prefix);
     free(r);

@@ -42,7 +42,6 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "api/auth/access.h"
 #include "api/http/origin.h"
 #include "common/buf.h"
 #include "common/err.h"
@@ -53,7 +52,8 @@ struct request; /* lives from start to gone */
 struct gateway;
 struct metrics;
 struct auth;
-struct caller; /* caller.h */
+struct caller; /* auth/caller.h */
+struct space;  /* input/space.c */
 
 struct handler {
     void (*start)(struct request *r);                               /* may be NULL */
@@ -80,7 +80,7 @@ struct call_answer {
 #define CALL_LINES "application/x-ndjson of " /* before a type: a JSON document of that type in each line */
 
 /* One row per method and path. A segment "*" matches any one segment, whose
- * text request_segment returns. What stands behind access describes the call
+ * text request_segment returns. What follows space describes the call
  * (openapi.c); query.c checks parameters by it, too. */
 struct route {
     const char           *method;
@@ -89,7 +89,8 @@ struct route {
     const char           *kind;  /* submitting routes: the kind, NULL: it is the path's segment */
     const char           *media; /* submitting routes: what a body is that says nothing; it is to be one that the
                                     kind has a reader for. NULL: raw bytes are taken too */
-    enum access access;          /* who may make the call, and about whose jobs */
+    int access;                  /* enum access of auth/access.h: who may make the call, and about whose jobs */
+    int space;                   /* enum space_use of input/space.h: whether the body may become a blob */
 
     const char               *help;    /* one sentence */
     const char               *segment; /* what "*" stands for; NULL: there is none, or it is a kind */
@@ -98,6 +99,26 @@ struct route {
     const char               *body;    /* of calls that submit nothing: its type, as of an answer; NULL: none */
     const struct call_answer *answers; /* ends with status 0 */
     const enum err           *errors;  /* that tell of this call; ends with ERR_OK. Any call may give others */
+};
+
+/* What http/ knows about the sender of a request. */
+struct http_client {
+    struct caller *caller;    /* opaque here; freed by the hook release */
+    const char    *name;      /* for the log; borrowed from caller. NULL: no valid key */
+    bool           has_key;   /* in the Authorization header, which a page of another site cannot borrow */
+    bool           is_public; /* the route needs no key */
+};
+
+/* How the higher layers take part in each request that has a route, in the order of the calls. */
+struct http_hooks {
+    struct http_client (*identify)(const struct request *r, const struct auth *keys);
+    void (*admit)(struct request *r);            /* may answer or hold the request */
+    struct space *(*reserve)(struct request *r); /* may pause the request. NULL: the space_ hooks are not called */
+    void (*space_start)(struct space *s);        /* in place of the handler's start */
+    void (*space_body)(struct space *s, const char *bytes, size_t len); /* in place of its body */
+    void (*end)(struct request *r);                                     /* in place of its end */
+    void (*space_release)(struct space *s);
+    void (*release)(struct caller *c);
 };
 
 struct http_config {
@@ -110,10 +131,10 @@ struct http_config {
     const struct route  *routes;   /* ends with method NULL, borrowed */
     struct gateway      *gateway;  /* handed to handlers by request_gateway */
     struct metrics      *metrics;  /* NULL: requests are not counted */
-    const struct auth   *auth;     /* NULL: no keys */
+    const struct auth   *auth;     /* for the hook identify; NULL: no keys */
     const char          *proxies;  /* that are trusted: proxies.h */
-    const struct auth   *senders;  /* keys that only give a name, where auth is NULL; NULL */
     struct visitor_rules visitors; /* web pages that may call */
+    struct http_hooks    hooks;
 };
 
 /* The program ignores SIGPIPE. */
@@ -132,18 +153,15 @@ void http_stop(struct http *h);
 
 /* ---- what a handler may ask ------------------------------------------- */
 
-struct gateway      *request_gateway(const struct request *r);
-const struct route  *request_route(const struct request *r);
-const struct caller *request_caller(const struct request *r);
+struct gateway     *request_gateway(const struct request *r);
+const struct route *request_route(const struct request *r);
+struct caller      *request_caller(const struct request *r);
 
-/* For a call that can last: whether its key has been removed since, has expired, or has another name or role. */
-bool        request_has_lost_key(struct request *r);
 const char *request_segment(const struct request *r); /* text of the first "*", ids in small letters; or "" */
 const char *request_header(const struct request *r, const char *name); /* NULL: absent */
 const char *request_query(const struct request *r, const char *name);  /* NULL: absent */
 const char *request_cookie(const struct request *r, const char *name); /* NULL: absent */
 int64_t     request_body_length(const struct request *r); /* -1: not known, chunked or compressed; 0: no body */
-bool        request_is_answered(const struct request *r);
 bool        request_is_head(const struct request *r); /* HEAD, on a GET route */
 
 /* The address of the client, as trusted proxies tell it. */
@@ -170,6 +188,11 @@ void request_hold(struct request *r);
 
 /* From any callback of the loop; nothing happens to a request that is not held. */
 void request_release(struct request *r);
+
+/* For the hook reserve and the space_ hooks: stops and continues the body, independently of the handler's hold. */
+void request_pause(struct request *r);
+void request_resume(struct request *r);
+bool request_wants_body(const struct request *r); /* false after an answer, or if the server stops */
 
 /* The handler's own state, NULL at start. */
 void  request_set_state(struct request *r, void *state);

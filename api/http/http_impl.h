@@ -6,9 +6,7 @@
 
 #include <microhttpd.h>
 
-#include "api/auth/caller.h"
 #include "api/http/http.h"
-#include "api/input/space.h"
 #include "api/http/proxies.h"
 #include "api/http/tls.h"
 
@@ -69,8 +67,7 @@ struct request {
     struct MHD_Connection *connection;
     struct connection     *link;
     const struct route    *route;
-    struct caller          caller;
-    int64_t                key_seen_ms; /* mono: when his key was last found again */
+    struct http_client     client;
     bool                   is_head;
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */
@@ -82,7 +79,9 @@ struct request {
     bool                   is_answered; /* response is set */
     struct unpacker       *unpacker;    /* owned: of a compressed body; NULL for others */
     bool                   has_rest;    /* some of what came is not unpacked yet: it is suspended until it is */
-    struct space           space;
+    struct space          *space;       /* from the hook reserve; may be NULL */
+    bool                   has_reserved; /* that hook was called */
+    bool                   is_paused;
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */
     bool                   is_suspended;

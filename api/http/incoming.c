@@ -29,6 +29,14 @@ static void answer_early(struct request *r)
         request_send_early(r);
 }
 
+static void feed(struct request *r, const char *bytes, size_t len)
+{
+    if (r->space)
+        r->http->config.hooks.space_body(r->space, bytes, len);
+    else
+        r->route->handler->body(r, bytes, len);
+}
+
 /* ---- compressed bodies ------------------------------------------------------------ */
 
 enum err incoming_begin(struct request *r, struct fault *why)
@@ -46,7 +54,7 @@ void incoming_set_rest(struct request *r, bool has_rest)
     r->has_rest = has_rest;
 }
 
-static bool is_paused(const struct request *r) { return r->is_held || r->space.wait; }
+static bool is_paused(const struct request *r) { return r->is_held || r->is_paused; }
 
 /* Hands out what can be had in this round; a handler that holds its request gets no more. */
 static void unpack(struct request *r)
@@ -60,7 +68,7 @@ static void unpack(struct request *r)
         if (unpacker_read(r->unpacker, piece, sizeof piece, &got, &why))
             request_fail_why(r, &why);
         else if (got)
-            space_feed(r, piece, got);
+            feed(r, piece, got);
         total += got;
     }
     incoming_set_rest(r, got && !request_is_done(r));
@@ -116,7 +124,7 @@ bool incoming_take(struct request *r, const char *bytes, size_t len)
     if (request_is_done(r) || !r->route->handler->body)
         return drop(r, len);
     if (!r->unpacker) {
-        space_feed(r, bytes, len);
+        feed(r, bytes, len);
         answer_early(r);
         return true;
     }

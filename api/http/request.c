@@ -10,14 +10,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "api/gateway.h"
 #include "api/http/http_impl.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/metrics.h"
 #include "common/text.h"
 
-#define KEY_MS 2000              /* how often the key of a long call is checked again */
 #define BLOCK_BYTES (128u << 10) /* of a streamed answer: what one client gets in one round of the loop */
 
 /* ---- counting ---------------------------------------------------------- */
@@ -196,6 +194,17 @@ void request_release(struct request *r)
         request_wake(r);
 }
 
+void request_pause(struct request *r) { r->is_paused = true; }
+
+void request_resume(struct request *r)
+{
+    r->is_paused = false;
+    if (r->has_rest)
+        http_mark_dirty(r->http);
+    else if (!r->is_held)
+        request_wake(r);
+}
+
 /* Gives the response (taken) to the request, which has none yet. content_type NULL: no body. */
 static void respond(struct request *r, int status, const char *content_type, struct MHD_Response *response)
 {
@@ -297,22 +306,6 @@ static void on_read_end(void *ctx)
 
     s->source.close(s->source.ctx);
     free(s);
-}
-
-bool request_has_lost_key(struct request *r)
-{
-    const struct gateway *gw = request_gateway(r);
-    struct caller         now;
-    bool                  is_same;
-
-    if (!gw->auth || mono_ms() - r->key_seen_ms < KEY_MS)
-        return false;
-    caller_find(r, gw->auth, gw->senders, &now);
-    is_same = now.name && !strcmp(now.name, r->caller.name) && now.role == r->caller.role;
-    caller_free(&now);
-    if (is_same)
-        r->key_seen_ms = mono_ms();
-    return !is_same;
 }
 
 void request_go_on(struct request *r)
@@ -441,7 +434,8 @@ void request_log_refused(const struct request *r, enum err err)
 
     request_peer(r, peer);
     log_event(EVENT_REFUSED, LOG_TEXT("error", err_code(err)), LOG_TEXT("method", r->route ? r->route->method : ""),
-              LOG_TEXT("route", r->route ? r->route->path : ""), LOG_BY(r), LOG_TEXT("peer", peer));
+              LOG_TEXT("route", r->route ? r->route->path : ""), LOG_TEXT("by", r->client.name),
+              LOG_TEXT("peer", peer));
 }
 
 static void fail(struct request *r, enum err err, const char *detail, const char *name, const char *value)
@@ -479,12 +473,12 @@ void request_fail_with(struct request *r, const struct fault *why, const char *n
 struct gateway     *request_gateway(const struct request *r) { return r->http->config.gateway; }
 const struct route *request_route(const struct request *r) { return r->route; }
 
-const struct caller *request_caller(const struct request *r) { return &r->caller; }
-const char          *request_segment(const struct request *r) { return r->segment ? r->segment : ""; }
-bool                 request_is_answered(const struct request *r) { return r->is_answered; }
-bool                 request_is_head(const struct request *r) { return r->is_head; }
-void                 request_set_state(struct request *r, void *state) { r->state = state; }
-void                *request_state(const struct request *r) { return r->state; }
+struct caller *request_caller(const struct request *r) { return r->client.caller; }
+const char    *request_segment(const struct request *r) { return r->segment ? r->segment : ""; }
+bool           request_is_head(const struct request *r) { return r->is_head; }
+bool           request_wants_body(const struct request *r) { return !request_is_done(r) && !r->http->is_refusing; }
+void           request_set_state(struct request *r, void *state) { r->state = state; }
+void          *request_state(const struct request *r) { return r->state; }
 
 const char *request_header(const struct request *r, const char *name)
 {

@@ -1,130 +1,116 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space.c - see the header. */
+/* space.c - counts the bytes that request bodies may yet write, and calls reclaim if they do not fit. */
 #include "api/input/space.h"
 
 #include <stdlib.h>
 
-#include "api/blobs/blobs.h"
-#include "api/blobs/programs.h"
-#include "api/input/ahead.h"
 #include "api/gateway.h"
-#include "api/http/http_impl.h"
-#include "api/submit/batch.h"
-#include "api/submit/submit.h"
+#include "api/input/ahead.h"
 #include "common/reclaim/reclaim.h"
 
 #define GROWTH 4                                       /* "1," in JSON is eight bytes in a blob */
 #define AHEAD_BYTES ((int64_t)AHEAD_MOST * 2 * GROWTH) /* that the thread pool may make of text already received */
 #define QUIET_BYTES (INT64_C(1) << 20)
 
-/* Outlives a request that is gone. */
-struct space_wait {
-    struct request *request; /* NULL then */
+struct space {
+    struct gateway *gw;
+    struct request *request;       /* NULL: it has ended, and on_reclaimed frees this struct */
+    bool            is_reclaiming; /* the request is paused meanwhile */
+    int64_t         announced;     /* this request's part of gw->announced_bytes */
+    int64_t         received;      /* bytes passed to the handler */
+    int64_t         quiet_until;   /* after a reclaim that deleted nothing: no other before `received` reaches this */
 };
 
-/* Room for all bodies under way: two that are announced at the same time must not count on the same bytes. */
-static int64_t bytes_wanted(const struct gateway *gw) { return gw->announced_bytes + gw->aheads * AHEAD_BYTES; }
-
-static void withdraw(struct request *r)
+static void withdraw(struct space *s)
 {
-    request_gateway(r)->announced_bytes -= r->space.announced;
-    r->space.announced = 0;
+    s->gw->announced_bytes -= s->announced;
+    s->announced = 0;
 }
 
 static void on_reclaimed(void *ctx, bool has_dropped)
 {
-    struct space_wait *wait = ctx;
-    struct request    *r = wait->request;
+    struct space *s = ctx;
 
-    free(wait);
-    if (!r)
+    if (!s->request) {
+        free(s);
         return;
-    r->space.wait = NULL;
+    }
+    s->is_reclaiming = false;
     if (!has_dropped)
-        r->space.quiet_until = r->space.received + QUIET_BYTES;
-    if (blob_lack(request_gateway(r)->blobs, r->space.announced).bytes)
-        withdraw(r); /* it will not fit, and must not cost results on behalf of other requests */
-    if (r->has_rest)
-        http_mark_dirty(r->http);
-    else if (!r->is_held)
-        request_wake(r);
+        s->quiet_until = s->received + QUIET_BYTES;
+    if (blob_lack(s->gw->blobs, s->announced).bytes)
+        withdraw(s); /* this body will not fit, so other requests must not delete results for it */
+    request_resume(s->request);
 }
 
-static void make_room(struct request *r)
+/* Considers all bodies in flight, so that two of them do not count on the same free bytes. */
+static void free_space(struct space *s)
 {
-    struct gateway *gw = request_gateway(r);
-    struct space   *s = &r->space;
+    struct gateway *gw = s->gw;
+    int64_t         wanted = gw->announced_bytes + gw->aheads * AHEAD_BYTES;
 
-    if (!s->is_watched || s->wait || s->received < s->quiet_until || request_is_done(r) || r->http->is_refusing ||
-        !store_is_up(gw->store) || !blob_lack(gw->blobs, bytes_wanted(gw)).with_reserve)
+    if (s->is_reclaiming || s->received < s->quiet_until || !request_wants_body(s->request) ||
+        !store_is_up(gw->store) || !blob_lack(gw->blobs, wanted).with_reserve)
         return;
-    s->wait = xcalloc(1, sizeof *s->wait);
-    s->wait->request = r;
-    reclaim(gw->store, gw->blobs, s->announced, bytes_wanted(gw), on_reclaimed, s->wait);
+    s->is_reclaiming = true;
+    request_pause(s->request);
+    reclaim(gw->store, gw->blobs, s->announced, wanted, on_reclaimed, s);
 }
 
 /* length: -1 if it is not known. */
-static bool may_become_blob(const struct request *r, int64_t length)
+static bool may_become_blob(const struct settings *s, enum space_use use, int64_t length)
 {
-    const struct gateway *gw = request_gateway(r);
-    const struct handler *handler = r->route->handler;
-    bool                  is_result = handler == &blob_put_handler && *request_segment(r);
-
-    if (!gw->blobs || !length || length > (is_result ? gw->settings.result_max : gw->settings.upload_max))
+    if (!length || length > (use == SPACE_RESULT ? s->result_max : s->upload_max))
         return false;
-    if (handler == &submit_handler || handler == &batch_handler)
-        return length < 0 || length > gw->settings.inline_max / GROWTH;
-    return handler == &blob_put_handler || handler == &program_put_handler;
+    return use == SPACE_UPLOAD || use == SPACE_RESULT || length < 0 || length > s->inline_max / GROWTH;
 }
 
-bool space_announce(struct request *r)
+struct space *space_reserve(struct request *r)
 {
-    struct space *s = &r->space;
+    struct gateway *gw = request_gateway(r);
+    enum space_use  use = (enum space_use)request_route(r)->space;
+    int64_t         length = gw->blobs && use != SPACE_NONE ? request_body_length(r) : 0;
+    struct space   *s;
 
-    if (!s->is_announced) {
-        int64_t length = request_body_length(r);
-
-        s->is_announced = true;
-        s->is_watched = may_become_blob(r, length);
-        if (s->is_watched && length > 0 && r->route->handler != &batch_handler) /* its lines are small jobs */
-            s->announced = length;
-        request_gateway(r)->announced_bytes += s->announced;
-        make_room(r);
-    }
-    return s->wait;
+    if (!may_become_blob(&gw->settings, use, length))
+        return NULL;
+    s = xmalloc(sizeof *s);
+    *s = (struct space){.gw = gw, .request = r, .announced = length > 0 && use != SPACE_BATCH ? length : 0};
+    gw->announced_bytes += s->announced;
+    free_space(s);
+    return s;
 }
 
-/* A blob that is begun has taken its room, or grows piece by piece. writers: of the gateway before the handler ran. */
-static void settle(struct request *r, int writers)
+/* Withdraws the announcement once the handler has begun a blob, which either has allocated its space or grows piece by
+ * piece. writers: gw->writers before the handler ran. */
+static void after_handler(struct space *s, int writers)
 {
-    const struct gateway *gw = request_gateway(r);
-
-    if (gw->writers > writers || r->space.received > gw->settings.inline_max || request_is_done(r))
-        withdraw(r);
+    if (s->gw->writers > writers || s->received > s->gw->settings.inline_max || !request_wants_body(s->request))
+        withdraw(s);
 }
 
-void space_start(struct request *r)
+void space_start(struct space *s)
 {
-    int writers = request_gateway(r)->writers;
+    int writers = s->gw->writers;
 
-    if (r->route->handler->start)
-        r->route->handler->start(r);
-    settle(r, writers);
+    request_route(s->request)->handler->start(s->request);
+    after_handler(s, writers);
 }
 
-void space_feed(struct request *r, const char *bytes, size_t len)
+void space_body(struct space *s, const char *bytes, size_t len)
 {
-    int writers = request_gateway(r)->writers;
+    int writers = s->gw->writers;
 
-    r->route->handler->body(r, bytes, len);
-    r->space.received += (int64_t)len;
-    settle(r, writers);
-    make_room(r);
+    request_route(s->request)->handler->body(s->request, bytes, len);
+    s->received += (int64_t)len;
+    after_handler(s, writers);
+    free_space(s);
 }
 
-void space_end(struct request *r)
+void space_release(struct space *s)
 {
-    if (r->space.wait)
-        r->space.wait->request = NULL;
-    withdraw(r);
+    withdraw(s);
+    s->request = NULL;
+    if (!s->is_reclaiming)
+        free(s);
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/auth/admit.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"

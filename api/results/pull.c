@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/reply/errors.h"
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/auth/access.h"
+#include "api/auth/admit.h"
 #include "api/input/body.h"
 #include "api/queue/capacity.h"
 #include "api/submit/commit.h"

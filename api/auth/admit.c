@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* admit.c - a request's key comes from its Authorization header, or else from its session cookie. */
+#include "api/auth/admit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/auth/access.h"
+#include "api/auth/auth.h"
+#include "api/auth/caller.h"
+#include "api/auth/quota.h"
+#include "api/auth/session.h"
+#include "api/gateway.h"
+#include "common/clock.h"
+
+#define RECHECK_MS 2000 /* how often the key of a long request is looked up again */
+
+static struct caller find_caller(const struct request *r, const struct auth *keys)
+{
+    const struct auth *all = keys ? keys : request_gateway(r)->senders;
+    const struct key  *key = all ? auth_find(all, request_header(r, "Authorization")) : NULL;
+    struct caller      c = {.role = ROLE_ADMIN, .is_plain = true};
+
+    if (!key && keys) {
+        key = session_key(r, keys);
+        c.by_session = key;
+    }
+    c.has_expired = key && key->expires_ms && wall_ms() >= key->expires_ms;
+    if (!key || c.has_expired)
+        return c;
+    c.name = xstrdup(key->name);
+    c.is_plain = key->is_plain;
+    if (keys) {
+        c.role = key->role;
+        c.quota = key->quota;
+    }
+    return c;
+}
+
+struct http_client admit_identify(const struct request *r, const struct auth *keys)
+{
+    struct caller *c = xmalloc(sizeof *c);
+
+    *c = find_caller(r, keys);
+    return (struct http_client){.caller = c,
+                                .name = c->name,
+                                .has_key = keys && c->name && !c->by_session,
+                                .is_public = request_route(r)->access == ACCESS_OPEN};
+}
+
+void admit_request(struct request *r)
+{
+    const struct caller *c = request_caller(r);
+    struct fault         why;
+
+    if (request_route(r)->access == ACCESS_OPEN)
+        return;
+    if (request_gateway(r)->auth && !c->name)
+        request_fail(r, ERR_KEY,
+                     c->has_expired ? "this key has expired"
+                                    : "send a key that the gateway knows: Authorization: Bearer KEY");
+    else if (access_check(r, &why))
+        request_fail_why(r, &why);
+    else if (c->quota.rate)
+        quota_count_request(r);
+}
+
+void admit_release(struct caller *c)
+{
+    caller_free(c);
+    free(c);
+}
+
+bool request_has_lost_key(struct request *r)
+{
+    const struct auth *keys = request_gateway(r)->auth;
+    struct caller     *c = request_caller(r), now;
+    bool               is_same;
+
+    if (!keys || mono_ms() - c->checked_ms < RECHECK_MS)
+        return false;
+    now = find_caller(r, keys);
+    is_same = now.name && !strcmp(now.name, c->name) && now.role == c->role;
+    caller_free(&now);
+    if (is_same)
+        c->checked_ms = mono_ms();
+    return !is_same;
+}
