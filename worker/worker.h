@@ -35,9 +35,9 @@
 #include "kinds/command/spec/list.h"
 #include "worker/slot/account.h"
 #include "worker/process/child.h"
-#include "worker/slot/goods.h"
+#include "worker/process/goods.h"
 #include "worker/process/kernel.h"
-#include "worker/slot/order.h"
+#include "worker/process/order.h"
 #include "worker/process/programs.h"
 
 #define HOST_BYTES 128

@@ -91,7 +91,7 @@ static void dead_list_end(struct request *r)
 
 /* ---- is it a job? ------------------------------------------------------------- */
 
-/* As a worker will read it (worker/slot/order.c). */
+/* As a worker will read it (worker/process/order.c). */
 static enum err check(const struct gateway *gw, const struct dead_letter *l, struct fault *why)
 {
     const struct msg       *m = l->msg;

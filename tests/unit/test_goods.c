@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_goods.c - the blobs of an attempt, also of one that is over before they come. */
 #include "tests/unit/blob_bench.h"
-#include "worker/slot/goods.h"
+#include "worker/process/goods.h"
 
 #define OTHER "01934000-0000-7000-8000-0000000000ac"
 

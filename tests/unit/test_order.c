@@ -6,7 +6,7 @@
 #include "common/buf.h"
 #include "kinds/command/spec/list.h"
 #include "tests/unit/check.h"
-#include "worker/slot/order.h"
+#include "worker/process/order.h"
 
 #define UUID "01934000-0000-7000-8000-0000000000ab"
 #define RANDOM "{\"A\":{\"at\":\"random\",\"seed\":1},\"B\":{\"at\":\"random\",\"seed\":2}}"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* goods.c - see the header. An errand is what a callback of the blobs finds: it
  * outlives the attempt that sent it, and knows when that is over. */
-#include "worker/slot/goods.h"
+#include "worker/process/goods.h"
 
 #include <inttypes.h>
 #include <stdio.h>

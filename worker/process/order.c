@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* order.c - see the header. */
-#include "worker/slot/order.h"
+#include "worker/process/order.h"
 
 #include <stddef.h>
 #include <stdio.h>
