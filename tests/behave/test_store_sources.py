@@ -27,5 +27,7 @@ def test_a_file_declares_exactly_the_libraries_that_it_calls(path):
 
 @pytest.mark.parametrize("path", [path for path in FILES if path.stem != "transition"], ids=lambda path: path.stem)
 def test_only_transition_writes_the_state_of_a_job(path):
-    without_reads = re.sub(r"call\('H(GET|MGET|EXISTS)',[^)]*\)", "", code_of(path))
-    assert "'state'" not in without_reads or "HSET" not in without_reads
+    """In a file that writes hashes, each literal 'state' must be an argument of a command that reads."""
+    code = code_of(path)
+    commands = set(re.findall(r"call\('(\w+)'(?:(?!call\().)*'state'", code, flags=re.DOTALL))
+    assert "HSET" not in code or commands <= {"HGET", "HMGET", "HEXISTS"}
