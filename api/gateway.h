@@ -11,7 +11,7 @@
 #include "common/broker/broker.h"
 #include "common/config.h"
 #include "common/metrics.h"
-#include "common/store/store.h"
+#include "common/store/store_gateway.h"
 #include "kinds/kind.h"
 
 struct gateway {

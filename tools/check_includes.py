@@ -85,7 +85,7 @@ RULES = [
     (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
     (r"api/http/inflate\.c", rf"{GROUND}|api/.*", r"zlib\.h"),
     (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
-    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
+    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(query|replace)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
@@ -93,7 +93,7 @@ RULES = [
      r"seccomp\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
-    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/(?!executor).*",
+    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
 ]
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")

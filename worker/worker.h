@@ -31,7 +31,7 @@
 #include "common/config.h"
 #include "common/log.h"
 #include "common/metrics.h"
-#include "common/store/store.h"
+#include "common/store/store_worker.h"
 #include "kinds/command/spec/list.h"
 #include "worker/slot/account.h"
 #include "worker/process/child.h"

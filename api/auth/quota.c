@@ -127,11 +127,11 @@ static void tell_need(const struct quota *quota, const struct asker *a, const ch
     waiting = strtoll(answer, &at, 10);
     kept = strtoll(at, &at, 10);
     letter = at[1 + place];
-    if (letter == 'a' || letter == 'r') {
-        a->fn(a->ctx, letter == 'a' ? NULL : a->first);
+    if (letter == STORE_ADMITTED || letter == STORE_NO_REPEAT) {
+        a->fn(a->ctx, letter == STORE_ADMITTED ? NULL : a->first);
         return;
     }
-    if (letter == 'w')
+    if (letter == STORE_OVER_WAITING)
         deny_waiting(quota, waiting, &d);
     else
         deny_bytes(quota, kept, &d);

@@ -23,7 +23,7 @@
 
 struct history {
     struct gateway *gw;
-    struct ticker ticker;
+    struct ticker   ticker;
 };
 
 static void on_noted(void *ctx, const struct store_reply *reply)
@@ -217,7 +217,7 @@ static void on_read(void *ctx, const struct store_reply *reply)
         hours = 1;
     p.step_ms = step_of(hours) * 1000;
     p.count = (int)(hours * 3600 / step_of(hours));
-    read_past(&p, reply->data, reply->position);
+    read_past(&p, reply->data, reply->now_ms);
     put_past(&p, &body);
     free(p.intervals);
     request_answer(r, 200, "application/json", &body);

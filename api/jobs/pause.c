@@ -20,13 +20,13 @@ static void on_paused(void *ctx, const struct store_reply *reply)
         answer_store_trouble(r, reply->answer);
         return;
     }
-    if (reply->position)
+    if (reply->paused_ms)
         bundler_pause(request_gateway(r)->bundler, kind_find(request_segment(r)));
-    log_event(reply->position ? EVENT_KIND_PAUSED : EVENT_KIND_RESUMED, LOG_TEXT("kind", request_segment(r)),
+    log_event(reply->paused_ms ? EVENT_KIND_PAUSED : EVENT_KIND_RESUMED, LOG_TEXT("kind", request_segment(r)),
               LOG_BY(r));
     buf_printf(&body, "{\"kind\":\"%s\",\"paused\":", request_segment(r));
-    wall_format(reply->position, since);
-    buf_printf(&body, reply->position ? "\"%s\"}\n" : "null}\n", since);
+    wall_format(reply->paused_ms, since);
+    buf_printf(&body, reply->paused_ms ? "\"%s\"}\n" : "null}\n", since);
     request_answer(r, 200, "application/json", &body);
 }
 

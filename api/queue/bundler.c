@@ -77,7 +77,7 @@ static void on_readers(void *ctx, const struct store_reply *reply)
         return;
     }
     b->heard_ms = mono_ms();
-    b->offset_ms = reply->position - b->heard_ms;
+    b->offset_ms = reply->now_ms - b->heard_ms;
     memcpy(b->letters, reply->data, KIND_COUNT);
 }
 
@@ -95,13 +95,16 @@ static void on_look(uv_timer_t *timer) { bundler_poll(timer->data); }
 
 static bool is_known(const struct bundler *b) { return b->heard_ms && mono_ms() - b->heard_ms < KNOWN_MS; }
 
-void bundler_pause(struct bundler *b, int kind) { b->letters[kind] = 'p'; }
+void bundler_pause(struct bundler *b, int kind) { b->letters[kind] = STORE_BUNDLES_PAUSED; }
 
-bool bundles_are_unread(const struct bundler *b, int kind) { return is_known(b) && b->letters[kind] == 'n'; }
+bool bundles_are_unread(const struct bundler *b, int kind)
+{
+    return is_known(b) && b->letters[kind] == STORE_BUNDLES_UNREAD;
+}
 
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
 {
-    return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->letters[kind] == 'y' &&
+    return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->letters[kind] == STORE_BUNDLES_READ &&
            !m->deadline_ms && !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs &&
            m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 && result_bytes <= BUNDLE_RESULT_MAX &&
            store_is_up(b->gw->store) && store_percent_full(b->gw->store) < STORE_NEARLY_FULL &&
@@ -122,7 +125,7 @@ static void bundle_end(struct bundle *load, enum broker_outcome outcome, const c
     send_due(load->bundles, load->kind, load->lane);
     for (size_t i = 0; each; each = next, i++) {
         next = each->next;
-        each->fn(each->ctx, outcome, !letters ? STORE_DOWN : letters[i] == 'a' ? STORE_OK : STORE_GONE);
+        each->fn(each->ctx, outcome, !letters ? STORE_DOWN : letters[i] == STORE_JOB_DONE ? STORE_OK : STORE_GONE);
         free(each);
     }
     msg_free(load->msg);
@@ -233,7 +236,7 @@ static void leave_unrecorded(struct bundle *load, const struct store_reply *repl
     size_t         asked = 0, before = load->count;
 
     for (load->count = 0; (p = *at);) {
-        if (p->left && (asked >= reply->data_len || letters[asked++] != 'a')) {
+        if (p->left && (asked >= reply->data_len || letters[asked++] != STORE_JOB_DONE)) {
             *at = p->next;
             p->left(p->ctx, reply);
             free(p);

@@ -25,14 +25,14 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
     call_run(c);
 }
 
-void store_lanes_poll(struct store *s, const char *const *kinds, const int *stands, const uint32_t *waiting, int count,
+void store_lanes_poll(struct store *s, const char *const *kinds, const int *durable, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx)
 {
     struct call *c = lanes_call(s, "look", fn, ctx);
 
     for (int i = 0; i < count; i++) {
         call_text(c, kinds[i]);
-        call_int(c, stands[i]);
+        call_int(c, durable[i]);
         call_int(c, waiting[i]);
     }
     call_run(c);

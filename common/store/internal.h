@@ -11,8 +11,9 @@
 #include <hiredis/async.h>
 
 #include "common/buf.h"
-#include "common/store/store.h"
+#include "common/store/store_gateway.h"
 #include "common/store/store_scripts.h" /* made by embed.cmake: enum script */
+#include "common/store/store_worker.h"
 
 /* ---- the Lua texts, made by embed.cmake -------------------------------- */
 
@@ -125,7 +126,7 @@ struct reply_parts {
     struct store_reply  reply;
     struct record       record;
     struct store_group  group;
-    struct store_bulk    act;
+    struct store_bulk   act;
     struct record      *records; /* owned */
     struct store_group *groups;  /* owned */
     struct store_item  *items;   /* owned */

@@ -19,6 +19,9 @@ struct store_quota {
     int64_t     upload_ms;              /* how long an upload is kept */
 };
 
+/* The status codes of store_quota_admit, one for each need. */
+enum store_admission { STORE_ADMITTED = 'a', STORE_NO_REPEAT = 'r', STORE_OVER_WAITING = 'w', STORE_OVER_BYTES = 'b' };
+
 void store_quota_rate(struct store *s, const char *sender, int64_t max, int64_t window_ms, size_t count, store_fn *fn,
                       void *ctx);
 void store_quota_admit(struct store *s, const struct store_quota *quota, const struct store_need *needs, size_t count,

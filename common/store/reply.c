@@ -421,29 +421,27 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_accounts:
     case SCRIPT_reuse:
     case SCRIPT_lanes:
+    case SCRIPT_bundle_create:
+    case SCRIPT_audit:
+    case SCRIPT_lost:
+    case SCRIPT_stats:
         return read_text(r, 1, reply);
     case SCRIPT_history_append:
         reply->wait_ms = integer_at(r, 1);
         return reply->wait_ms > 0 && read_text(r, 2, reply);
     case SCRIPT_history:
-        reply->position = integer_at(r, 1);
+        reply->now_ms = integer_at(r, 1);
         return read_text(r, 2, reply);
     case SCRIPT_events:
         reply->last_id = text_at(r, 1);
         reply->has_more = integer_at(r, 2) == 1;
         return reply->last_id && read_text(r, 3, reply);
-    case SCRIPT_bundle_create:
-        return read_text(r, 1, reply);
     case SCRIPT_bundle:
+        reply->fence = integer_at(r, 2);
+        return reply->fence > 0 && read_text(r, 1, reply);
     case SCRIPT_readers:
-        reply->position = integer_at(r, 2);
-        return reply->position > 0 && read_text(r, 1, reply);
-    case SCRIPT_audit:
-    case SCRIPT_lost:
-    case SCRIPT_stats:
-        reply->data = r->elements > 1 ? r->element[1]->str : NULL;
-        reply->data_len = r->elements > 1 ? (size_t)r->element[1]->len : 0;
-        return reply->data != NULL;
+        reply->now_ms = integer_at(r, 2);
+        return reply->now_ms > 0 && read_text(r, 1, reply);
     case SCRIPT_beat:
         reply->workers = integer_at(r, 1);
         return reply->workers >= 0 && read_text(r, 2, reply);
@@ -453,9 +451,11 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
         return out->act.verb != NULL;
     case SCRIPT_idle_slots:
+        reply->idle_slots = integer_at(r, 1);
+        return reply->idle_slots >= 0;
     case SCRIPT_pause:
-        reply->position = integer_at(r, 1);
-        return reply->position >= 0;
+        reply->paused_ms = integer_at(r, 1);
+        return reply->paused_ms >= 0;
     case SCRIPT_output_read:
         reply->is_mute = integer_at(r, 3) == 1;
         return read_job(c->subject, r, out);

@@ -175,7 +175,7 @@ static void add_bundle(struct store *s, const struct call *c, const struct store
     struct call *replay = call_again(s, SCRIPT_bundle, c);
 
     call_bytes(replay, reply->data, reply->data_len);
-    call_int(replay, reply->position);
+    call_int(replay, reply->fence);
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }

@@ -3,7 +3,8 @@
 #ifndef MILLRACE_STORE_BENCH_H
 #define MILLRACE_STORE_BENCH_H
 
-#include "common/store/store.h"
+#include "common/store/store_gateway.h"
+#include "common/store/store_worker.h"
 
 #define KIND "hash"
 #define LATE_MS 10000 /* what has not come by then does not come */

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "common/blob/blob.h"
-#include "common/store/store.h"
+#include "common/store/store_worker.h"
 #include "kinds/kind.h"
 
 struct errand; /* an answer that is under way */

@@ -80,7 +80,7 @@ static void tell_finished(const struct bundle *b, const char *letters)
         const struct msg *m = b->done[i];
         int64_t           wait_ms = now_ms - b->run_ms - m->created_ms;
 
-        if (letters[i] != 'a' && letters[i] != 'o')
+        if (letters[i] != STORE_JOB_DONE && letters[i] != STORE_JOB_OWN)
             continue;
         account_end(w, m, b->results[i].len);
         beat_wait(w, b->kind, (double)wait_ms / 1000);

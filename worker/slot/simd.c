@@ -259,7 +259,7 @@ static bool may_leave(const struct slot *s, int64_t now_ms)
 static void on_idle_slots(void *ctx, const struct store_reply *reply)
 {
     struct worker *w = ctx;
-    int64_t        count = reply->answer == STORE_OK && w->phase == PHASE_SERVING ? reply->position : 0;
+    int64_t        count = reply->answer == STORE_OK && w->phase == PHASE_SERVING ? reply->idle_slots : 0;
 
     for (struct slot *s = w->slots; s && count > 0; s = s->next)
         if (may_leave(s, mono_ms())) {

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* store_worker.h - the store calls that only a worker makes. store.h has the conventions. */
+#ifndef MILLRACE_STORE_WORKER_H
+#define MILLRACE_STORE_WORKER_H
+
+#include "common/job/checkpoint.h"
+#include "common/store/store.h"
+
+/* ---- one attempt: each call after the claim may also answer STALE, CANCELLED or GONE ---- */
+
+/* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
+struct lease {
+    const struct msg *msg;   /* borrowed until the attempt ends */
+    const char       *owner; /* "host-pid-start-slot", borrowed */
+    int64_t           fence, attempt, errors, claim_epoch, started_ms;
+    int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
+    bool              is_visit;           /* the job is already split into tiles */
+    struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
+    int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
+    const char       *report;             /* for fail and drain: JSON of how the attempt ended, borrowed, or NULL */
+};
+
+/* Recreates a missing record if the message is of an older epoch. second: the answer 400 ms ago was ASK.
+ * RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
+void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, void *ctx);
+
+/* Extends the lease and saves the checkpoint. detached: the owner has lost its delivery but keeps computing. OK. */
+void store_renew(struct store *s, const struct lease *l, double progress, bool detached, store_fn *fn, void *ctx);
+
+/* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the
+ * parent if it was the last one. OK. */
+struct store_result {
+    const void *bytes; /* NULL if the result is a blob */
+    const char *blob;  /* name of a sealed blob, or "" */
+    int64_t     size;  /* of either */
+    const char *content_type;
+    const char *verified;  /* JSON for the record, or "" */
+    bool        with_pull; /* store_pull returns the results of this kind */
+};
+void store_finish(struct store *s, const struct lease *l, const struct store_result *result, store_fn *fn, void *ctx);
+
+/* Splits the job into tiles; idempotent. Creates a few more tiles than the fleet has slots; the rest follow as tiles
+ * end. The parent stays in-progress without an owner, and each later claim of it leads to this call again.
+ * member_params: the parameters of every tile, with "@MEMBER@" for its number. sealed: results that exist as blobs;
+ * used only if the store has lost the tiling. l->msg holds the tiling and is kept for a retry, unless is_other_cut.
+ * RETRYING: delay the parent's message by wait_ms. OK: this call completed the job. */
+struct store_sealed {
+    int64_t member, fence;
+};
+void store_split(struct store *s, const struct lease *l, int64_t count, const char *member_params, const char *layout,
+                 int64_t result_bytes, const char *content_type, const struct store_sealed *sealed, size_t sealed_count,
+                 store_fn *fn, void *ctx);
+
+/* Ends a failed attempt. By the error's class, the job fails (permanent), is retried after wait_ms while attempts are
+ * left (transient), or runs again up to losses_max times (loss). The store keeps the message of a retrying job, and
+ * that of a failed job within kept_max. RETRYING, FAILED. */
+void store_fail(struct store *s, const struct lease *l, const struct fault *why, int64_t wait_ms, store_fn *fn,
+                void *ctx);
+
+/* Makes the job pending again without counting the attempt. is_paused: the job itself asked to continue from its
+ * checkpoint. OK. */
+void store_drain(struct store *s, const struct lease *l, bool is_paused, store_fn *fn, void *ctx);
+
+/* Appends what a program has printed; the chunk is copied. Repeated bytes are ignored, and missing ones leave a gap.
+ * OK, FULL, STALE (also if the output was archived), GONE (Redis lost the claim; the next renewal restores it). */
+struct store_output_chunk {
+    const char *id;
+    int64_t     fence, attempt; /* of the claim */
+    uint64_t    from;           /* offset of the first byte within the attempt */
+    const char *bytes;
+    size_t      len;
+    int64_t     job_max, all_max; /* bytes that Redis keeps: the last ones of this job, and of all jobs */
+};
+void store_output_append(struct store *s, const struct store_output_chunk *chunk, store_fn *fn, void *ctx);
+
+/* ---- bundles ---- */
+
+/* Announces that a redelivered bundle is about to run. OK; REFUSED if it was announced before. */
+void store_begin(struct store *s, const char *id, store_fn *fn, void *ctx);
+
+/* Completes jobs that ran without a claim, unless they have ended. OK with a store_status for each job. */
+struct store_done {
+    const void *bytes;
+    size_t      len;
+    const char *verified; /* JSON for the record, or "" */
+};
+struct store_run {
+    const char *owner, *content_type;
+    int64_t     turn;      /* distinguishes the runs of one owner */
+    int64_t     run_ms;    /* since the first job started */
+    bool        with_pull; /* as in store_result */
+};
+void store_finish_all(struct store *s, const struct store_batch *batch, const struct store_done *done,
+                      const struct store_run *run, store_fn *fn, void *ctx);
+
+/* ---- the fleet ---- */
+
+/* The worker's heartbeat, kept for 5 s. json: an object for /stats. samples: JSON [[name, bucket, n], ..] to add to the
+ * histograms; bucket is an upper bound, "sum" or "count". slots: a JSON array of its running jobs. bundles: the kinds
+ * whose bundles it consumes. OK with workers, and the paused kinds in data. Kinds are separated by spaces. */
+void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
+                const char *bundles, store_fn *fn, void *ctx);
+
+/* Removes the worker from the list. */
+void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx);
+
+/* OK with idle_slots: those that accept this kind, per busy worker. */
+void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx);
+
+/* Reports the lanes that the worker serves. OK with data: a line for each lane in use (lanes.lua). */
+struct store_lane {
+    const char *kind;
+    int         lane;
+    int64_t     ms;      /* slot time since the last report */
+    int64_t     waiting; /* messages; -1: not checked */
+};
+void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
+                        store_fn *fn, void *ctx);
+
+#endif
