@@ -13,7 +13,7 @@ import secrets
 from collections.abc import Callable
 
 from fleet.folder import Refused
-from fleet.senders import write_private
+from fleet.program_access import write_private
 
 
 class KeyMirror:

@@ -20,7 +20,7 @@ import ssl
 import subprocess
 import time
 
-from fleet import logs, process, senders
+from fleet import logs, process, program_access
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
@@ -150,7 +150,7 @@ class Supervisor:
         env["MILLRACE_SLOTS"] = str(self._options.slots)
         if self._options.tls:
             env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self._make_certificate()
-        self._offered = senders.settings(self._folder, self._options.port, os.environ)
+        self._offered = program_access.settings(self._folder, self._options.port, os.environ)
         env.update(self._offered)
         if env.get("MILLRACE_API_KEY_FILE"):
             self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"))
@@ -281,7 +281,7 @@ class Supervisor:
             self._stop_all(stage, seconds, asked)
         process.kill_orphans()
         if self._offered:
-            senders.forget(self._options.port, os.environ)
+            program_access.forget(self._options.port, os.environ)
         self._folder.state.pop("supervisor", None)
         self._record([])
         self._folder.unlock()
