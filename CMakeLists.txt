@@ -1,4 +1,4 @@
-# Millrace. The layout and who may link whom: docs/internals/design.md.
+# Millrace. docs/internals/design.md describes the folders and their dependencies.
 cmake_minimum_required(VERSION 3.25)
 if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
     message(FATAL_ERROR "Millrace is a set of programs and has no library to link, so FetchContent and add_subdirectory "
@@ -8,7 +8,7 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
         "  cmake --install millrace-build --prefix PREFIX\n"
         "or let ExternalProject_Add do these steps as part of your build; docs/start/install.md has an example.")
 endif()
-# The version that all programs, packages and images have: docs/internals/releasing.md.
+# The version of all programs, packages and images: docs/internals/releasing.md.
 project(millrace VERSION 0.3.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
@@ -21,7 +21,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel" FORCE)
-    foreach(language IN ITEMS C CXX) # as the preset release: a broken invariant ends the process
+    foreach(language IN ITEMS C CXX) # keep assertions, as the preset release does
         set(CMAKE_${language}_FLAGS_RELWITHDEBINFO "-O2 -g" CACHE STRING "With assertions" FORCE)
     endforeach()
 endif()
@@ -51,11 +51,11 @@ foreach(library IN ITEMS librabbitmq hiredis libmicrohttpd gnutls jansson openbl
     libcurl vips libturbojpeg zlib glib-2.0)
     pkg_check_modules(${library} REQUIRED IMPORTED_TARGET ${library})
 endforeach()
-# Debian 13 has a second place for the library's headers, and warns of the first, which is the only one in Debian 12.
+# Debian 13 deprecates the old path of librabbitmq's headers with a warning, but Debian 12 has only that path.
 target_compile_options(PkgConfig::librabbitmq INTERFACE -Wno-cpp)
 
-# BLIS comes in several builds, each in a folder of its own. The one that makes threads for every call (pthread)
-# is of no use: an executor in its jail makes none.
+# BLIS comes in several builds, each in a folder of its own. The pthread build starts threads for every
+# call, which the sandbox of the matrix executor does not allow.
 add_library(matrix_library INTERFACE)
 if(MILLRACE_BLAS STREQUAL "blis")
     foreach(folder IN ITEMS blis-openmp blis-serial blis)
@@ -66,7 +66,7 @@ if(MILLRACE_BLAS STREQUAL "blis")
         endif()
     endforeach()
     if(NOT BLIS_INCLUDE OR NOT BLIS_LIBRARY)
-        message(FATAL_ERROR "MILLRACE_BLAS=blis, but BLIS is not there (Debian: libblis-openmp-dev or libblis-serial-dev)")
+        message(FATAL_ERROR "MILLRACE_BLAS=blis needs BLIS (Debian: libblis-openmp-dev or libblis-serial-dev)")
     endif()
     target_include_directories(matrix_library INTERFACE ${BLIS_INCLUDE})
     target_compile_definitions(matrix_library INTERFACE MILLRACE_BLIS)
@@ -77,7 +77,7 @@ else()
     message(FATAL_ERROR "MILLRACE_BLAS is openblas or blis, not ${MILLRACE_BLAS}")
 endif()
 
-# The manual page of a program, which prints it from the tables that it reads. ARGN: the words that ask for it.
+# Generates and installs a program's manual page. ARGN: the arguments that make the program print the page.
 function(install_manual program section)
     set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.${section})
     add_custom_command(OUTPUT ${page} COMMAND ${program} ${ARGN} > ${page} DEPENDS ${program} VERBATIM)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""./run lint [FILE..]: linters for every file that is new.
+"""./run lint [FILE..]: runs the linters on all files except the old ones.
 
 tools/lint_old.txt lists the files that are older than the linters; they are checked only when
 given as FILE. A finding is one line, FILE:LINE: what is wrong, and makes the exit status 1.
@@ -40,7 +40,7 @@ class Command(NamedTuple):
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="./run lint", description="Linters for every file that is new.")
+    parser = argparse.ArgumentParser(prog="./run lint", description="Runs the linters on all files but the old ones.")
     parser.add_argument("file", nargs="*", type=Path, help="check only these, even if they are old")
     chosen = [path.resolve() for path in parser.parse_args().file]
     for path in chosen:
@@ -96,25 +96,25 @@ def is_about(line: str, wanted: set[str]) -> bool:
 
 
 def run(command: Command) -> list[str]:
-    """The findings, or why the linter itself failed."""
+    """Runs one linter. Returns its findings, or why the linter itself failed."""
     words, content = command
     cached = CACHE / digest(words, content()) if content else None
     if cached and cached.exists():
         return cached.read_text().splitlines()
-    ended = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
-    lines = (ended.stdout + ended.stderr).replace(f"{ROOT}/", "").splitlines()
+    process = subprocess.run(words, cwd=ROOT, capture_output=True, text=True, check=False)
+    lines = (process.stdout + process.stderr).replace(f"{ROOT}/", "").splitlines()
     located = [line for line in lines if LOCATION.match(line)]
-    if ended.returncode < 0 or (ended.returncode and not located):
-        return [f"{words[0]} failed with status {ended.returncode}", *lines]
+    if process.returncode < 0 or (process.returncode and not located):
+        return [f"{words[0]} failed with status {process.returncode}", *lines]
     if cached:
-        half = cached.with_suffix(f".{os.getpid()}")
-        half.write_text("\n".join(located))
-        half.rename(cached)
+        temporary = cached.with_suffix(f".{os.getpid()}")
+        temporary.write_text("\n".join(located))
+        temporary.rename(cached)
     return located
 
 
 def digest(words: list[str], content: bytes) -> str:
-    """Changes with whatever the findings depend on, but not with the place of the checkout."""
+    """The cache key. It changes with everything that the findings depend on, but not with the path of the checkout."""
     everything = repr(words).encode() + file_digest(Path(shutil.which(words[0]) or words[0])) + content
     return hashlib.sha256(everything.replace(bytes(ROOT), b"")).hexdigest()
 
@@ -140,7 +140,7 @@ def page_content() -> bytes:
 
 
 def compiler(source: Path) -> list[str]:
-    """How the build compiles a source. One that it does not know is compiled like the first."""
+    """The build's compiler command for a source. A source outside the build gets the command of the first one."""
     commands = compile_commands()
     words = commands.get(str(source)) or next(iter(commands.values()))
     return words[:words.index("-o")]
@@ -162,7 +162,7 @@ def at_once(words: list[str], files: list[Path]) -> Iterator[Command]:
 
 
 def by_folder(words: list[str], files: list[Path]) -> Iterator[Command]:
-    """Modules in different folders may have the same name."""
+    """One command per folder, because modules in different folders may have the same name."""
     for folder in sorted({file.parent for file in files}):
         yield from at_once(words, [file for file in files if file.parent == folder])
 
@@ -178,7 +178,7 @@ def by_compiler(words: list[str], files: list[Path]) -> Iterator[Command]:
 
 
 def whole_page(words: list[str], files: list[Path]) -> Iterator[Command]:
-    """Its modules import each other."""
+    """One command for all scripts of the page, because they import each other."""
     if files:
         yield Command(words, page_content)
 
@@ -194,10 +194,10 @@ def sources_of(files: list[Path]) -> list[Path]:
                 for base in (path.parent, ROOT):
                     includers.setdefault(base / name, []).append(path)
     for header in headers:
-        way = [header]
-        for step in way:  # grows
-            way += [path for path in includers.get(step, []) if path not in way]
-        sources.append(next((path for path in way if path.suffix == ".c"), header))
+        reached = [header]
+        for step in reached:  # breadth-first: the list grows during the loop
+            reached += [path for path in includers.get(step, []) if path not in reached]
+        sources.append(next((path for path in reached if path.suffix == ".c"), header))
     return list(dict.fromkeys(sources))
 
 
@@ -205,12 +205,12 @@ def sources_of(files: list[Path]) -> list[Path]:
 CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], list[str]]] = [
     ("C", by_source, [
         "clang-tidy", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*", "--quiet", "-p", str(BUILD)]),
-    # Of gcc's warnings those that find faults and that the old sources hardly ever cause.
+    # The warnings of gcc that find bugs and that the old sources rarely trigger.
     ("C", by_compiler, [
         "-Wshadow", "-Wconversion", "-Wsign-conversion", "-Wstrict-prototypes", "-Wmissing-prototypes", "-Wformat=2",
         "-Wlogical-op", "-Wduplicated-branches", "-Wnull-dereference", "-Wundef",
         "-Wno-error", "-fdiagnostics-plain-output", "-o", "/dev/null", "-c"]),
-    # cppcheck 2.10 cannot parse the macros of common/log.h, and takes json_array_foreach for a function.
+    # cppcheck 2.10 cannot parse the macros of common/log.h, and mistakes json_array_foreach for a function.
     ("C", by_source, [
         "cppcheck", "--quiet", "--template=gcc", "--language=c", "--std=c11", "--library=posix", "--library=gnu",
         "--enable=warning,performance,portability", "--suppress=readdirCalled", "--suppress=varFuncNullUB",
@@ -218,7 +218,7 @@ CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], li
         '-DMILLRACE_VERSION=""', f"-I{ROOT}", "--include=/usr/include/jansson.h"]),
     ("C", at_once, ["clang-format", f"--style=file:{ROOT}/.clang-format", "--dry-run", "--ferror-limit=1"]),
     ("shell", at_once, ["shellcheck", "--format=gcc", "--external-sources", f"--source-path={ROOT}:SCRIPTDIR"]),
-    # F811: a test names the fixture that it imports again, as its argument.
+    # F811: a test's argument has the name of an imported fixture, which flake8 reports as a redefinition.
     ("Python", at_once, ["flake8", "--max-line-length=120", "--per-file-ignores=tests/*:F811"]),
     ("typed Python", by_folder, [
         "mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--follow-imports=silent",

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Releases: docs/internals/releasing.md.
+"""Checks and prepares releases (docs/internals/releasing.md).
 
-release.py check            whether the tree can be released: notes, manifests, the Python client and CMakeLists.txt
-                            are about the same version, and the notes are written and have their form; prints each fault
+release.py check            prints what prevents a release: the notes, manifests, Python client and CMakeLists.txt must
+                            have the same version, and the notes must be written and well-formed
 release.py version          prints the version
-release.py notes [VERSION]  prints the notes of a version (the newest), as text for a tag or a release page
-release.py begin VERSION    after a release: everything gets the next version, and the notes a section for it
+release.py notes [VERSION]  prints the notes of a version (default: the newest), for a tag or a release page
+release.py begin VERSION    after a release: sets the next version everywhere, and adds its section to the notes
 """
 
 import argparse
@@ -21,9 +21,9 @@ PACKAGE = "clients/python/millrace/__init__.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)
 IMAGE = re.compile(r"(\bmillrace-[a-z-]+(?::|, newTag: ))([0-9]+\.[0-9]+\.[0-9]+)")
 UNWRITTEN = "- Nothing yet."
-# Notes say what holds with the release; when and by which change it came about is in the history.
-DIARY = {r"\b20\d\d-\d\d-\d\d\b": "a date", r"(?<![\w#])#\d+\b": "the number of an issue",
-         r"\b(?=[0-9a-f]*\d)(?=[0-9a-f]*[a-f])[0-9a-f]{7,40}\b": "a commit"}
+# Release notes describe the release. Dates, issues and commits belong in the git history.
+HISTORY_PATTERNS = {r"\b20\d\d-\d\d-\d\d\b": "a date", r"(?<![\w#])#\d+\b": "the number of an issue",
+                    r"\b(?=[0-9a-f]*\d)(?=[0-9a-f]*[a-f])[0-9a-f]{7,40}\b": "a commit"}
 
 
 def version_of(root: Path) -> str:
@@ -48,7 +48,7 @@ def manifests(root: Path) -> list[Path]:
 
 
 def faults(root: Path) -> list[str]:
-    """What is wrong at any time, between two releases as well."""
+    """Checks the rules that must always hold, also between releases. Returns one message for each violation."""
     version, notes = version_of(root), notes_of(root)
     found = []
     if list(notes)[:1] != [version]:
@@ -69,15 +69,15 @@ def faults(root: Path) -> list[str]:
 
 
 def faults_of(text: str) -> list[str]:
-    """What is wrong with the notes of one version."""
+    """Checks the notes of one version."""
     parts = split(text, "###")
     found = []
     if tuple(parts) != SECTIONS:
         found.append(f"its parts are {', '.join(SECTIONS)}, in this order")
     for name, part in parts.items():
         if not part.startswith("- "):
-            found.append(f"'{name}' is a list; where there is nothing to say it has one line that says so")
-    for pattern, what in DIARY.items():
+            found.append(f"'{name}' is a list and needs at least one item, such as '- Nothing.'")
+    for pattern, what in HISTORY_PATTERNS.items():
         match = re.search(pattern, text)
         if match:
             found.append(f"'{match[0]}' is {what}, which belongs in the history")
@@ -85,7 +85,7 @@ def faults_of(text: str) -> list[str]:
 
 
 def begin(root: Path, version: str) -> None:
-    """Everything gets this version, and the notes a section for it to be written."""
+    """Sets this version everywhere, and adds an empty section for it to the notes."""
     old = version_of(root)
     if not re.fullmatch(r"\d+\.\d+\.\d+", version) or [*map(int, version.split("."))] <= [*map(int, old.split("."))]:
         raise SystemExit(f"release.py: {version} is no version above {old}")
@@ -112,7 +112,7 @@ def main() -> int:
     chosen = parser.parse_args()
     if chosen.verb == "begin":
         if not chosen.version:
-            parser.error("begin takes a version")
+            parser.error("begin needs a version")
         begin(ROOT, chosen.version)
         return 0
     if chosen.verb == "version":
@@ -121,7 +121,7 @@ def main() -> int:
     if chosen.verb == "notes":
         notes, version = notes_of(ROOT), chosen.version or version_of(ROOT)
         if version not in notes:
-            raise SystemExit(f"release.py: there are no notes of {version}")
+            raise SystemExit(f"release.py: CHANGELOG.md has no section for {version}")
         print(f"Millrace {version}\n\n{notes[version]}")
         return 0
     found = faults(ROOT)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// hash.go FILE - hashes a file on a fleet: submits the job, waits for its end and prints the result.
+// hash.go FILE - hashes a file on a fleet: submits the job, waits for it and prints the result.
 package main
 
 import (
@@ -25,8 +25,8 @@ func setting(name, fallback string) string {
 	return fallback
 }
 
-// call returns the answer; one that is an error ends the program.
-func call(method, path string, body io.Reader) (answer job) {
+// call returns the decoded response. It exits on an HTTP error, or if the job failed or was cancelled.
+func call(method, path string, body io.Reader) (result job) {
 	request, err := http.NewRequest(method, setting("MILLRACE_URL", "http://127.0.0.1:8080")+path, body)
 	if err != nil {
 		log.Fatal(err)
@@ -44,13 +44,13 @@ func call(method, path string, body io.Reader) (answer job) {
 	if response.StatusCode >= 400 {
 		log.Fatal(string(text)) // {"code":...,"detail":...}
 	}
-	if err := json.Unmarshal(text, &answer); err != nil {
+	if err := json.Unmarshal(text, &result); err != nil {
 		log.Fatal(err)
 	}
-	if answer.State == "failed" || answer.State == "cancelled" {
+	if result.State == "failed" || result.State == "cancelled" {
 		log.Fatal(string(text))
 	}
-	return answer
+	return result
 }
 
 func main() {

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // SPDX-License-Identifier: Apache-2.0
-// hash.js FILE - hashes a file on a fleet: submits the job, waits for its end and prints the result.
+// hash.js FILE - hashes a file on a fleet: submits the job, waits for it and prints the result.
 "use strict";
 
 const { readFileSync } = require("fs");
@@ -9,9 +9,9 @@ const url = process.env.MILLRACE_URL || "http://127.0.0.1:8080";
 const headers = { Authorization: `Bearer ${process.env.MILLRACE_API_KEY || ""}` };
 
 async function call(method, path, body) {
-    const answer = await fetch(url + path, { method, headers, body });
-    if (!answer.ok) throw new Error(await answer.text()); // {"code":...,"detail":...}
-    return answer.json();
+    const response = await fetch(url + path, { method, headers, body });
+    if (!response.ok) throw new Error(await response.text()); // {"code":...,"detail":...}
+    return response.json();
 }
 
 async function main() {

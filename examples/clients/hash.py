@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""hash.py FILE - hashes a file on a fleet: submits the job, waits for its end and prints the result."""
+"""hash.py FILE - hashes a file on a fleet: submits the job, waits for it and prints the result."""
 import json
 import os
 import sys
@@ -16,8 +16,8 @@ def call(method: str, path: str, body: Optional[bytes] = None) -> Any:
     headers = {"Authorization": f"Bearer {KEY}", "Content-Type": "application/octet-stream"}
     request = urllib.request.Request(URL + path, body, headers, method=method)
     try:
-        with urllib.request.urlopen(request) as answer:
-            return json.load(answer)
+        with urllib.request.urlopen(request) as response:
+            return json.load(response)
     except urllib.error.HTTPError as error:
         sys.exit(error.read().decode())  # {"code":...,"detail":...}
 

@@ -1,15 +1,15 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# hash.sh FILE - hashes a file on a fleet: submits the job, waits for its end and prints the result.
+# hash.sh FILE - hashes a file on a fleet: submits the job, waits for it and prints the result.
 set -eu
 url=${MILLRACE_URL:-http://127.0.0.1:8080}
 
-call() { # prints the answer; one that is an error goes to standard error and ends the script
-    answer=$(curl -sS --fail-with-body -H "Authorization: Bearer ${MILLRACE_API_KEY:-}" "$@") || {
-        printf '%s\n' "$answer" >&2
+call() { # prints the response; an error response goes to standard error and ends the script
+    response=$(curl -sS --fail-with-body -H "Authorization: Bearer ${MILLRACE_API_KEY:-}" "$@") || {
+        printf '%s\n' "$response" >&2
         exit 1
     }
-    printf '%s\n' "$answer"
+    printf '%s\n' "$response"
 }
 
 accepted=$(call -T "$1" "$url/enqueue?iterations=1000")

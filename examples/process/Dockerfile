@@ -10,6 +10,6 @@ RUN apt-get update \
 COPY process.py commands.json /opt/process/
 
 ENV MILLRACE_COMMANDS_FILE=/opt/process/commands.json
-# Whom the worker runs as; that of the image it is made from.
+# The user that runs the worker; the same as in the base image.
 ARG WORKER_USER=10001
 USER ${WORKER_USER}

@@ -9,8 +9,8 @@ POINTS = 1_000_000
 
 
 def simulate(seed: int) -> int:
-    dice = random.Random(seed)
-    return sum(dice.random() ** 2 + dice.random() ** 2 < 1 for _ in range(POINTS))
+    rng = random.Random(seed)
+    return sum(rng.random() ** 2 + rng.random() ** 2 < 1 for _ in range(POINTS))
 
 
 if __name__ == "__main__":

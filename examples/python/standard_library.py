@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A client of a gateway that needs nothing but Python itself."""
+"""A client that uses only Python's standard library."""
 import json
 import urllib.request
 from typing import Any
@@ -11,8 +11,8 @@ URL = "http://127.0.0.1:8080"
 def call(method: str, path: str, body: Any = None) -> Any:
     data = None if body is None else json.dumps(body).encode()
     request = urllib.request.Request(URL + path, data, {"Content-Type": "application/json"}, method=method)
-    with urllib.request.urlopen(request) as answer:
-        return json.load(answer)
+    with urllib.request.urlopen(request) as response:
+        return json.load(response)
 
 
 if __name__ == "__main__":

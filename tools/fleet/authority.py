@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An authority for tries and tests, and certificates that it issues, by the program `openssl`."""
+"""A certificate authority for local fleets and tests. It calls the program `openssl`."""
 
 import os
 import subprocess
 from typing import NamedTuple
 
-DAYS = 3650  # nothing renews them
+DAYS = 3650  # the certificates are never renewed
 
 
 class Certificate(NamedTuple):
-    """Files in PEM form; authority: the certificate of who has issued it."""
+    """Paths of PEM files. `authority` is the issuer's certificate."""
 
     path: str
     key: str
@@ -17,19 +17,19 @@ class Certificate(NamedTuple):
 
 
 class Authority:
-    """The one that is in the folder, or a new one."""
+    """Opens the authority in the folder, or creates one there."""
 
     def __init__(self, folder: str | os.PathLike[str], name: str = "authority") -> None:
         self._folder = os.fspath(folder)
         self.path, self._key = self._file(f"{name}.pem"), self._file(f"{name}.key")
         if not os.path.exists(self.path):
-            self._sign_itself(name, _new_key(self._key))
+            self._self_sign(name, _new_key(self._key))
         elif b"Key Usage" not in _openssl("x509", "-in", self.path, "-noout", "-ext", "keyUsage"):
             # Made by release 0.2.0. The name and the key stay, so a client's copy of the old file remains valid.
-            self._sign_itself(name, ["-key", self._key])
+            self._self_sign(name, ["-key", self._key])
 
     def issue(self, name: str, names: str, days: int = DAYS) -> Certificate:
-        """name: of its files. names: as openssl has them, "DNS:localhost,IP:127.0.0.1"."""
+        """Writes NAME.pem and NAME.key. `names` is the subjectAltName, such as "DNS:localhost,IP:127.0.0.1"."""
         path, key, request, extensions = (self._file(f"{name}.{end}") for end in ("pem", "key", "csr", "ext"))
         with open(extensions, "w", encoding="ascii") as file:
             file.write(f"subjectAltName={names}\n")
@@ -38,7 +38,7 @@ class Authority:
                  "-days", str(days), "-extfile", extensions, "-out", path)
         return Certificate(path, key, self.path)
 
-    def _sign_itself(self, name: str, key_options: list[str]) -> None:
+    def _self_sign(self, name: str, key_options: list[str]) -> None:
         """Python 3.13 and later refuse an authority without keyUsage."""
         _openssl("req", "-x509", *key_options, "-out", self.path + ".new", "-days", str(DAYS), "-subj", f"/CN={name}",
                  "-addext", "keyUsage=critical,keyCertSign,cRLSign")

@@ -31,7 +31,7 @@ class KeyMirror:
         except OSError as error:
             raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
 
-    def refresh(self, say: Callable[[str], None]) -> None:
+    def refresh(self, notify: Callable[[str], None]) -> None:
         """Copies the file if it has changed. If that fails, removes the copy, so that the gateway logs it too."""
         if os.path.exists(self._source) and not os.path.isfile(self._source):
             return  # a pipe can be read only once
@@ -39,7 +39,7 @@ class KeyMirror:
             self._copy()
         except OSError as error:
             if self._copied is not None:
-                say(f"MILLRACE_API_KEY_FILE: {error}; the previous keys stay valid")
+                notify(f"MILLRACE_API_KEY_FILE: {error}; the previous keys stay valid")
             self._copied = None
             with contextlib.suppress(OSError):
                 os.unlink(self.path)

@@ -1,35 +1,34 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keeps the log folder of a fleet within bounds, however long the fleet runs.
+"""Limits the size of a fleet's log folder.
 
-The programs write to files that they do not open themselves. So a log that is
-full is copied beside itself and emptied; all writers append, and go on at its
-new end. gateway.log becomes gateway.old.log, which replaces the one before it.
+The programs inherit their log files and cannot reopen them, so a full log is copied and then truncated. All writers
+append, and continue at the new end. gateway.log is copied to gateway.old.log, which replaces the previous copy.
 """
 
 import contextlib
 import os
 import shutil
 
-FULL_BYTES = 64 << 20  # a program keeps twice as much at most, and what it writes between two looks
+FULL_BYTES = 64 << 20  # a program's logs take at most twice this, plus what it writes between two checks
 OLD = ".old.log"
 
 
 def bound(folder: str, full_bytes: int = FULL_BYTES) -> None:
-    """Turns over each log in the folder that is full. One that cannot be is left for the next look."""
+    """Rotates each full log in the folder. A log that cannot be rotated is left for the next call."""
     for name in os.listdir(folder):
         path = os.path.join(folder, name)
         if name.endswith(".log") and not name.endswith(OLD):
             with contextlib.suppress(OSError):
                 if os.path.getsize(path) >= full_bytes:
-                    _turn_over(path)
+                    _rotate(path)
 
 
-def _turn_over(path: str) -> None:
+def _rotate(path: str) -> None:
     old = path.removesuffix(".log") + OLD
     with open(path, "r+b") as log:
         try:
             with open(os.open(old, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as copy:
                 shutil.copyfileobj(log, copy)
-        except OSError:  # most likely a full disk, where the room is worth more than old lines
+        except OSError:  # most likely a full disk, where free space matters more than old lines
             os.truncate(old, 0)
         log.truncate(0)

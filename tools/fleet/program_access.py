@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets the user of this machine send programs to his fleet, and nobody else.
+"""Lets the user who starts a local fleet, and no other user, send programs to it.
 
-    DIR/environments.json            the Pythons of this machine
-    DIR/program-keys                 the checksum of a key that is made for this run
-    ~/.config/millrace/PORT.key      the key, where only this user can read it and his clients look for it
+    DIR/environments.json            the Python interpreters of this machine
+    DIR/program-keys                 the checksum of a key that is generated for this run
+    ~/.config/millrace/PORT.key      the key, readable only by this user; the clients look for it there
 
-Every other user of the machine can reach the gateway, too. So this is done only where the fleet listens on loopback,
-with servers of its own, whose passwords nobody else knows. Who sets MILLRACE_ENVIRONMENTS_FILE himself says himself who
-may send programs.
+Other users of the machine can reach the gateway too. So the files are written only if the fleet listens on loopback and
+runs its own servers, whose passwords are private. A user who sets MILLRACE_ENVIRONMENTS_FILE configures access instead.
 """
 
 import hashlib
@@ -20,19 +19,19 @@ from collections.abc import Mapping
 
 from fleet.folder import Folder
 
-MODULES = ("numpy", "cloudpickle")  # what calls of functions need, if it is installed: loaded beforehand
-OWNER = "local"  # the only key: so programs also run on a host with neither namespaces nor Landlock
+MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed
+SENDER = "local"  # with only one sender, programs also run on a host with neither namespaces nor Landlock
 PROBE_SECONDS = 20
 PROBE = ("import importlib.util, json, sys; "
          "print(json.dumps([sys.executable, [name for name in sys.argv[1:] if importlib.util.find_spec(name)]]))")
 
 
 def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str, str]:
-    """Of the daemons; writes what they and the clients read. Empty where the user has said how it is to be."""
-    own = ("MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_API_KEY_FILE", "MILLRACE_PROGRAM_KEY_FILE", "MILLRACE_AMQP_URL",
-           "MILLRACE_REDIS_URL")
+    """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
+    overrides = ("MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_API_KEY_FILE", "MILLRACE_PROGRAM_KEY_FILE",
+                 "MILLRACE_AMQP_URL", "MILLRACE_REDIS_URL")
     listen = environ.get("MILLRACE_LISTEN", "127.0.0.1")
-    if any(name in environ for name in own) or listen not in ("127.0.0.1", "::1", "localhost"):
+    if any(name in environ for name in overrides) or listen not in ("127.0.0.1", "::1", "localhost"):
         return {}
     found = environments()
     path = key_path(port, environ)
@@ -43,15 +42,15 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
         write_private(path, key + "\n")
     except OSError:
-        return {}  # a home that cannot be written to: the fleet does without programs
+        return {}  # the home folder is not writable: the fleet runs without sent programs
     write_private(folder.file("environments.json"), json.dumps(found, indent=4) + "\n")
-    write_private(folder.file("program-keys"), f"{OWNER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
+    write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
     return {"MILLRACE_ENVIRONMENTS_FILE": folder.file("environments.json"),
             "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
 
 
 def key_path(port: int, environ: Mapping[str, str]) -> str | None:
-    """Where the clients of this user look for the key of a gateway on this port; None if he has no home."""
+    """The file in which clients look for the key of a gateway on this port; None if the user has no home folder."""
     base = environ.get("XDG_CONFIG_HOME", "")
     if not base.startswith("/"):
         base = os.path.join(environ.get("HOME", ""), ".config")
@@ -59,7 +58,7 @@ def key_path(port: int, environ: Mapping[str, str]) -> str | None:
 
 
 def write_private(path: str, text: str) -> None:
-    """For this user alone, also if there was a file that others could read."""
+    """Writes a file that only this user can read, even if it replaces one that others could read."""
     descriptor = os.open(path + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     os.fchmod(descriptor, 0o600)
     with open(descriptor, "w", encoding="utf-8") as file:
@@ -68,20 +67,20 @@ def write_private(path: str, text: str) -> None:
 
 
 def environments() -> dict[str, dict[str, str | list[str]]]:
-    """The Python that the user gets by this name, and the system's if that is another one."""
+    """The python3 on the user's PATH, and the system's python3 if that is a different one."""
     found: dict[str, dict[str, str | list[str]]] = {}
     seen = set()
     for name, program in (("python3", shutil.which("python3")), ("system-python3", "/usr/bin/python3")):
         real, modules = probe(program) if program else (None, [])
-        # With the folder: a virtual environment links to the file of its base, but has other packages.
+        # Compare the folder too: a virtual environment links to its base interpreter, but has other packages.
         if real and (place := (os.path.realpath(real), os.path.realpath(os.path.dirname(real)))) not in seen:
             seen.add(place)
-            found[name] = {"interpreter": real, "modules": modules, "keys": [OWNER]}
+            found[name] = {"interpreter": real, "modules": modules, "keys": [SENDER]}
     return found
 
 
 def probe(program: str) -> tuple[str | None, list[str]]:
-    """The interpreter itself, which may be called by a script, and which of the modules it has."""
+    """Returns the path of the real interpreter (`program` may be a wrapper script), and which of MODULES it has."""
     try:
         done = subprocess.run([program, "-c", PROBE, *MODULES], capture_output=True, text=True, timeout=PROBE_SECONDS,
                               check=True, stdin=subprocess.DEVNULL)
@@ -92,7 +91,7 @@ def probe(program: str) -> tuple[str | None, list[str]]:
 
 
 def forget(port: int, environ: Mapping[str, str]) -> None:
-    """The key is worth nothing any more."""
+    """Deletes the key file when the fleet stops."""
     path = key_path(port, environ)
     try:
         if path:

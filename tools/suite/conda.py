@@ -34,8 +34,8 @@ def version(package: str) -> str:
 
 
 def provide(programs: tuple[str, ...]) -> list[str]:
-    """Folders to append to PATH for those programs that are not installed. A program that cannot be had is left out,
-    and its tests skip themselves with its name."""
+    """Folders to append to PATH for those programs that are not installed. A program that cannot be installed is
+    left out, and its tests are skipped with a reason that names it."""
     folders = []
     for program in programs:
         if is_available() and not shutil.which(program):

@@ -18,7 +18,7 @@ MIRROR = "http://deb.debian.org/debian"
 KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 BROKER = "rabbitmq-server"
 STORES = ("redis-server", "valkey-server")  # each is tested together with that broker
-ERLANG = ("beam.smp", "epmd", "erlexec", "erl_child_setup", "inet_gethost", "escript")  # what RabbitMQ starts
+ERLANG = ("beam.smp", "epmd", "erlexec", "erl_child_setup", "inet_gethost", "escript")  # started by RabbitMQ
 
 APT_CONFIG = """\
 Dir::State "{folder}/state";
@@ -31,22 +31,22 @@ APT::Sandbox::User "";
 
 
 def fetch(folder: str) -> dict[str, tuple[str, str]]:
-    """For each store: its version and RabbitMQ's, and a new folder with their programs. Raises Unavailable."""
+    """Maps each store to (its and RabbitMQ's versions, a new folder with their programs). Raises Unavailable."""
     packages = _download(os.path.join(folder, "apt"))
     root = os.path.join(folder, "root")
     shutil.rmtree(root, ignore_errors=True)
     for package in packages:
         call(["dpkg-deb", "--extract", package, root])
     system = System(root)
-    made = {}
+    servers = {}
     for store in STORES:
-        names = ", ".join(f"{name} {_version(name, packages)}" for name in (BROKER, store))
-        made[store] = names, system.programs(os.path.join(folder, store), store)
-    return made
+        label = ", ".join(f"{name} {_version(name, packages)}" for name in (BROKER, store))
+        servers[store] = label, system.programs(os.path.join(folder, store), store)
+    return servers
 
 
 def _download(folder: str) -> list[str]:
-    """The packages and all that they depend on; what an earlier run fetched is used while it is the newest."""
+    """Downloads the packages and their dependencies, and returns the paths. Reuses downloads that are still current."""
     for name in "state/lists/partial", "cache/archives/partial":
         os.makedirs(os.path.join(folder, name), exist_ok=True)
     sources, config, status = (os.path.join(folder, name) for name in ("list.sources", "apt.conf", "state/status"))
@@ -55,19 +55,19 @@ def _download(folder: str) -> list[str]:
     _write(config, APT_CONFIG.format(folder=folder, sources=sources, status=status))
     env = {**os.environ, "APT_CONFIG": config, "LC_ALL": "C"}
     call(["apt-get", "update", "-qq", "--error-on=any"], env)
-    call(["apt-get", "autoclean", "-qq"], env)  # removes what is no longer the newest
+    call(["apt-get", "autoclean", "-qq"], env)  # removes outdated downloads
     call(["apt-get", "install", "-qq", "--yes", "--no-install-recommends", "--download-only", BROKER, *STORES], env)
     return sorted(glob.glob(os.path.join(folder, "cache/archives/*.deb")))
 
 
 def _version(name: str, packages: list[str]) -> str:
-    """As its makers count: 8.0.6 of redis-server_5%3a8.0.6-3_amd64.deb."""
+    """The upstream version: 8.0.6 for redis-server_5%3a8.0.6-3_amd64.deb."""
     file = next(os.path.basename(path) for path in packages if os.path.basename(path).startswith(f"{name}_"))
     return file.split("_")[1].rpartition("%3a")[2].partition("-")[0]
 
 
 class System:
-    """An unpacked one. Its programs need its own C library here: a script starts each with that."""
+    """An unpacked Debian system. Each program gets a wrapper script that starts it with that system's C library."""
 
     def __init__(self, root: str) -> None:
         self._root = root
@@ -76,23 +76,23 @@ class System:
         for name in ERLANG:
             path = os.path.join(self._erlang, name)
             os.rename(path, f"{path}.elf")
-            self._start(path, f"{path}.elf")
+            self._wrap(path, f"{path}.elf")
         _script(os.path.join(self._erlang, "erl"),
                 f"export EMU=beam PROGNAME=erl BINDIR={shlex.quote(self._erlang)}",
                 f"export ROOTDIR={shlex.quote(os.path.join(root, 'usr/lib/erlang'))}",
                 'exec "$BINDIR/erlexec" "$@"')
 
     def programs(self, folder: str, store: str) -> str:
-        """What the tests start, by the names that they know."""
+        """Fills the folder with the servers' programs, under the names that the tests expect. Returns the folder."""
         shutil.rmtree(folder, ignore_errors=True)
         os.makedirs(folder)
         for name in "epmd", "erl", "escript":
             os.symlink(os.path.join(self._erlang, name), os.path.join(folder, name))
         os.symlink(os.path.join(self._root, "usr/lib/rabbitmq/bin", BROKER), os.path.join(folder, BROKER))
-        self._start(os.path.join(folder, "redis-server"), os.path.join(self._root, "usr/bin", store))
+        self._wrap(os.path.join(folder, "redis-server"), os.path.join(self._root, "usr/bin", store))
         return folder
 
-    def _start(self, script: str, program: str) -> None:
+    def _wrap(self, script: str, program: str) -> None:
         loader, libraries, program = map(shlex.quote, (self._loader, os.path.dirname(self._loader), program))
         _script(script, f'exec {loader} --library-path {libraries} --argv0 "$0" {program} "$@"')
 

@@ -5,7 +5,7 @@ import subprocess
 
 
 class Unavailable(Exception):
-    """The packages cannot be had here. The message is one line."""
+    """The packages cannot be installed here. The message is one line."""
 
 
 def call(command: list[str], env: dict[str, str] | None = None) -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The newest RabbitMQ, Redis and Valkey: from conda-forge if micromamba is on PATH, otherwise from Debian unstable.
 
-The outcome is a folder build/servers/STORE, to be named in MILLRACE_TEST_SERVERS (tests/harness.py). It has the
+The result is a folder build/servers/STORE, the value for MILLRACE_TEST_SERVERS (tests/harness.py). It has the
 programs epmd, erl, escript, rabbitmq-server and redis-server; the last one may be Valkey.
 """
 
@@ -28,7 +28,7 @@ def _from_debian() -> dict[str, tuple[str, str]]:
 def _from_conda(store: str) -> tuple[str, str]:
     broker = conda.install(BROKER)
     programs = {name: broker / "bin" / name for name in ("epmd", "erl", "escript")}
-    programs[BROKER] = broker / "lib" / "rabbitmq" / "sbin" / BROKER  # the other scripts and the plugins lie beside it
+    programs[BROKER] = broker / "lib" / "rabbitmq" / "sbin" / BROKER  # the other scripts and plugins are next to it
     programs["redis-server"] = conda.install(store) / "bin" / store
     folder = HOME / store
     shutil.rmtree(folder, ignore_errors=True)

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 @dataclass(frozen=True)
 class Run:
     marks: tuple[str, ...] = ("product",)  # the Python tests that are marked as these parts (tests/selection.py)
-    places: tuple[str, ...] = ("",)  # and lie in these files or folders of tests/
+    places: tuple[str, ...] = ("",)  # and are in these files or folders of tests/
     has_c_tests: bool = False
     c_prefix: str = ""  # only the C tests whose names begin with this
     preset: str = "release"
     newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
-    packages: tuple[str, ...] = ()  # sections of tools/packages.txt that it needs in addition
+    packages: tuple[str, ...] = ()  # sections of tools/packages.txt that the run also needs
     programs: tuple[str, ...] = ()  # taken from conda-forge unless they are installed (conda.py)
 
 
@@ -40,7 +40,7 @@ PARTS = {
     "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=CLOUD_TOOLS),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
-    # The other folders break servers, or start no program of ours.
+    # The other folders break servers, or start no Millrace program.
     "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan"),
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],

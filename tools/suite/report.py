@@ -7,7 +7,7 @@ from pathlib import Path
 
 from suite.outcomes import Outcome
 
-SHOWN = 10  # tests and files with the most time
+SHOWN = 10  # how many of the slowest tests and files are printed
 
 
 def times(part: str, outcomes: list[Outcome], seconds: float, folder: Path) -> None:
@@ -31,7 +31,7 @@ def times(part: str, outcomes: list[Outcome], seconds: float, folder: Path) -> N
 
 
 def total(outcomes: list[Outcome]) -> bool:
-    """Names the skipped and the failed tests, and prints the sum. True if some passed and none failed."""
+    """Names the skipped and the failed tests, and prints the totals. True if some passed and none failed."""
     for verdict, label in (("skipped", "skipped"), ("failed", "FAILED ")):
         for outcome in outcomes:
             if outcome.verdict == verdict:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Carries out one run of a part: the build, the C tests by ctest, then the Python tests by pytest.
+"""Executes one run of a part: the build, the C tests by ctest, then the Python tests by pytest.
 
 The Python tests run in several processes (pytest-xdist), more than there are CPUs because many of them wait for a
 timer. Each process has its own servers, which its tests share (tests/conftest.py).
@@ -23,7 +23,7 @@ TESTS = REPOSITORY / "tests"
 PYTHON = "/usr/bin/python3"  # Debian's own: another one on PATH may lack the modules
 CPUS = len(os.sched_getaffinity(0))
 PROCESSES_PER_CPU = 3
-TEST_SECONDS = 1800  # a single test that takes longer hangs
+TEST_SECONDS = 1800  # a test that takes longer is considered hung
 KEPT = ("MILLRACE_TEST_SEED", "MILLRACE_TEST_SERVERS", "MILLRACE_SCHEMAS")  # settings of the tests, not of the product
 OUTPUT_BYTES = "10000000"  # ctest would cut the output of a test, and with it the TAP lines, at 1 kB
 TEST_DEFINITION = re.compile(r"^static void (\w+)\(", re.MULTILINE)
@@ -79,14 +79,14 @@ def _ctest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Out
     command = [*ctest, "--output-on-failure", "--output-junit", str(junit), "--parallel", str(CPUS),
                "--test-output-size-passed", OUTPUT_BYTES, "--test-output-size-failed", OUTPUT_BYTES,
                "--tests-regex", "^(" + "|".join(map(re.escape, programs)) + ")$"]
-    if run.preset == "tsan":  # that of gcc 12 fails with as many random address bits as Linux 6.x uses
+    if run.preset == "tsan":  # gcc 12's ThreadSanitizer fails with the address randomisation of Linux 6.x
         command = ["setarch", "--addr-no-randomize", *command]
     subprocess.run(command, env=env, check=False)
     return list(outcomes.of_ctest(junit, programs))
 
 
 def _matches(program: str, pattern: str) -> bool:
-    """By the program's own name, or by that of a test in its source."""
+    """Whether the pattern is in the program's name, or in the name of a test in its source."""
     sources = (source.read_text(encoding="utf-8") for source in TESTS.rglob(f"{program}.c"))
     return pattern in program or any(pattern in test for text in sources for test in TEST_DEFINITION.findall(text))
 

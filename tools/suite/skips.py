@@ -13,7 +13,7 @@ ACCEPTED = {
     "terraform finds no provider": "the tests fetch no providers, and no package has a current one",
     "no schemas:": "the schemas belong to other projects and are not in the repository",
 }
-# Tests of memory use and of the jail cannot run under a sanitizer. The same tests must run in the release build.
+# Tests of memory use and of the sandbox cannot run under a sanitizer. The same tests must run in the release build.
 SANITIZED = ("asan", "tsan")
 
 
