@@ -1,5 +1,4 @@
-# The tests in C: a program per file, known to ctest. Those in Python are found
-# by pytest; tools/suite runs both.
+# The C tests: one program per file, registered with ctest. pytest finds the Python tests; tools/suite runs both.
 foreach(folder IN ITEMS unit fuzz behave chaos)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
@@ -7,6 +6,6 @@ foreach(folder IN ITEMS unit fuzz behave chaos)
 endforeach()
 include(behave/store.cmake OPTIONAL)
 
-# Prints the pages of docs/ that are tables, which unit/test_tree holds against them.
+# Prints the generated reference pages of docs/. unit/test_tree checks that the committed pages match.
 add_executable(print-docs ${CMAKE_SOURCE_DIR}/tools/print_docs.c)
 target_link_libraries(print-docs kind_specs ground)

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A headless Chromium that a test drives, by its DevTools protocol.
+"""Drives a headless Chromium through the DevTools protocol.
 
     with Browser(folder) as browser:
         browser.open(gateway.url)
-        browser.click("button", "Retry")         the first visible one with this text
+        browser.click("button", "Retry")         clicks the first visible button with this text
         browser.sees("Completed")                waits for a text on the page
-        browser.requests, browser.console        what it has asked for, and said
+        browser.requests, browser.console        the URLs requested and the console messages so far
 
-It resolves no names but localhost, so that it asks nobody but this machine.
+The browser resolves only localhost, so it contacts no other machine.
 """
 
 import base64
@@ -27,7 +27,7 @@ COMMAND = [CHROMIUM, "--headless", "--disable-gpu", "--disable-quic", "--no-firs
            "--remote-allow-origins=*", "--lang=en-US",
            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"]
 
-# The first element that fits the selector, is seen, and has the text in itself or in its label.
+# Finds the first visible element that matches the selector and has the text in its content or its label.
 FIND = """(selector, text) => [...document.querySelectorAll(selector)].find((e) => e.checkVisibility()
     && `${e.textContent} ${e.getAttribute("aria-label") ?? ""} ${e.labels?.[0]?.textContent ?? ""}`.includes(text))"""
 
@@ -79,10 +79,10 @@ class Browser:
             details = params["exceptionDetails"]
             self.console.append(details.get("exception", {}).get("description", details["text"]))
 
-    # -- windows: all of them are seen, and calls go to one
+    # -- windows: all count as visible, and calls go to the current one
 
     def new_window(self):
-        """Returns what `turn_to` takes; calls go to it from now on."""
+        """Opens a window, makes it current, and returns a handle for `switch_to`."""
         self._session = None
         target = self.call("Target.createTarget", url="about:blank", newWindow=True)["targetId"]
         self._session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
@@ -93,18 +93,17 @@ class Browser:
     def turn_to(self, window):
         self._session = window
 
-    # -- looking
+    # -- reading the page
 
     def run(self, script):
-        """The value of a JavaScript expression, waited for."""
+        """Returns the value of a JavaScript expression. A promise is awaited."""
         answer = self.call("Runtime.evaluate", expression=script, awaitPromise=True, returnByValue=True,
                            userGesture=True)
         assert "exceptionDetails" not in answer, answer["exceptionDetails"]
         return answer["result"].get("value")
 
     def open(self, url):
-        """Returns when the page has loaded. With another #part it stays the same page; the same address is loaded anew.
-        """
+        """Returns when the page has loaded. The current URL is reloaded; a change of the #fragment loads nothing."""
         here = self.run("window.isOld = true, location.href")
         if here == url:
             self.call("Page.reload")
@@ -114,7 +113,7 @@ class Browser:
             eventually(lambda: self.run("!window.isOld && document.readyState == 'complete'"), what=url)
 
     def text(self, selector="body"):
-        """What is seen of it; blanks that do not break a line are blanks."""
+        """The element's visible text, with non-breaking spaces as plain spaces."""
         text = self.run(f"document.querySelector({json.dumps(selector)})?.innerText ?? ''")
         return text.replace("\u00a0", " ").replace("\u202f", " ")
 
@@ -125,7 +124,7 @@ class Browser:
         return self.run(f"!!({FIND})({json.dumps(selector)}, {json.dumps(text)})")
 
     def picture(self, path, whole=False):
-        """whole: also what is below the screen."""
+        """Saves a screenshot. `whole` includes the part of the page below the viewport."""
         picture = self.call("Page.captureScreenshot", format="png", captureBeyondViewport=whole,
                             **({"clip": self._whole()} if whole else {}))
         with open(path, "wb") as file:
@@ -135,19 +134,19 @@ class Browser:
         size = self.call("Page.getLayoutMetrics")["cssContentSize"]
         return {"x": 0, "y": 0, "width": size["width"], "height": size["height"], "scale": 1}
 
-    # -- acting
+    # -- input
 
     def resize(self, width, height, scale=1):
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=scale,
                   mobile=width < 600)
 
     def prefer(self, **features):
-        """prefers_color_scheme="dark"; as the system would say it."""
+        """Emulates system preferences, such as prefers_color_scheme="dark"."""
         self.call("Emulation.setEmulatedMedia",
                   features=[{"name": name.replace("_", "-"), "value": value} for name, value in features.items()])
 
     def click(self, selector, text=""):
-        """With a mouse, in the middle of what is seen of it."""
+        """Clicks the middle of the element with the mouse."""
         found = f"({FIND})({json.dumps(selector)}, {json.dumps(text)})"
         eventually(lambda: self.run(f"!!{found}"), what=f"{selector} with {text!r}")
         at = self.run(f"(() => {{ const e = {found}; e.scrollIntoView({{block: 'center'}}); "
@@ -156,7 +155,7 @@ class Browser:
             self.call("Input.dispatchMouseEvent", type=kind, x=at[0], y=at[1], button="left", clickCount=1)
 
     def write(self, text, selector=None):
-        """Into the field, instead of what it has; without a selector where the focus is."""
+        """Replaces the field's content. Without a selector, types into the focused element."""
         if selector:
             field = f"document.querySelector({json.dumps(selector)})"
             eventually(lambda: self.run(f"!!{field}"), what=f"the field {selector}")
@@ -164,7 +163,7 @@ class Browser:
         self.call("Input.insertText", text=text)
 
     def choose(self, selector, text):
-        """The option of a list that has this text."""
+        """Selects the option with this text in a <select>."""
         eventually(lambda: self.run(f"""(() => {{
             const list = document.querySelector({json.dumps(selector)}),
                 found = [...(list?.options ?? [])].find((option) => option.text == {json.dumps(text)});
@@ -172,7 +171,7 @@ class Browser:
         }})()"""), what=f"the option {text!r}")
 
     def press(self, key, code=0):
-        """A key by its name: Enter, Tab, ArrowDown, or a letter."""
+        """Presses a key, given by name: Enter, Tab, ArrowDown or a letter."""
         codes = {"Enter": 13, "Tab": 9, "Escape": 27, "ArrowLeft": 37, "ArrowUp": 38, "ArrowRight": 39, "ArrowDown": 40}
         text = "\r" if key == "Enter" else key if len(key) == 1 else ""
         for kind in "keyDown", "keyUp":
@@ -180,14 +179,14 @@ class Browser:
                       **({"text": text} if text and kind == "keyDown" else {}))
 
     def choose_files(self, selector, *paths):
-        """Into a field of files, as its dialog would."""
+        """Sets the files of a file input, as its dialog would."""
         document = self.call("DOM.getDocument")["root"]["nodeId"]
         node = self.call("DOM.querySelector", nodeId=document, selector=selector)["nodeId"]
         self.call("DOM.setFileInputFiles", files=[str(path) for path in paths], nodeId=node)
 
 
 def _port(profile):
-    """Port and path, which Chromium writes there when it listens."""
+    """Returns the DevTools port and path, or None until Chromium listens."""
     try:
         with open(os.path.join(profile, "DevToolsActivePort"), encoding="ascii") as file:
             lines = file.read().split()

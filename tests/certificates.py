@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An authority of a test's own, and servers that show its certificates.
+"""A certificate authority for one test, and TLS listeners that present its certificates.
 
     authority = Authority(tmp_path)
-    own = authority.issue("server", names="DNS:localhost,IP:127.0.0.1")
-    url = amqps(servers, own)           # one more listener of the running RabbitMQ
-    with rediss(servers, own) as url:   # and of the running Redis
+    certificate = authority.issue("server", names="DNS:localhost,IP:127.0.0.1")
+    url = amqps(servers, certificate)           # adds a listener to the running RabbitMQ
+    with rediss(servers, certificate) as url:   # adds a listener to the running Redis
 """
 
 import contextlib
@@ -15,25 +15,25 @@ from harness import eventually, free_port
 from fleet import authority
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
-CLOCK_TICK = 0.01  # seconds by which time() of C may lag
+CLOCK_TICK = 0.01  # seconds by which C's time() may lag
 
 
 class Authority(authority.Authority):
-    """Each certificate has files of its own: RabbitMQ remembers them by their names."""
+    """Gives each certificate its own files, because RabbitMQ caches certificates by file name."""
     _issued = 0
 
     def issue(self, name, names=LOOPBACK, days=30):
-        """days below 0: it has expired."""
+        """A negative `days` gives an expired certificate."""
         self._issued += 1
         certificate = super().issue(f"{name}-{self._issued}", names, max(days, 0))
-        if days < 0:  # OpenSSL 3.5 refuses an end before the start, so this one ends in the second of its issue
+        if days < 0:  # OpenSSL 3.5 rejects an end before the start, so issue it for 0 days and wait
             expired = int(time.time()) + 1
             eventually(lambda: time.time() > expired + CLOCK_TICK)
         return certificate
 
 
 def amqps(servers, certificate, wants_one=False):
-    """RabbitMQ listens on one more port, until it ends; the URL. wants_one: of each client a certificate, too."""
+    """Adds a TLS listener to RabbitMQ for the rest of its life, and returns the listener's URL."""
     port = free_port()
     verify = "{verify, verify_peer}, {fail_if_no_peer_cert, true}" if wants_one else "{verify, verify_none}"
     options = (f'[{{cacertfile, "{certificate.authority}"}}, {{certfile, "{certificate.path}"}}, '
@@ -45,7 +45,7 @@ def amqps(servers, certificate, wants_one=False):
 
 @contextlib.contextmanager
 def rediss(servers, certificate, wants_one="no"):
-    """The running Redis listens on one more port; yields the URL. wants_one: `yes`, one of each client, too."""
+    """Adds a TLS listener to the running Redis and yields its URL. `needs_client_cert` is "yes" or "no"."""
     port = free_port()
     store = servers.store()
     store.config_set("tls-cert-file", certificate.path, "tls-key-file", certificate.key, "tls-ca-cert-file",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clones of this repository: what a stranger would get, without what lies uncommitted."""
+"""Clones this repository, so that a test sees what a new user gets: committed files only."""
 
 import os
 import subprocess
@@ -9,8 +9,8 @@ from harness import REPOSITORY
 
 
 def clone(folder, *options):
-    """Also where the repository belongs to somebody else, as in a container: git refuses that without a setting, and
-    takes it only from a file."""
+    """Also works if another user owns the repository, as in a container. git then needs safe.directory, which it
+    accepts only from a configuration file."""
     with tempfile.NamedTemporaryFile("w", suffix=".gitconfig", encoding="utf-8") as settings:
         settings.write(f"[safe]\n\tdirectory = {REPOSITORY}/.git\n")
         settings.flush()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Several RabbitMQ nodes on one machine that share their queues."""
+"""A RabbitMQ cluster on one machine."""
 
 import os
 
@@ -16,35 +16,35 @@ CONFIG = """\
 
 
 class Node(Running):
-    """A broker that joins the others of `names`; all share the epmd, and the cookie, of `model`, a broker's program."""
+    """A node that clusters with the others in `names`. All use the epmd and the cookie of the Program `template`."""
 
-    def __init__(self, model, folder, name, names):
+    def __init__(self, template, folder, name, names):
         self.name, self.port = name, free_port()
         home = os.path.join(folder, name.split("@")[0])
         os.makedirs(home)
         with open(os.path.join(home, "advanced.config"), "w", encoding="ascii") as file:
             file.write(CONFIG.format(nodes=",".join(f"'{each}'" for each in names)))
-        env = {key: value.replace(model.env["HOME"], home) for key, value in model.env.items()}
-        env.update(HOME=model.env["HOME"], RABBITMQ_NODENAME=name, RABBITMQ_NODE_PORT=str(self.port),
+        env = {key: value.replace(template.env["HOME"], home) for key, value in template.env.items()}
+        env.update(HOME=template.env["HOME"], RABBITMQ_NODENAME=name, RABBITMQ_NODE_PORT=str(self.port),
                    RABBITMQ_DIST_PORT=str(free_port()),
-                   RABBITMQ_ENABLED_PLUGINS_FILE=model.env["RABBITMQ_ENABLED_PLUGINS_FILE"],
-                   RABBITMQ_PLUGINS_DIR=model.env["RABBITMQ_PLUGINS_DIR"])
-        super().__init__(Program(name.split("@")[0], model.argv, env, os.path.join(home, "log")))
+                   RABBITMQ_ENABLED_PLUGINS_FILE=template.env["RABBITMQ_ENABLED_PLUGINS_FILE"],
+                   RABBITMQ_PLUGINS_DIR=template.env["RABBITMQ_PLUGINS_DIR"])
+        super().__init__(Program(name.split("@")[0], template.argv, env, os.path.join(home, "log")))
 
     @property
     def url(self):
         return f"amqp://guest:guest@127.0.0.1:{self.port}/%2F"
 
-    def greets(self):
-        return greets(self.port)
+    def accepts_connections(self):
+        return accepts_connections(self.port)
 
 
 def connect(port):
     return pika.BlockingConnection(pika.URLParameters(f"amqp://guest:guest@127.0.0.1:{port}/%2F?socket_timeout=2"))
 
 
-def greets(port):
-    """Whether a broker takes connections there."""
+def accepts_connections(port):
+    """Whether a broker accepts connections on this port."""
     try:
         connect(port).close()
     except (pika.exceptions.AMQPError, OSError):
@@ -52,15 +52,15 @@ def greets(port):
     return True
 
 
-def start_cluster(model, folder, count):
-    """So many nodes, which serve."""
-    stem = model.env["RABBITMQ_NODENAME"].split("@")[0]
+def start_cluster(template, folder, count):
+    """Starts `count` nodes and returns them when all are ready."""
+    stem = template.env["RABBITMQ_NODENAME"].split("@")[0]
     names = [f"{stem}-{i}@localhost" for i in range(count)]
     nodes = []
     try:
         for name in names:
-            nodes.append(Node(model, folder, name, names))
-            eventually(nodes[-1].greets, deadline=90, what=f"{name} ready")
+            nodes.append(Node(template, folder, name, names))
+            eventually(nodes[-1].accepts_connections, deadline=90, what=f"{name} ready")
     except BaseException:
         stop_cluster(nodes)
         raise
@@ -68,6 +68,6 @@ def start_cluster(model, folder, count):
 
 
 def stop_cluster(nodes):
-    """Also those that stand still."""
+    """Uses SIGKILL, which also ends frozen nodes."""
     for node in nodes:
         node.process.kill()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""lacking.py FEATURE,.. PROGRAM ..: runs a program on a kernel that refuses these features, as containers and older
-kernels do."""
+"""lacking.py FEATURE,.. PROGRAM ..: runs a program under a seccomp filter that disables these kernel features, to
+imitate containers and older kernels."""
 
 import ctypes
 import errno
@@ -8,21 +8,21 @@ import os
 import struct
 import sys
 
-LANDLOCK = ctypes.CDLL(None).syscall(444, None, 0, 1)  # its version on this kernel; -1: none
-ALLOW, ERRNO, GREATER, MASKED = 0x7FFF0000, 0x50000, 6, 7  # of libseccomp
+LANDLOCK = ctypes.CDLL(None).syscall(444, None, 0, 1)  # this kernel's Landlock ABI version, or -1
+ALLOW, ERRNO, GREATER, MASKED = 0x7FFF0000, 0x50000, 6, 7  # libseccomp's constants
 NEW_USER = 0x10000000
-# the call, its error, and when: argument, comparison, operands
+# feature -> (system call, errno, condition). A condition is (argument, comparison, operand, operand).
 FEATURES = {
     "namespaces": (b"clone", errno.EPERM, (0, MASKED, NEW_USER, NEW_USER)),
     "scopes": (b"landlock_create_ruleset", errno.E2BIG, (1, GREATER, 8, 0)),  # Landlock of Linux 6.1
-    "listener": (b"seccomp", errno.EBUSY, (1, MASKED, 8, 8)),  # the runtime of the container has one already
+    "listener": (b"seccomp", errno.EBUSY, (1, MASKED, 8, 8)),  # the container runtime has installed one already
     "mount_setattr": (b"mount_setattr", errno.ENOSYS, (0, MASKED, 0, 0)),  # gVisor
     "landlock": (b"landlock_create_ruleset", errno.ENOSYS, (0, MASKED, 0, 0)),
 }
 
 
 def lacking(features):
-    """The words before a program's name."""
+    """Returns the prefix for a command line that is to run without these features."""
     return [sys.executable, __file__, features]
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checkers of the page that come from the npm registry: tests/page/package.json lists them.
+"""Installs the web page's checkers, which tests/page/package.json lists, from the npm registry.
 
-They are for tests alone. Where npm is missing, or no registry answers, the tests that need them are skipped by name."""
+Only tests use them. Without npm or a reachable registry, those tests are skipped and the reason is reported."""
 
 import os
 import shutil
@@ -13,18 +13,18 @@ from harness import REPOSITORY
 
 HERE = os.path.join(REPOSITORY, "tests", "page")
 PAGE = os.path.join(REPOSITORY, "api", "page")
-AWAY = ("ENOTFOUND", "ECONNREFUSED", "ETIMEDOUT", "EAI_AGAIN", "ECONNRESET", "ENETUNREACH")
+NETWORK_ERRORS = ("ENOTFOUND", "ECONNREFUSED", "ETIMEDOUT", "EAI_AGAIN", "ECONNRESET", "ENETUNREACH")
 
 
 def install(folder):
-    """A copy of tests/page and of the page, with node_modules."""
+    """Copies tests/page and the web page into the folder, and installs node_modules there."""
     if not shutil.which("npm"):
         pytest.skip("npm is not installed")
     shutil.copytree(HERE, folder, dirs_exist_ok=True)
     shutil.copytree(PAGE, os.path.join(folder, "page"))
     done = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder, check=False,
                           capture_output=True, text=True)
-    if done.returncode and any(word in done.stderr for word in AWAY):
+    if done.returncode and any(word in done.stderr for word in NETWORK_ERRORS):
         pytest.skip(f"no npm registry answers: {done.stderr.strip().splitlines()[0]}")
     assert done.returncode == 0, done.stderr
     return folder

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Holds the answers of a gateway against its own description, GET /openapi.json.
+"""Checks a gateway's responses against its own description, GET /openapi.json.
 
     contract = Contract(document)
-    contract.check("GET", "/jobs/{id}", answer)    asserts that the answer is described: status, type, every field
-    contract.seen                                  (call, status) that were had
-    contract.fields                                "Schema.field" that were had
+    contract.check("GET", "/jobs/{id}", answer)    asserts that the status, the type and every field are described
+    contract.seen                                  the (method, path, status) checked so far
+    contract.fields                                the "Schema.field" seen so far
 
-The description allows fields that a later version adds. Here none may come that it does not have.
+The description allows extra fields, for later versions. This check does not.
 """
 
 import copy
@@ -18,7 +18,7 @@ PROBLEM = "application/problem+json"
 
 
 def _closed(node):
-    """The same schemas, in which an object has no other fields than those that are listed."""
+    """Returns a copy of the schemas in which objects allow only their listed fields."""
     if isinstance(node, list):
         return [_closed(each) for each in node]
     if not isinstance(node, dict):
@@ -37,7 +37,7 @@ class Contract:
         self._validator = jsonschema.validators.extend(jsonschema.Draft202012Validator, {"$ref": self._follow})
 
     def calls(self):
-        """(METHOD, path, operation) of each call."""
+        """Yields (METHOD, path, operation) for each route."""
         for path, methods in self.document["paths"].items():
             for method, operation in methods.items():
                 yield method.upper(), path, operation
@@ -47,7 +47,7 @@ class Contract:
                 for field in schema.get("properties", ())}
 
     def _follow(self, validator, ref, instance, schema):
-        """As the validator does it; notes what has matched."""
+        """Follows a $ref as the standard validator does, and records the fields that matched."""
         errors = list(jsonschema.Draft202012Validator.VALIDATORS["$ref"](validator, ref, instance, schema))
         if not errors and isinstance(instance, dict):
             self.fields.update(f"{ref.rsplit('/', 1)[1]}.{field}" for field in instance)
@@ -58,7 +58,7 @@ class Contract:
         validator.validate(value)
 
     def check_body(self, method, path, media, value):
-        """A body that the gateway takes is one that is described."""
+        """Asserts that a request body matches its description."""
         content = self.document["paths"][path][method.lower()]["requestBody"]["content"]
         self.validate(content[media]["schema"], value)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A fleet with several owners, whose keys are their names. Its first gateway wants no keys and answers everybody."""
+"""A fleet with several senders, each with its name as its key. The first gateway requires no key; the second does."""
 
 import hashlib
 import json
@@ -22,7 +22,7 @@ def with_owners(fleet, folder):
     fleet.start_gateway()
     fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=fleet.keys)
     eventually(lambda: fleet.call("GET", "/readyz", **as_owner(fleet, "ann")).json().get("accepts_by") == "broker",
-               deadline=40, what="a gateway that accepts")  # it declares its lanes first
+               deadline=40, what="a gateway that accepts")  # the gateway declares its lanes first
     return fleet
 
 
@@ -35,14 +35,14 @@ def submit(fleet, owner, kind, data=b"", **params):
 
 
 def submit_many(fleet, owner, count, kind="spin", **params):
-    """In one call."""
+    """Submits a batch and returns the ids."""
     line = json.dumps({"kind": kind, "params": params, "array": f"1-{count}"})
     answer = fleet.call("POST", "/jobs", data=line + "\n", **as_owner(fleet, owner))
     return [json.loads(each)["id"] for each in answer.text.splitlines()]
 
 
 def start_reader(fleet, slots=1, **env):
-    """A worker of which the store knows that it serves lanes."""
+    """Starts a worker and waits until it is registered in the store as a consumer of lanes."""
     worker, store = fleet.start_worker(MILLRACE_SLOTS=slots, **env), fleet.servers.store()
     eventually(lambda: any(f"-{worker.pid}-" in name for name in store.zrange("lane-readers:spin", 0, -1)),
                what="a worker that serves lanes")
@@ -50,11 +50,11 @@ def start_reader(fleet, slots=1, **env):
 
 
 def wait_for_lanes(fleet):
-    eventually(lambda: fleet.servers.store().hget("lanes:spin", "stands"), deadline=20, what="lanes that stand")
+    eventually(lambda: fleet.servers.store().hget("lanes:spin", "stands"), deadline=20, what="declared lanes")
 
 
 def completed(fleet, jobs):
-    """Their records."""
+    """Waits until the jobs have completed and returns their records."""
     records = [fleet.wait_end(job, 60) for job in jobs]
     assert [record for record in records if record["state"] != "completed"] == []
     return records

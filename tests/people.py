@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys, and those who call with them."""
+"""API key files, and HTTP clients that use the keys."""
 
 import hashlib
 import json
 
 
 class KeyFile:
-    """Keys are called "key-of-NAME"."""
+    """The key of the sender NAME is "key-of-NAME"."""
 
     def __init__(self, path):
         self.path = path
@@ -21,7 +21,7 @@ class KeyFile:
 
 
 def start_fleet(keys, servers, make_standing_fleet):
-    """Two gateways that take these keys, and a worker for hashes, spins and sent programs."""
+    """Starts two gateways that accept these keys, and a worker for the kinds hash, spin and run."""
     environments = keys.path.with_name("environments.json")
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
     fleet = make_standing_fleet(servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
@@ -32,14 +32,14 @@ def start_fleet(keys, servers, make_standing_fleet):
 
 
 class Caller:
-    """Somebody with a key."""
+    """Makes requests with one sender's key."""
 
     def __init__(self, fleet, name):
         self.fleet, self.name = fleet, name
 
     def __call__(self, method, path, headers=None, **more):
-        shown = {"Authorization": f"Bearer key-of-{self.name}", "Accept": "text/html, */*"}
-        return self.fleet.call(method, path, headers=shown | (headers or {}), **more)
+        defaults = {"Authorization": f"Bearer key-of-{self.name}", "Accept": "text/html, */*"}
+        return self.fleet.call(method, path, headers=defaults | (headers or {}), **more)
 
     def made(self, method, path, **more):
         answer = self(method, path, **more)
@@ -47,7 +47,7 @@ class Caller:
         return answer.json()["id"]
 
     def job(self, data=b"x", query="", **more):
-        """One that has ended."""
+        """Submits a hash, waits for its result and returns its id."""
         job = self.made("PUT", f"/enqueue?iterations=1&{query}", data=data, **more)
         assert self("GET", f"/jobs/{job}/result?wait=30").status_code == 200
         return job

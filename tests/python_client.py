@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The package `millrace` of this checkout, whatever is installed: `from python_client import millrace`."""
+"""Imports the package `millrace` of this checkout, not an installed one: `from python_client import millrace`."""
 import os
 import sys
 

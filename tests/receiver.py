@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A receiver of callbacks on a port of its own."""
+"""An HTTP server on a free port that receives callbacks."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from typing import Any
 
 
 class Receiver:
-    """Keeps what it gets; answers with the statuses in `answers`, one after the other, and then with 204.
-    Each answer takes so many seconds."""
+    """Records each request. Responds with the statuses in `answers`, in order, and then with 204. Each response is
+    delayed by `seconds`."""
 
     def __init__(self, *answers: int, headers: dict[str, str] | None = None, seconds: float = 0) -> None:
         self.got: list[tuple[dict[str, str], bytes]] = []
         statuses = list(answers)
-        kept = self.got
+        received = self.got
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
 
             def do_POST(self) -> None:  # noqa: N802
-                kept.append((dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
+                received.append((dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
                 time.sleep(seconds)
                 self.send_response(statuses.pop(0) if statuses else 204)
                 for name, value in (headers or {}).items():
@@ -47,6 +47,6 @@ class Receiver:
         self._server.server_close()
 
     def bodies(self) -> list[Any]:
-        """What it was told, without repeats of the same end."""
-        ends = {headers["Millrace-Delivery"]: body for headers, body in self.got}
-        return [json.loads(body) for body in ends.values()]
+        """The parsed request bodies, one for each Millrace-Delivery id."""
+        by_delivery = {headers["Millrace-Delivery"]: body for headers, body in self.got}
+        return [json.loads(body) for body in by_delivery.values()]

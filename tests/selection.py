@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A pytest plugin that names, chooses and orders the tests of a run, and says which of them share a process.
+"""A pytest plugin that names, selects and orders the tests of a run, and decides which of them share a process.
 
     @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
-    @pytest.mark.long_form    it also runs in the part `long`, where harness.LONG is true
+    @pytest.mark.long_form    the test also runs in the part `long`, where harness.LONG is true
 
-A test without a mark belongs to `product`, or to `packages` if it lies in tests/deploy.
+A test without a mark belongs to `product`, or to `packages` if it is in tests/deploy.
 """
 
 from pathlib import Path
@@ -32,7 +32,7 @@ def pytest_configure(config):
 
 
 def pytest_make_parametrize_id(val):
-    """pytest would put all of a long input into the test's name, and so into every report."""
+    """Shortens long inputs, which pytest would put whole into the test's name and so into every report."""
     is_long = isinstance(val, (str, bytes)) and len(val) > LONGEST_ID
     return f"{ascii(val[:LONGEST_ID // 4])}..{len(val)}" if is_long else None
 
@@ -52,7 +52,7 @@ def rank(item):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    """Tests that share something made once per file stay in one process; all others go to whichever is free."""
+    """Tests that share a module-scoped fixture stay in one process; the others go to any free process."""
     parts, pattern = set(config.getoption("part") or PARTS), config.getoption("only")
     chosen = {item: None for item in items if parts & parts_of(item) and pattern in item.nodeid}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ordinary shell lines with the files that they need, for behave/test_like_a_shell.py. No row has an expected value:
-that is what the line gives in a local shell."""
+"""Ordinary shell command lines and the files that they need, for behave/test_like_a_shell.py. The expected result of
+each is whatever it produces in a local shell."""
 
 from dataclasses import dataclass, field
 
@@ -8,13 +8,13 @@ INPUT = "pear 2\napple 3\nplum 1\n"
 
 
 class Link(str):
-    """In place of a file's text: the target of a symbolic link."""
+    """The target of a symbolic link, given in place of a file's content."""
 
 
 @dataclass
 class Line:
     words: list
-    files: dict = field(default_factory=dict)  # a text that starts with "#" is executable
+    files: dict = field(default_factory=dict)  # name -> content; content that starts with "#" is executable
     env: str = "plain"
     is_long: bool = False
 
@@ -24,7 +24,7 @@ def bash(text, files=None, **more):
 
 
 def script(text, files=None, **more):
-    """For the warm interpreter."""
+    """A Python script, which the preloaded interpreter runs."""
     return Line(["python3", "job.py"], {"job.py": text, **(files or {})}, **more)
 
 
@@ -49,7 +49,7 @@ FILES = {
     "modes": bash("echo 'echo made' > new.sh; chmod +x new.sh; ./new.sh; install -m 750 top.txt b; chmod -R go= data; "
                   "stat -c %a b data/old data/a.txt", DATA),
     "modes of new files": bash("touch a; mkdir b; stat -c %a a b"),
-    "the same in Python": script("import os; open('a', 'w'); print(os.stat('a').st_mode)"),
+    "modes of new files in Python": script("import os; open('a', 'w'); print(os.stat('a').st_mode)"),
     "times": bash("touch -d @1000000000 top.txt; cp -p top.txt b; touch -h -d @5 data/latest; tar cf c b tool.sh; "
                   "rm b tool.sh; tar xf c; ./tool.sh; stat -c %Y b data/latest; touch b; find b -newer top.txt", DATA),
     "shutil": script("import os, shutil\nos.utime('top.txt', (7, 7)); os.truncate('top.txt', 2)\n"
@@ -74,11 +74,11 @@ SHELL = {
                          "-e 'tempfile(UNLINK => 1, TMPDIR => 1); print md5_hex(<>)' {in}"),
 }
 
-# The pauses stand for work that takes longer than the program itself.
+# The sleeps simulate background work that outlasts the program itself.
 BUSY = "python3 -c 'import time\nend = time.time() + 6\nwhile time.time() < end: pass'"
 LEFTOVERS = {
-    "a packer behind >()": bash(": > {out}; seq 2000 > >(sleep 1; gzip -n >> {out})"),
-    "a filter behind >()": bash("exec > >(sleep 1; sort); cat"),
+    "a compressor in >()": bash(": > {out}; seq 2000 > >(sleep 1; gzip -n >> {out})"),
+    "a filter in >()": bash("exec > >(sleep 1; sort); cat"),
     "late output": bash("(sleep 1; echo late) & echo early"),
     "a late result": bash("(sleep 1; echo late > {out}) > /dev/null 2>&1 &"),
     "a writer in its own session": bash("setsid sh -c 'echo a; sleep 1; echo b' > {out} &"),
@@ -95,7 +95,7 @@ LEFTOVERS = {
     "a long computation": bash(f"({BUSY}; echo late > {{out}}) &", is_long=True),
 }
 
-OWN = "print('own', __name__)\n"
+SHADOW = "print('own', __name__)\n"
 POOLS = """
 import concurrent.futures, multiprocessing, multiprocessing.pool
 from multiprocessing import shared_memory
@@ -115,17 +115,18 @@ if __name__ == '__main__':
     other = shared_memory.SharedMemory(one.name); print(other.buf[0]); other.close(); one.close(); one.unlink()
 """
 PYTHON = {
-    "a module with a loaded name": script("import resource, json", {"resource.py": OWN, "json/__init__.py": OWN}),
-    "the same for -c": Line(["python3", "-c", "import signal"], {"signal.py": OWN}),
-    "the same for -m": Line(["python3", "-m", "socket"], {"socket.py": OWN}),
-    "the same beside a script in a folder": Line(
-        ["python3", "app/job.py"], {"app/job.py": "import json", "app/json.py": OWN, "app/__init__.py": ""}),
-    "the same in an added folder": script("import sys; sys.path.insert(0, 'lib'); import json", {"lib/json.py": OWN}),
-    "the same for the library's own imports": script("import subprocess", {"selectors.py": OWN + "raise SystemExit"}),
-    "the same for a listed module": script("import pandas", {"pandas.py": OWN}, env="science"),
-    "the same in a zip file": bash("python3 -m zipapp app; python3 app.pyz",
-                                   {"app/__main__.py": "import json", "app/json.py": OWN}),
-    "a relative PYTHONPATH": script("import helper", {"lib/helper.py": OWN}, env="lib"),
+    "shadowing a preloaded module": script("import resource, json",
+                                           {"resource.py": SHADOW, "json/__init__.py": SHADOW}),
+    "shadowing with -c": Line(["python3", "-c", "import signal"], {"signal.py": SHADOW}),
+    "shadowing with -m": Line(["python3", "-m", "socket"], {"socket.py": SHADOW}),
+    "shadowing beside a script in a folder": Line(
+        ["python3", "app/job.py"], {"app/job.py": "import json", "app/json.py": SHADOW, "app/__init__.py": ""}),
+    "shadowing via sys.path": script("import sys; sys.path.insert(0, 'lib'); import json", {"lib/json.py": SHADOW}),
+    "shadowing an import of the library": script("import subprocess", {"selectors.py": SHADOW + "raise SystemExit"}),
+    "shadowing a listed module": script("import pandas", {"pandas.py": SHADOW}, env="science"),
+    "shadowing in a zip file": bash("python3 -m zipapp app; python3 app.pyz",
+                                    {"app/__main__.py": "import json", "app/json.py": SHADOW}),
+    "a relative PYTHONPATH": script("import helper", {"lib/helper.py": SHADOW}, env="lib"),
     "the main module": script("import sys\nprint(__spec__, __cached__, __package__, type(__loader__), sys.orig_argv, "
                               "sys.stdin.seekable(), sys.stdout.encoding, sys.flags)"),
     "pools": script(POOLS),

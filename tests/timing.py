@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Ways to test the order of events without depending on the speed of the machine.
 
-A test may assert that something took at least so long. Upper bounds belong in loadtest/benches/reactions.py; a test has
-only deadlines that are far beyond what a slow machine needs.
+A test may assert a minimum duration. Upper bounds belong in loadtest/benches/reactions.py; a test has only deadlines
+that are far beyond what a slow machine needs.
 """
 
 import psutil
@@ -23,7 +23,7 @@ def start_holding_worker(fleet, **settings):
 
 
 def hold(worker, slots):
-    """Freezes the executors of a new worker that logs at the level debug."""
+    """Freezes the executors of a newly started worker, which must run with MILLRACE_LOG=debug."""
     eventually(lambda: len(worker.events("executor-ready")) >= slots, deadline=20, what="the executors are ready")
     for executor in _executors(worker):
         executor.suspend()
@@ -37,6 +37,6 @@ def release(worker):
 
 
 def _executors(worker):
-    """Also of a worker that was started through a wrapper such as unshare."""
+    """Also finds the executors of a worker that was started through a wrapper such as unshare."""
     descendants = psutil.Process(worker.pid).children(recursive=True)
     return [process for process in descendants if process.name().startswith("millrace-exec")]

@@ -1,4 +1,4 @@
-# The gateway and the worker with fault points (common/faultpoint.h), in a folder of their own.
+# Builds the gateway and the worker with fault points (common/faultpoint.h) into a separate folder.
 sources_of(millrace-api sources)
 add_executable(chaos-api ${sources} faultpoint.c)
 target_link_libraries(chaos-api PRIVATE glib_loaded reclaim unbundle store broker blob kind_specs ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""./run chaos: many faults at once, on a whole fleet under load, from one seed.
+"""./run chaos: injects many faults at once into a whole fleet under load, as planned from one seed.
 
-A burst of load and faults, quiet, then the check (check.py), and the next burst.
-What strikes is in faults.py, what clients do in loads.py.
+A run repeats three steps: a burst of load and faults, a wait until the fleet is idle, and a check of every job.
+faults.py lists the faults, loads.py the client behaviour, and check.py the checks.
 """
 
 import argparse
@@ -17,16 +17,16 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-import harness  # noqa: E402, F401 - finds the modules of the fleet
+import harness  # noqa: E402, F401 - puts the package `fleet` on the path
 from burst import Burst  # noqa: E402
 from faults import FAULTS  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
-from hit_programs import release_before  # noqa: E402
+from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
 from plan import Seed  # noqa: E402
 from report import Report  # noqa: E402
-from stage import Stage  # noqa: E402
+from testbed import Testbed  # noqa: E402
 
 CLUSTER_MINUTES = 20  # a run of this length or longer has three brokers
 
@@ -34,18 +34,18 @@ CLUSTER_MINUTES = 20  # a run of this length or longer has three brokers
 def main():
     options = read_options()
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
-    faults = [fault for fault in FAULTS if is_named(fault.name, options.faults)
-              and not (options.without and is_named(fault.name, options.without))]
+    faults = [fault for fault in FAULTS if matches(fault.name, options.faults)
+              and not (options.without and matches(fault.name, options.without))]
     if any(fault.name.endswith("release-before") for fault in faults):
-        release_before()  # not in the middle of a burst
-    faulthandler.register(signal.SIGUSR1)  # what every thread waits for
+        previous_release()  # build it now rather than during a burst
+    faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    stage = Stage(folder, brokers)
+    testbed = Testbed(folder, brokers)
     try:
-        problems = run(stage, options, [fault for fault in faults if stage.allows(fault)])
+        problems = run(testbed, options, [fault for fault in faults if testbed.allows(fault)])
     finally:
-        stage.close()
+        testbed.close()
     if problems:
         print(f"logs: {folder}")
         return 1
@@ -53,7 +53,7 @@ def main():
     return 0
 
 
-def is_named(name, words):
+def matches(name, words):
     return any(word in name for word in words.split(","))
 
 
@@ -61,47 +61,47 @@ def read_options():
     parser = argparse.ArgumentParser(prog="./run chaos", allow_abbrev=False,
                                      description="Many faults at once, on a whole fleet under load.")
     parser.add_argument("--minutes", type=float, default=2,
-                        help=f"how long (2); from {CLUSTER_MINUTES} on there are three brokers")
+                        help=f"duration (default: 2); {CLUSTER_MINUTES} or more uses three brokers")
     parser.add_argument("--seed", type=Seed.read, default=Seed(int(time.strftime("%Y%m%d"))),
-                        help="the plan is made of it (the day's date); S:B begins with burst B")
+                        help="determines the plan (default: today's date); S:B begins with burst B")
     parser.add_argument("--faults", default="", metavar="WORD[,WORD]",
-                        help="only those whose names contain one of these; `none`: load alone")
+                        help="only faults whose names contain one of these; `none`: load alone")
     parser.add_argument("--without", default="", metavar="WORD[,WORD]",
                         help="no faults whose names contain one of these")
     parser.add_argument("--loads", default="", metavar="WORD[,WORD]",
                         help="only loads whose names contain one of these")
     options = parser.parse_args()
     if not loads_of(options):
-        parser.error(f"--loads {options.loads} names none of: {', '.join(load.__name__ for load, _ in LOADS)}")
+        parser.error(f"--loads {options.loads} matches none of: {', '.join(load.__name__ for load, _ in LOADS)}")
     return options
 
 
 def loads_of(options):
-    return [(load, weight) for load, weight in LOADS if is_named(load.__name__, options.loads)]
+    return [(load, weight) for load, weight in LOADS if matches(load.__name__, options.loads)]
 
 
 def command_for(options, burst):
-    """The command that begins with this burst."""
+    """The command line that starts a run at this burst."""
     more = "".join(f" --{name} {words}" for name in ("faults", "without", "loads") if (words := getattr(options, name)))
     return f"./run chaos --minutes {options.minutes:g} --seed {options.seed.number}:{burst}{more}"
 
 
-def run(stage, options, faults):
-    """Bursts until the time is over. Returns what is wrong. A short run ends with its first problem; a long one goes on
-    for the sake of its table, unless jobs are stuck."""
-    report, leftovers = Report(), Leftovers(stage)
+def run(testbed, options, faults):
+    """Runs bursts until the time is up, and returns the problems. A short run stops at its first problem. A long run
+    continues to fill its table, unless jobs are stuck."""
+    report, leftovers = Report(), Leftovers(testbed)
     number, end = options.seed.first, time.monotonic() + options.minutes * 60
     print(f"seed {options.seed.number}", flush=True)
-    all_problems, can_go_on = [], True
-    while can_go_on and time.monotonic() < end:
+    all_problems, can_continue = [], True
+    while can_continue and time.monotonic() < end:
         began = time.monotonic()
-        burst = Burst(stage, options.seed, number, faults, loads_of(options))
+        burst = Burst(testbed, options.seed, number, faults, loads_of(options))
         check = burst.run()
-        problems = check.problems + leftovers.look()
+        problems = check.problems + leftovers.find()
         report.add(burst, problems, check.excused, time.monotonic() - began)
         if problems:
             print(f"again: {command_for(options, number)}", flush=True)
-            can_go_on = options.minutes >= CLUSTER_MINUTES and check.is_quiet
+            can_continue = options.minutes >= CLUSTER_MINUTES and check.is_idle
         number += 1
         all_problems += problems
     trends = list(leftovers.trend())

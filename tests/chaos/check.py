@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After a burst: is every promised job accounted for?
+"""Checks after a burst that every accepted job is accounted for.
 
-Each job has a verdict, empty if all is well. One that docs/internals/delivery.md does not
-promise is excused by the fault that destroyed something (EXCUSES), and listed.
+Each job gets a verdict, which is empty if nothing is wrong. A verdict that docs/reference/guarantees.md allows is
+excused by the fault that destroyed the data (EXCUSES), and is still listed.
 """
 
 import re
@@ -14,27 +14,28 @@ from harness import patience
 from ledger import LIVE, Job
 from report import Finding
 
-STILL_SECONDS = 45  # nothing has moved for so long: nothing will; a product in tiles looks around every half minute
-LOST_SECONDS = 100  # the same where messages may be lost: such a job ends after more than a minute
-PATIENCE_MAX = 3  # these waits are for timers: a job that is only slow shows its progress
+STALL_SECONDS = 45  # no change for this long means stuck; a tiled product checks its tiles every 30 s
+LOST_SECONDS = 100  # the same after a loss: a job without a message fails after more than a minute
+PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, and a slow job shows progress
 
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
-ENDED = re.compile(r'"event":"job-ended-before","job_id":"([0-9a-f-]+)"')  # earlier, as another worker has seen
+ENDED = re.compile(r'"event":"job-ended-before","job_id":"([0-9a-f-]+)"')  # a worker found the job ended
 
-# verdict, fault, and whether this loss is to blame; `lost` has all of the burst
+# Rows of (verdict, fault, whether this loss explains the verdict). `lost` lists all losses of the burst.
 EXCUSES = (
     ("gone", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
-    ("gone", "queue-deleted", lambda loss, job, lost: was_in(loss, job) and has_emptied(lost)),
+    ("gone", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job) and was_store_emptied(lost)),
     ("handed out twice", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("completed twice", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
     ("completed twice", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
-    ("failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in(loss, job)),
+    ("failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job)),
     ("failed: message-lost", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("failed: message-lost", "store-failed-over", lambda loss, job, lost: job.ran and "worker" in loss.dead),
     ("gone", "store-failed-over", lambda loss, job, lost: job.ran and loss.dead == {"gateway", "worker"}),
-    ("gone", "store-failed-over", lambda loss, job, lost: job.id in loss.jobs and "gateway" in loss.dead),  # the outbox
+    # Its message was in the outbox.
+    ("gone", "store-failed-over", lambda loss, job, lost: job.id in loss.jobs and "gateway" in loss.dead),
     ("handed out twice", "store-failed-over", lambda loss, job, lost: "gateway" in loss.dead),
-    ("completed: None", "store-emptied", lambda loss, job, lost: job.sent < loss.at),  # though it was cancelled
+    ("completed: None", "store-emptied", lambda loss, job, lost: job.sent < loss.at),  # it had been cancelled
     ("completed: None", "store-failed-over", lambda loss, job, lost: job.sent < loss.at and "gateway" in loss.dead),
     ("failed: no-blob", "blob-truncated", lambda loss, job, lost: True),
     ("failed: io", "blob-truncated", lambda loss, job, lost: True),
@@ -43,97 +44,97 @@ EXCUSES = (
 )
 
 
-def has_emptied(lost):
-    """Then a job whose message was lost, too, is nowhere."""
+def was_store_emptied(lost):
+    """Whether Redis was emptied. A job whose message was lost as well then exists nowhere."""
     return any(loss.fault == "store-emptied" for loss in lost)
 
 
-def was_in(loss, job):
+def was_in_queue(loss, job):
     """Whether the job's message may have been in the queue that was deleted."""
     return job.kind == loss.kind and job.sent < loss.at
 
 
 class Check:
-    def __init__(self, stage, ledger, dice, before):
-        """before: the store's counters before the burst; None: they cannot be compared."""
-        self.stage, self.ledger, self._before = stage, ledger, before
-        self._changed = time.monotonic()  # when the fleet last made progress, or the check a step
-        self.client = Client(stage.urls, dice, self._is_still)
+    def __init__(self, testbed, ledger, rng, before):
+        """`before` is the store's counters before the burst, or None if they cannot be compared."""
+        self.testbed, self.ledger, self._before = testbed, ledger, before
+        self._changed = time.monotonic()  # when the fleet or the check last made progress
+        self.client = Client(testbed.urls, rng, self._is_stalled)
         self.problems, self.excused = [], []  # of Finding
-        self._verdicts = []  # (job, (what is wrong, its record))
-        self._returned = set()  # ids that were live after the fleet had looked quiet
-        self._stored = Counter()  # id -> results that were accepted
-        self.is_quiet = False  # no job is live any more
+        self._verdicts = []  # (job, (verdict, record))
+        self._revived = set()  # ids of jobs that were live after the fleet had seemed idle
+        self._stored = Counter()  # id -> number of accepted results
+        self.is_idle = False  # no job is live any more
 
     def run(self):
-        self.problems += [Finding("a client was surprised", text) for text in self.ledger.surprises]
+        self.problems += [Finding("a client got an unexpected response", text) for text in self.ledger.unexpected]
         try:
-            self._look_at_all()
+            self._check_all()
         except Unanswered as error:
             self.problems.append(Finding("no gateway answers", str(error)))
 
-    def _look_at_all(self):
-        self._wait_quiet()
+    def _check_all(self):
+        self._wait_idle()
         self._judge_jobs()
-        while self.is_quiet and self.stage.has_forgotten() and self._wait_known():
-            self._wait_quiet()
+        while self.is_idle and self.testbed.store_lost_data() and self._wait_known():
+            self._wait_idle()
             self._judge_jobs()
         for job, (what, record) in self._verdicts:
-            self._note(job, what, record)
+            self._add_finding(job, what, record)
         for job in set(self.ledger.twice):
             if job in self.ledger.jobs:
-                self._note(self.ledger.jobs[job], "handed out twice")
+                self._add_finding(self.ledger.jobs[job], "handed out twice")
         for job, times in self._stored.items():
             if times > 1:
-                self._note(self.ledger.jobs.get(job, Job(job, "tile")), "completed twice")
-        self._count()
-        if not self.is_quiet:
-            self._name_stuck()
+                self._add_finding(self.ledger.jobs.get(job, Job(job, "tile")), "completed twice")
+        self._check_counts()
+        if not self.is_idle:
+            self._report_stuck()
         if not self.problems:
             self._audit()
 
-    def _is_still(self):
+    def _is_stalled(self):
         """Whether nothing has changed for so long that nothing will."""
-        seconds = LOST_SECONDS if self.stage.lost else STILL_SECONDS
+        seconds = LOST_SECONDS if self.testbed.lost else STALL_SECONDS
         return time.monotonic() > self._changed + seconds * min(patience(), PATIENCE_MAX)
 
-    def _ask(self, method, path, **headers):
-        """A call that has the whole patience, however long the check has taken so far."""
+    def _request(self, method, path, **headers):
+        """Makes a request with a fresh deadline, however long the check has taken so far."""
         self._changed = time.monotonic()
-        return self.client.ask(method, path, **headers)
+        return self.client.request(method, path, **headers)
 
-    def _wait_quiet(self):
-        """Until no job is live, or nothing changes any more."""
+    def _wait_idle(self):
+        """Waits until no job is live, or until nothing changes any more."""
         last, self._changed = None, time.monotonic()
-        while not self._is_still():
-            jobs = self.client.ask("GET", "/stats").json()["jobs"]
-            self.is_quiet = not sum(jobs[state] for state in LIVE)
-            if self.is_quiet:
+        while not self._is_stalled():
+            jobs = self.client.request("GET", "/stats").json()["jobs"]
+            self.is_idle = not sum(jobs[state] for state in LIVE)
+            if self.is_idle:
                 return
-            seen = jobs, self.stage.store.progress()
+            seen = jobs, self.testbed.store.progress()
             if seen != last:
                 last, self._changed = seen, time.monotonic()
             time.sleep(0.2)
 
     def _wait_known(self):
-        """Returns whether the verdicts are outdated. A fleet looks quiet while the messages of jobs that Redis has
-        lost are still in a queue or a delay queue: such a job is unknown until one arrives, and then live again."""
+        """Returns whether the verdicts are outdated. A fleet seems idle while the messages of jobs that Redis has lost
+        are still in a queue or a delay queue. Such a job is unknown until its message arrives, and then live again."""
         live = {job.id for job, (what, _) in self._verdicts if what.startswith("stuck")}
-        if live - self._returned:
-            self._returned |= live
+        if live - self._revived:
+            self._revived |= live
             return True
         unknown = [job for job, (what, _) in self._verdicts if what == "gone" and not self._excuse(job, what)]
         self._changed = time.monotonic()
-        while unknown and not self._is_still():
-            if any(self.client.ask("GET", f"/jobs/{job.id}").status == 200 for job in unknown):
+        while unknown and not self._is_stalled():
+            if any(self.client.request("GET", f"/jobs/{job.id}").status == 200 for job in unknown):
                 return True
             time.sleep(1)
         return False
 
     def _judge_jobs(self):
         self._pull()
-        self.stage.mourn()
-        lines = self.stage.worker_lines()
+        self.testbed.record_deaths()
+        lines = self.testbed.worker_lines()
         self._stored.update(COMPLETED.findall(lines))
         ended = set(ENDED.findall(lines))
         for job in self.ledger.jobs.values():
@@ -143,14 +144,14 @@ class Check:
     def _pull(self):
         items = True
         while items:
-            items = self._ask("POST", "/pullCompleted?top=1000", idempotency_key=f"check {time.time()}").json()
-            self.ledger.hand_out(items)
+            items = self._request("POST", "/pullCompleted?top=1000", idempotency_key=f"check {time.time()}").json()
+            self.ledger.add_pulled(items)
 
     def _verdict(self, job):
-        """What is wrong with it, if anything, and its record."""
+        """Returns what is wrong with the job (empty if nothing), and its record."""
         if job.id in self.ledger.pulled:
             return "" if self.ledger.pulled[job.id] == job.value else "wrong result", None
-        answer = self._ask("GET", f"/jobs/{job.id}")
+        answer = self._request("GET", f"/jobs/{job.id}")
         if answer.status != 200:
             return "gone", None
         record = answer.json()
@@ -162,40 +163,40 @@ class Check:
         if state != "completed" or job.value is None:
             return "", record
         if job.kind == "hash":
-            self._pull()  # it may have completed since the last one
+            self._pull()  # the job may have completed since the last pull
             return self._verdict(job) if job.id in self.ledger.pulled else ("not handed out", record)
-        result = self._ask("GET", f"/jobs/{job.id}/result")
+        result = self._request("GET", f"/jobs/{job.id}/result")
         if result.status != 200:
             return f"result: {result.status}", record
         return "" if job.value(result.body) else "wrong result", record
 
     def _excuse(self, job, what):
-        """The fault that is to blame for this verdict, or an empty text."""
-        for excusable, fault, is_to_blame in EXCUSES:
-            losses = [loss for loss in self.stage.lost if loss.fault == fault]
-            if what == excusable and any(is_to_blame(loss, job, self.stage.lost) for loss in losses):
+        """The fault that explains this verdict, or an empty string."""
+        for excusable, fault, explains in EXCUSES:
+            losses = [loss for loss in self.testbed.lost if loss.fault == fault]
+            if what == excusable and any(explains(loss, job, self.testbed.lost) for loss in losses):
                 return fault
         return ""
 
-    def _note(self, job, what, record=None):
+    def _add_finding(self, job, what, record=None):
         if not what:
             return
         detail = f" attempt={record['attempt']} {record.get('error', {}).get('detail', '')}" if record else ""
         finding = Finding(what, f"{job.kind} {job.id}{detail}".rstrip(), self._excuse(job, what))
         (self.excused if finding.excuse else self.problems).append(finding)
 
-    def _name_stuck(self):
-        held = self._ask("GET", "/stats").json()["outbox"]["count"]
+    def _report_stuck(self):
+        held = self._request("GET", "/stats").json()["outbox"]["count"]
         if held:
             self.problems.append(Finding("messages stay in the outbox", str(held)))
         if not self.problems:
             self.problems.append(Finding("jobs that no client knows are stuck"))
 
-    def _count(self):
-        """As many hashes as the clients know of, and those that were never answered; all states add up."""
-        if self._before is None or self.stage.has_forgotten():
-            return  # the counters, too, or a key: then its repeated request makes another job
-        after = self.stage.counts()
+    def _check_counts(self):
+        """Checks the count of accepted hashes: those that the clients know, plus at most the unanswered submits."""
+        if self._before is None or self.testbed.store_lost_data():
+            return  # the counters may be lost, or an idempotency key, whose retry then creates a second job
+        after = self.testbed.counts()
         accepted = after.get("accepted:hash", 0) - self._before.get("accepted:hash", 0)
         known = sum(job.kind == "hash" for job in self.ledger.jobs.values())
         if not known <= accepted <= known + self.ledger.unanswered:
@@ -203,9 +204,9 @@ class Check:
             self.problems.append(Finding("hashes are miscounted", detail))
 
     def _audit(self):
-        audit = self._ask("GET", "/audit").json()
-        while not audit["ok"] and not self._is_still():
+        audit = self._request("GET", "/audit").json()
+        while not audit["ok"] and not self._is_stalled():
             time.sleep(1)
-            audit = self.client.ask("GET", "/audit").json()
+            audit = self.client.request("GET", "/audit").json()
         if not audit["ok"]:
-            self.problems.append(Finding("the audit is not content", str(audit)))
+            self.problems.append(Finding("the audit found inconsistencies", str(audit)))

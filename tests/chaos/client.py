@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client that does not give up: it asks again, and another gateway, until it gets an answer."""
+"""An HTTP client that retries, each time on a randomly chosen gateway, until it gets a response."""
 
 import http.client
 import json
@@ -7,14 +7,14 @@ import time
 import urllib.parse
 from dataclasses import dataclass
 
-AGAIN = (429, 502, 503, 504, 507)
+RETRY_STATUSES = (429, 502, 503, 504, 507)
 PAUSE_SECONDS = 0.1
-OWNERS = ("ann", "bob", "carl")  # of the jobs; their keys are their names
-SILENT_SECONDS = 20  # then the connection is given up; longer than any wait
+SENDERS = ("ann", "bob", "carl")  # each sender's key is its name
+TIMEOUT_SECONDS = 20  # socket timeout; longer than any long poll
 
 
 class Unanswered(Exception):
-    """No gateway has answered, or it said to ask again."""
+    """The request got no response, or a status that asks for a retry."""
 
 
 @dataclass
@@ -27,40 +27,40 @@ class Answer:
 
 
 class Client:
-    """One connection at a time. is_over(): when to give up."""
+    """Uses one connection at a time. Stops retrying once `is_over()` is true."""
 
-    def __init__(self, urls, dice, is_over):
+    def __init__(self, urls, rng, is_over):
         self.is_over = is_over
         self._addresses = [urllib.parse.urlsplit(url).netloc for url in urls]
-        self._dice = dice
+        self._rng = rng
         self._connection = None
-        self._key = f"Bearer {dice.choice(OWNERS)}"
+        self._key = f"Bearer {rng.choice(SENDERS)}"
 
-    def ask(self, method, path, body=b"", **headers):
-        """The first answer that is one. A header is a keyword, such as idempotency_key."""
+    def request(self, method, path, body=b"", **headers):
+        """Returns the first response that needs no retry. Headers are keywords, such as idempotency_key."""
         while True:
             try:
-                return self.ask_once(method, path, body, **headers)
+                return self.request_once(method, path, body, **headers)
             except Unanswered:
                 if self.is_over():
                     raise
-                time.sleep(PAUSE_SECONDS * (0.5 + self._dice.random()))
+                time.sleep(PAUSE_SECONDS * (0.5 + self._rng.random()))
 
-    def ask_once(self, method, path, body=b"", **headers):
+    def request_once(self, method, path, body=b"", **headers):
         if not self._connection:
-            self._connection = http.client.HTTPConnection(self._dice.choice(self._addresses), timeout=SILENT_SECONDS)
+            self._connection = http.client.HTTPConnection(self._rng.choice(self._addresses), timeout=TIMEOUT_SECONDS)
         try:
-            named = {"Authorization": self._key} | {name.replace("_", "-"): text for name, text in headers.items()}
-            self._connection.request(method, path, body, named)
-            answer = self._connection.getresponse()
-            said = Answer(answer.status, answer.read())
+            fields = {"Authorization": self._key} | {name.replace("_", "-"): text for name, text in headers.items()}
+            self._connection.request(method, path, body, fields)
+            response = self._connection.getresponse()
+            answer = Answer(response.status, response.read())
         except (OSError, http.client.HTTPException) as error:
             self.close()
             raise Unanswered(f"{method} {path}: {error!r}") from error
-        if said.status in AGAIN:
-            self.close()  # the next one may be better off
-            raise Unanswered(f"{method} {path}: {said.status} {said.body[:200]}")
-        return said
+        if answer.status in RETRY_STATUSES:
+            self.close()  # another gateway may do better
+            raise Unanswered(f"{method} {path}: {answer.status} {answer.body[:200]}")
+        return answer
 
     def close(self):
         if self._connection:

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* faultpoint.c - kills or stops this program at the step that a test has chosen.
  *
- * The test writes "NAME NUMBER SIGNAL MICROSECONDS" into the file that FAULT_POINT_FILE names. The first arrival at
- * that step removes the file, and the signal follows after the given time: meanwhile what the step has begun may be on
- * its way.
- */
+ * The test writes "NAME NUMBER SIGNAL MICROSECONDS" into the file named by FAULT_POINT_FILE. When the program first
+ * reaches that step, it removes the file and signals itself after the given delay. During the delay, a request that the
+ * step began may already be in flight. */
 #include "common/faultpoint.h"
 
 #include <signal.h>

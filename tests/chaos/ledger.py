@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the clients of a burst were promised, and what they were given."""
+"""Records the jobs that were accepted during a burst, and the results that the clients received."""
 
 import threading
 import time
@@ -14,11 +14,11 @@ class Job:
 
     id: str
     kind: str
-    value: object = None  # of a hash the one that pullCompleted gives; of others whether the result's bytes are right
-    ends: tuple = ("completed",)  # how it may end
+    value: object = None  # a hash's expected value; for other kinds, a function that checks the result
+    ends: tuple = ("completed",)  # the allowed final states
     sent: float = 0.0  # time.time() before its first request
-    done: float = 0.0  # when a client heard of its end
-    ran: bool = False  # a worker's log says that it had ended
+    done: float = 0.0  # when a client learned that the job had ended
+    ran: bool = False  # a worker's log shows that the job had ended
 
 
 class Ledger:
@@ -26,16 +26,16 @@ class Ledger:
         self._lock = threading.Lock()
         self.jobs = {}
         self.pulled = {}  # id -> value, of hashes
-        self.twice = []  # ids that were handed out again
-        self.unanswered = 0  # submits without a key: nobody knows whether there is a job
-        self.surprises = []  # answers that no client should get
+        self.twice = []  # ids that pullCompleted returned again
+        self.unanswered = 0  # submits without a response or an idempotency key, which may have created a job
+        self.unexpected = []  # responses that no client should get
 
-    def promise(self, job):
+    def add_job(self, job):
         with self._lock:
             self.jobs[job.id] = job
         return job
 
-    def hand_out(self, items):
+    def add_pulled(self, items):
         with self._lock:
             for item in items:
                 if item["id"] in self.pulled:
@@ -45,6 +45,6 @@ class Ledger:
                     self.jobs[item["id"]].done = time.time()
 
     def recovery(self, since):
-        """Seconds from then until a job that was sent after it had completed; None: there is none."""
+        """Seconds from `since` until the first job submitted after it had completed, or None if no job did."""
         times = [job.done for job in list(self.jobs.values()) if job.done and job.sent >= since]
         return min(times) - since if times else None

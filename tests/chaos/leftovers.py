@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a fleet at rest must not have: processes of dead programs, folders of ended commands, old half-written blobs,
-and more and more descriptors or memory."""
+"""Finds leaks in an idle fleet: orphaned processes, folders of ended commands, old partial blobs, and growing numbers
+of descriptors or bytes of memory."""
 
 import glob
 import os
@@ -13,37 +13,37 @@ from fleet.process import children_of
 from harness import patience
 from report import Finding
 
-DESCRIPTORS = 24  # that a program at rest may have more than when it was first at rest: of executors that rest, too
-GROWTH = 1.5  # memory, against the first time
+DESCRIPTORS = 24  # allowed growth since a program was first idle; idle executors also hold some
+GROWTH = 1.5  # allowed factor of memory growth since a program was first idle
 GROWTH_BYTES = 32 << 20
-DRAFT_SECONDS = 900  # a blob that somebody still writes is younger
-CLEAN_SECONDS = 15  # programs clean up after a job has ended, and after their start
-ROWS = 20  # of the series, from which on a trend can be told
+DRAFT_SECONDS = 900  # a partial blob older than this is no longer being written
+CLEAN_SECONDS = 15  # time allowed for the cleanup that follows a job's end or a program's start
+TREND_BURSTS = 20  # the fewest bursts from which a trend is computed
 
 
 class Leftovers:
-    """Asked after each burst, when the fleet is quiet."""
+    """Called after each burst, when the fleet is idle."""
 
-    def __init__(self, stage):
-        self._stage = stage
-        self._first = {}  # process -> descriptors and memory, when it was first at rest
-        self._series = []  # (keys of Redis that do not expire, bytes of all programs)
+    def __init__(self, testbed):
+        self._testbed = testbed
+        self._first = {}  # process -> (descriptors, memory) when it was first idle
+        self._series = []  # for each burst: (Redis keys without expiry, memory of all programs)
 
-    def look(self):
-        """The findings that last."""
+    def find(self):
+        """Returns the leaks that remain after CLEAN_SECONDS."""
         start = time.monotonic()
-        while left := [*self._strangers(), *self._files(), *self._growth()]:
+        while left := [*self._orphans(), *self._files(), *self._growth()]:
             if time.monotonic() > start + CLEAN_SECONDS * patience():
                 break
             time.sleep(0.2)
-        keys = self._stage.store.client().info("keyspace")["db0"]
-        memory = sum(psutil.Process(member.running.pid).memory_info().rss for member in self._stage.members)
+        keys = self._testbed.store.client().info("keyspace")["db0"]
+        memory = sum(psutil.Process(member.running.pid).memory_info().rss for member in self._testbed.members)
         self._series.append((keys["keys"] - keys["expires"], memory))
         return [Finding("left over", text) for text in left]
 
-    def _strangers(self):
-        """Orphans are adopted by this process."""
-        known = {self._stage.wires.pid, *(running.pid for running in self._stage.running)}
+    def _orphans(self):
+        """This process adopts orphans, so they are among its children."""
+        known = {self._testbed.proxies.pid, *(running.pid for running in self._testbed.running)}
         for pid in set(children_of(os.getpid())) - known:
             try:
                 process = psutil.Process(pid)
@@ -55,14 +55,14 @@ class Leftovers:
                 pass
 
     def _files(self):
-        for path in glob.glob(os.path.join(self._stage.scratch, "*")):
+        for path in glob.glob(os.path.join(self._testbed.scratch, "*")):
             yield f"a command has left {path}"
-        for path in glob.glob(os.path.join(self._stage.blobs, "tmp", "*")):
+        for path in glob.glob(os.path.join(self._testbed.blobs, "tmp", "*")):
             if os.path.getmtime(path) < time.time() - DRAFT_SECONDS:
                 yield f"a half-written blob is left: {path}"
 
     def _growth(self):
-        for member in self._stage.members:
+        for member in self._testbed.members:
             process = psutil.Process(member.running.pid)
             descriptors, memory = process.num_fds(), process.memory_info().rss
             before = self._first.setdefault(process, (descriptors, memory))
@@ -72,8 +72,8 @@ class Leftovers:
                 yield f"{member.usual.name} has {memory} bytes of memory at rest; it had {before[1]}"
 
     def trend(self):
-        """Whether what is kept for good is constant: the last quarter of the run against the second."""
-        if len(self._series) < ROWS:
+        """Yields a finding for what keeps growing, comparing the run's last quarter with its second."""
+        if len(self._series) < TREND_BURSTS:
             return
         quarter = len(self._series) // 4
         for name, values in zip(("keys that stay in Redis", "bytes of the programs"), zip(*self._series)):

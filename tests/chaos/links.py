@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every connection of the fleet, in a process of its own, where a fault can cut, freeze, half-open or slow it.
+"""Proxies all connections of the fleet in a separate process, so that a fault can cut, freeze, half-open or slow them.
 
-A link stands between one program and one server. What it leads to may change,
-as an address does that moves to another server.
+A link connects one program to one server. Its target can change, like an address that moves to another server.
 """
 
 import multiprocessing
@@ -17,7 +16,7 @@ from proxy import Proxy  # noqa: E402
 
 
 class Link:
-    """The near end: .port is where the program connects."""
+    """A handle for one proxy. The program connects to `port`."""
 
     def __init__(self, links, number, port):
         self._links, self._number, self.port = links, number, port
@@ -25,32 +24,32 @@ class Link:
 
     def cut(self):
         """Resets every connection."""
-        self._links.tell(self._number, "cut", None)
+        self._links.command(self._number, "cut", None)
 
     def set(self, name, value):
-        """One of frozen, black_hole, lag_s, target: see proxy.py."""
-        self._links.tell(self._number, name, value)
+        """Sets frozen, black_hole, lag_s or target; see proxy.py."""
+        self._links.command(self._number, name, value)
 
 
 class Links:
-    """Start it before any thread of this process."""
+    """The proxy process. It is forked, so create it before starting any thread."""
 
     def __init__(self):
         context = multiprocessing.get_context("fork")
-        self._pipe, far = context.Pipe()
+        self._pipe, child_pipe = context.Pipe()
         self._lock = threading.Lock()
         self._count = 0
-        self._process = context.Process(target=_serve, args=(far, os.getpid()), daemon=True)
+        self._process = context.Process(target=_serve, args=(child_pipe, os.getpid()), daemon=True)
         self._process.start()
         self.pid = self._process.pid
 
     def open(self, target):
-        """A link to that port."""
-        port = self.tell(None, "open", target)
+        """Returns a new link to the port `target`."""
+        port = self.command(None, "open", target)
         self._count += 1
         return Link(self, self._count - 1, port)
 
-    def tell(self, *words):
+    def command(self, *words):
         with self._lock:
             self._pipe.send(words)
             return self._pipe.recv()

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What clients do meanwhile: a function and a row of LOADS for each kind of load.
+"""The client behaviour during a burst: one function and one row of LOADS for each load.
 
-A function sends jobs and promises them to the ledger, with what will be right.
-It may follow, cancel or retry them. Whether each has ended well is checked when
-the burst is over (check.py).
+A load submits jobs and records them in the ledger with their expected results. It may follow, cancel or retry them.
+check.py verifies the outcomes after the burst.
 """
 
 import hashlib
@@ -20,12 +19,12 @@ import numpy
 from PIL import Image
 
 from cli import PROGRAM, environment
-from client import OWNERS, Unanswered
+from client import SENDERS, Unanswered
 from ledger import LIVE, Job
 
-LARGE_BYTES = 300_000  # an input that travels as a blob
+LARGE_BYTES = 300_000  # large enough to be stored as a blob
 PRIORITIES = [{}] * 8 + [{"priority": "high"}, {"priority": "low"}]
-LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which takes Python 20 s
+LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which Python needs 20 s for
         "a4fd399b3c72b8b77f9a0eae307de578a627aef94fee0337801a2cd589a70a58"
         "22d5b5907535c780b4c888368c26a875dd81d9a11ae5b20d28923b63e1190562")
 
@@ -33,31 +32,31 @@ LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which t
 class User:
     """One of the clients."""
 
-    def __init__(self, client, dice, ledger, stage):
-        self.client, self.dice, self.ledger, self.stage = client, dice, ledger, stage
+    def __init__(self, client, rng, ledger, testbed):
+        self.client, self.rng, self.ledger, self.testbed = client, rng, ledger, testbed
 
     def submit(self, kind, body, value, ends=("completed",), path=None, **params):
-        """The promised job. None: it asked for a group that Redis has lost."""
-        params |= self.dice.choice(PRIORITIES)
+        """Returns the accepted job, or None if it was rejected, as it is when Redis has lost its group."""
+        params |= self.rng.choice(PRIORITIES)
         path = (path or f"/jobs/{kind}") + "?" + "&".join(f"{name}={text}" for name, text in params.items())
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         sent = time.time()
-        answer = self.client.ask("POST", path, body, idempotency_key=self.name(), content_type=media)
-        if answer.status in (404, 409) and "group" in params and self.stage.has_forgotten():
+        answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
+        if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
             return None
         if answer.status != 202:
-            self.ledger.surprises.append(f"POST {path}: {answer.status} {answer.body[:300]}")
+            self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None
-        return self.ledger.promise(Job(answer.json()["id"], kind, value, ends, sent))
+        return self.ledger.add_job(Job(answer.json()["id"], kind, value, ends, sent))
 
     def hash(self, iterations=1, **more):
         data = self.name().encode()
         return self.submit("hash", data, sha512(data, iterations), iterations=iterations, **more)
 
     def watch(self, job):
-        """Waits for the end. Returns the record, None if it does not come or Redis has lost it."""
+        """Waits for the job to end and returns its record. Returns None on timeout or if Redis has lost the job."""
         while not self.client.is_over():
-            answer = self.client.ask("GET", f"/jobs/{job.id}?wait=10")
+            answer = self.client.request("GET", f"/jobs/{job.id}?wait=10")
             if answer.status != 200:
                 return None
             if answer.json()["state"] not in LIVE:
@@ -66,8 +65,8 @@ class User:
         return None
 
     def name(self):
-        """One that nobody else has, the same each time."""
-        return str(uuid.UUID(int=self.dice.getrandbits(128)))
+        """Returns a unique name that is reproducible from the seed."""
+        return str(uuid.UUID(int=self.rng.getrandbits(128)))
 
 
 def sha512(data, iterations=1):
@@ -76,58 +75,58 @@ def sha512(data, iterations=1):
     return data.hex()
 
 
-# ---- jobs that are only sent --------------------------------------------------------------
+# ---- jobs that are only submitted
 
 
 def hashes(user):
     for _ in range(10):
-        user.hash(user.dice.choice((1, 1, 1, 100)))
+        user.hash(user.rng.choice((1, 1, 1, 100)))
 
 
 def hash_without_key(user):
-    """Whoever gets no answer does not know whether there is a job."""
+    """Without an idempotency key, a client that gets no response cannot know whether the job exists."""
     data, sent = user.name().encode(), time.time()
     try:
-        answer = user.client.ask_once("POST", "/jobs/hash?iterations=1", data)
+        answer = user.client.request_once("POST", "/jobs/hash?iterations=1", data)
     except Unanswered:
         user.ledger.unanswered += 1
         return
-    user.ledger.promise(Job(answer.json()["id"], "hash", sha512(data), sent=sent))
+    user.ledger.add_job(Job(answer.json()["id"], "hash", sha512(data), sent=sent))
 
 
 def large_hash(user):
-    """Its input is a blob."""
+    """A hash whose input is a blob."""
     data = user.name().encode() * (LARGE_BYTES // 36)
     user.submit("hash", data, sha512(data), iterations=1)
 
 
 def long_hash(user):
-    """It has checkpoints, to go on from when it loses its worker."""
+    """A hash that saves checkpoints and resumes from one if its worker dies."""
     data, iterations, digest = LONG
     user.submit("hash", data, digest, iterations=iterations)
 
 
 def passing_hashes(user):
-    """Where they have to wait, they share a slot."""
-    data = user.dice.randbytes(16)
+    """Hashes that share a slot (a pass) if they have to wait."""
+    data = user.rng.randbytes(16)
     digest = sha512(data, 100_000)
     for _ in range(30):
         user.submit("hash", data, digest, iterations=100_000)
 
 
 def product(user, side=3, **params):
-    a, b = (numpy.array([[user.dice.randrange(-9, 10) for _ in range(side)] for _ in range(side)]) for _ in "AB")
+    a, b = (numpy.array([[user.rng.randrange(-9, 10) for _ in range(side)] for _ in range(side)]) for _ in "AB")
     user.submit("matrix", json.dumps({"A": a.tolist(), "B": b.tolist()}),
                 lambda result: json.loads(result)["C"] == (a @ b).tolist(), path="/matrix_multiplication", **params)
 
 
 def tiles(user):
-    """A product that is cut into nine tiles, jobs of their own."""
+    """A matrix product that is split into nine tiles, each a job of its own."""
     product(user, 60, tile_m=20, tile_n=20)
 
 
 def image(user):
-    color = tuple(user.dice.randrange(256) for _ in range(3))
+    color = tuple(user.rng.randrange(256) for _ in range(3))
     file = io.BytesIO()
     Image.new("RGB", (30, 20), color).save(file, "PNG")
 
@@ -143,7 +142,7 @@ def command(user):
     user.submit("command", text, lambda result: result == text.upper(), command="upper")
 
 
-# ---- jobs that somebody follows, cancels, retries ----------------------------------------------
+# ---- jobs that the client follows, cancels or retries
 
 
 def followed(user):
@@ -151,42 +150,42 @@ def followed(user):
 
 
 def spin(user):
-    user.watch(user.submit("spin", b"", None, seconds=user.dice.choice((0.01, 0.3, 2))))
+    user.watch(user.submit("spin", b"", None, seconds=user.rng.choice((0.01, 0.3, 2))))
 
 
 def cancelled(user):
     job = user.submit("spin", b"", None, ("completed", "cancelled"), seconds=20)
-    time.sleep(user.dice.random())
-    if user.client.ask("DELETE", f"/jobs/{job.id}").status == 202 and not user.stage.has_forgotten():
+    time.sleep(user.rng.random())
+    if user.client.request("DELETE", f"/jobs/{job.id}").status == 202 and not user.testbed.store_lost_data():
         job.ends = ("cancelled",)
 
 
 def retried(user):
     job = user.submit("command", b"", None, ("failed",), command="fail", attempts=1)
     if user.watch(job):
-        user.client.ask("POST", f"/jobs/{job.id}/retry")
+        user.client.request("POST", f"/jobs/{job.id}/retry")
 
 
 def group(user):
-    """Its ends are told one after the other, each once."""
-    name = user.client.ask("POST", "/groups").json()["id"]
-    jobs = [user.hash(group=name) for _ in range(user.dice.randrange(1, 20))]
-    user.client.ask("POST", f"/groups/{name}/close")
+    """A group reports the end of each of its jobs exactly once."""
+    name = user.client.request("POST", "/groups").json()["id"]
+    jobs = [user.hash(group=name) for _ in range(user.rng.randrange(1, 20))]
+    user.client.request("POST", f"/groups/{name}/close")
     ended, after, state = [], 0, "open"
     while state != "ended" and not user.client.is_over():
-        answer = user.client.ask("GET", f"/groups/{name}/ends?after={after}&wait=5")
-        if user.stage.has_forgotten():
-            return  # also who had ended
+        answer = user.client.request("GET", f"/groups/{name}/ends?after={after}&wait=5")
+        if user.testbed.store_lost_data():
+            return  # Redis may also have lost the list of ended jobs
         page = answer.json()
         ended += [end["id"] for end in page["ends"]]
         after, state = page["next"], page["state"]
     if sorted(ended) != sorted(job.id for job in jobs if job):
-        user.ledger.surprises.append(f"group {name} of {len(jobs)} jobs told the ends of {len(ended)}")
+        user.ledger.unexpected.append(f"group {name} of {len(jobs)} jobs reported the ends of {len(ended)}")
 
 
 def files(user):
-    """`millrace map` over a folder: a file for each, whatever happens."""
-    folder = tempfile.mkdtemp(dir=user.stage.folder)
+    """`millrace map` writes an output file for each input file, whatever faults occur."""
+    folder = tempfile.mkdtemp(dir=user.testbed.folder)
     data, out = os.path.join(folder, "in"), os.path.join(folder, "out")
     os.makedirs(data)
     texts = {f"{number}.txt": user.name() for number in range(12)}
@@ -198,13 +197,13 @@ def files(user):
         status = map_files(user, "--resume", data, out)
     wrong = [name for name, text in texts.items() if content(out, name) != text.upper()]
     if wrong:
-        user.ledger.surprises.append(f"map ended with status {status}; these files are not right: {wrong}")
+        user.ledger.unexpected.append(f"map ended with status {status}; these files are not right: {wrong}")
     shutil.rmtree(folder)
 
 
 def map_files(user, *words):
-    """Its exit status; it is killed when the clients give up."""
-    settings = environment(MILLRACE_URL=",".join(user.stage.urls), MILLRACE_API_KEY=OWNERS[0])
+    """Returns the exit status of `millrace map`, which is killed when the clients give up."""
+    settings = environment(MILLRACE_URL=",".join(user.testbed.urls), MILLRACE_API_KEY=SENDERS[0])
     with subprocess.Popen([PROGRAM, "map", *words], env=settings,
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         while process.poll() is None:
@@ -222,7 +221,7 @@ def content(folder, name):
         return None
 
 
-LOADS = (  # function, how often
+LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3))

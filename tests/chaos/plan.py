@@ -1,25 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What happens when, all of it from one seed.
+"""Plans from one seed which fault happens when.
 
-A run is a row of bursts. Each has a plan of its own, made of the seed and the
-burst's number: so a single burst can be run again.
+A run is a series of bursts. A burst's plan depends only on the seed and the burst's number, so a single burst can be
+repeated.
 """
 
 import random
 from dataclasses import dataclass
 
 BURST_SECONDS = 24.0
-STRIKES = 22  # of a burst
+FAULTS_PER_BURST = 22
 
 
 @dataclass(frozen=True)
-class Strike:
-    """One fault: when it begins, for how long it lasts, and the dice by which it chooses its victim."""
+class PlannedFault:
+    """One fault of a burst: its start, its duration, and the seed from which it chooses its target."""
 
     at: float  # seconds from the start of the burst
     fault: str
     seconds: float
-    dice: int
+    seed: int
 
 
 @dataclass(frozen=True)
@@ -34,17 +34,17 @@ class Seed:
         number, _, first = text.partition(":")
         return cls(int(number), int(first or 0))
 
-    def dice(self, *names):
-        """Random numbers that are the same each time for these names."""
+    def rng(self, *names):
+        """Returns a random generator that is the same each time for these names."""
         return random.Random(":".join(map(str, (self.number, *names))))
 
 
 def plan(seed, burst, faults):
-    """The strikes of a burst, in their order. faults: rows of the table."""
-    dice = seed.dice("plan", burst)
-    strikes = []
-    chosen = dice.choices(faults, [fault.weight for fault in faults], k=STRIKES) if faults else ()
+    """Returns the faults of a burst in order of their start. `faults` are rows of faults.FAULTS."""
+    rng = seed.rng("plan", burst)
+    planned = []
+    chosen = rng.choices(faults, [fault.weight for fault in faults], k=FAULTS_PER_BURST) if faults else ()
     for fault in chosen:
-        at, seconds = dice.uniform(0, BURST_SECONDS * 0.85), dice.uniform(fault.shortest, fault.longest)
-        strikes.append(Strike(at, fault.name, seconds, dice.getrandbits(32)))
-    return sorted(strikes, key=lambda strike: strike.at)
+        at, seconds = rng.uniform(0, BURST_SECONDS * 0.85), rng.uniform(fault.shortest, fault.longest)
+        planned.append(PlannedFault(at, fault.name, seconds, rng.getrandbits(32)))
+    return sorted(planned, key=lambda each: each.at)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a run prints: a line for each burst, and a table of the faults at the end.
+"""The output of a run: a line for each burst, and a table of the faults at the end.
 
-It prints counts. Each single finding is a line of a file: burst, excuse or `problem`, what, detail, separated by tabs.
+Only counts are printed. Each finding is a tab-separated line in a file: burst, excuse or `problem`, what, detail.
 """
 
 import os
@@ -15,32 +15,32 @@ EXAMPLE_CHARACTERS = 200
 
 @dataclass(frozen=True)
 class Finding:
-    """Something that is not as it should be."""
+    """A problem, or an outcome that a fault excuses."""
 
-    what: str  # the same text for all of its kind
-    detail: str = ""  # of a job: its kind and id, and its attempt and error if it has a record
-    excuse: str = ""  # the fault that is to blame; empty: it is a problem
+    what: str  # the same text for all findings of one type
+    detail: str = ""  # for a job: its kind and id, and its attempt and error if it has a record
+    excuse: str = ""  # the fault that explains the finding; empty for a problem
 
 
 class Report:
     def __init__(self):
         self.jobs = 0
-        self._path = None  # of the file of findings, once there is one
+        self._path = None  # the file of findings, created on first use
         self._times = {}  # fault -> seconds from its end until the next job had completed
         self._excused = Counter()  # (verdict, fault) -> jobs
 
     def add(self, burst, problems, excused, seconds):
         self.jobs += len(burst.ledger.jobs)
-        for struck in burst.struck:
-            times = self._times.setdefault(struck.fault, [])
-            times.append(burst.ledger.recovery(struck.ended))
+        for injected in burst.injected:
+            times = self._times.setdefault(injected.fault, [])
+            times.append(burst.ledger.recovery(injected.ended))
         self._excused.update((finding.what, finding.excuse) for finding in excused)
-        print(f"burst {burst.number}: {len(burst.ledger.jobs)} jobs, {len(burst.struck)} faults, "
+        print(f"burst {burst.number}: {len(burst.ledger.jobs)} jobs, {len(burst.injected)} faults, "
               f"{len(problems)} problems, {len(excused)} excused, {seconds:.0f} s", flush=True)
         self.note(burst.number, problems + excused)
 
     def note(self, burst, findings):
-        """Prints how many there are of each kind, with one example of a problem, and writes all to the file."""
+        """Prints the count of each type of finding, with an example for problems, and writes all to the file."""
         kinds = {}
         for finding in findings:
             kinds.setdefault((finding.excuse, finding.what), []).append(finding.detail)
@@ -62,7 +62,7 @@ class Report:
                 print(burst, finding.excuse or "problem", finding.what, detail, sep="\t", file=file)
 
     def table(self):
-        """In Markdown, as docs/internals/reliability.md has it."""
+        """Prints the Markdown table that docs/internals/reliability.md shows."""
         print("\n| fault | times | recovery, median | longest |\n|---|---|---|---|")
         for fault, times in sorted(self._times.items()):
             known = [seconds for seconds in times if seconds is not None]

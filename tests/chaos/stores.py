@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Redis and its replica, which may take over without the last writes."""
+"""A Redis primary and its replica, which may be promoted without the last writes."""
 
 import os
 import time
@@ -10,9 +10,9 @@ from fleet.folder import Folder
 from fleet.servers import Redis
 from harness import Server, eventually
 
-RUNNING = 1e13  # in the index of a kind, jobs that have started have at least this score
+RUNNING = 1e13  # in a kind's index, jobs that have started have at least this score
 
-# Atomically: who had ended, whose message was in Redis alone, and then nothing is left.
+# Atomically empties Redis. Returns the ids of ended jobs and of jobs whose only message was in the outbox.
 EMPTY = """
 local gone = {}
 for _, id in ipairs(redis.call('ZRANGE', 'jobs', 0, -1)) do
@@ -30,7 +30,7 @@ return gone
 
 
 class Stores:
-    """links: of the programs; they follow the primary."""
+    """`links` holds the programs' links to Redis. They follow the primary."""
 
     def __init__(self, folder, links):
         self.links = []
@@ -42,64 +42,65 @@ class Stores:
         self.servers = [Server(node.node, node.is_ready) for node in nodes]
         for server in self.servers:
             server.wait_ready()
-        self._first = 0
-        self._stream = links.open(self._ports[0])  # what the replica hears
-        self._follow()
+        self._primary = 0
+        self._stream = links.open(self._ports[0])  # the replication link
+        self._start_replication()
 
     @property
     def primary(self):
-        return self.servers[self._first]
+        return self.servers[self._primary]
 
     @property
     def port(self):
-        return self._ports[self._first]
+        return self._ports[self._primary]
 
     def client(self):
         return redis.Redis(port=self.port, decode_responses=True)
 
     def empty(self):
-        """All data is lost. Returns the ids of jobs that nothing can make known again."""
+        """Deletes all data. Returns the ids of the jobs that cannot be recovered."""
         return self.client().eval(EMPTY, 0)
 
     def progress(self):
-        """Id -> progress of the hashes that run. No other job of a run computes for long."""
+        """Returns id -> progress for the running hashes, the only jobs of a run that compute for long."""
         client = self.client()
         return {job: client.hget(f"job:{job}", "progress") for job in client.zrangebyscore("ix:hash", RUNNING, "+inf")}
 
     def kill(self):
-        """Kills the primary without a loss. While a slow disk is busy with an fsync, Redis would hold writes back."""
+        """Kills the primary without losing data. fsync is turned off first, because Redis delays writes while a slow
+        disk is busy with one."""
         client = self.client()
-        client.config_set("appendfsync", "no")  # until its restart
+        client.config_set("appendfsync", "no")  # lasts until the restart
         client.ping()
         self.primary.kill9()
 
     def lag(self):
-        """The replica hears nothing from now on. Returns a time.time() up to which it has all writes."""
+        """Freezes replication. Returns a time.time() up to which the replica has all writes."""
         since, offset = time.time(), self.client().info("replication")["master_repl_offset"]
-        follower = redis.Redis(port=self._ports[1 - self._first])
-        eventually(lambda: follower.info("replication")["master_repl_offset"] >= offset, deadline=30,
+        replica = redis.Redis(port=self._ports[1 - self._primary])
+        eventually(lambda: replica.info("replication")["master_repl_offset"] >= offset, deadline=30,
                    what="a replica that has caught up")
         self._stream.set("frozen", True)
         return since
 
     def fail_over(self):
-        """The replica takes over from the dead primary with what it has heard. The old one becomes its replica."""
-        self._first = 1 - self._first
+        """Promotes the replica with the data that it has, and restarts the dead primary as its replica."""
+        self._primary = 1 - self._primary
         self.client().replicaof("NO", "ONE")
         for link in self.links:
             link.set("target", self.port)
             link.cut()
-        self.servers[1 - self._first].start()
-        self.servers[1 - self._first].wait_ready()
+        self.servers[1 - self._primary].start()
+        self.servers[1 - self._primary].wait_ready()
         self._stream.set("target", self.port)
         self._stream.set("frozen", False)
         self._stream.cut()
-        self._follow()
+        self._start_replication()
 
-    def _follow(self):
-        follower = redis.Redis(port=self._ports[1 - self._first])
-        follower.replicaof("127.0.0.1", self._stream.port)
-        eventually(lambda: follower.info("replication").get("master_link_status") == "up", deadline=30,
+    def _start_replication(self):
+        replica = redis.Redis(port=self._ports[1 - self._primary])
+        replica.replicaof("127.0.0.1", self._stream.port)
+        eventually(lambda: replica.info("replication").get("master_link_status") == "up", deadline=30,
                    what="a replica that follows")
 
     def close(self):

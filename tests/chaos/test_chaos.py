@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One minute of chaos with a fixed seed. In the part `long`: a random seed, and bugs that the chaos has to find."""
+"""One minute of chaos with a fixed seed. The part `long` adds a random seed, and planted bugs that chaos must find."""
 
 import contextlib
 import os
@@ -22,12 +22,12 @@ LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has no
 
 @dataclass(frozen=True)
 class Bug:
-    """A change of the sources, the faults and loads that expose it, and the problem that it causes."""
+    """A change to the sources, the faults and loads that expose it, and the problem that it causes."""
 
     faults: str
     loads: str
     problem: str  # a pattern for the last two columns of the file of findings
-    changes: tuple  # (file, what is there, what takes its place), ..
+    changes: tuple  # (file, old text, new text), ..
 
 
 BUGS = {
@@ -58,7 +58,7 @@ BUGS = {
 
 
 def run(*words, **env):
-    """The ended program, whose output is one text."""
+    """Runs a program to its end, with stderr merged into stdout."""
     return subprocess.run(words, env={**os.environ, **env}, check=False, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True)
 
@@ -81,13 +81,13 @@ def assert_no_problem(ended):
     assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"
 
 
-def test_one_minute_with_a_fixed_seed(tmp_path):
-    """Without programs of the release before, which would have to be built first."""
+def test_one_minute_with_a_fixed_seed_finds_no_problem(tmp_path):
+    """Leaves out the previous release, which would have to be built first."""
     assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "1", "--seed", FIXED_SEED, "--without", "release-before"))
 
 
 @pytest.mark.part("long")
-def test_two_minutes_with_a_random_seed(tmp_path, capsys):
+def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
     seed = os.environ.get("MILLRACE_TEST_SEED") or str(random.SystemRandom().randrange(10**9))
     with capsys.disabled():
         print(f"\nchaos: MILLRACE_TEST_SEED={seed} repeats this run", file=sys.stderr)
@@ -98,18 +98,18 @@ def test_two_minutes_with_a_random_seed(tmp_path, capsys):
 
 
 def changed(source, bug):
-    """Path -> text of the files below source that the bug changes."""
+    """Returns path -> new text for the files under `source` that the bug changes."""
     texts = {}
     for name, old, new in bug.changes:
         path = Path(source, name)
         text = texts.get(path) or path.read_text(encoding="utf-8")
-        assert text.count(old) == 1, f"{name} has changed: {old!r} is no place for a bug any more"
+        assert text.count(old) == 1, f"{name} has changed: {old!r} must occur exactly once; update BUGS"
         texts[path] = text.replace(old, new)
     return texts
 
 
 @pytest.mark.parametrize("name", BUGS)
-def test_the_sources_still_have_the_place_for_a_bug(name):
+def test_each_planted_bug_still_applies_to_the_sources(name):
     assert changed(REPOSITORY, BUGS[name])
 
 

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fixtures of the tests of released versions."""
+"""Fixtures for the compatibility tests."""
 
 import pytest
 
 
 @pytest.fixture
 def servers(bare_servers):
-    """The queues have to be declared as the released version declared them."""
+    """Servers without queues, so that a test can declare them as the released version did."""
     return bare_servers

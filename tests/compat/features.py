@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Steps of record.py for what version 2 added: keys, bundles, lanes, waiting jobs, schedules, programs, checkpoints.
+"""Steps of record.py for what version 2 added: keys, bundles, lanes, delayed jobs, schedules, programs, checkpoints.
 
 They add these entries to about.json:
 
     expected    results that are known without the fleet, by the name of their request
-    questions   [sender, method, path] of calls whose answers go into answers.json
+    questions   [sender, method, path] of the requests whose responses go into answers.json
     resuming    jobs with a checkpoint
-    many        a call with many jobs, its Idempotency-Key and the ids that it got
+    many        a batch request, its Idempotency-Key and the ids of its jobs
     reused      a job that `reuse=1` finds
-    soon, far   jobs that may start some seconds, and a month, after the recording
+    soon, far   jobs that are due some seconds and one month after the recording
     schedules   ids by name: `overdue`, `paused` and `leap-day`
 """
 
@@ -24,14 +24,14 @@ import stored
 from harness import eventually  # type: ignore
 from stored import request
 
-# Lines of the key file by name; {} is the hash. These keys are public: stored.key_of().
+# The key file's lines by name; {} stands for the hash. The keys are not secret: see stored.key_of().
 KEYS = {
     "root": "root:{}:admin", "plain": "plain:{}", "piped": "piped:{}  -", "summed": "{}  summed",
     "ann": "ann:{}:submit:weight=3:rate=10000/s:bytes=1M", "bob": "bob:{}:submit:expires=9999-12-30",
     "carl": "carl:{}:submit:slots=1:waiting=2", "dora": "dora:{}:submit", "reader": "reader:{}:read",
     "host": "host:{}:worker", "expired": "expired:{}:admin:expires=2020-01-01"}
 ENVIRONMENTS = {"sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": "/usr/bin/python3"}}
-# Its first run saves a state and waits to be killed. Only a run that gets this state back has a result.
+# The first run of this script saves a checkpoint and waits to be killed. Only a run that resumes has a result.
 RESUMING = ('cd "$MILLRACE_STATE"; if [ -e half ]; then cat half -; else '
             'echo first half > new; mv new half; exec sleep 3600; fi')
 LONG_HASH = 2_000_000  # iterations: less than a second
@@ -39,7 +39,7 @@ SOON_MS = 8000
 
 
 def write_files(draft: str) -> None:
-    """The key file and the list of environments."""
+    """Writes the key file and the list of environments."""
     recording.write_json(os.path.join(draft, "environments.json"), ENVIRONMENTS)
     with open(os.path.join(draft, "keys.txt"), "w", encoding="ascii") as file:
         file.write(f"# For tests only. The key of NAME is {stored.key_of('NAME')}\n")
@@ -59,7 +59,7 @@ def cpu_ns(pid: int) -> int:
 
 
 class Features:
-    """Its public methods are steps of a recording; record.py has their order."""
+    """Each public method is a step of a recording; record.py calls them in order."""
 
     def __init__(self, recorder: Any) -> None:
         self._recorder, self._fleet, self._about = recorder, recorder.fleet, recorder.more
@@ -71,7 +71,7 @@ class Features:
         assert answer.ok, f"{method} {path}: {answer.text}"
         return answer
 
-    def _ask(self, sender: str, path: str, method: str = "GET") -> None:
+    def _add_question(self, sender: str, path: str, method: str = "GET") -> None:
         self._about["questions"].append([sender, method, path])
 
     def _expect_hash(self, name: str, data: bytes, iterations: int) -> None:
@@ -79,14 +79,14 @@ class Features:
         self._about["expected"][name] = {"type": "application/json", "body": body}
 
     def _define(self, name: str, path: str, data: bytes, result: str) -> None:
-        """A request for a job that runs a program."""
+        """Defines a request for a job that runs a program, and its expected result."""
         self._recorder.requests[name] = request("POST", path, data)
         self._about["expected"][name] = {"type": "application/octet-stream", "body": result}
 
     def _define_run(self, name: str, script: str, data: bytes, result: str, more: str = "") -> None:
         program = self._call("ann", "PUT", "/programs?name=main.sh", data=script).json()["id"]
         self._define(name, f"/jobs/run?program={program}&env=sh&arg=sh&arg=main.sh{more}", data, result)
-        self._ask("ann", f"/programs/{program}")
+        self._add_question("ann", f"/programs/{program}")
 
     def _finish(self, name: str, sender: str, **params: Any) -> str:
         job: str = self._recorder.submit(name, "completed", sender=sender, **params)
@@ -95,24 +95,25 @@ class Features:
         return job
 
     def finish_jobs(self) -> None:
-        """Jobs of owners: a program with an upload and output, a result to reuse, and one that was deleted."""
+        """Completes jobs of several senders: a program with an upload and output, a result to reuse, a deleted
+        result."""
         blob = self._call("ann", "PUT", "/blobs", data=b"uploaded\n").json()["id"]
         self._define_run("run", 'echo working >&2; cat "$1/extra.txt" "$1/a.txt" > "$2"', b"sent\n", "uploaded\nsent\n",
                          f"&arg={{in}}&arg={{out}}&name=a.txt&blob={blob}/extra.txt")
         ran = self._finish("run", "ann", key="done-run", label="first")
         eventually(lambda: self._store.hget(f"job:{ran}", "said"), 60, what="output in a blob")
-        self._ask("ann", f"/jobs/{ran}/output")
+        self._add_question("ann", f"/jobs/{ran}/output")
         self._about["reused"] = self._finish("hash", "bob", reuse=1)
         deleted = self._call("bob", "PUT", "/enqueue?iterations=1", data=b"deleted").json()["id"]
         self._fleet.wait_end(deleted)
         self._call("bob", "DELETE", f"/jobs/{deleted}/result")
-        self._ask("bob", f"/jobs/{deleted}/result")
+        self._add_question("bob", f"/jobs/{deleted}/result")
         account = eventually(lambda: [each for each in [self._call("ann", "GET", "/accounts").json()]
                                       if each["accounts"] and each["accounts"][0]["jobs"]], 30)[0]
-        self._ask("ann", f"/accounts?period={account['period']}")
+        self._add_question("ann", f"/accounts?period={account['period']}")
 
     def leave_checkpoints(self) -> None:
-        """A hash, a command and a sent program that are in progress, each with a checkpoint."""
+        """Leaves a hash, a command and an uploaded program in progress, each with a checkpoint."""
         recorder = self._recorder
         self._define_run("run-resuming", RESUMING, b"of a program\n", "first half\nof a program\n")
         self._define("command-resuming", "/jobs/command?command=resume", b"of a command\n",
@@ -131,7 +132,7 @@ class Features:
         self._about["resuming"] = jobs
 
     def fill_bundles_and_lanes(self) -> None:
-        """Pending jobs of several owners and priorities. carl reaches the limit of waiting jobs."""
+        """Leaves pending jobs of several senders and priorities. carl reaches the limit of waiting jobs."""
         submit = self._recorder.submit
         line = {"kind": "hash", "params": {"iterations": 3, "priority": "low"}, "input": "number {index}",
                 "array": "1-5"}
@@ -149,10 +150,10 @@ class Features:
         submit("hash-alone", "completed", sender="ann", priority="low", key="same")
         for _ in range(2):
             submit("hash-alone", "completed", sender="carl")
-        self._ask("carl", "/jobs/spin?seconds=0", "POST")
+        self._add_question("carl", "/jobs/spin?seconds=0", "POST")
 
     def leave_waiting(self) -> None:
-        """Jobs that wait for a month, for a group, and for the results of a completed and a pending job."""
+        """Leaves jobs that wait: for a month, for a group, and for the results of a completed and a pending job."""
         recorder = self._recorder
         self._about["far"] = recorder.submit("hash", "pending", key="far", delay=30 * 86400)
         after = recorder.submit("command", "completed", after=recorder.groups["closed"])
@@ -161,33 +162,33 @@ class Features:
         self._expect_hash("joining", b"LETTERS\n" * 2, 2)
         joining = recorder.submit("joining", "completed", key="joining", result_of=",".join(sources))
         for job in (self._about["far"], after, joining):
-            self._ask("root", f"/jobs/{job}/why")
+            self._add_question("root", f"/jobs/{job}/why")
 
     def ask_with_each_key(self) -> None:
-        """What each key may see, and whether it may operate the fleet."""
+        """Records what each key may see, and whether it may operate the fleet."""
         for name in (*KEYS, "unknown"):
-            self._ask(name, f"/jobs/{self._about['reused']}")
-            self._ask(name, "/dead/019b0000-0000-7000-8000-000000000000/replay", "POST")
+            self._add_question(name, f"/jobs/{self._about['reused']}")
+            self._add_question(name, "/dead/019b0000-0000-7000-8000-000000000000/replay", "POST")
         for path in ("/jobs?sender=ann", "/jobs?label=small", "/jobs/counts?sender=carl", "/groups"):
-            self._ask("reader", path)
+            self._add_question("reader", path)
 
     def _schedule(self, name: str, cron: str, **more: str) -> Dict[str, Any]:
         job = {"kind": "hash", "params": {"iterations": 4, "label": stored.SCHEDULED}, "input": name}
-        made: Dict[str, Any] = self._call("dora", "POST", "/schedules",
-                                          json={"name": name, "cron": cron, "job": job, **more}).json()
-        self._about["schedules"][name] = made["id"]
+        created: Dict[str, Any] = self._call("dora", "POST", "/schedules",
+                                             json={"name": name, "cron": cron, "job": job, **more}).json()
+        self._about["schedules"][name] = created["id"]
         self._expect_hash(name, name.encode(), 4)
-        return made
+        return created
 
     def leave_schedules(self) -> int:
-        """Three schedules, and a job with a start time. Returns when the outage that follows must end, in ms: then
-        one schedule and the retry are due, and this job is not."""
+        """Leaves three schedules and a job with a start time. Returns the time (ms) at which the following outage must
+        end. One schedule and the retry are due by then; the job with the start time is not."""
         paused = self._schedule("paused", "0 0 29 2 *", missed="all")["id"]
         self._call("dora", "POST", f"/schedules/{paused}/pause")
         leap_day = self._schedule("leap-day", "0 6 29 2 *", zone="Europe/Berlin", overlap="skip")["id"]
         for schedule in (paused, leap_day):
-            self._ask("dora", f"/schedules/{schedule}")
-        eventually(lambda: time.time() % 60 < 30, 40, every=0.2)  # no gateway may live until the next minute
+            self._add_question("dora", f"/schedules/{schedule}")
+        eventually(lambda: time.time() % 60 < 30, 40, every=0.2)  # the gateways must be killed before the next minute
         overdue = self._schedule("overdue", "* * * * *")["id"]
         end_ms = max(int(self._store.hget(f"schedule:{overdue}", "due")),
                      int(self._store.hget(f"job:{self._about['retrying']}", "next")))

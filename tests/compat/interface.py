@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lists the interfaces of a version: names that other people's programs use, and what must stay the same about them.
+"""Lists a version's public interface: the names that other programs use, and the properties that must not change.
 
-Most names come from tables in the source. The client prints its verbs and options. For the parameters of a call a
-gateway is asked: it knows a name if it answers differently than to a name that does not exist. The names that are
-tried come from its /openapi.json.
+Most names come from tables in the source. The client prints its verbs and options. Query parameters are probed on a
+running gateway: a parameter exists if the response to it differs from the response to an unknown name. The names to
+probe come from the gateway's /openapi.json.
 """
 
 import csv
@@ -18,8 +18,8 @@ import requests
 ROUTE = re.compile(r'^ *\{"([A-Z]+)", *"([^"]+)"', re.MULTILINE)
 UNKNOWN = "no_such_name"
 ID = "019b0000-0000-7000-8000-000000000000"
-VALUES = ("~", "1", ID)  # a known parameter changes the answer for at least one of these
-# Parameters and bodies without which a call is refused before it looks at others.
+VALUES = ("~", "1", ID)  # a known parameter changes the response for at least one of these
+# The parameters and bodies without which a request is rejected before its other parameters are read.
 REQUIRED = {"PUT /enqueue": "iterations=1", "POST /jobs/hash": "iterations=1", "POST /jobs/spin": "seconds=0",
             "POST /jobs/command": "command=upper", "POST /jobs/matrix": "m=1&k=1&n=1", "POST /jobs/run": "arg=true"}
 BODIES = {"PUT /enqueue": b"x", "POST /jobs/hash": b"x", "POST /jobs/command": b"x", "POST /jobs/matrix": bytes(16),
@@ -40,8 +40,8 @@ def _rows(tree: str, macro: str, *names: str) -> List[List[str]]:
 
 
 def _verbs(programs: str) -> Dict[str, Dict[str, Any]]:
-    """Verb -> option -> its letter, and whether it takes a value. The verb "" has the options of all verbs. The source
-    is the completion script for fish, which has one line per verb and option."""
+    """Returns verb -> option -> its letter and whether it takes a value. The verb "" holds the global options. Parses
+    the completion script for fish, which has one line per verb and option."""
     script = subprocess.run([os.path.join(programs, "millrace"), "completion", "fish"], check=True, capture_output=True,
                             text=True).stdout
     found: Dict[str, Dict[str, Any]] = {"": {}}
@@ -60,39 +60,39 @@ def _verbs(programs: str) -> Dict[str, Dict[str, Any]]:
 
 
 class Gateway:
-    """Finds out which parameters the calls of a running gateway know."""
+    """Probes which query parameters a running gateway knows."""
 
     def __init__(self, url: str, key: str) -> None:
         self._url, self._session = url, requests.Session()
         self._session.headers["Authorization"] = f"Bearer {key}"
-        self._ids = {"/jobs/*": self._make("/jobs/spin?seconds=0"), "/groups/*": self._make("/groups?name=x")}
+        self._ids = {"/jobs/*": self._create("/jobs/spin?seconds=0"), "/groups/*": self._create("/groups?name=x")}
 
-    def _make(self, path: str) -> str:
+    def _create(self, path: str) -> str:
         return str(self._session.post(self._url + path).json()["id"])
 
-    def _ask(self, call: str, name: str, value: str) -> object:
+    def _probe(self, call: str, name: str, value: str) -> object:
         method, path = call.split(" ")
-        for route, there in self._ids.items():
-            path = path.replace(route, route[:-1] + there)
+        for route, current in self._ids.items():
+            path = path.replace(route, route[:-1] + current)
         query = "&".join(filter(None, (REQUIRED.get(call), f"{name}={value}")))
         url = f"{self._url}{path.replace('*', ID)}?{query}"
         with self._session.request(method, url, data=BODIES.get(call), timeout=60, stream=True) as answer:
             is_problem = answer.headers.get("Content-Type") == "application/problem+json"
-            text = answer.text if is_problem else ""  # other answers may be streams without an end
+            text = answer.text if is_problem else ""  # other responses may be endless streams
         return answer.status_code, text.replace(f"'{name}'", "")
 
     def described(self) -> Dict[str, List[str]]:
-        """Call -> its query parameters, as /openapi.json lists them."""
+        """Returns call -> its query parameters, as /openapi.json lists them."""
         paths = self._session.get(self._url + "/openapi.json").json()["paths"]
         return {f"{method.upper()} {path.replace('{id}', '*')}":
                 sorted(each["name"] for each in call.get("parameters", ()) if each["in"] == "query")
                 for path, calls in paths.items() for method, call in calls.items()}
 
     def known(self, call: str, names: Iterable[str]) -> List[str]:
-        """Those of the names that are parameters of the call."""
-        self._ask(call, UNKNOWN, "~")  # the first request may change the state of the job or group
-        unknown = {value: self._ask(call, UNKNOWN, value) for value in VALUES}
-        return [name for name in names if any(self._ask(call, name, value) != unknown[value] for value in VALUES)]
+        """Returns the names that are parameters of the call."""
+        self._probe(call, UNKNOWN, "~")  # the first request may change the state of the job or group
+        unknown = {value: self._probe(call, UNKNOWN, value) for value in VALUES}
+        return [name for name in names if any(self._probe(call, name, value) != unknown[value] for value in VALUES)]
 
 
 def _calls(tree: str) -> List[str]:
@@ -100,15 +100,15 @@ def _calls(tree: str) -> List[str]:
     calls = [" ".join(route) for route in dict.fromkeys(ROUTE.findall(_read(tree, "api", "routes.c")))]
     calls.remove("POST /jobs/*")
     kinds = [row[0] for row in _rows(tree, "KIND", "kinds", "kinds.def")]
-    return calls + [f"POST /jobs/{kind}" for kind in kinds if kind != "sample"]  # a kind of the tests
+    return calls + [f"POST /jobs/{kind}" for kind in kinds if kind != "sample"]  # `sample` exists only in tests
 
 
-# ---- all of it ------------------------------------------------------------------------
+# ---- the whole interface
 
 
 def of(tree: str, programs: str, gateway: Gateway, old: Optional[Interface] = None) -> Interface:
-    """The interface of the sources in tree, the programs built from them, and a gateway that runs. With an old
-    interface, only its parameters are tried; otherwise those that the gateway describes."""
+    """Returns the interface of the sources in `tree`, the programs built from them, and a running gateway. Probes the
+    parameters of `old` if it is given, otherwise those that the gateway describes."""
     names = old["calls"] if old else gateway.described()
     calls = {call: gateway.known(call, names.get(call, ())) for call in _calls(tree)}
     settings = _rows(tree, "SETTING", "common", "settings.def")
@@ -137,20 +137,20 @@ def _setting_breaks(name: str, old: Dict[str, str], new: Dict[str, str]) -> Iter
 
 
 def breaks(old: Interface, new: Interface) -> List[str]:
-    """What the new interface lacks or changes, one sentence each."""
+    """Returns one sentence for each thing that the new interface lacks or changes."""
     found: List[str] = []
     for table, rows in old.items():
         for name, row in rows.items():
-            there = new[table].get(name)
-            if there is None:
+            current = new[table].get(name)
+            if current is None:
                 found.append(f"{table}: {name} is missing")
             elif table == "settings":
-                found += _setting_breaks(name, row, there)
+                found += _setting_breaks(name, row, current)
             elif table == "calls":
-                found += [f"{name}: the parameter {each} is missing" for each in row if each not in there]
+                found += [f"{name}: the parameter {each} is missing" for each in row if each not in current]
             elif table == "verbs":
-                found += [f"millrace {name}: --{each} was {row[each]}, is {there.get(each, 'missing')}"
-                          for each in row if there.get(each) != row[each]]
-            elif there != row:
-                found.append(f"{table}: {name} was {row}, is {there}")
+                found += [f"millrace {name}: --{each} was {row[each]}, is {current.get(each, 'missing')}"
+                          for each in row if current.get(each) != row[each]]
+            elif current != row:
+                found.append(f"{table}: {name} was {row}, is {current}")
     return found

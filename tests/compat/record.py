@@ -2,13 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Records what a released version stores: tests/compat/record.py VERSION [COMMIT]
 
-Builds the version's programs from its commit, makes them store something of every kind in every state, kills them as a
-power cut does, and writes what is left into vVERSION/ (see recording.py), with the version's own answers about it.
-COMMIT adds a new version to versions.txt; it may be HEAD. The steps use features of the newest version, so an older one
-cannot be recorded again.
+Builds the version's programs from its commit and has them store jobs of every kind in every state. Then kills them, as
+a power cut would, and writes the remaining data (see recording.py) and the version's own responses about it into
+vVERSION/. COMMIT, which may be HEAD, adds a new version to versions.txt. The steps use features of the newest version,
+so an older version cannot be recorded again.
 
-Each unfinished job has a twin that this version completes. Its result is the one that later versions must compute.
-features.py has the steps for keys, bundles, lanes, waiting jobs, schedules, programs and checkpoints.
+For each unfinished job, this version completes an identical one. Later versions must compute the same result.
+features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints.
 """
 
 import io
@@ -37,7 +37,7 @@ import versions  # noqa: E402
 from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402
 from stored import request  # noqa: E402
 
-INLINE_MAX = 1024  # the smallest value: more than this is "large", so that recordings stay small
+INLINE_MAX = 1024  # the minimum, so that small inputs already become blobs and recordings stay small
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]},
             "resume": {"argv": ["/bin/sh", "-c", features.RESUMING]}}
 ITERATIONS = 60000  # for each file of `map`: about 20 ms
@@ -69,8 +69,8 @@ def picture() -> bytes:
 
 
 def make_requests() -> Dict[str, Dict[str, str]]:
-    """By name: SUCCEEDING, and one whose job fails. Products are exact on every CPU: operands are whole numbers, or
-    random ones that are multiplied by 1."""
+    """Returns the requests by name: those in SUCCEEDING, and one whose job fails. The products are exact on every CPU,
+    because the operands are integers, or random numbers multiplied by 1."""
     product = "/matrix_multiplication?"
     whole = npy(numpy.arange(144, dtype=numpy.int64).reshape(12, 12))
     tiled = {"A": {"random": {"rows": 12, "cols": 12, "seed": 7}}, "B": numpy.eye(12, dtype=int).tolist()}
@@ -93,7 +93,7 @@ def make_requests() -> Dict[str, Dict[str, str]]:
 
 
 class Recorder:
-    """Runs the old programs. Its methods are the steps of a recording, in their order."""
+    """Runs the recorded version's programs. Each method is a step of the recording."""
 
     def __init__(self, servers: Any, folder: str, programs: str, draft: str) -> None:
         self.servers, self.folder, self.programs, self.draft = servers, folder, programs, draft
@@ -108,7 +108,7 @@ class Recorder:
 
     def submit(self, name: str, ends: str, group: str = "", key: Optional[str] = None, sender: Optional[str] = None,
                **params: Any) -> str:
-        """Sends a request and notes the job. ends: the state in which it must end, whichever version runs it."""
+        """Sends a request and records the job. `ends` is the state in which it must end, whichever version runs it."""
         if group:
             params["group"] = self.groups[group]
         more = "".join(f"&{param}={value}" for param, value in params.items())
@@ -122,7 +122,7 @@ class Recorder:
         self.groups[name] = self.fleet.call("POST", f"/groups?name={name}").json()["id"]
 
     def finish_jobs(self) -> None:
-        """One of each kind, in a group that ends, and one that fails. One result is pulled under a key."""
+        """Completes a job of each kind in one group, and fails another. Pulls one result with an Idempotency-Key."""
         self.make_group("ended")
         for name in SUCCEEDING:
             job = self.submit(name, "completed", group="ended", key=f"done-{name}")
@@ -133,8 +133,8 @@ class Recorder:
         self.more["pulled"] = stored.pull_again(self.fleet)
         assert self.fleet.wait_end(self.submit("fail", "failed"))["error"]["code"] == "command-failed"
 
-    def bury_messages(self) -> None:
-        """Two messages that are no jobs, and a good one in the dead queue."""
+    def fill_dead_queue(self) -> None:
+        """Fills the dead queue with two invalid messages and a valid one."""
         connection = self.servers.amqp()
         channel = connection.channel()
         for queue, body, headers in (("millrace.hash", b"12345", {"params": 7, "shop": "north"}),
@@ -147,7 +147,7 @@ class Recorder:
         connection.close()
 
     def interrupt_map(self) -> None:
-        """Runs `millrace map` once as a whole, and once until it is killed half way."""
+        """Runs `millrace map` twice: once to its end, and once until it is killed halfway."""
         dataset, output = os.path.join(self.folder, "dataset"), os.path.join(self.folder, "map")
         os.makedirs(os.path.join(dataset, "deeper"))
         for number in range(FILES):
@@ -165,7 +165,7 @@ class Recorder:
                    not self.fleet.stats()["jobs"]["in-progress"], 30, what="the end of the jobs that map had sent")
 
     def submit_stuck(self, worker: Any, name: str = "hash-alone", **params: Any) -> str:
-        """A job that stays in progress, because the worker's only executor is stopped."""
+        """Submits a job that stays in progress, because the worker's only executor is stopped."""
         self.stopped = eventually(lambda: [pid for pid in worker.executors()
                                            if worker.events("executor-ready", executor_pid=pid)], 30)[0]
         os.kill(self.stopped, signal.SIGSTOP)
@@ -174,7 +174,7 @@ class Recorder:
         return job
 
     def lose_a_job(self) -> None:
-        """Its executor is killed. It fails, and keeps its input for a retry."""
+        """Kills a job's executor. The job fails and keeps its input for a retry."""
         self.fleet.workers[0].stop()
         worker = self.fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_LOSSES_MAX=0)
         self.more["lost"] = self.submit_stuck(worker)
@@ -182,36 +182,36 @@ class Recorder:
         self.fleet.wait_state(self.more["lost"], "failed")
         worker.stop()
 
-    def cut_half(self) -> None:
-        """A product in tiles. Gateway and worker are killed when some tiles are done."""
+    def interrupt_tiles(self) -> None:
+        """Submits a tiled product, and kills the gateways and the worker when some of its tiles are done."""
         self.fleet.start_worker()
         job = self.submit("matrix-tiles", "completed", key="half")
         record = self.servers.store()
         eventually(lambda: int(record.hget(f"job:{job}", "done") or 0) >= 2, 30, every=0.0002)
-        self.kill_everyone()
+        self.kill_all()
         done, total = map(int, record.hmget(f"job:{job}", "done", "total"))
         assert 0 < done < total, f"{done} of {total} tiles were done: record again"
 
     def start_hashing(self, kinds: str = "hash", **settings: Any) -> Any:
-        """A worker that takes one job and no other beside it."""
+        """Starts a worker that runs only one job at a time."""
         return self.fleet.start_worker(MILLRACE_KINDS=kinds, MILLRACE_PASS_JOBS=1, **settings)
 
-    def control_products(self, verb: str) -> None:
+    def control_matrix_kind(self, verb: str) -> None:
         assert self.fleet.call("POST", f"/kinds/matrix/{verb}").status_code == 200
 
     def leave_running(self) -> None:
-        """A job in progress and one that is retrying. The first one's worker stays, so gateways make bundles."""
+        """Leaves one job in progress and one retrying. A worker stays alive so that the gateways create bundles."""
         self.make_group("open")
-        self.control_products("pause")  # or the worker would finish the tiles
+        self.control_matrix_kind("pause")  # otherwise the worker would finish the tiles
         self.submit_stuck(self.start_hashing("hash,matrix"), group="open", key="stuck")
-        self.control_products("resume")
-        hasty = self.start_hashing(MILLRACE_TIMEOUT_SECONDS=1, MILLRACE_BACKOFF_BASE_SECONDS=64)
-        self.more["retrying"] = self.submit_stuck(hasty)
+        self.control_matrix_kind("resume")
+        short_timeout = self.start_hashing(MILLRACE_TIMEOUT_SECONDS=1, MILLRACE_BACKOFF_BASE_SECONDS=64)
+        self.more["retrying"] = self.submit_stuck(short_timeout)
         self.fleet.wait_state(self.more["retrying"], "retrying")
-        hasty.stop()
+        short_timeout.stop()
 
     def leave_pending(self) -> None:
-        """Jobs that are pending, and one that is cancelled."""
+        """Leaves pending jobs and a cancelled one."""
         self.make_group("closed")
         for name in SUCCEEDING:
             self.submit(name, "completed", group="closed", key=f"wait-{name}", deadline=86400)
@@ -221,21 +221,21 @@ class Recorder:
         assert self.fleet.call("DELETE", f"/jobs/{cancelled}").status_code == 202
 
     def cut_power(self) -> str:
-        """A last job goes to the outbox. Then everything is killed. Returns that job."""
+        """Puts a last job into the outbox and kills all programs. Returns that job's id."""
         self.servers.rabbitmq.sigstop()
         held = self.submit("hash-alone", "completed", key="outbox")
         assert self.servers.store().exists(f"ob:{held}")
-        self.kill_everyone()
+        self.kill_all()
         self.servers.rabbitmq.sigcont()
         return held
 
-    def kill_everyone(self) -> None:
+    def kill_all(self) -> None:
         for running in self.fleet.gateways + self.fleet.workers:
             running.kill9()
         self.fleet.gateways, self.fleet.workers = [], []
 
-    def answer(self) -> None:
-        """Loads the recording and asks the version itself about it."""
+    def record_answers(self) -> None:
+        """Loads the recording and saves the recorded version's own responses about it."""
         self.servers.clear()
         self.fleet.blob_dir = os.path.join(self.folder, "loaded")
         recording.load(self.servers, self.fleet.blob_dir, self.draft)
@@ -244,23 +244,23 @@ class Recorder:
 
 
 def fill_and_dump(recorder: Recorder) -> None:
-    """All steps, up to the files with what the servers held."""
+    """Runs all steps and dumps the servers' data into files."""
     added = features.Features(recorder)
     stored.start_gateways(recorder.fleet, recorder.draft)
     recorder.fleet.start_worker()
     recorder.finish_jobs()
     added.finish_jobs()
-    recorder.bury_messages()
+    recorder.fill_dead_queue()
     recorder.interrupt_map()
     recorder.lose_a_job()
-    recorder.cut_half()
+    recorder.interrupt_tiles()
     stored.start_gateways(recorder.fleet, recorder.draft)
     declared = recording.topology(recorder.servers)
     recorder.leave_running()
     added.leave_checkpoints()
     recorder.leave_pending()
     added.fill_bundles_and_lanes()
-    recorder.control_products("pause")
+    recorder.control_matrix_kind("pause")
     added.leave_waiting()
     added.ask_with_each_key()
     outage_end_ms = added.leave_schedules()
@@ -289,7 +289,7 @@ def write_recording(recorder: Recorder, version: versions.Version) -> None:
         "made_ms": int(time.time() * 1000), "commit": version.commit, "inline_max": INLINE_MAX,
         "requests": recorder.requests, "results": recorder.results, "jobs": recorder.jobs, "groups": recorder.groups,
         **recorder.more})
-    recorder.answer()
+    recorder.record_answers()
     gateway = interface.Gateway(recorder.fleet.gateways[1].url, stored.key_of("root"))
     recording.write_json(os.path.join(draft, "interface.json"),
                          interface.of(versions.tree(version), recorder.programs, gateway))
@@ -308,7 +308,7 @@ def record(version: versions.Version) -> None:
     try:
         write_recording(recorder, version)
         for name in os.listdir(version.folder) if os.path.isdir(version.folder) else ():
-            if name.startswith("client"):  # written by hand
+            if name.startswith("client"):  # the client programs are not generated
                 shutil.copy(os.path.join(version.folder, name), os.path.join(draft, name))
         shutil.rmtree(version.folder, ignore_errors=True)
         shutil.copytree(draft, version.folder)
@@ -323,7 +323,7 @@ def record(version: versions.Version) -> None:
 
 
 def find_version(name: str, commit: str) -> versions.Version:
-    """The version of this name, which is new if there is a commit."""
+    """Returns the version with this name. With a commit, adds the version to versions.txt first."""
     known = {version.name: version for version in versions.versions()}
     if not commit:
         if name in list(known)[:-1]:

@@ -6,7 +6,7 @@
     blobs/        the blob directory
 
 Bytes are written as Latin-1 text, so that people can read and compare recordings. A recording is loaded as if its fleet
-had stopped a moment ago: all times in it move by the time that has passed since. Everything else stays as it was.
+had stopped a moment ago: all its timestamps are shifted by the time since the recording. Nothing else changes.
 """
 
 import json
@@ -22,10 +22,10 @@ import redis
 
 from harness import eventually  # type: ignore
 
-# Times in records, messages and scores are ms since 1970. Scores of ix: add 1 or 2 x 10^13 (common/store/lua/lib/lib.lua).
-# The time in a worker's name, after a dash, is not one of them.
+# Times in records, messages and scores are ms since 1970. Scores in the ix: keys add 1 or 2 x 10^13
+# (common/store/lua/lib/lib.lua). The time after the dash in a worker's name must not match.
 TIME = re.compile(r"(?<![0-9a-f.-])[12]?[0-9]{13}(?![0-9a-f.])")
-ADDED = 10 ** 13
+SCORE_OFFSET = 10 ** 13
 RANGE_MS = 3000 * 86400 * 1000  # a number this close to the recording is a time; leap days may be 8 years apart
 PROPERTIES = ("content_type", "headers", "delivery_mode", "message_id", "type", "correlation_id", "timestamp")
 CTL = ("/usr/lib/rabbitmq/bin/rabbitmqctl", "/opt/rabbitmq/sbin/rabbitmqctl")
@@ -42,7 +42,7 @@ def bytes_of(text: str) -> bytes:
 
 
 def write_json(path: str, value: Any) -> None:
-    """One line per entry of the outermost list or object."""
+    """Writes one line per entry of the outermost list or object."""
     is_list = isinstance(value, list)
     lines = [json.dumps(each, sort_keys=True) for each in (value if is_list else value.values())]
     if not is_list:
@@ -58,25 +58,25 @@ def read_json(path: str) -> Any:
 
 
 class Clock:
-    """Moves the times of a recording that was made at made_ms to now."""
+    """Shifts the timestamps of a recording that was made at `made_ms` to the present."""
 
     def __init__(self, made_ms: int) -> None:
         self._made, self._passed = made_ms, int(time.time() * 1000) - made_ms
 
-    def _move(self, match: "re.Match[str]") -> str:
-        is_time = abs(int(match[0]) % ADDED - self._made) < RANGE_MS
+    def _shift(self, match: "re.Match[str]") -> str:
+        is_time = abs(int(match[0]) % SCORE_OFFSET - self._made) < RANGE_MS
         return str(int(match[0]) + self._passed) if is_time else match[0]
 
-    def move(self, value: Any) -> Any:
-        """value: anything that JSON can hold."""
+    def shift(self, value: Any) -> Any:
+        """Shifts every timestamp in a JSON value."""
         if isinstance(value, str):
-            return TIME.sub(self._move, value)
+            return TIME.sub(self._shift, value)
         if isinstance(value, int) and not isinstance(value, bool):
-            return int(self.move(str(value)))
+            return int(self.shift(str(value)))
         if isinstance(value, list):
-            return [self.move(each) for each in value]
+            return [self.shift(each) for each in value]
         if isinstance(value, dict):
-            return {self.move(name): self.move(each) for name, each in value.items()}
+            return {self.shift(name): self.shift(each) for name, each in value.items()}
         return value
 
 
@@ -110,7 +110,7 @@ def dump_store(port: int) -> Rows:
 def load_store(port: int, rows: Rows, clock: Clock) -> None:
     pipe = redis.Redis("127.0.0.1", port).pipeline()
     for row in rows:
-        key, value = bytes_of(row["key"]), clock.move(row["value"])
+        key, value = bytes_of(row["key"]), clock.shift(row["value"])
         if row["type"] == "string":
             pipe.set(key, bytes_of(value))
         elif row["type"] == "hash":
@@ -141,18 +141,18 @@ def topology(servers: Any) -> Dict[str, Rows]:
 
 
 def is_delay(queue: str) -> bool:
-    """Whether messages leave this queue by themselves after some seconds."""
+    """Whether messages leave this queue on their own after a delay."""
     return queue.startswith(("millrace.delay.", "millrace.due."))
 
 
 def _wait_unused(channel: Any, queue: str) -> None:
-    """Messages that an ended program held are back in the queue when its consumers are gone."""
+    """Waits until the queue has no consumers. Only then are a dead program's unacked messages back in it."""
     eventually(lambda: not channel.queue_declare(queue, passive=True).method.consumer_count, 30,
                what=f"no consumer of {queue}")
 
 
 def take_messages(servers: Any, queues: Rows) -> Rows:
-    """Takes all messages out of these queues, delay queues first because their messages move on."""
+    """Removes and returns all messages of these queues. Delay queues come first, because their messages move on."""
     messages = []
     connection = servers.amqp()
     channel = connection.channel()
@@ -174,11 +174,11 @@ def _publish(channel: Any, exchange: str, key: str, message: Dict[str, Any]) -> 
                           mandatory=True)
 
 
-def _moved(message: Dict[str, Any], clock: Clock) -> Dict[str, Any]:
-    """The body of a bundle has the times of its jobs. Any other body is a job's input."""
-    properties = {**message["properties"], "headers": clock.move(message["properties"]["headers"])}
+def _shifted(message: Dict[str, Any], clock: Clock) -> Dict[str, Any]:
+    """Shifts a message's timestamps. Only a bundle has some in its body; any other body is a job's input."""
+    properties = {**message["properties"], "headers": clock.shift(message["properties"]["headers"])}
     is_bundle = properties.get("type", "").endswith(".bundles")
-    return {"properties": properties, "body": clock.move(message["body"]) if is_bundle else message["body"]}
+    return {"properties": properties, "body": clock.shift(message["body"]) if is_bundle else message["body"]}
 
 
 def load_broker(servers: Any, broker: Dict[str, Rows], clock: Clock) -> None:
@@ -189,14 +189,14 @@ def load_broker(servers: Any, broker: Dict[str, Rows], clock: Clock) -> None:
         channel.exchange_declare(each["name"], each["type"], durable=True, arguments=each["arguments"])
     for each in broker["queues"]:
         channel.queue_declare(each["name"], durable=True, arguments=each["arguments"])
-        if ".lane." in each["name"]:  # Servers.empty() leaves these
+        if ".lane." in each["name"]:  # Servers.empty() does not purge lanes
             _wait_unused(channel, each["name"])
             channel.queue_purge(each["name"])
     for each in broker["bindings"]:
         channel.queue_bind(each["destination"], each["source"], each["routing_key"])
     for message in broker["messages"]:
         exchange = message["queue"] if ".delay." in message["queue"] else ""
-        _publish(channel, exchange, message["key"], _moved(message, clock))
+        _publish(channel, exchange, message["key"], _shifted(message, clock))
     connection.close()
 
 
@@ -210,12 +210,12 @@ def end_delays(servers: Any, folder: str) -> None:
             _publish(channel, "", message["key"] if ".delay." in message["queue"] else "millrace.due", message)
 
 
-# ---- all of it -----------------------------------------------------------------------
+# ---- a whole recording
 
 
 def dump_broker(servers: Any, declared: Dict[str, Rows], unconfirmed: str, folder: str) -> None:
-    """Takes all messages out of the broker and saves them. No program may be running. declared: from topology().
-    The job `unconfirmed` is left out, so that only the outbox has it: a frozen broker reads it when it continues."""
+    """Removes all messages from the broker and saves them. No program may be running. `declared` is from topology().
+    The job `unconfirmed` is left out, so that only the outbox has it; the frozen broker received it when it resumed."""
     messages = [each for each in take_messages(servers, declared["queues"])
                 if each["properties"].get("message_id") != unconfirmed]
     write_json(os.path.join(folder, "broker.json"), {**declared, "messages": messages})

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What both the recorder and the tests do: send requests, ask about everything that is stored, copy a `map` run."""
+"""Shared by the recorder and the tests: sending requests, querying all stored data, and copying a run of `map`."""
 
 import io
 import os
@@ -14,7 +14,7 @@ import recording
 TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z")
 RECORDED = "/recorded"  # replaces the path of the folder in which a run of map was recorded
 ENDED = ("completed", "failed", "cancelled")
-SCHEDULED = "scheduled"  # label of the jobs that a schedule makes after the recording was loaded
+SCHEDULED = "scheduled"  # the label of jobs that a schedule creates after the recording was loaded
 
 
 def settings(folder: str) -> Dict[str, str]:
@@ -40,20 +40,21 @@ def key_of(name: str) -> str:
 
 def call_as(fleet: Any, sender: Optional[str], method: str, path: str, headers: Optional[Dict[str, str]] = None,
             **more: Any) -> Any:
-    """A call with the key of this sender, at the gateway with keys. Without a sender it goes to the other gateway."""
+    """Makes a request with this sender's key to the gateway that requires keys, or without a sender to the other
+    one."""
     if sender:
         more["gateway"], headers = fleet.gateways[1], {**(headers or {}), "Authorization": f"Bearer {key_of(sender)}"}
     return fleet.call(method, path, headers=headers, **more)
 
 
 def request(method: str, path: str, body: bytes = b"", media: str = "application/octet-stream") -> Dict[str, str]:
-    """A request as a recording keeps it."""
+    """A request in the form in which a recording stores it."""
     return {"method": method, "path": path, "type": media, "body": recording.text_of(body)}
 
 
 def send(fleet: Any, call: Dict[str, str], more: str = "", key: Optional[str] = None,
          sender: Optional[str] = None) -> Any:
-    """Sends a request of a recording. more: further query parameters, each after an &. key: the Idempotency-Key."""
+    """Sends a recorded request. `more` is extra query parameters, each preceded by &. `key` is the Idempotency-Key."""
     headers = {"Content-Type": call["type"], **({"Idempotency-Key": key} if key else {})}
     body = recording.bytes_of(call["body"])
     return call_as(fleet, sender, call["method"], call["path"] + more, headers, data=body)
@@ -66,7 +67,7 @@ def listed(fleet: Any, query: str = "") -> Dict[str, Any]:
 
 
 def pull_again(fleet: Any) -> List[Dict[str, str]]:
-    """One result, the same each time."""
+    """Pulls one result with a fixed Idempotency-Key, so that each call returns the same one."""
     return fleet.call("POST", "/pullCompleted?top=1", headers={"Idempotency-Key": "batch"}).json()
 
 
@@ -76,40 +77,40 @@ def _pixels(content: bytes) -> Any:
 
 
 def is_result(about: Dict[str, Any], name: str, answer: Any) -> bool:
-    """Whether the answer is the recorded result of this request, byte by byte. Of images the pixels are compared:
-    another release of the image library may compress them differently."""
+    """Whether the response is the recorded result of this request, byte for byte. Images are compared by pixels,
+    because another release of the image library may compress them differently."""
     result = {**about["results"], **about.get("expected", {})}[name]
     old = recording.bytes_of(result["body"])
     is_same = answer.content == old or (name == "image" and _pixels(answer.content) == _pixels(old))
     return answer.status_code == 200 and answer.headers["Content-Type"] == result["type"] and is_same
 
 
-# ---- answers ---------------------------------------------------------------------------
+# ---- responses
 
 
-def _timeless(value: Any) -> Any:
-    """The answer without times, and without durations that still grow."""
+def _without_times(value: Any) -> Any:
+    """The response without timestamps and without durations that are still growing."""
     if isinstance(value, dict):
         growing = () if value.get("state") in ENDED else ("wait_seconds", "run_seconds")
-        return {name: _timeless(each) for name, each in value.items() if name not in growing}
+        return {name: _without_times(each) for name, each in value.items() if name not in growing}
     if isinstance(value, list):
-        return [_timeless(each) for each in value]
+        return [_without_times(each) for each in value]
     return TIME.sub("TIME", value) if isinstance(value, str) else value
 
 
 def _ask(fleet: Any, sender: str, method: str, path: str) -> Dict[str, Any]:
-    """Status and content of an answer, without the sentences for people."""
+    """The status and content of a response, without the sentences meant for people."""
     answer = call_as(fleet, sender, method, path, {"Accept": "application/json"})
     content = {name: value for name, value in answer.json().items() if name not in ("title", "detail", "says")}
-    return {"status": answer.status_code, "content": _timeless(content)}
+    return {"status": answer.status_code, "content": _without_times(content)}
 
 
 def answers(fleet: Any, folder: str) -> Dict[str, Any]:
-    """What a gateway answers about a recording, by path. No worker may have run yet."""
+    """Returns path -> a gateway's response about a loaded recording. Call it before any worker has run."""
     about = recording.read_json(os.path.join(folder, "about.json"))
     paths = [f"/groups/{group}{more}" for group in about["groups"].values() for more in ("", "/ends?after=0")]
-    found = {path: _timeless(fleet.call("GET", path).json()) for path in (*paths, "/dead")}
-    found["/jobs?limit=1000"] = _timeless(listed(fleet))
+    found = {path: _without_times(fleet.call("GET", path).json()) for path in (*paths, "/dead")}
+    found["/jobs?limit=1000"] = _without_times(listed(fleet))
     for sender, method, path in about.get("questions", ()):
         found[f"{method} {path} as {sender}"] = _ask(fleet, sender, method, path)
     for job in about["jobs"]:
@@ -121,7 +122,7 @@ def answers(fleet: Any, folder: str) -> Dict[str, Any]:
 
 
 def differences(old: Any, new: Any, where: str = "") -> Iterable[str]:
-    """Where the new answer lacks or changes something of the old one. It may have new names."""
+    """Yields what the new response lacks or changes. Added fields are allowed."""
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
             if name in new:
@@ -139,10 +140,10 @@ def differences(old: Any, new: Any, where: str = "") -> Iterable[str]:
 
 
 def outputs(folder: str) -> Dict[str, bytes]:
-    """Relative name -> content of the results that are there."""
+    """Returns relative path -> content for the output files."""
     found = {}
-    for path, below, names in os.walk(folder):
-        below[:] = [name for name in below if name != ".millrace"]
+    for path, subfolders, names in os.walk(folder):
+        subfolders[:] = [name for name in subfolders if name != ".millrace"]
         for name in names:
             if name != "report.html":
                 with open(os.path.join(path, name), "rb") as file:
@@ -151,8 +152,8 @@ def outputs(folder: str) -> Dict[str, bytes]:
 
 
 def _copy_map(source: str, target: str, old_path: str, new_path: str) -> List[List[str]]:
-    """Copies dataset, output folder and joblog. The journal names the dataset by its path, which is replaced. Returns
-    the fields of the journal's lines."""
+    """Copies the dataset, the output folder and the joblog, and replaces the dataset's path in the journal. Returns the
+    journal's lines, split into fields."""
     ignored = shutil.ignore_patterns("lock", "tmp", "report.html")
     for name in ("dataset", "map"):
         shutil.copytree(os.path.join(source, name), os.path.join(target, name), ignore=ignored)
@@ -166,7 +167,7 @@ def _copy_map(source: str, target: str, old_path: str, new_path: str) -> List[Li
 
 
 def keep_map(folder: str, target: str) -> None:
-    """Saves an interrupted run, and the outputs of the whole one."""
+    """Saves the interrupted run, and the outputs of the complete run."""
     os.mkdir(target)
     _copy_map(folder, target, folder, RECORDED)
     whole = sorted(outputs(os.path.join(folder, "map-whole")).items())
@@ -175,8 +176,8 @@ def keep_map(folder: str, target: str) -> None:
 
 
 def restore_map(source: str, folder: str) -> List[List[str]]:
-    """Loads an interrupted run; returns the fields of its journal's lines. Files of the dataset get the times that the
-    journal has, since git does not keep them."""
+    """Restores an interrupted run and returns its journal's lines, split into fields. Sets the dataset's modification
+    times from the journal, since git does not keep them."""
     lines = _copy_map(source, folder, RECORDED, folder)
     for line in lines:
         if line[0] == "file":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What was written for a released version keeps working: calls, messages, verbs, settings, names."""
+"""Programs written for a released version keep working: requests, messages, verbs, settings and names."""
 
 import os
 import subprocess
@@ -20,9 +20,10 @@ WHAT_TO_DO = """
 Other people's programs rely on this. Keep the old form beside the new one, and give a new meaning a new name.
 docs/reference/compatibility.md has the rules."""
 
-KEY = "of-its-time"  # an admin's, in client.keys of each version
+KEY = "of-its-time"  # an admin key, listed in each version's client.keys
 
-# "Changed on purpose" in docs/reference/compatibility.md has the reasons. Of a program: what it expects, and what it gets now.
+# The reasons are under "Changed on purpose" in docs/reference/compatibility.md. PROGRAMS_ON_PURPOSE maps a program to
+# the text that it expects and the text that it now gets.
 ON_PURPOSE = ["setting MILLRACE_IDLE_SECONDS: its default was 60, is 75"]
 PROGRAMS_ON_PURPOSE = {"v1/client.sh": ("'millrace: 409 wrong-state: *'", "'millrace: 409 no-result: *'")}
 
@@ -34,8 +35,8 @@ def version(request):
 
 @pytest.fixture
 def fleet(make_fleet, standing_servers, version):
-    """Its programs get every setting that the version knew, with the default of that time; addresses excepted. The
-    queues stay between the tests."""
+    """A fleet with each setting of the version at that version's default, except addresses. The queues are kept between
+    tests."""
     standing_servers.empty()
     old = recording.read_json(os.path.join(version.folder, "interface.json"))["settings"]
     settings = {name: row["default"] for name, row in old.items()
@@ -48,8 +49,8 @@ def fleet(make_fleet, standing_servers, version):
     return fleet
 
 
-def with_what_changed(path, name, folder):
-    """The path of the program, or of a copy that expects what was changed on purpose."""
+def with_intended_changes(path, name, folder):
+    """Returns the program's path, or that of a copy adapted to the intentional changes."""
     if name not in PROGRAMS_ON_PURPOSE:
         return path
     old, new = PROGRAMS_ON_PURPOSE[name]
@@ -62,8 +63,8 @@ def with_what_changed(path, name, folder):
 
 
 def run_program(fleet, version, program, folder, client, sources):
-    """client: the folder with the program `millrace`. sources: the tree with the Python package."""
-    path = with_what_changed(os.path.join(version.folder, program), f"v{version.name}/{program}", folder)
+    """`client` is the folder with the program `millrace`; `sources` is the tree with the Python package."""
+    path = with_intended_changes(os.path.join(version.folder, program), f"v{version.name}/{program}", folder)
     env = {**os.environ, "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_AMQP_URL": fleet.servers.amqp_url,
            "MILLRACE_API_KEY": KEY, "PATH": f"{client}:{os.environ['PATH']}",
            "PYTHONPATH": os.path.join(sources, "clients", "python")}
@@ -85,7 +86,7 @@ def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, pr
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 
-def test_all_names_of_the_version_exist_and_mean_the_same(fleet, version):
+def test_every_name_of_the_version_still_exists_with_the_same_meaning(fleet, version):
     old = recording.read_json(os.path.join(version.folder, "interface.json"))
     gateway = interface.Gateway(fleet.gateways[0].url, KEY)
     breaks = interface.breaks(old, interface.of(REPOSITORY, BUILD, gateway, old))
@@ -93,7 +94,7 @@ def test_all_names_of_the_version_exist_and_mean_the_same(fleet, version):
     assert not breaks, f"Since version {version.name}:\n" + "\n".join(breaks) + WHAT_TO_DO
 
 
-def test_a_missing_name_and_a_changed_meaning_are_found():
+def test_interface_comparison_reports_missing_names_and_changed_meanings():
     old = {"calls": {"GET /jobs": ["limit", "state"], "GET /stats": []}, "metrics": {"a": "GAUGE", "b": "COUNTER"},
            "verbs": {"ls": {"limit": {"letter": "l", "value": True}}},
            "settings": {"A": {"read by": "API", "type": "INT", "least": "1", "most": "9", "default": "5", "unit": "s"}}}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`millrace map` and fetched results beside the gateways of released versions."""
+"""`millrace map` and results marked as fetched work with the gateways of released versions."""
 
 import hashlib
 import os
@@ -14,7 +14,7 @@ RAW = {"Accept": "application/octet-stream"}
 
 
 def start_old(fleet, name):
-    """A gateway of this version."""
+    """Starts a gateway of this version."""
     version, = (version for version in versions.versions() if version.name == name)
     fleet.build = versions.programs(version)
     gateway = fleet.start_gateway()
@@ -23,7 +23,7 @@ def start_old(fleet, name):
 
 
 def run_map(fleet, gateway, folder):
-    """The status with which the first gateway answers for each result afterwards."""
+    """Runs `map` and returns the HTTP status of each job's result afterwards, from the first gateway."""
     dataset, output = folder / "dataset", folder / "output"
     dataset.mkdir()
     for number in range(3):
@@ -41,7 +41,7 @@ def test_map_works_with_an_older_gateway(fleet, tmp_path, name, status):
     assert run_map(fleet, gateway, tmp_path) == [status] * 3
 
 
-def test_a_gateway_of_version_2_serves_and_deletes_what_a_newer_one_has_marked(fleet):
+def test_a_version_2_gateway_serves_and_deletes_results_that_a_newer_one_marked_as_fetched(fleet):
     new, old = fleet.start_gateway(MILLRACE_FETCHED_MAX=128), start_old(fleet, "2")
     fleet.start_worker(MILLRACE_KINDS="hash")
     jobs = []

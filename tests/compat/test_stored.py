@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a released version stored opens whole: jobs, messages, blobs, groups, keys, and unfinished runs of `map`.
+"""The current programs read all that a released version stored: jobs, messages, blobs, groups, keys and runs of `map`.
 
-From version 2 on also bundles, lanes, waiting jobs, schedules, programs and checkpoints. Each test loads the version's
-recording (record.py) into today's servers, as if its fleet had just lost its power."""
+From version 2 on this includes bundles, lanes, delayed jobs, schedules, programs and checkpoints. Each test loads the
+version's recording (record.py) into fresh servers, as if its fleet had just lost power."""
 
 import json
 import os
@@ -27,7 +27,7 @@ docs/reference/compatibility.md has the rules."""
 
 @pytest.fixture(scope="module", params=versions.versions(), ids=lambda version: f"v{version.name}")
 def version(request, standing_servers):
-    """The queues stay between the tests of one version: declaring them is most of the cost."""
+    """The queues are kept between the tests of one version, because declaring them is most of the cost."""
     standing_servers.clear()
     return request.param
 
@@ -39,7 +39,7 @@ def about(version):
 
 @pytest.fixture
 def loaded(make_fleet, standing_servers, version, about):
-    """The loaded recording, and no program yet."""
+    """A fleet with the recording loaded and no program running."""
     standing_servers.empty()
     fleet = make_fleet(standing_servers, MILLRACE_INLINE_MAX=about["inline_max"], **stored.settings(version.folder))
     recording.load(standing_servers, fleet.blob_dir, version.folder)
@@ -48,13 +48,13 @@ def loaded(make_fleet, standing_servers, version, about):
 
 @pytest.fixture
 def fleet(loaded, version):
-    """The loaded recording and its gateways. No worker yet."""
+    """A fleet with the recording loaded and its gateways running, but no worker."""
     stored.start_gateways(loaded, version.folder)
     return loaded
 
 
-def with_what_changed(old, new):
-    """The old answers with what "Changed on purpose" in docs/reference/compatibility.md says of them."""
+def with_intended_changes(old, new):
+    """Returns the old responses adapted to "Changed on purpose" in docs/reference/compatibility.md."""
     def is_no_result(path):
         if not path.endswith("/result") or '"code":"wrong-state"' not in old[path]["body"]:
             return False
@@ -67,12 +67,12 @@ def with_what_changed(old, new):
 def test_the_gateway_answers_as_the_version_did(fleet, version):
     old = recording.read_json(os.path.join(version.folder, "answers.json"))
     new = stored.answers(fleet, version.folder)
-    differences = list(stored.differences(with_what_changed(old, new), new))
+    differences = list(stored.differences(with_intended_changes(old, new), new))
     assert not differences, "\n".join(differences[:20]) + WHAT_TO_DO
 
 
 def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, version):
-    """No released version before 0.2.0 has indexed ended jobs. A gateway does that soon after its start."""
+    """Versions before 0.2.0 did not index ended jobs. A gateway indexes them soon after it starts."""
     def listed(query):
         return [(job["state"], job["id"]) for job in stored.listed(fleet, query)["jobs"]]
     jobs, store = listed(""), fleet.servers.store()
@@ -82,7 +82,7 @@ def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, versio
         eventually(lambda: (version.is_since(2) or store.exists("unlisted")) and not store.exists("works"))
 
 
-def test_a_repeated_request_gives_the_stored_job(fleet, version, about):
+def test_a_repeated_request_returns_the_stored_job(fleet, version, about):
     for job in about["jobs"]:
         if job["key"]:
             answer = stored.send(fleet, about["requests"][job["name"]], job["more"], job["key"], job.get("sender"))
@@ -100,7 +100,7 @@ def test_a_repeated_request_gives_the_stored_job(fleet, version, about):
 
 
 def finish_jobs(fleet, about):
-    """Unfinished jobs, a failed one that is retried, and a dead message that is replayed."""
+    """Retries a failed job, replays a dead message, and checks that these and all unfinished jobs end correctly."""
     assert fleet.call("POST", f"/jobs/{about['lost']}/retry").status_code == 202
     assert fleet.call("POST", f"/dead/{about['replayed']}/replay").status_code == 202
     for job in about["jobs"]:
@@ -125,7 +125,7 @@ def assert_all_ended(fleet, about):
 
 
 def check_schedules(fleet, about):
-    """The overdue one makes its job by itself, the others on request. All of them are deleted afterwards."""
+    """The overdue schedule creates its job on its own, the others on request. Deletes all of them afterwards."""
     def call(name, method, more=""):
         answer = stored.call_as(fleet, "dora", method, f"/schedules/{about['schedules'][name]}{more}")
         assert answer.ok, answer.text + WHAT_TO_DO
@@ -165,7 +165,8 @@ def finish_everything(fleet, version, about):
 
 
 def test_every_job_ends_with_its_result(fleet, version, about):
-    """The gateways start first. No worker reads bundles and lanes yet, so they move those jobs to the plain queues."""
+    """The gateways start first. No worker consumes bundles or lanes yet, so they move those jobs to the plain
+    queues."""
     if version.is_since(2):
         eventually(lambda: fleet.events("bundle-taken-apart"), 60)
     fleet.start_worker(MILLRACE_SLOTS=2)
@@ -173,7 +174,7 @@ def test_every_job_ends_with_its_result(fleet, version, about):
 
 
 def bundled_hashes(version):
-    """The ids in the first queue of bundles. Also checks that the recording has messages in each sort of queue."""
+    """The ids in the first bundle queue. Also asserts that the recording has messages in each type of queue."""
     messages = recording.read_json(os.path.join(version.folder, "broker.json"))["messages"]
     queues = {re.sub("^millrace.|.[0-9]+$", "", message["queue"]) for message in messages}
     assert {"due", "delay", "hash.lane", "hash.bundles", "hash.bundles.lane", "matrix.bundles.lane"} <= queues
@@ -182,8 +183,8 @@ def bundled_hashes(version):
 
 
 def test_every_job_ends_with_its_result_if_a_worker_starts_first(loaded, version, about):
-    """Then the worker reads bundles and lanes itself. After an outage it serves a lane only when a gateway has seen
-    messages there."""
+    """The worker consumes bundles and lanes itself. After an outage it consumes a lane only once a gateway has seen
+    messages in it."""
     loaded.start_worker(MILLRACE_SLOTS=2)
     if version.is_since(2):
         jobs, store = bundled_hashes(version), loaded.servers.store()

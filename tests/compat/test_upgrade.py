@@ -21,10 +21,10 @@ import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import BUILD, LONG, TERMINAL, eventually, patience  # noqa: E402
 
-ROUNDS = 10 if LONG else 1  # that each client completes between two replacements
-FILES = 12  # of a run of map
-DEADLINE = 120.0  # seconds on a quiet machine
-WHAT_TO_DO = "worker and executors of the two versions do not fit: give FRAME_HELLO in worker/frame.h a new number"
+ROUNDS = 10 if LONG else 1  # rounds that each client completes between two replacements
+FILES = 12  # per run of map
+DEADLINE = 120.0  # seconds on an idle machine
+WHAT_TO_DO = "worker and executors of the two versions do not match: give FRAME_HELLO in worker/frame.h a new number"
 
 
 @pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
@@ -52,7 +52,7 @@ def fleet(make_fleet, servers, version, about):
                       MILLRACE_COMMANDS_FILE=os.path.join(version.folder, "commands.json"))
 
 
-def test_a_clone_without_the_history_says_how_to_get_it(tmp_path):
+def test_a_shallow_clone_gets_an_error_that_explains_how_to_fetch_the_history(tmp_path):
     with pytest.raises(versions.NoHistory, match="git fetch --unshallow"):
         versions.extract("0" * 40, str(tmp_path))
 
@@ -62,9 +62,9 @@ def test_a_clone_without_the_history_says_how_to_get_it(tmp_path):
 
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("is_worker_old", [True, False], ids=["new-executors", "old-executors"])
-def test_executors_replaced_under_a_running_worker_cost_no_job(fleet, old, about, is_worker_old):
-    """A package replaces the programs before the worker is restarted. Until then, an executor that starts has the other
-    version: it must work with this worker, or end before it gets a job."""
+def test_replacing_the_executors_of_a_running_worker_loses_no_job(fleet, old, about, is_worker_old):
+    """A package upgrade replaces the programs before the worker restarts, so a new executor may have the other version.
+    It must either work with this worker or exit before it gets a job."""
     fleet.build, other = (old, BUILD) if is_worker_old else (BUILD, old)
     fleet.start_gateway()
     worker = fleet.start_worker(wait=False, MILLRACE_EXEC=f"{other}/millrace-exec",
@@ -86,7 +86,7 @@ def test_executors_replaced_under_a_running_worker_cost_no_job(fleet, old, about
 
 
 class Client:
-    """Sends each call to one gateway after the other until one answers."""
+    """Tries the gateways in turn until one responds."""
 
     def __init__(self, urls):
         self._urls = itertools.cycle(urls)
@@ -107,7 +107,7 @@ class Client:
 
 
 class Load(threading.Thread):
-    """Calls run_round(number) again and again until stop()."""
+    """Calls run_round(number) repeatedly until stop()."""
 
     def __init__(self, run_round):
         super().__init__(daemon=True)
@@ -119,7 +119,7 @@ class Load(threading.Thread):
             while not self._is_stopped.is_set():
                 self._run_round(self.rounds)
                 self.rounds += 1
-        except BaseException as error:  # raised again in has_done
+        except BaseException as error:  # re-raised in has_done
             self._failure = error
 
     def has_done(self, rounds):
@@ -134,7 +134,7 @@ class Load(threading.Thread):
 
 
 class Jobs:
-    """A round is a group with a job of each kind. Each result must be the one that the old version gave."""
+    """Each round submits a group with a job of each kind. Each result must equal the old version's."""
 
     def __init__(self, urls, about):
         self._client, self._about = Client(urls), about
@@ -183,7 +183,7 @@ class Maps:
 
 
 def replace(running, programs):
-    """SIGTERM, then the same program from another folder, with the same settings and port."""
+    """Stops the program with SIGTERM and restarts it from another folder, with the same settings and port."""
     running.sigterm()
     assert running.wait(60) == 0
     running.program.argv[0] = os.path.join(programs, os.path.basename(running.program.argv[0]))
@@ -192,7 +192,7 @@ def replace(running, programs):
 
 
 def assert_nothing_lost_or_doubled(fleet, count):
-    """count: the jobs that clients sent. All have ended."""
+    """`count` is the number of jobs that the clients submitted. All must have ended."""
     jobs = fleet.assert_adds_up()
     assert jobs["accepted"] == jobs["completed"], jobs
     records, page = [], {"next": ""}
@@ -212,19 +212,19 @@ def assert_nothing_lost_or_doubled(fleet, count):
 
 @pytest.mark.part("packages")
 @pytest.mark.long_form
-def test_a_fleet_is_upgraded_under_load_and_back_again(fleet, old, about, tmp_path):
-    """Workers and gateways in turn, so that new ones meet old ones in both directions."""
+def test_upgrade_and_rollback_under_load_lose_no_job(fleet, old, about, tmp_path):
+    """Replaces workers and gateways alternately, so that old and new versions meet in both directions."""
     fleet.build = old
-    everyone = [start() for start in (fleet.start_worker, fleet.start_gateway) * 2]
+    members = [start() for start in (fleet.start_worker, fleet.start_gateway) * 2]
     urls = [gateway.url for gateway in fleet.gateways]
     work = Jobs(urls, about), Maps(urls, (old, BUILD), tmp_path)
     clients = [Load(each) for each in work]
     for client in clients:
         client.start()
     for programs in (BUILD, old):
-        for running in everyone:
+        for running in members:
             replace(running, programs)
-            goals = [(client, client.rounds + 1 + ROUNDS) for client in clients]  # one round is under way
+            goals = [(client, client.rounds + 1 + ROUNDS) for client in clients]  # one round is already in progress
             eventually(lambda goals=goals: all(client.has_done(rounds) for client, rounds in goals),
                        deadline=DEADLINE * ROUNDS, what="more rounds of each client")
     for client in clients:
@@ -233,8 +233,8 @@ def test_a_fleet_is_upgraded_under_load_and_back_again(fleet, old, about, tmp_pa
 
 
 @pytest.mark.part("packages")
-def test_bundles_that_wait_when_the_workers_go_back_are_run_by_the_old_ones(fleet, version, old):
-    """Workers of version 1 do not read bundles, so the gateway must take them apart."""
+def test_bundled_jobs_complete_after_the_workers_are_rolled_back(fleet, version, old):
+    """Workers of version 1 do not read bundles, so the gateway must unbundle them."""
     fleet.start_gateway()
     worker = fleet.start_worker()
     first = fleet.await_bundles()

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The released versions, and their programs, built from their commits.
+"""Lists the released versions and builds their programs.
 
-Programs of older versions are not in the repository. `programs(version)` builds them from its history, into
-build/versions/COMMIT, and uses them again next time.
+`programs(version)` builds a version from the git history into build/versions/COMMIT, and reuses that build later.
 """
 
 import fcntl
@@ -17,8 +16,8 @@ REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 TABLE = os.path.join(HERE, "versions.txt")
 TARGETS = ("millrace", "millrace-api", "millrace-worker", "millrace-exec", "millrace-exec-image",
            "millrace-exec-command")
-LEFT_OUT = ("tests", "docs", "deploy", "loadtest", "k8s", "hpa")  # no source of a program
-# Little work for the compiler: some optimisation, no debug information, none of the flags of a build type.
+LEFT_OUT = ("tests", "docs", "deploy", "loadtest", "k8s", "hpa")  # not needed for the build
+# Compiles quickly: little optimisation, no debug information, and no build type's flags.
 OPTIONS = ("-DCMAKE_BUILD_TYPE=", "-DCMAKE_C_FLAGS=-O1", "-DCMAKE_CXX_FLAGS=-O1")
 
 
@@ -33,7 +32,7 @@ class Version:
 
     @property
     def folder(self) -> str:
-        """Where its recordings are."""
+        """The folder with the version's recording."""
         return os.path.join(HERE, f"v{self.name}")
 
     def is_since(self, number: int) -> bool:
@@ -41,7 +40,7 @@ class Version:
 
 
 def versions() -> List[Version]:
-    """All of versions.txt, the oldest first."""
+    """All versions in versions.txt, oldest first."""
     with open(TABLE, encoding="utf-8") as file:
         return [Version(*line.split()) for line in file if not line.startswith("#")]
 
@@ -74,7 +73,7 @@ def _home(version: Version) -> str:
 
 
 def tree(version: Version) -> str:
-    """The folder with the sources from which its programs were built."""
+    """The folder with the sources from which the version's programs were built."""
     return os.path.join(_home(version), "source")
 
 
@@ -83,7 +82,7 @@ def programs(version: Version) -> str:
     home, done = _home(version), os.path.join(_home(version), "done")
     os.makedirs(home, exist_ok=True)
     with open(home + ".lock", "w", encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may ask at once
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may need the build at once
         if not os.path.exists(done):
             shutil.rmtree(home)
             os.makedirs(tree(version))

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a page shows: its fenced blocks, the commands in them, and what each of them prints.
+"""Parses a page of the manual into its fenced blocks, their commands, and the output shown for each.
 
-A comment directly below a command, or at the end of a program, is its output:
+A comment directly below a command, or at the end of a program, is its expected output:
 
     curl -T A.npy http://127.0.0.1:8080/blobs
     # {"id":"019...","size":800000128,...}
 
-`...` stands for anything in its line, and for any number of lines where it is alone; `019...` for any id; a number
-before a unit of time (`0.9 s`) for any number. What goes to standard error may be left out. Where the last line is
-`exit status N`, that is what the command ends with.
-A block that cannot run has `<!-- not run: REASON -->` on the line before it, one that takes minutes
-`<!-- not run in short tests: REASON -->`.
+`...` matches anything within a line or, on a line of its own, any number of lines. `019...` matches any id, and a
+number before a unit of time (`0.9 s`) any number. Standard error may be omitted. A last line `exit status N` gives the
+command's exit status.
+
+A block that cannot run has `<!-- not run: REASON -->` on the line before it.
+A block that takes minutes has `<!-- not run in short tests: REASON -->`.
 """
 
 import re
@@ -19,7 +20,7 @@ from dataclasses import dataclass, field
 
 from harness import LONG
 
-LANGUAGES = ("sh", "python")  # those that run
+LANGUAGES = ("sh", "python")  # only blocks in these languages are run
 FENCE = re.compile(r"^( *)```(\w*)$")
 NOT_RUN = re.compile(r"^ *<!-- not run( in short tests)?: *(.*?) *-->$")
 EXIT_STATUS = re.compile(r"exit status (\d+)")
@@ -29,19 +30,19 @@ SHORTHAND = re.compile(r"((?:019)?\.\.\.)|\d+(?:\.\d+)?(?= (?:s|ms|us|seconds)\b
 @dataclass
 class Block:
     language: str
-    line: int  # of its first line within the page, from 1
+    line: int  # the number of the block's first line in the page, from 1
     lines: list
     reason: str = None  # why it is not run; None if it is
 
 
 @dataclass
 class Command:
-    """A complete command of the shell, or a whole program in Python."""
+    """A complete shell command, or a whole Python program."""
 
     language: str
     line: int
     text: str
-    prints: list = field(default_factory=list)  # empty if the page says nothing about it
+    prints: list = field(default_factory=list)  # the expected output lines; empty if the page shows none
     status: int = 0
 
     def is_as_shown(self, output):
@@ -49,7 +50,7 @@ class Command:
 
 
 def blocks(text):
-    """Those of a page, in its order."""
+    """The fenced blocks of a page, in order."""
     found, opened, before = [], None, ""
     for number, line in enumerate(text.splitlines(), 1):
         fence = FENCE.match(line)
@@ -67,29 +68,29 @@ def blocks(text):
 
 
 def _reason(line):
-    """Why the block below this line is not run now; None if it is."""
+    """Why the block below this line is skipped in this run, or None."""
     mark = NOT_RUN.match(line)
     return mark[2] if mark and not (mark[1] and LONG) else None
 
 
 def commands(block):
-    """What there is to run in a block."""
+    """The commands of a block, each with its expected output."""
     if block.language == "python":
         return [_with_output(Command("python", block.line, "\n".join(block.lines)), _comments_at_end(block.lines))]
-    found, begun, comments = [], [], None
+    found, partial, comments = [], [], None
     for number, line in enumerate(block.lines, block.line):
-        if not begun and line.startswith("#"):
+        if not partial and line.startswith("#"):
             if comments is not None:
                 comments.append(line)
-        elif not begun and not line.strip():
-            comments = None  # a comment after an empty line is a remark
+        elif not partial and not line.strip():
+            comments = None  # a comment after an empty line is not output
         else:
-            begun.append(line)
-            if _is_complete("\n".join(begun)):
+            partial.append(line)
+            if _is_complete("\n".join(partial)):
                 comments = []
-                found.append((Command("sh", number - len(begun) + 1, "\n".join(begun)), comments))
-                begun = []
-    assert not begun, f"line {block.line}: the last command has no end: {begun}"
+                found.append((Command("sh", number - len(partial) + 1, "\n".join(partial)), comments))
+                partial = []
+    assert not partial, f"line {block.line}: the last command has no end: {partial}"
     return [_with_output(command, comments) for command, comments in found]
 
 
@@ -110,7 +111,7 @@ def _with_output(command, comments):
 
 
 def _is_complete(text):
-    """Whether the shell would run it now, rather than ask for another line."""
+    """Whether the shell would run the text rather than prompt for another line."""
     if text.endswith("\\"):
         return False
     read = subprocess.run(["bash", "-n"], input=text + "\n", capture_output=True, text=True, check=False)
@@ -118,12 +119,12 @@ def _is_complete(text):
 
 
 def tidy(output):
-    """Lines without blanks at their ends, each with its newline."""
+    """Strips trailing spaces and ends each line with a newline."""
     return "".join(line.rstrip() + "\n" for line in output.rstrip().splitlines())
 
 
 def pattern(prints):
-    """The expression that an output has to match as a whole."""
+    """The regular expression that the whole output must match."""
     return "".join("(?:.*\n)*" if line == "..." else _line_pattern(line.rstrip()) + "\n" for line in prints)
 
 

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Figures stand in docs/internals/peers.md; README repeats some of its rows."""
+"""Measured figures are in docs/internals/peers.md; the README repeats some of its rows."""
 import pathlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 def first_table(text):
-    """The cells of each row by the first of them; the header is the row ""."""
+    """Returns first cell -> the other cells for each row. The header's key is ""."""
     table = text[text.index("\n| "):].partition("\n\n")[0]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines() if line]
     return {cells[0]: cells[1:] for cells in rows}
 
 
-def test_readme__has_figures_of_the_peers_page_and_no_others():
+def test_readme__figures_match_the_peers_page():
     readme = first_table((ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Figures\n")[2])
     peers = first_table((ROOT / "docs" / "internals" / "peers.md").read_text(encoding="utf-8"))
     assert len(readme) > 2

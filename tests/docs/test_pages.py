@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The commands and programs of the pages do what the pages show, one after the other, as a reader types them."""
+"""The commands and programs in the manual, run in order as a reader would type them, print what the pages show."""
 import json
 import pathlib
 
@@ -8,7 +8,7 @@ import yaml
 
 import pages
 from harness import REPOSITORY
-from reader import REFUSED, World, why_not_here
+from reader import REFUSED, Sandbox, why_unavailable
 
 ROOT = pathlib.Path(REPOSITORY)
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted(ROOT.glob("docs/**/*.md")),
@@ -17,7 +17,7 @@ BLOCKS = {str(page.relative_to(ROOT)): pages.blocks(page.read_text(encoding="utf
 
 
 def blocks(name):
-    """Those that could run."""
+    """The page's blocks in a language that can be run."""
     return [block for block in BLOCKS[name] if block.language in pages.LANGUAGES]
 
 
@@ -29,19 +29,19 @@ def starts_a_fleet(name):
     return any("./run up" in command.text for command in to_run(name))
 
 
-# The README starts the fleet that the others use; last come those that replace it by one of their own.
+# The README starts the fleet that the other pages use. Pages that start their own fleet come last.
 RUNNING = sorted(filter(to_run, BLOCKS), key=lambda name: (name != "README.md", starts_a_fleet(name), name))
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory):
+def sandbox(tmp_path_factory):
     memory, outputs = (str(tmp_path_factory.mktemp(name)) for name in ("memory", "outputs"))
-    reason = why_not_here(memory)
+    reason = why_unavailable(memory)
     if reason:
-        pytest.skip(f"no machine of a reader's own can be made here: {reason}")
-    made = World(memory, outputs)
-    yield made
-    made.close()
+        pytest.skip(f"the sandbox cannot be created here: {reason}")
+    created = Sandbox(memory, outputs)
+    yield created
+    created.close()
 
 
 def with_marks(name):
@@ -50,9 +50,9 @@ def with_marks(name):
 
 
 @pytest.mark.parametrize("name", map(with_marks, RUNNING))
-def test_page__does_what_it_shows(name, world):
+def test_page__commands_print_what_the_page_shows(name, sandbox):
     shown = to_run(name)
-    ran = world.run(name.replace("/", "-"), shown, with_fleet=name != "README.md")
+    ran = sandbox.run(name.replace("/", "-"), shown, with_fleet=name != "README.md")
     for command, status, output, errors in ran:
         where, everything = f"{name}:{command.line}: {command.text}\n", errors + output
         is_as_shown = command.is_as_shown(output) or command.is_as_shown(everything)
@@ -62,7 +62,7 @@ def test_page__does_what_it_shows(name, world):
     assert len(ran) == len(shown)
 
 
-def test_command__does_not_wait_for_ctrl_c():
+def test_command__that_starts_a_fleet_detaches():
     for name in RUNNING:
         for command in to_run(name):
             assert "./run up" not in command.text or "--detach" in command.text, f"{name}:{command.line}: --detach"
@@ -72,7 +72,7 @@ def test_block__that_is_not_run_has_a_reason():
     assert [f"{name}:{block.line}" for name in BLOCKS for block in blocks(name) if block.reason == ""] == []
 
 
-def test_block__of_data_can_be_read():
+def test_block__of_json_or_yaml_parses():
     read = {"json": json.loads, "yaml": lambda text: list(yaml.safe_load_all(text))}
     for name, shown in BLOCKS.items():
         for block in shown:

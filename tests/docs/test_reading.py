@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How the test of the pages reads a page: what is a command, and what it is said to print."""
+"""pages.py finds a page's commands and their expected output."""
 import pytest
 
 import pages
@@ -21,11 +21,11 @@ def commands(*lines, language="sh"):
     (["19 files in 3 s"], "18 files in 3 s\n", False),
     (["a [b] c"], "a [b] c   \n\n", True),
 ])
-def test_output__is_compared_as_a_reader_would(prints, output, is_shown):
+def test_output__is_matched_with_wildcards_for_ids_and_durations(prints, output, is_shown):
     assert pages.Command("sh", 1, "", prints).is_as_shown(output) == is_shown
 
 
-def test_command__may_have_several_lines_and_ends_where_the_shell_says():
+def test_command__may_span_lines_until_the_shell_finds_it_complete():
     found = commands("for word in a b; do", "    echo $word", "done", "# a", "# b", "cat <<END", "# no comment", "END",
                      "curl \\", "  url")
     assert [command.text.split("\n")[0] for command in found] == ["for word in a b; do", "cat <<END", "curl \\"]
@@ -48,7 +48,7 @@ def test_program__prints_what_its_last_comment_shows():
     assert program.prints == ["1"] and "a remark" in program.text
 
 
-def test_block__is_left_out_by_a_comment_before_it():
+def test_block__is_skipped_after_a_not_run_comment():
     text = "<!-- not run: needs a cluster -->\n```sh\nls\n```\n- in a list\n\n  ```python\n  print()\n  ```\n"
     left_out, runs = pages.blocks(text)
     assert (left_out.reason, left_out.line, left_out.lines) == ("needs a cluster", 3, ["ls"])
@@ -56,7 +56,7 @@ def test_block__is_left_out_by_a_comment_before_it():
 
 
 @pytest.mark.parametrize("is_long, reason", [(False, "takes minutes"), (True, None)])
-def test_block__may_run_in_long_tests_alone(monkeypatch, is_long, reason):
+def test_block__can_be_limited_to_long_tests(monkeypatch, is_long, reason):
     monkeypatch.setattr(pages, "LONG", is_long)
     block, = pages.blocks("<!-- not run in short tests: takes minutes -->\n```sh\nls\n```\n")
     assert block.reason == reason

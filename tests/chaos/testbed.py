@@ -3,8 +3,8 @@
 
     client - link - gateway - link - broker, store     worker - link - broker, store
 
-A fault takes a program, a link or a server for itself (.busy) and gives it back
-as it was. `lost` is what faults have destroyed, by which a job may be excused.
+A fault locks a program, a link or a server (`busy`) and restores it afterwards. `lost` lists the data that faults have
+destroyed, which may excuse a job's outcome.
 """
 
 import contextlib
@@ -22,27 +22,27 @@ import requests
 
 import links
 from brokers import Brokers
-from client import OWNERS
+from client import SENDERS
 from harness import BUILD, Fleet, eventually, patience
-from plan import STRIKES
+from plan import FAULTS_PER_BURST
 from stores import Stores
 
-BLOB_BYTES = 96 << 20  # of the disk for blobs
+BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
 SETTINGS = {
     "MILLRACE_LEASE_SECONDS": 5, "MILLRACE_HEARTBEAT_SECONDS": 3, "MILLRACE_CONFIRM_DEADLINE_MS": 1000,
     "MILLRACE_LOSSES_MAX": 100, "MILLRACE_ATTEMPTS_MAX": 12, "MILLRACE_BACKOFF_BASE_SECONDS": 1,
     "MILLRACE_BACKOFF_CAP_SECONDS": 2, "MILLRACE_RETENTION_SECONDS": 900, "MILLRACE_BLOB_TTL_SECONDS": 60,
     "MILLRACE_TIMEOUT_SECONDS": 60}
-GRACES = (0, 5, 30)  # seconds, of the workers
-SAME_SECONDS = 7  # programs know what they did in the last 5
+GRACES = (0, 5, 30)  # each worker's grace period, in seconds
+REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
 
 
 class Member:
-    """A program with connections of its own."""
+    """A gateway or worker with its links."""
 
-    def __init__(self, running, ways, point):
-        self.running, self.links, self.point = running, ways, point
+    def __init__(self, running, own, point):
+        self.running, self.links, self.point = running, own, point
         self.usual = running.program
         self.busy = threading.Lock()
         self.deaths = []  # time.time()
@@ -52,41 +52,43 @@ class Member:
         self.running.kill9()
 
     def start(self, program=None):
-        """Starts it, as usual or as another program, and returns when it serves."""
+        """Starts the usual program, or the given one, and waits briefly until it is ready."""
         self.running.program = program or self.usual
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.point)
         self.running.start()
-        with contextlib.suppress(AssertionError):  # a server may be away for longer, or it is killed again
+        with contextlib.suppress(AssertionError):  # a server may still be down, or the program killed again
             self.running.wait_ready(5)
 
 
 @dataclass
 class Loss:
-    """What a fault has destroyed: the only things for which a job may be excused."""
+    """Data that a fault has destroyed. Only a Loss can excuse a job's outcome."""
 
     fault: str
     began: float  # time.time()
-    at: float = math.inf  # by then it had happened
+    at: float = math.inf  # the loss had happened by this time
     jobs: set = field(default_factory=set)
-    dead: set = field(default_factory=set)  # gateway, worker: some died in the same seconds, and what they knew, too
+    # The roles ("gateway", "worker") of programs that died before they could replay.
+    dead: set = field(default_factory=set)
     kind: str = ""
     blob: str = ""
     replay_seconds: float = 0.0  # how long programs may take to replay what was lost
 
 
-class Stage:
+class Testbed:
     def __init__(self, folder, brokers=1):
         self.folder = folder
-        # Threads that last: the kernel ends a program when the thread that started it ends (fleet/process.py).
-        self.hands = ThreadPoolExecutor(STRIKES)
-        self.wires = links.Links()
-        self.store = Stores(folder, self.wires)
+        # Long-lived threads, because the kernel ends a program when the thread that started it exits
+        # (fleet/process.py).
+        self.fault_threads = ThreadPoolExecutor(FAULTS_PER_BURST)
+        self.proxies = links.Links()
+        self.store = Stores(folder, self.proxies)
         self.broker = Brokers(folder, brokers)
         self.busy = {"store": threading.Lock(), "broker": threading.Lock(), "disk": threading.Lock()}
         self.lost = []
-        self._read = {}  # log -> how far
-        self.scratch = os.path.join(folder, "scratch")  # of commands
+        self._read = {}  # log path -> offset read so far
+        self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
         self.has_disk = self._mount()
@@ -97,34 +99,34 @@ class Stage:
         self.fleet.build = os.path.join(BUILD, "chaos")
         keys = os.path.join(folder, "keys")
         with open(keys, "w", encoding="utf-8") as file:
-            file.writelines(f"{owner}:{hashlib.sha256(owner.encode()).hexdigest()}{rights}\n"
-                            for owner, rights in zip(OWNERS, ("", ":admin:weight=2", ":admin:slots=3")))
+            file.writelines(f"{sender}:{hashlib.sha256(sender.encode()).hexdigest()}{rights}\n"
+                            for sender, rights in zip(SENDERS, ("", ":admin:weight=2", ":admin:slots=3")))
         self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys) for number in range(2)]
         self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2,
                                      MILLRACE_PASS_JOBS=8)
                         for number, grace in enumerate(GRACES)]
         for member in self.members:
             member.running.wait_ready(60)
-        self.doors = [self.wires.open(int(member.running.url.rsplit(":", 1)[1])) for member in self.gateways]
-        for member, door in zip(self.gateways, self.doors):
-            member.links["client"] = door
+        self.client_links = [self.proxies.open(int(member.running.url.rsplit(":", 1)[1])) for member in self.gateways]
+        for member, link in zip(self.gateways, self.client_links):
+            member.links["client"] = link
 
     @property
     def members(self):
         return self.gateways + self.workers
 
     def _member(self, role, number, **env):
-        ways = {"broker": self.wires.open(self.broker.port), "store": self.wires.open(self.store.port)}
-        self.broker.links.append(ways["broker"])
-        self.store.links.append(ways["store"])
+        own = {"broker": self.proxies.open(self.broker.port), "store": self.proxies.open(self.store.port)}
+        self.broker.links.append(own["broker"])
+        self.store.links.append(own["store"])
         point = os.path.join(self.folder, f"{role}-{number}.point")
         start = self.fleet.start_gateway if role == "gateway" else self.fleet.start_worker
-        running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{ways['broker'].port}/%2F",
-                        MILLRACE_REDIS_URL=f"redis://127.0.0.1:{ways['store'].port}/0", FAULT_POINT_FILE=point, **env)
-        return Member(running, ways, point)
+        running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
+                        MILLRACE_REDIS_URL=f"redis://127.0.0.1:{own['store'].port}/0", FAULT_POINT_FILE=point, **env)
+        return Member(running, own, point)
 
     def _mount(self):
-        """A small disk for the blobs, where that is allowed."""
+        """Mounts a small tmpfs for the blobs. Returns False if that is not permitted."""
         self.blobs = os.path.join(self.folder, "blobs")
         os.makedirs(self.blobs)
         return subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={BLOB_BYTES}", "tmpfs", self.blobs],
@@ -135,12 +137,12 @@ class Stage:
 
     @property
     def running(self):
-        """Every program that it has started."""
+        """Every program that the testbed has started."""
         return [member.running for member in self.members] + self.store.servers + self.broker.nodes + [self.broker.epmd]
 
     @property
     def urls(self):
-        return [f"http://127.0.0.1:{door.port}" for door in self.doors]
+        return [f"http://127.0.0.1:{link.port}" for link in self.client_links]
 
     def worker_lines(self):
         """What the workers have logged since the last call."""
@@ -152,12 +154,12 @@ class Stage:
                 self._read[member.usual.log] = file.tell()
         return text
 
-    def mourn(self):
-        """Says of each loss of this burst who died in the same seconds."""
+    def record_deaths(self):
+        """Records in each loss of this burst which roles had a program die around the same time."""
         for role, members in (("gateway", self.gateways), ("worker", self.workers)):
             times = [at for member in members for at in member.deaths]
             for loss in self.lost:
-                if any(loss.began - SAME_SECONDS < at < loss.at + loss.replay_seconds for at in times):
+                if any(loss.began - REPLAY_WINDOW_SECONDS < at < loss.at + loss.replay_seconds for at in times):
                     loss.dead.add(role)
 
     @contextlib.contextmanager
@@ -166,22 +168,22 @@ class Stage:
         loss = Loss(fault, time.time(), **what)
         self.lost.append(loss)
         yield loss
-        loss.at, loss.replay_seconds = time.time(), SAME_SECONDS * patience()
+        loss.at, loss.replay_seconds = time.time(), REPLAY_WINDOW_SECONDS * patience()
 
-    def has_forgotten(self):
-        """Whether Redis has lost anything in this burst."""
+    def store_lost_data(self):
+        """Whether Redis has lost data in this burst."""
         return self.has_lost("store-emptied") or self.has_lost("store-failed-over")
 
     def has_lost(self, fault):
-        """Whether such a fault has destroyed anything in this burst."""
+        """Whether this fault has destroyed data in this burst."""
         return any(loss.fault.startswith(fault) for loss in self.lost)
 
     def counts(self):
         """The store's counters, such as accepted:hash."""
         return {name: int(value) for name, value in self.store.client().hgetall("count").items()}
 
-    def heal(self):
-        """Every program runs and serves."""
+    def restore(self):
+        """Restarts or resumes every program, and waits until all are ready."""
         for member in self.members:
             if not member.running.is_alive():
                 member.start()
@@ -193,7 +195,7 @@ class Stage:
 
     def close(self):
         self.fleet.stop()
-        self.wires.close()
+        self.proxies.close()
         self.broker.close()
         self.store.close()
         if self.has_disk:
@@ -201,6 +203,6 @@ class Stage:
 
 
 def executors():
-    """Where those of this build are: the programs with fault points lie elsewhere."""
+    """The settings that locate the executors, which are not in the folder of the programs with fault points."""
     return {f"MILLRACE_EXEC{suffix.replace('-', '_').upper()}": os.path.join(BUILD, f"millrace-exec{suffix}")
             for suffix in ("", "-image", "-command")}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Faults of gateways, workers and executors. Each is a context: it begins, lasts, and leaves all as it was."""
+"""Faults of gateways, workers and executors. Each is a context manager that injects the fault and undoes it on exit."""
 
 import contextlib
 import os
@@ -16,35 +16,35 @@ import versions  # noqa: E402
 
 POINT = re.compile(r'FAULT_POINT\("([a-z-]+)", 0\)')
 STEP = re.compile(r"^    STEP_([A-Z]+),", re.MULTILINE)
-FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"  # the linker knows the folder of this architecture
-ARRIVAL_SECONDS = 5  # a program that has not come to a step by then is left in peace
+FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"  # the dynamic linker expands $LIB for this architecture
+ARRIVAL_SECONDS = 5  # how long to wait for a program to reach the chosen step
 
 
 class Busy(Exception):
-    """All that this fault could hit is hit by others now."""
+    """Every possible target of this fault is in use by another fault."""
 
 
 @contextlib.contextmanager
-def alone(dice, things):
-    """One of them that no other fault has, for as long as this one lasts."""
-    for thing in dice.sample(things, len(things)):
-        if thing.busy.acquire(blocking=False):
+def exclusive(rng, targets):
+    """Locks and yields a random target that no other fault is using."""
+    for target in rng.sample(targets, len(targets)):
+        if target.busy.acquire(blocking=False):
             try:
-                yield thing
+                yield target
             finally:
-                thing.busy.release()
+                target.busy.release()
             return
     raise Busy
 
 
-def members(stage, role):
-    return stage.gateways if role == "gateway" else stage.workers
+def members(testbed, role):
+    return testbed.gateways if role == "gateway" else testbed.workers
 
 
 def killed(role):
     @contextlib.contextmanager
-    def fault(stage, dice):
-        with alone(dice, members(stage, role)) as member:
+    def fault(testbed, rng):
+        with exclusive(rng, members(testbed, role)) as member:
             member.kill()
             yield
             member.start()
@@ -53,8 +53,8 @@ def killed(role):
 
 def frozen(role):
     @contextlib.contextmanager
-    def fault(stage, dice):
-        with alone(dice, members(stage, role)) as member:
+    def fault(testbed, rng):
+        with exclusive(rng, members(testbed, role)) as member:
             member.running.process.signal(signal.SIGSTOP)
             yield
             member.running.process.signal(signal.SIGCONT)
@@ -62,10 +62,10 @@ def frozen(role):
 
 
 def ended(role):
-    """SIGTERM: a worker has 0, 5 or 30 s for its jobs, which is a setting of each."""
+    """Sends SIGTERM. Depending on its setting, a worker has 0, 5 or 30 s to finish its jobs."""
     @contextlib.contextmanager
-    def fault(stage, dice):
-        with alone(dice, members(stage, role)) as member:
+    def fault(testbed, rng):
+        with exclusive(rng, members(testbed, role)) as member:
             member.running.sigterm()
             yield
             member.running.process.wait(45)
@@ -75,7 +75,7 @@ def ended(role):
 
 
 def steps(role):
-    """The named steps of a program, from its source."""
+    """The program's fault points, read from its source."""
     if role == "worker":
         with open(os.path.join(REPOSITORY, "worker", "worker.h"), encoding="utf-8") as file:
             return [f"step {number}" for number in range(len(STEP.findall(file.read())))]
@@ -86,12 +86,12 @@ def steps(role):
     return names
 
 
-def hit_at_step(role, number):
-    """The program gets the signal when it comes to a step, or up to 3 ms later."""
+def signalled_at_step(role, number):
+    """Signals the program when it reaches a random step, or up to 3 ms later."""
     @contextlib.contextmanager
-    def fault(stage, dice):
-        with alone(dice, members(stage, role)) as member:
-            step, delay = dice.choice(steps(role)), dice.choice((0, dice.randrange(3000)))
+    def fault(testbed, rng):
+        with exclusive(rng, members(testbed, role)) as member:
+            step, delay = rng.choice(steps(role)), rng.choice((0, rng.randrange(3000)))
             write(member.point, f"{step} {int(number)} {delay}\n")
             end = time.monotonic() + ARRIVAL_SECONDS
             while os.path.exists(member.point) and time.monotonic() < end:
@@ -107,33 +107,33 @@ def hit_at_step(role, number):
 
 
 def executor(number):
-    """One that may have a job."""
+    """Signals a random executor, which may be running a job."""
     @contextlib.contextmanager
-    def fault(stage, dice):
-        with alone(dice, stage.workers) as member:
+    def fault(testbed, rng):
+        with exclusive(rng, testbed.workers) as member:
             victims = member.running.executors()
-            victim = dice.choice(victims) if victims else None
-            tell(victim, number)
+            victim = rng.choice(victims) if victims else None
+            send_signal(victim, number)
             yield
-            tell(victim, signal.SIGCONT)
+            send_signal(victim, signal.SIGCONT)
     return fault
 
 
-def tell(pid, number):
-    """It may have ended by itself."""
+def send_signal(pid, number):
+    """Ignores a process that has already exited."""
     with contextlib.suppress(ProcessLookupError):
         if pid:
             os.kill(pid, number)
 
 
-def replaced(stage, dice, role, program):
-    """program(usual): another one, which takes the place of one of these for a while."""
-    return _replaced(stage, dice, members(stage, role), program)
+def replaced(testbed, rng, role, program):
+    """Replaces one gateway or worker by `program(usual)` for the duration of the fault."""
+    return _replaced(testbed, rng, members(testbed, role), program)
 
 
 @contextlib.contextmanager
-def _replaced(stage, dice, candidates, program):
-    with alone(dice, candidates) as member:
+def _replaced(testbed, rng, candidates, program):
+    with exclusive(rng, candidates) as member:
         member.kill()
         member.start(program(member.usual))
         yield
@@ -141,35 +141,35 @@ def _replaced(stage, dice, candidates, program):
         member.start()
 
 
-def release_before():
-    """The folder with its programs. The first call builds them, which may take minutes."""
+def previous_release():
+    """The folder with the previous release's programs. The first call builds them, which may take minutes."""
     return versions.programs(versions.versions()[-1])
 
 
-def of_the_release_before(role):
-    """As in a rolling upgrade."""
+def previous_release_runs(role):
+    """Runs the previous release in place of one program, as during a rolling upgrade."""
     def older(usual):
-        folder = release_before()
+        folder = previous_release()
         env = {name: text for name, text in usual.env.items() if not name.startswith("MILLRACE_EXEC")}
         return Program(usual.name, [os.path.join(folder, os.path.basename(usual.argv[0]))], env, usual.log)
 
-    return lambda stage, dice: replaced(stage, dice, role, older)
+    return lambda testbed, rng: replaced(testbed, rng, role, older)
 
 
 def clock_jumps(role):
-    """Its clock, by up to an hour; those of others, and of the machine, stay right."""
+    """Shifts one program's clock by up to an hour. The machine's clock is unchanged."""
     @contextlib.contextmanager
-    def fault(stage, dice):
-        path = os.path.join(stage.folder, f"clock-{dice.getrandbits(32)}")
+    def fault(testbed, rng):
+        path = os.path.join(testbed.folder, f"clock-{rng.getrandbits(32)}")
         write(path, "+0")
 
-        def elsewhen(usual):
+        def with_faketime(usual):
             env = {**usual.env, "LD_PRELOAD": FAKETIME, "FAKETIME_TIMESTAMP_FILE": path, "FAKETIME_CACHE_DURATION": "1",
                    "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
             return Program(usual.name, usual.argv, env, usual.log)
 
-        with replaced(stage, dice, role, elsewhen):
-            write(path, f"{dice.choice((-3600, -5, 5, 3600)):+d}")
+        with replaced(testbed, rng, role, with_faketime):
+            write(path, f"{rng.choice((-3600, -5, 5, 3600)):+d}")
             yield
         os.unlink(path)
     return fault
