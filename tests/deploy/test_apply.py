@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """deploy/apply on a fleet that runs: what an earlier set-up left goes, in an order that no job notices. The cluster is
-stood in for (stand_in_cluster.py); the manifests are real."""
+stood in for (fake_kubectl.py); the manifests are real."""
 import json
 import os
 import pathlib
@@ -26,7 +26,7 @@ class Running:
         self.write({})
         program = folder / "bin" / "kubectl"
         program.parent.mkdir()
-        source = pathlib.Path(__file__).with_name("stand_in_cluster.py")
+        source = pathlib.Path(__file__).with_name("fake_kubectl.py")
         program.write_text(f"#!/bin/sh\nexec /usr/bin/python3 -I {source} \"$@\"\n")
         program.chmod(0o755)
 

@@ -8,8 +8,8 @@ ring to replay; what needs no store (ack, publish, exit) does not wait.
 """
 
 import bundles
+import delay_queues
 import groups as store
-import room
 from contract import TERMINAL
 from world import (BUNDLE, NOTHING, OVER, Message, Request, Worker, can, foul, mark, mourn, new_life, pay, publish, put,
                    remember, requeue, set_gateway, set_worker, take, write)
@@ -30,7 +30,7 @@ def name(message):
 def gateway_steps(world, rules):
     gw = world.gateway
     yield from bundles.gateway_steps(world, rules)
-    yield from room.steps(world, rules)
+    yield from delay_queues.steps(world, rules)
     for r, request in enumerate(gw.requests):
         if request.step not in OVER and not bundles.travels(world, request):
             for label, fault, after in request_steps(world, rules, r, request):

@@ -79,7 +79,7 @@ RULES = {
     'alone_before_ack': 'the messages of those that go on alone are confirmed before the bundle is acked',
     'begun_once': 'a bundle that came again is begun once; when it comes once more, its jobs go on alone',
     'unread_taken_apart': 'where no worker takes bundles, a gateway sends their jobs on alone',
-    # the waiting room (room.py)
+    # the waiting room (delay_queues.py)
     'room_sends_before_ack': 'a message leaves the waiting room when the one to the workers is confirmed',
     'room_keeps_lost': 'one of an older epoch is sent on though its record is missing',
     # the reconciler

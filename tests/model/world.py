@@ -24,7 +24,7 @@ class Message(NamedTuple):
     job: int
     copy: int = 0            # 0: not published yet
     epoch: int = 0
-    waits: bool = False      # it is in the waiting room, which gateways alone read; room.py
+    waits: bool = False      # it is in the waiting room, which gateways alone read; delay_queues.py
 
 
 NOTHING = Message(-1)

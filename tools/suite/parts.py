@@ -29,7 +29,7 @@ BROKER_AND_STORE = EACH_KIND + behave(
     "queue_type", "broker_module", "dead", "protocol", "servers", "after", "bundles", "lanes", "waiting_room",
     "fetched", "store_acts", "store_audit", "store_blobs", "store_bundles", "store_fetched", "store_groups",
     "store_lanes", "store_list", "store_schedules", "store_scripts", "store_sets", "store_states",
-) + ("faults/test_waiting_room_fails.py",)
+) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
