@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// node actionlint.mjs WORKFLOW..: what actionlint has to say, a JSON array. NODE_PATH does not lead to modules, so the test
-// runs this from a copy beside node_modules.
+// node actionlint.mjs WORKFLOW..: prints actionlint's findings as a JSON array. ES modules ignore NODE_PATH, so the
+// test runs a copy of this file beside node_modules.
 import { readFileSync } from "node:fs";
 import { createLinter } from "actionlint";
 

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Stands in for kubectl where a fleet runs already (test_apply.py): remembers objects, and does with scalers what a
-real control plane with KEDA does. `kubectl kustomize` is passed on to REAL_KUBECTL.
+"""A fake kubectl for test_apply.py. It stores objects, and treats autoscalers as a control plane with KEDA does.
+`kubectl kustomize` is passed on to REAL_KUBECTL.
 
-STAND_IN_STATE is its folder: `objects` are all objects as JSON, KIND/NAME -> object; `calls` has a line for each call;
-with `no-keda` the cluster does not know its kinds, with `broker-away` nothing can be run in a broker.
+Its state is in the folder FAKE_KUBECTL_STATE:
+    objects       all objects as JSON, KIND/NAME -> object
+    calls         one line for each invocation
+    no-keda       if this file exists, KEDA's resource kinds are unknown
+    broker-away   if this file exists, `kubectl exec` fails
 """
 import json
 import os
@@ -12,7 +15,7 @@ import re
 import subprocess
 import sys
 
-STATE = pathlib.Path(os.environ["STAND_IN_STATE"])
+STATE = pathlib.Path(os.environ["FAKE_KUBECTL_STATE"])
 KEDA = ("scaledobject", "scaledjob", "triggerauthentication")
 
 
@@ -26,7 +29,7 @@ def target(scaler):
 
 
 def apply(objects, text):
-    import yaml  # nothing else here needs it, and it is slow to load
+    import yaml  # slow to load, and needed only here
 
     for new in yaml.load_all(text, yaml.CSafeLoader):
         kind, name = new["kind"].lower(), new["metadata"]["name"]
@@ -74,7 +77,7 @@ def get(objects, words, options):
                                       .replace("}", " "))))
 
 
-def answer(arguments):
+def handle(arguments):
     if arguments[0] == "kustomize":
         return os.execv(os.environ["REAL_KUBECTL"], ["kubectl", *arguments])
     if arguments[0] == "-n":
@@ -88,19 +91,19 @@ def answer(arguments):
     if verb == "exec":
         return "no such container" if (STATE / "broker-away").exists() else None
     if verb == "apply":
-        said = apply(objects, rendered(options[-1]) if "-k" in options else pathlib.Path(options[-1]).read_text())
+        error = apply(objects, rendered(options[-1]) if "-k" in options else pathlib.Path(options[-1]).read_text())
     elif verb == "delete":
-        said = delete(objects, words[0], words[1:], options)
+        error = delete(objects, words[0], words[1:], options)
     elif verb == "scale":
         objects["/".join(words)]["spec"]["replicas"] = int(options[0].split("=")[1])
-        said = None
+        error = None
     else:
-        said = f"kubectl {verb} is not foreseen"
+        error = f"kubectl {verb} is not implemented"
     (STATE / "objects").write_text(json.dumps(objects))
-    return said
+    return error
 
 
 if __name__ == "__main__":
     with open(STATE / "calls", "a", encoding="utf-8") as calls:
         print(*sys.argv[1:], file=calls)
-    sys.exit(answer(sys.argv[1:]))
+    sys.exit(handle(sys.argv[1:]))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian as it comes: releases of it in folders, for tests that build or install something there."""
+"""Creates minimal Debian root file systems, for tests that build or install something in one."""
 
 import platform
 import re
@@ -12,9 +12,9 @@ import host
 from checkout import clone
 from harness import IS_SANITIZED, REPOSITORY
 
-RELEASES = ("bookworm", "trixie")  # what packages are made for
+RELEASES = ("bookworm", "trixie")  # the releases for which packages are built
 OWN = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
-BUILD_SECONDS = 3600  # the time limit of a test that makes a root and builds everything
+BUILD_SECONDS = 3600  # the time limit of a test that creates a root and builds everything
 # The preset release without -g: the same code and the same warnings, in less time.
 NO_DEBUG_INFO = ("-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2", "-DCMAKE_CXX_FLAGS_RELWITHDEBINFO=-O2")
 # What tests install after the demo.
@@ -23,7 +23,7 @@ FOR_PYTEST = ("python3-pytest", "python3-requests", "python3-numpy", "python3-pi
 
 
 def mirror():
-    """The first Debian mirror that this machine's apt uses, as the last word for debootstrap; none: it has its own."""
+    """The first Debian mirror in this machine's apt sources, as a list. If it is empty, mmdebstrap uses its default."""
     for file in [Path("/etc/apt/sources.list"), *sorted(Path("/etc/apt/sources.list.d").glob("*"))]:
         text = file.read_text() if file.is_file() else ""
         found = re.search(r"^(?:deb\s|URIs:).*?(https?://\S*/debian)/?(?=\s|$)", text, re.MULTILINE)
@@ -48,18 +48,18 @@ def bootstrap(release, folder, *options):
 
 
 def make(release, folder, *packages, download=()):
-    """A minimal Debian with these packages, in that folder; what is named by `download` can be installed there
-    without a network."""
+    """Creates a minimal Debian with these packages in the folder. The packages in `download` are only fetched, so that
+    they can be installed later without a network."""
     fetch = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only " + " ".join(map(str, download))
     bootstrap(release, folder, "--variant=apt", "--include=" + ",".join(("iproute2", *packages)),
               "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt", *([f"--customize-hook={fetch}"] if download else []))
 
 
 def make_with_checkout(release, folder, *packages, download=()):
-    """The same with a clone of this repository in /src. Packages that are installed later start no daemons."""
+    """Like make(), with a clone of this repository in /src. Packages that are installed later start no daemons."""
     reason = "no sanitized build runs there" if IS_SANITIZED else host.why_not_here("mmdebstrap")
     if reason:
-        pytest.skip(f"no root of Debian can be made: {reason}")
+        pytest.skip(f"cannot create a Debian root: {reason}")
     make(release, folder, *packages, download=download)
     policy = folder / "usr/sbin/policy-rc.d"
     policy.write_text("#!/bin/sh\nexit 101\n", encoding="ascii")
@@ -83,8 +83,8 @@ exec chroot . sh -ec "cd /src; $1"
 
 
 def run(root, script):
-    """Runs a shell script in the checkout of such a folder, and returns its output. There is no systemd, the network
-    is a loopback of its own, and all processes end with the script."""
+    """Runs a shell script in the root's /src and returns its output. There is no systemd and only a private loopback
+    network. All processes end with the script."""
     done = subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "sh", "-c", INSIDE,
                            root, script], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"})
@@ -93,5 +93,5 @@ def run(root, script):
 
 
 def install(root, packages):
-    """Installs packages that were downloaded when the root was made."""
+    """Installs packages that were downloaded when the root was created."""
     run(root, f"DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends {' '.join(packages)}")

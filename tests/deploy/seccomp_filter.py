@@ -8,14 +8,14 @@ import struct
 X86_64, ARM64 = 0xC000003E, 0xC00000B7  # AUDIT_ARCH_ values
 KILL, ALLOW = 0x80000000, 0x7FFF0000
 NUMBERS = range(512)  # x86-64 and arm64 have no higher ones
-SHARED_FROM = 424  # from here on, a call has the same number on all architectures
+SHARED_FROM = 424  # from this number on, system calls are numbered alike on all architectures
 
 LOAD, AND, JUMP, RETURN = 0x20, 0x54, 0x05, 0x06
 CONDITIONS = {0x15: operator.eq, 0x25: operator.gt, 0x35: operator.ge}
 
 
 def system_calls(architecture):
-    """{name: number}. Shared calls that are newer than libseccomp have their number as their name."""
+    """Returns name -> number. A shared call that is newer than libseccomp is named by its number."""
     resolve = ctypes.CDLL("libseccomp.so.2").seccomp_syscall_resolve_num_arch
     resolve.argtypes, resolve.restype = (ctypes.c_uint32, ctypes.c_int), ctypes.c_char_p
     names = {number: resolve(architecture, number) for number in NUMBERS}
@@ -47,10 +47,10 @@ class Filter:
                 position += if_true if CONDITIONS[code](accumulator, constant) else if_false
 
     def constants(self):
-        """The values that it compares something with."""
+        """The constants that the filter compares with."""
         return {constant for code, _, _, constant in self._instructions if code in CONDITIONS}
 
     def actions(self, values):
-        """{name of a call: its actions}, one for each of these values as all six arguments."""
+        """Returns system call name -> its actions, one for each value, which is used as all six arguments."""
         return {name: [self.action(number, [value] * 6) for value in values]
                 for name, number in system_calls(self._architecture).items()}

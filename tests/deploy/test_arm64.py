@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""arm64, from an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user.
-
-The libraries are only unpacked into a folder, and qemu is called by name, so dpkg and binfmt stay as they are.
-"""
+"""Tests arm64 on an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user."""
 
 import json
 import os
@@ -38,7 +35,7 @@ def output_of(*words, **options):
 
 @pytest.fixture(scope="module")
 def sysroot(tmp_path_factory):
-    """The arm64 libraries of this machine's release of Debian."""
+    """A folder with the arm64 libraries of this machine's Debian release."""
     if platform.machine() != "x86_64" or IS_SANITIZED:
         pytest.skip("the cross build is compared with the release build of an x86-64 machine")
     for program in ("mmdebstrap", f"{TRIPLET}-g++", QEMU):
@@ -60,23 +57,23 @@ def sysroot(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def build(sysroot):
-    """The preset release with tests and benchmarks; a warning is an error there."""
+    """A cross build of the preset `release`, with tests and benchmarks and without warnings."""
     folder, libraries = sysroot.parent / "build", sysroot / "usr/lib" / TRIPLET
     settings = {
         "SYSTEM_NAME": "Linux", "SYSTEM_PROCESSOR": "aarch64", "SYSROOT": sysroot,
         "C_COMPILER": f"{TRIPLET}-gcc", "CXX_COMPILER": f"{TRIPLET}-g++", "FIND_ROOT_PATH_MODE_PROGRAM": "NEVER",
         "EXE_LINKER_FLAGS": f"-Wl,-rpath-link,{libraries}:{sysroot}/lib/{TRIPLET}",
         "CROSSCOMPILING_EMULATOR": f"{QEMU};-L;{sysroot}"}
-    descriptions = f"{libraries}/pkgconfig:{libraries}/openblas-pthread/pkgconfig:{sysroot}/usr/share/pkgconfig"
+    pkg_config_path = f"{libraries}/pkgconfig:{libraries}/openblas-pthread/pkgconfig:{sysroot}/usr/share/pkgconfig"
     output_of("cmake", "--preset", "release", "-B", folder, *plain.NO_DEBUG_INFO,
               *(f"-DCMAKE_{name}={value}" for name, value in settings.items()), cwd=REPOSITORY,
-              env={**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot), "PKG_CONFIG_LIBDIR": descriptions})
+              env={**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot), "PKG_CONFIG_LIBDIR": pkg_config_path})
     assert "warning:" not in output_of("cmake", "--build", folder)  # -Werror does not cover the linker
     return folder
 
 
 def test_unit_tests_and_fuzz_corpora_pass(build):
-    """Not run by ctest itself, whose time limits are for native programs."""
+    """Runs the commands directly, because ctest's time limits are meant for native programs."""
     tests = json.loads(output_of("ctest", "--test-dir", build, "--show-only=json-v1"))["tests"]
     commands = {test["name"]: test["command"] for test in tests if test["name"].startswith(("test_", "replay_"))}
     assert {source.stem for source in Path(REPOSITORY, "tests/unit").glob("test_*.c")} < set(commands)
@@ -88,7 +85,7 @@ def test_unit_tests_and_fuzz_corpora_pass(build):
 
 
 def without_seccomp(sysroot, build):
-    """The words before an arm64 program that writes its filter to standard error instead of loading it."""
+    """The command prefix that makes an arm64 program write its filter to standard error instead of loading it."""
     return [QEMU, "-L", str(sysroot), "-E", f"LD_PRELOAD={build}/libfilter_export.so"]
 
 
@@ -96,21 +93,21 @@ def exported_filter(architecture, *words):
     return Filter(subprocess.run(words, capture_output=True, check=True).stderr, architecture)
 
 
-# Calls of x86-64 that a filter names and arm64 lacks, with the call that the C library makes there instead.
+# System calls that a filter names and that arm64 lacks, each with the call that the C library uses instead.
 REPLACED_BY = {"poll": "ppoll", "open": "openat", "chmod": "fchmodat", "chown": "fchownat", "lchown": "fchownat",
                "utime": "utimensat", "utimes": "utimensat", "futimesat": "utimensat"}
 
 
 @pytest.mark.parametrize("probe", ["jail-probe nothing", "jail-probe nothing threads", "walls-probe",
                                    "walls-probe network", "walls-probe landlock", "walls-probe landlock network"])
-def test_a_filter_treats_each_call_as_on_x86_64(sysroot, build, probe):
+def test_each_seccomp_filter_treats_system_calls_as_on_x86_64(sysroot, build, probe):
     program, *arguments = probe.split()
     native = exported_filter(X86_64, "env", f"LD_PRELOAD={BUILD}/libfilter_export.so", f"{BUILD}/{program}", *arguments)
     cross = exported_filter(ARM64, *without_seccomp(sysroot, build), build / program, *arguments)
     values = sorted(native.constants() | cross.constants())
     expected, actual = native.actions(values), cross.actions(values)
     default = [KILL if program == "jail-probe" else ALLOW] * len(values)
-    if program == "jail-probe":  # this rule holds the pid of the probe
+    if program == "jail-probe":  # this rule contains the probe's pid
         assert ALLOW in actual.pop("tgkill")
         del expected["tgkill"]
     assert [name for name in actual if name not in expected] == [], "calls that only arm64 has need a decision"
@@ -124,7 +121,7 @@ def traced_executor(sysroot, build, tmp_path, monkeypatch):
     """The arm64 millrace-exec with two threads; qemu writes its system calls to the file `trace`."""
     import test_executor  # reads the native build when it is imported
 
-    # Through a pipe, since the executor forbids itself to write files.
+    # The trace goes through a pipe, because the executor gives up the right to write files.
     command = shlex.join([*without_seccomp(sysroot, build), "-strace", f"{build}/millrace-exec"])
     wrapper = tmp_path / "millrace-exec"
     wrapper.write_text(f"#!/bin/bash\nexec {command} 2> >(exec cat >{tmp_path}/trace)\n", encoding="utf-8")
@@ -132,12 +129,12 @@ def traced_executor(sysroot, build, tmp_path, monkeypatch):
     monkeypatch.setattr(test_executor, "EXECUTOR", str(wrapper))
     monkeypatch.setattr(test_executor, "DEADLINE", plain.BUILD_SECONDS)
     executor = test_executor.Executor(threads=2)
-    executor.lend_limits = lambda *_: None  # a limit of addresses would apply to qemu itself
+    executor.lend_limits = lambda *_: None  # an address space limit would apply to qemu itself
     yield executor
     executor.close()
 
 
-def test_the_executor_computes_with_calls_that_its_filter_permits(sysroot, build, traced_executor, tmp_path):
+def test_the_executor_uses_only_system_calls_that_its_filter_permits(sysroot, build, traced_executor, tmp_path):
     from test_executor import HASH, chain
 
     a, b = numpy.random.default_rng(7).standard_normal((2, 120, 120))
@@ -148,11 +145,11 @@ def test_the_executor_computes_with_calls_that_its_filter_permits(sysroot, build
     assert traced_executor.wait() == 0
 
     eventually(lambda: b"exit_group(" in (tmp_path / "trace").read_bytes(), what="the end of the trace")
-    _, _, jailed = (tmp_path / "trace").read_text(encoding="latin-1").partition(" write(2,")  # that of the filter
-    made = set(re.findall(r"\d (\w+)\(", jailed))
+    _, _, jailed = (tmp_path / "trace").read_text(encoding="latin-1").partition(" write(2,")  # the filter's export
+    used = set(re.findall(r"\d (\w+)\(", jailed))
     unnamed = set(map(int, re.findall(r"Unknown syscall (\d+)", jailed)))
-    made |= {name for name, number in system_calls(ARM64).items() if number in unnamed}
+    used |= {name for name, number in system_calls(ARM64).items() if number in unnamed}
     jail = exported_filter(ARM64, *without_seccomp(sysroot, build), build / "jail-probe", "nothing")
     actions = jail.actions(jail.constants())
-    assert "recvmsg" in made
-    assert [name for name in made if set(actions[name]) == {KILL}] == []
+    assert "recvmsg" in used
+    assert [name for name in used if set(actions[name]) == {KILL}] == []

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian 13 with its own compiler, libraries, servers and Python, whichever release this machine has."""
+"""The fleet builds and works on Debian 13's compiler, libraries, servers and Python, whatever this machine runs."""
 
 import shutil
 
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.timeout(plain.BUILD_SECONDS)
 
 
 def in_systems(test):
-    """These tests run in the process of test_package.py, which packs the same build."""
+    """Puts the test in the part `systems`, in the same process as test_package.py, which packages the same build."""
     return pytest.mark.part("systems")(pytest.mark.xdist_group("test_package")(test))
 
 
@@ -55,14 +55,14 @@ def test_the_python_client_trusts_a_fleet_with_tls(after_demo):
 
 
 @in_systems
-def test_the_units_and_the_store_client_pass(after_demo):
+def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
     root, _ = after_demo(RELEASE)
     plain.run(root, "ctest --test-dir build/release --output-on-failure --no-tests=error")
 
 
 @in_systems
 @pytest.mark.parametrize("name", ["tls", "image", "image_colours", "image_notes", "each_kind"])
-def test_what_depends_on_the_version_of_a_library_works(after_demo, name):
+def test_features_that_depend_on_library_versions_work(after_demo, name):
     """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
     root, _ = after_demo(RELEASE)
     plain.install(root, plain.FOR_PYTEST)

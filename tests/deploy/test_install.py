@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""cmake --install: programs, units and pages of a prefix, from a build of what git has; the archive; other projects."""
+"""`cmake --install` and the archive contain all programs, units and manual pages. Use as a subproject is refused."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from harness import BUILD, IS_SANITIZED, REPOSITORY
 
 PROGRAMS = {"millrace", "millrace-api", "millrace-worker",
             "millrace-exec", "millrace-exec-image", "millrace-exec-command"}
-# The quickest build that is one: all programs, compiled as plainly as it goes.
+# The fastest complete build: all programs, without optimisation or tests.
 QUICK = ["-DBUILD_TESTING=OFF", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-O0", "-DCMAKE_CXX_FLAGS_DEBUG=-O0"]
 
 pytestmark = pytest.mark.skipif(IS_SANITIZED, reason="nobody installs a sanitized build")
@@ -25,8 +25,8 @@ def run(*words, **more):
     return done.stdout
 
 
-def assert_whole(prefix, home):
-    """All that belongs below a prefix is there, and the units start the programs of `home`, where it will lie."""
+def assert_complete(prefix, home):
+    """Asserts that the prefix has all files, and that the units start the programs under `home`, its final location."""
     assert set(os.listdir(prefix / "bin")) == PROGRAMS
     for unit in ("millrace-api", "millrace-worker"):
         text = (prefix / "lib" / "systemd" / "system" / f"{unit}.service").read_text()
@@ -38,14 +38,14 @@ def assert_whole(prefix, home):
     assert (documents / "examples" / "common.env").exists()
 
 
-def test_a_build_from_git_does_the_main_job_from_its_prefix(make_fleet, servers, tmp_path):
+def test_an_installed_build_from_git_multiplies_matrices(make_fleet, servers, tmp_path):
     checkout, build, prefix = tmp_path / "checkout", tmp_path / "build", tmp_path / "elsewhere"
     clone(checkout, "--depth=1")
     run("cmake", "-S", checkout, "-B", build, "-G", "Ninja", *QUICK)
     run("cmake", "--build", build)
     run("cmake", "--install", build, "--prefix", prefix)
-    run("rm", "-rf", checkout, build)  # nothing of them is needed any more
-    assert_whole(prefix, prefix)
+    run("rm", "-rf", checkout, build)  # the installation must not depend on them
+    assert_complete(prefix, prefix)
 
     fleet = make_fleet(servers)
     fleet.build = prefix / "bin"
@@ -58,23 +58,23 @@ def test_a_build_from_git_does_the_main_job_from_its_prefix(make_fleet, servers,
     assert run(*client, "result", "-w", job).strip() == '{"C":[[19,22],[43,50]]}'
 
 
-def test_the_archive_is_for_usr_local(tmp_path):
+def test_the_archive_installs_into_usr_local(tmp_path):
     run("cpack", "-G", "TGZ", "-B", tmp_path, cwd=BUILD)
     file, = tmp_path.glob("millrace-*.tar.gz")
     with tarfile.open(file) as archive:
         archive.extractall(tmp_path)
-    assert_whole(tmp_path / file.name.removesuffix(".tar.gz") / "usr" / "local", "/usr/local")
+    assert_complete(tmp_path / file.name.removesuffix(".tar.gz") / "usr" / "local", "/usr/local")
 
 
-def test_a_relative_prefix_gives_whole_paths(tmp_path):
+def test_a_relative_prefix_gives_absolute_paths_in_the_units(tmp_path):
     run("cmake", "--install", BUILD, "--prefix", "here", cwd=tmp_path)
-    assert_whole(tmp_path / "here", tmp_path / "here")
+    assert_complete(tmp_path / "here", tmp_path / "here")
 
 
 @pytest.mark.parametrize("how", [
     "include(FetchContent)\nFetchContent_Declare(millrace SOURCE_DIR {source})\nFetchContent_MakeAvailable(millrace)",
     "add_subdirectory({source} millrace)"])
-def test_a_project_that_takes_it_for_a_library_hears_what_works(how, tmp_path):
+def test_use_as_a_cmake_subproject_fails_and_names_the_alternative(how, tmp_path):
     (tmp_path / "CMakeLists.txt").write_text(
         "cmake_minimum_required(VERSION 3.25)\nproject(other LANGUAGES NONE)\n" + how.format(source=REPOSITORY))
     done = subprocess.run(["cmake", "-S", tmp_path, "-B", tmp_path / "build"], capture_output=True, text=True)

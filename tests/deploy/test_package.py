@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Debian package: on a plain Debian with the distribution's servers it does the main job; a purge leaves data.
+"""The Debian package runs jobs on a minimal Debian with the distribution's servers, and a purge keeps the data.
 
-On the release that this machine has; in the part `systems` on the other one as well, where it is built first.
+Runs on this machine's release. The part `systems` also builds and tests the package on the other release.
 """
 
 import base64
@@ -23,7 +23,7 @@ OTHERS = [pytest.param(name, marks=[pytest.mark.part("systems"), pytest.mark.tim
 
 @pytest.fixture(scope="module", params=[plain.OWN, *OTHERS])
 def package(request, tmp_path_factory, after_demo):
-    """The .deb of a release, and the release."""
+    """The path of a release's .deb, and the release's name."""
     reason = "what is packed is no sanitized build" if IS_SANITIZED else host.why_not_here("mmdebstrap")
     if reason:
         pytest.skip(f"no host can be made: {reason}")
@@ -41,7 +41,7 @@ def package(request, tmp_path_factory, after_demo):
 
 @pytest.fixture(scope="module")
 def machine(package, tmp_path_factory):
-    """A host of that release, where nothing but apt has been. What it will install is downloaded already."""
+    """A freshly installed host of that release. The packages that it will install are already downloaded."""
     file, release = package
     folder = tmp_path_factory.mktemp("plain")
     plain.make(release, folder / "root", "systemd-sysv", download=(file, "rabbitmq-server", "redis-server"))
@@ -58,7 +58,7 @@ def apt(machine, *words):
 
 
 def traces(machine):
-    """What the package, its scripts or the daemons have left."""
+    """The files, users and groups that the package, its scripts or the daemons have created."""
     found = machine.run("find", "/etc", "/usr", "/var", "/run", "-name", "*millrace*", "-not", "-path", "/var/log/*")
     users = machine.run("sh", "-c", "getent passwd millrace; getent group millrace; true")
     return sorted(found.split()) + users.split()
@@ -72,7 +72,7 @@ def main_pid(machine, unit):
     return machine.run("systemctl", "show", "--property=MainPID", "--value", unit).strip()
 
 
-def test_a_package_that_was_never_used_leaves_nothing(machine, package):
+def test_purging_an_unused_package_leaves_nothing(machine, package):
     before = traces(machine)
     apt(machine, "install", package[0])
     assert {"/etc/millrace", "/usr/bin/millrace", "/usr/share/man/man8/millrace-api.8.gz"} <= set(traces(machine))
@@ -83,14 +83,14 @@ def test_a_package_that_was_never_used_leaves_nothing(machine, package):
 
 @pytest.fixture(scope="module")
 def fleet(machine, package):
-    """As docs/start/install.md says it."""
+    """A fleet installed as docs/start/install.md describes."""
     apt(machine, "install", package[0], "rabbitmq-server", "redis-server")
     machine.run("systemctl", "enable", "--now", *DAEMONS)
     return machine
 
 
 def product(machine, a, b):
-    """By files, through the client of that host."""
+    """Multiplies two matrices with the host's `millrace matmul`."""
     for name, matrix in (("A", a), ("B", b)):
         content = io.BytesIO()
         numpy.save(content, matrix)
@@ -108,7 +108,7 @@ def test_the_installed_fleet_multiplies(fleet):
         assert fleet.run("stat", "-c", "%U", process).strip() == "millrace"
 
 
-def test_an_upgrade_keeps_settings_and_restarts_what_runs(fleet, package):
+def test_an_upgrade_keeps_settings_and_restarts_only_running_daemons(fleet, package):
     fleet.run("sh", "-c", "echo MILLRACE_LOG=debug >>/etc/millrace/common.env")
     fleet.run("systemctl", "disable", "--now", "millrace-api")
     before = main_pid(fleet, "millrace-worker")
@@ -118,10 +118,10 @@ def test_an_upgrade_keeps_settings_and_restarts_what_runs(fleet, package):
     assert main_pid(fleet, "millrace-worker") != before
 
 
-def test_a_purge_leaves_data_and_its_owner(fleet):
+def test_a_purge_keeps_the_data_and_its_user(fleet):
     kept = fleet.run("find", "/var/lib/millrace/blobs", "-type", "f").split()
-    assert kept  # of the product
-    fleet.run("mount", "--bind", "/var/lib/millrace/blobs", "/var/lib/millrace/blobs")  # as where blobs have a disk
+    assert kept  # from the earlier multiplication
+    fleet.run("mount", "--bind", "/var/lib/millrace/blobs", "/var/lib/millrace/blobs")  # like a separate disk
     apt(fleet, "purge", "millrace")
     assert [line for line in traces(fleet) if not line.startswith("millrace:x:")] == ["/var/lib/millrace"]
     assert fleet.run("find", "/var/lib/millrace/blobs", "-type", "f").split() == kept

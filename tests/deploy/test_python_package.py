@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""clients/python: `pip install` takes it from a folder, a wheel, a source archive and a git URL, without an index."""
+"""pip installs clients/python from a folder, a wheel, a source archive and a git URL, without a package index."""
 import os
 import shutil
 import subprocess
@@ -17,7 +17,7 @@ import release  # noqa: E402
 
 
 def run(*words, **more):
-    """No index can be reached, and no settings of this machine's pip count."""
+    """Runs a command without a package index and without this machine's pip settings."""
     env = {**os.environ, "PIP_INDEX_URL": "file:///nowhere", "PIP_CONFIG_FILE": os.devnull, "PYTHONPATH": ""}
     ended = subprocess.run([*map(str, words)], env=env, capture_output=True, text=True, check=False, **more)
     assert ended.returncode == 0, ended.stdout + ended.stderr
@@ -26,7 +26,7 @@ def run(*words, **more):
 
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory):
-    """What the package needs of the repository, in a git repository."""
+    """A git repository with only the files that the package needs."""
     root = tmp_path_factory.mktemp("checkout")
     shutil.copy(os.path.join(REPOSITORY, "LICENSE"), root)
     shutil.copytree(os.path.join(REPOSITORY, "clients", "python"), root / "clients" / "python", symlinks=True,
@@ -55,7 +55,7 @@ def source_archive(venv, checkout, folder):
     return folder / run(PYTHON, "-c", build, folder, cwd=checkout / "clients" / "python")
 
 
-WAYS = {
+SOURCES = {
     "folder": lambda venv, checkout, folder: checkout / "clients" / "python",
     "wheel": wheel,
     "source archive": source_archive,
@@ -63,9 +63,9 @@ WAYS = {
 }
 
 
-@pytest.mark.parametrize("way", WAYS)
-def test_pip_install_needs_no_index_and_no_flags(venv, checkout, tmp_path, way):
-    run(venv / "pip", "install", WAYS[way](venv, checkout, tmp_path))
+@pytest.mark.parametrize("source", SOURCES)
+def test_pip_install_needs_no_index_and_no_flags(venv, checkout, tmp_path, source):
+    run(venv / "pip", "install", SOURCES[source](venv, checkout, tmp_path))
     version, file = run(venv / "python", "-c", VERSION, cwd=tmp_path).split()
     assert version == release.version_of(release.ROOT) and file.startswith(str(venv.parent))
     assert os.path.exists(os.path.join(os.path.dirname(file), "py.typed"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Small jobs in hpa/simulator: which travel together, and what shipped and older ScaledObjects make of it."""
+"""Bundles in hpa/simulator: which jobs share a message, and how current and older ScaledObjects count them."""
 import dataclasses
 
 import pytest
@@ -17,8 +17,8 @@ def fleet(jobs, bundles=BUNDLES, **scale):
     return Run(dataclasses.replace(settings(nodes=8, scale={"max": 8, **scale}), bundles=bundles), jobs)
 
 
-def behind_a_long_job(small, **changes):
-    """The only worker is busy from before these arrive, at WARM, until 100 s."""
+def during_a_long_job(small, **changes):
+    """Submits the jobs at WARM, while the only worker is busy with a job of 100 s."""
     run = fleet([(0, 100)] + [(WARM, seconds) for seconds in small], **{"max": 1, **changes})
     run.to(WARM + 20)
     return run
@@ -30,8 +30,8 @@ def behind_a_long_job(small, **changes):
     ([TINY] * 600, [1, 256, 256, 87]),
     ([0.002] * 6, [1, 2, 2, 1]),
 ], ids=["alone", "during a confirm", "full by count", "full by work"])
-def test_a_job_alone_leaves_at_once_and_those_behind_it_together(small, sizes):
-    run = behind_a_long_job(small)
+def test_the_first_job_is_published_at_once_and_later_ones_are_bundled(small, sizes):
+    run = during_a_long_job(small)
     assert [len(bundle.jobs) for bundle in run.queue.bundles] == sizes and not run.queue.ready
     run.to(200)
     tally = run.cluster.tally
@@ -40,12 +40,12 @@ def test_a_job_alone_leaves_at_once_and_those_behind_it_together(small, sizes):
 
 
 @pytest.mark.parametrize("seconds, kinds", [(0.006, (KIND,)), (TINY, ("hash",))], ids=["too long", "another kind"])
-def test_other_jobs_have_a_message_each(seconds, kinds):
-    run = behind_a_long_job([seconds] * 10, bundles=dataclasses.replace(BUNDLES, kinds=kinds))
+def test_long_jobs_and_other_kinds_are_not_bundled(seconds, kinds):
+    run = during_a_long_job([seconds] * 10, bundles=dataclasses.replace(BUNDLES, kinds=kinds))
     assert len(run.queue.ready) == 10 and not run.queue.bundles
 
 
-def test_so_have_those_of_a_paused_kind():
+def test_jobs_of_a_paused_kind_are_not_bundled():
     run = fleet([(WARM, TINY)] * 10, min=1)
     run.cluster.crews[KIND].pause(True)
     run.to(WARM + 1)
@@ -53,13 +53,13 @@ def test_so_have_those_of_a_paused_kind():
 
 
 @pytest.mark.parametrize("counts_bundles, bundles", [(True, 4), (False, 0)])
-def test_a_bundle_counts_as_one_message_and_for_an_older_scaler_as_none(counts_bundles, bundles):
-    run = behind_a_long_job([TINY] * 600, counts_bundles=counts_bundles)
+def test_a_bundle_counts_as_one_message_but_an_older_scaler_misses_it(counts_bundles, bundles):
+    run = during_a_long_job([TINY] * 600, counts_bundles=counts_bundles)
     assert run.queue.as_reported() == run.queue.counted() == (bundles, 1)
     assert run.queue.backlog() == 600
 
 
-def test_a_flow_of_small_jobs_keeps_its_worker_unless_the_scaler_is_older():
+def test_a_stream_of_small_jobs_keeps_its_worker_except_with_an_older_scaler():
     flow = [(number * 0.005, 0.005) for number in range(20_000)]
     for counts_bundles in (True, False):
         run = fleet(flow, counts_bundles=counts_bundles)
@@ -68,14 +68,14 @@ def test_a_flow_of_small_jobs_keeps_its_worker_unless_the_scaler_is_older():
 
 
 @pytest.mark.parametrize("counts_bundles", [True, False])
-def test_from_zero_each_job_is_a_message_and_wakes_any_scaler(counts_bundles):
+def test_without_workers_jobs_are_not_bundled_and_any_scaler_starts_one(counts_bundles):
     run = fleet([(0, TINY)] * 100, counts_bundles=counts_bundles)
     run.to(1)
     assert len(run.queue.ready) == 100
     run.until(lambda: run.cluster.tally.completed == 100)
 
 
-def test_bundles_that_the_last_worker_leaves_go_on_alone_and_wake_an_older_scaler():
+def test_bundles_left_by_the_last_worker_are_unbundled_so_an_older_scaler_sees_them():
     run = fleet([(0, 1)], counts_bundles=False)
     run.until(lambda: run.cluster.tally.completed == 1)
     gone = run.until(lambda: run.deployment.replicas == 0)
@@ -87,12 +87,12 @@ def test_bundles_that_the_last_worker_leaves_go_on_alone_and_wake_an_older_scale
 
 
 def test_bundles_and_single_jobs_take_turns():
-    run = behind_a_long_job([0.005] * 3 + [1.0] * 3)
+    run = during_a_long_job([0.005] * 3 + [1.0] * 3)
     run.until(lambda: run.cluster.tally.completed == 4)
     assert (len(run.queue.bundles), len(run.queue.ready)) == (1, 1)
 
 
-def test_a_bundle_that_is_cut_short_goes_back_to_its_queue():
+def test_an_interrupted_bundle_is_requeued():
     run = fleet([(WARM, 0.002)] * 3, min=1)
     run.until(lambda: run.cluster.tally.completed == 1)
     run.to(WARM + 0.003)

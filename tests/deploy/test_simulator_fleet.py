@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`./run bench simulation` takes the jobs of a real burst through the simulator. How close the two are depends on the
-machine, so that is left to the benchmark's bounds."""
+"""`./run bench simulation` replays a real burst in the simulator. How closely they agree depends on the machine, so
+only the benchmark's bounds check that."""
 import json
 import os
 import subprocess

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a client sees of a job whose message is in a delay queue or the waiting room when Redis loses all data.
+"""What a client sees of a job whose message is in a delay queue when Redis loses all its data.
 
-Each test takes that message out of the broker and puts it back itself, so no timer decides when it returns."""
+Each test removes the message from the broker and republishes it, so that no timer decides when it returns."""
 
 import contextlib
 import itertools
@@ -12,7 +12,7 @@ from harness import eventually, refused
 
 @contextlib.contextmanager
 def held_back(fleet, queues, then):
-    """Takes one message from one of these queues. At the end it goes to the queue `then`, as when its time is over."""
+    """Removes one message from any of these queues. On exit, publishes it to the queue `then`, as its expiry would."""
     with fleet.servers.amqp() as connection:
         channel = connection.channel()
         turns = itertools.cycle(queues)
@@ -25,8 +25,8 @@ def held_back(fleet, queues, then):
         channel.basic_publish("", then, body, properties)
 
 
-def forget_all(fleet):
-    """Empties Redis while no program runs that could replay its last changes. Starts the gateway again."""
+def empty_redis(fleet):
+    """Kills all programs, so that none can replay its last writes, empties Redis, and restarts the gateway."""
     for running in fleet.workers + fleet.gateways:
         running.kill9()
     fleet.servers.store().flushall()
@@ -39,19 +39,19 @@ def assert_unknown(fleet, job):
         refused(fleet.call(method, f"/jobs/{job}"), 404, "not-found", "lost its data", "known again")
 
 
-def test_a_product_is_known_as_soon_as_one_of_its_tiles_runs(renewed_fleet):
+def test_a_tiled_product_is_known_again_as_soon_as_one_of_its_tiles_runs(renewed_fleet):
     fleet, store = renewed_fleet, renewed_fleet.servers.store()
     a = numpy.arange(16).reshape(4, 4)
     request = {"json": {"A": a.tolist(), "B": a.tolist()}, "headers": {"Idempotency-Key": "once"}}
     path = "/matrix_multiplication?tile_m=2&tile_n=2&label=mine"
     job = fleet.call("POST", path, **request).json()["id"]
-    fleet.gateways[0].stop()  # the tiles stay in the outbox until the worker is gone
+    fleet.gateways[0].stop()  # the tiles stay in the outbox until the worker has stopped
     worker = fleet.start_worker()
     with held_back(fleet, ["millrace.delay.32"], "millrace.matrix"):
         worker.stop()
         fleet.gateways[0].start()
         eventually(lambda: not store.exists("outbox"), what="all tiles are in the broker")
-        forget_all(fleet)
+        empty_redis(fleet)
         assert_unknown(fleet, job)
         worker = fleet.start_worker()
         eventually(lambda: worker.events("job-completed"), what="a tile has run")
@@ -65,25 +65,25 @@ def test_a_product_is_known_as_soon_as_one_of_its_tiles_runs(renewed_fleet):
     assert fleet.assert_adds_up()["accepted"] == 5
 
 
-def test_a_job_that_waits_for_its_retry_is_unknown_until_a_worker_has_its_message(renewed_fleet):
+def test_a_retrying_job_is_unknown_until_a_worker_receives_its_message(renewed_fleet):
     fleet = renewed_fleet
     backoff = {"MILLRACE_BACKOFF_BASE_SECONDS": 256, "MILLRACE_BACKOFF_CAP_SECONDS": 256}
     fleet.start_worker(**backoff)
     job = fleet.submit("spin", seconds=600, timeout=1)
     with held_back(fleet, [f"millrace.delay.{seconds}" for seconds in (128, 256, 512)], "millrace.spin"):
         fleet.workers[0].stop()
-        forget_all(fleet)
+        empty_redis(fleet)
         fleet.start_worker(**backoff)
         assert_unknown(fleet, job)
     eventually(lambda: (fleet.job(job) or {}).get("attempt", 0) >= 2, what="its next attempt")
     assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
 
 
-def test_a_job_in_the_waiting_room_is_unknown_until_a_gateway_has_its_message(renewed_fleet):
+def test_a_delayed_job_is_unknown_until_a_gateway_receives_its_message(renewed_fleet):
     fleet = renewed_fleet
     job = fleet.submit("spin", seconds=0, delay=3600)
     starts = fleet.job(job)["not_before"]
     with held_back(fleet, ["millrace.due.512"], "millrace.due"):
-        forget_all(fleet)
+        empty_redis(fleet)
         assert_unknown(fleet, job)
     assert fleet.wait_state(job, "pending")["not_before"] == starts

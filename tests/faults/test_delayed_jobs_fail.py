@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Gateways and servers fail while jobs wait for their time: each of them runs, once."""
+"""Gateways and servers fail while jobs wait in the delay queues for their start time. Each job runs exactly once."""
 
 from harness import ROOM, eventually
 from test_servers_fail import HURRY
 
 
-def in_room(servers):
+def delayed_count(servers):
     connection = servers.amqp()
     channel = connection.channel()
     count = sum(channel.queue_declare(queue, passive=True).method.message_count for queue in ROOM)
@@ -13,7 +13,7 @@ def in_room(servers):
     return count
 
 
-def each_ran_once(fleet, jobs):
+def assert_each_ran_once(fleet, jobs):
     for job in jobs:
         record = fleet.wait_end(job, 60)
         assert (record["state"], record["attempt"]) == ("completed", 1), record
@@ -21,26 +21,26 @@ def each_ran_once(fleet, jobs):
     assert counts["accepted"] == counts["completed"] == len(jobs)
 
 
-def test_a_gateway_dies_with_messages_in_its_hands(fleet):
-    """Frozen, it keeps its share of what comes back; when it is killed the other one gets that."""
+def test_due_messages_held_by_a_killed_gateway_go_to_another_one(fleet):
+    """A frozen gateway keeps its share of the due messages unacked. Once it is killed, the other gateway gets them."""
     frozen, other = fleet.start_gateway(), fleet.start_gateway()
     fleet.start_worker()
     with fleet.servers.amqp() as connection:
         channel = connection.channel()
         eventually(lambda: channel.queue_declare("millrace.due", passive=True).method.consumer_count == 2,
-                   what="both read what comes back")
+                   what="both gateways consume due messages")
     frozen.sigstop()
     jobs = [fleet.submit("spin", seconds=0, delay=2, gateway=other) for _ in range(20)]
-    eventually(lambda: in_room(fleet.servers) == 0, what="all have come back")
-    eventually(lambda: fleet.stats(other)["jobs"]["completed"] > 0, what="the other one sends its share on")
+    eventually(lambda: delayed_count(fleet.servers) == 0, what="all messages are due")
+    eventually(lambda: fleet.stats(other)["jobs"]["completed"] > 0, what="the other gateway forwards its share")
     assert fleet.stats(other)["jobs"]["pending"] > 0
     frozen.kill9()
     fleet.gateways.remove(frozen)
-    each_ran_once(fleet, jobs)
+    assert_each_ran_once(fleet, jobs)
 
 
-def test_they_start_in_time_though_everything_was_lost_but_the_broker(servers, fleet):
-    """Nobody is there when their time comes, and Redis knows nothing any more."""
+def test_delayed_jobs_start_on_time_if_only_the_broker_kept_its_data(servers, fleet):
+    """No gateway runs when the jobs become due, and Redis has been emptied."""
     gateway = fleet.start_gateway()
     jobs = [fleet.submit("spin", seconds=0, delay=delay) for delay in (1, 2, 600)]
     gateway.kill9()
@@ -52,11 +52,11 @@ def test_they_start_in_time_though_everything_was_lost_but_the_broker(servers, f
     for job in jobs[:2]:
         eventually(lambda job=job: fleet.job(job), what="known again")
         assert fleet.wait_end(job)["state"] == "completed"
-    assert in_room(servers) == 1
+    assert delayed_count(servers) == 1
 
 
-def test_a_message_that_expired_without_a_route_is_tried_again(servers, fleet):
-    """As happens now and then while the broker boots. With RabbitMQ's default of three minutes, the wait runs out."""
+def test_an_expired_message_without_a_target_queue_is_dead_lettered_again(servers, fleet):
+    """This can happen while the broker boots. With RabbitMQ's default retry after three minutes, the test times out."""
     gateway = fleet.start_gateway()
     gateway.stop()
     with servers.amqp() as connection:
@@ -71,7 +71,7 @@ def test_a_message_that_expired_without_a_route_is_tried_again(servers, fleet):
                    what="the message is in its queue")
 
 
-def test_a_job_comes_after_another_though_redis_has_lost_both(servers, fleet):
+def test_a_job_still_runs_after_its_dependency_if_redis_has_lost_both(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker()
     first = fleet.submit("spin", seconds=0, delay=3)
@@ -83,22 +83,22 @@ def test_a_job_comes_after_another_though_redis_has_lost_both(servers, fleet):
     assert fleet.job(first)["finished"] <= record["started"]
 
 
-def test_redis_is_away_when_their_time_comes(servers, fleet):
+def test_delayed_jobs_run_once_if_redis_is_down_when_they_are_due(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker()
     jobs = [fleet.submit("spin", seconds=0, delay=2) for _ in range(5)]
     servers.redis.kill9()
-    eventually(lambda: in_room(servers) == 0, what="they have come back")
+    eventually(lambda: delayed_count(servers) == 0, what="all messages are due")
     servers.redis.start()
     servers.redis.wait_ready()
-    each_ran_once(fleet, jobs)
+    assert_each_ran_once(fleet, jobs)
 
 
-def test_a_job_from_the_outbox_waits_in_the_broker_as_well(servers, make_fleet):
+def test_a_delayed_job_moves_from_the_outbox_to_a_delay_queue(servers, make_fleet):
     fleet = make_fleet(servers, **HURRY)
     fleet.start_gateway()
     servers.rabbitmq.sigstop()
     answer = fleet.call("POST", "/jobs/spin?seconds=0&delay=600")
     assert answer.json()["held"] == "outbox"
     servers.rabbitmq.sigcont()
-    eventually(lambda: in_room(servers) and fleet.stats()["outbox"]["count"] == 0, deadline=30)
+    eventually(lambda: delayed_count(servers) and fleet.stats()["outbox"]["count"] == 0, deadline=30)

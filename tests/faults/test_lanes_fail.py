@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs and servers fail while the jobs of several owners wait in lanes: nothing is lost, nothing is done twice."""
+"""Programs and servers fail while jobs of several senders wait in lanes. No job is lost, and none completes twice."""
 
 import collections
 
@@ -8,11 +8,11 @@ import pytest
 from harness import eventually
 from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners
 
-HURRY = {"MILLRACE_CONFIRM_DEADLINE_MS": 1000, "MILLRACE_HEARTBEAT_SECONDS": 2, "MILLRACE_LEASE_SECONDS": 3}
+SHORT_TIMEOUTS = {"MILLRACE_CONFIRM_DEADLINE_MS": 1000, "MILLRACE_HEARTBEAT_SECONDS": 2, "MILLRACE_LEASE_SECONDS": 3}
 
 
-def test_a_broker_killed_right_after_the_first_job_of_a_new_lane_has_it(private_servers, make_fleet):
-    """RabbitMQ 3.10 confirms a message of a queue whose name is not on its disk yet, and loses both."""
+def test_the_first_job_of_a_new_lane_survives_an_immediate_broker_crash(private_servers, make_fleet):
+    """RabbitMQ 3.10 confirms a message before its new queue is on disk, so a crash would lose both."""
     fleet, broker = make_fleet(private_servers), private_servers.rabbitmq
     fleet.start_gateway()
     start_reader(fleet)
@@ -47,7 +47,7 @@ def kill_broker(fleet):
 def freeze_broker(fleet):
     fleet.servers.rabbitmq.sigstop()
     eventually(lambda: fleet.call("GET", "/readyz").json()["accepts_by"] == "outbox", deadline=20)
-    held = [submit(fleet, owner, "spin", seconds=0, priority="high") for owner in ("bob", "dave")]
+    held = [submit(fleet, sender, "spin", seconds=0, priority="high") for sender in ("bob", "dave")]
     fleet.servers.rabbitmq.sigcont()
     return held
 
@@ -57,21 +57,21 @@ def kill_redis(fleet):
 
 
 def load(fleet):
-    """Alone and in bundles; ann is an admin, carl has a weight, dave a limit."""
+    """Queues single and bundled jobs. ann is an admin, carl has a weight, and dave has a slot limit."""
     start_reader(fleet, 2)
     wait_for_lanes(fleet)
     fleet.call("POST", "/kinds/spin/pause")
     each = (("ann", "normal"), ("ann", "low"), ("carl", "high"), ("dave", "normal"))
     jobs = [job for kind, params in (("spin", {"seconds": 0.1}), ("hash", {"iterations": 3000}))
-            for owner, priority in each
-            for job in submit_many(fleet, owner, 8, kind, priority=priority, **params)]
+            for sender, priority in each
+            for job in submit_many(fleet, sender, 8, kind, priority=priority, **params)]
     assert fleet.servers.store().hexists("lanes:spin", "owner:3")
     return jobs
 
 
 @pytest.mark.parametrize("fault", [kill_worker, stop_worker, kill_gateway, kill_broker, freeze_broker, kill_redis])
-def test_each_job_of_each_owner_completes_once(servers, make_fleet, tmp_path, fault):
-    fleet = with_owners(make_fleet(servers, **HURRY), tmp_path)
+def test_each_job_of_each_sender_completes_once(servers, make_fleet, tmp_path, fault):
+    fleet = with_owners(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
     jobs = load(fleet)
     fleet.call("POST", "/kinds/spin/resume")
     eventually(lambda: fleet.events("job-completed", kind="spin"))
@@ -82,8 +82,8 @@ def test_each_job_of_each_owner_completes_once(servers, make_fleet, tmp_path, fa
     assert max(collections.Counter(line["job_id"] for line in fleet.events("job-completed")).values()) == 1
 
 
-def test_redis_forgets_whose_the_lanes_are(servers, make_fleet, tmp_path):
-    fleet = with_owners(make_fleet(servers, **HURRY), tmp_path)
+def test_jobs_keep_sender_and_priority_when_redis_loses_the_lane_assignments(servers, make_fleet, tmp_path):
+    fleet = with_owners(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
     waiting = [job for job in load(fleet) if fleet.job(job)["kind"] == "spin"]
     servers.store().flushall()
     eventually(lambda: fleet.call("POST", "/kinds/spin/resume").ok)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each part dies in a stream of small jobs: some travel in bundles, some wait in a worker's hands."""
+"""Each program and server is killed during a stream of small jobs, some in bundles and some prefetched by a worker."""
 
 import contextlib
 import hashlib
@@ -18,7 +18,7 @@ from proxy import Proxy
 
 JOBS = 400
 QUEUE = "millrace.hash.bundles"
-FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # what Redis answers to the finish of a bundle of one job
+FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # Redis's reply to the finish of a one-job bundle
 
 
 def kill_gateway(fleet):
@@ -48,7 +48,7 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     first = fleet.await_bundles()
 
     def send(number):
-        """Until it is accepted. A job with a deadline travels alone."""
+        """Retries until the job is accepted. Every second job has a deadline, and so is not bundled."""
         def accepted():
             answer = fleet.call("POST", "/jobs/hash?iterations=1" + "&deadline=3600" * (number % 2),
                                 data=b"%d" % number,
@@ -67,7 +67,7 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
     fleet.assert_adds_up()
 
 
-# ---- at one step of a bundle ----------------------------------------------------------------
+# ---- faults at a specific step of a bundle
 
 
 @pytest.fixture
@@ -77,8 +77,8 @@ def to_broker(servers):
     proxy.close()
 
 
-def send_together(fleet, count=20):
-    """The ids; the input of each job is its place among them."""
+def submit_batch(fleet, count=20):
+    """Submits a batch and returns the ids. Each job's input is its index."""
     line = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": f"0-{count - 1}"}
     answer = fleet.call("POST", "/jobs", data=json.dumps(line) + "\n")
     return [json.loads(each)["id"] for each in answer.text.splitlines()]
@@ -94,19 +94,19 @@ def assert_completed_once(fleet, jobs, others):
 
 
 def resume(executor):
-    with contextlib.suppress(ProcessLookupError):  # on a busy machine the time of its bundle may be over
+    with contextlib.suppress(ProcessLookupError):  # on a busy machine, the bundle may have timed out
         os.kill(executor, signal.SIGCONT)
 
 
 def hold_bundles(fleet):
-    """Jobs that a stopped executor has, or that wait for it; and its pid."""
+    """Stops the executor and submits a batch. Returns the jobs and the executor's pid."""
     executor = fleet.workers[0].executors()[0]
     os.kill(executor, signal.SIGSTOP)
-    return send_together(fleet), executor
+    return submit_batch(fleet), executor
 
 
-def test_gateway_killed_before_the_confirm(fleet, servers, to_broker):
-    """The worker is the first to tell the store of the job."""
+def test_a_job_completes_if_the_gateway_is_killed_before_the_confirm(fleet, servers, to_broker):
+    """The worker then creates the job's record."""
     gateway = fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30000)
     worker = fleet.start_worker()
     first = fleet.await_bundles()
@@ -123,8 +123,8 @@ def test_gateway_killed_before_the_confirm(fleet, servers, to_broker):
     assert_completed_once(fleet, [job], first)
 
 
-def test_no_confirm_comes_for_bundles_that_arrived(fleet, servers, to_broker):
-    """Their jobs go to the outbox, too, and so have two messages each."""
+def test_jobs_complete_once_if_the_confirm_of_their_bundle_is_lost(fleet, servers, to_broker):
+    """The jobs also go to the outbox, and so have two messages each."""
     fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=500)
     fleet.start_worker()
     first = fleet.await_bundles()
@@ -138,7 +138,7 @@ def test_no_confirm_comes_for_bundles_that_arrived(fleet, servers, to_broker):
     assert_completed_once(fleet, jobs, first)
 
 
-def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
+def test_a_job_completes_once_if_the_worker_is_killed_between_finish_and_ack(fleet, servers, to_broker):
     fleet.start_gateway()
     worker = fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
     first = fleet.await_bundles()
@@ -157,7 +157,7 @@ def test_worker_killed_between_finish_and_ack(fleet, servers, to_broker):
 
 
 def publish_bundle(servers, job):
-    """One of one job, whose input is 0, as docs/reference/protocol.md has it. Returns its id."""
+    """Publishes a bundle of one job with the input 0, as docs/reference/protocol.md describes. Returns its id."""
     store, bundle = servers.store(), str(uuid.uuid4())
     now = store.time()[0] * 1000
     packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"
@@ -167,14 +167,15 @@ def publish_bundle(servers, job):
     return bundle
 
 
-def lose_two_answers(servers, to_store, job):
-    """To the finishes of two bundles of this job. False: the worker gave up on the store before the second one."""
-    swallowed = []
-    to_store.edit = lambda data: swallowed.append(data) or b""
+def lose_two_replies(servers, to_store, job):
+    """Publishes the job in two bundles and drops Redis's replies to both finishes. Returns False if the worker gave up
+    on the connection before the second one."""
+    dropped = []
+    to_store.edit = lambda data: dropped.append(data) or b""
     try:
         for count in 1, 2:
             publish_bundle(servers, job)
-            eventually(lambda count=count: len(FINISHED.findall(b"".join(swallowed))) >= count, deadline=3)
+            eventually(lambda count=count: len(FINISHED.findall(b"".join(dropped))) >= count, deadline=3)
         return True
     except AssertionError:
         return False
@@ -183,7 +184,7 @@ def lose_two_answers(servers, to_store, job):
         to_store.cut()
 
 
-def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, servers):
+def test_a_job_in_two_bundles_is_logged_as_completed_once_if_both_replies_are_lost(fleet, servers):
     with contextlib.closing(Proxy(servers.redis_port)) as to_store:
         fleet.start_gateway()
         worker = fleet.start_worker(MILLRACE_REDIS_URL=to_store.url(servers.redis_url))
@@ -193,7 +194,7 @@ def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, serv
         def staged():
             job = str(uuid.uuid4())
             jobs.append(job)
-            is_staged = lose_two_answers(servers, to_store, job)
+            is_staged = lose_two_replies(servers, to_store, job)
             eventually(lambda: worker.events("job-completed", job_id=job), deadline=30)
             return is_staged
         eventually(staged, deadline=60, what="two answers that are lost")
@@ -205,16 +206,16 @@ def test_a_job_in_two_bundles_whose_answers_are_lost_is_told_of_once(fleet, serv
     fleet.assert_adds_up()
 
 
-def test_the_jobs_of_a_bundle_that_has_ended_two_workers_go_on_alone(fleet, servers):
-    """Then the losses of each are counted, and the one that is to blame fails."""
+def test_a_bundle_that_killed_two_workers_is_unbundled(fleet, servers):
+    """Each job's losses are then counted separately, so only the job that kills workers fails."""
     fleet.start_gateway()
     worker = fleet.start_worker()
     first = fleet.await_bundles()
-    fleet.gateways[0].sigstop()  # it would take apart what no worker reads
+    fleet.gateways[0].sigstop()  # the gateway would unbundle a queue that has no consumer
     worker.stop()
     job = str(uuid.uuid4())
-    servers.store().set(f"begun:{publish_bundle(servers, job)}", 1)  # what the second worker leaves
-    with servers.amqp() as connection:  # it goes back when this ends
+    servers.store().set(f"begun:{publish_bundle(servers, job)}", 1)  # as the second worker leaves it
+    with servers.amqp() as connection:  # closing the connection requeues the message
         channel = connection.channel()
         eventually(lambda: channel.basic_get(QUEUE)[0])
     worker = fleet.start_worker()
@@ -225,7 +226,7 @@ def test_the_jobs_of_a_bundle_that_has_ended_two_workers_go_on_alone(fleet, serv
 
 
 @pytest.mark.parametrize("kill", [kill_broker, kill_store])
-def test_server_killed_while_a_bundle_is_computed(private_servers, make_fleet, kill):
+def test_a_bundle_completes_if_a_server_is_killed_while_it_runs(private_servers, make_fleet, kill):
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
     fleet.start_worker()
@@ -236,7 +237,7 @@ def test_server_killed_while_a_bundle_is_computed(private_servers, make_fleet, k
     assert_completed_once(fleet, jobs, first)
 
 
-def test_a_bundle_outlasts_its_executor(fleet):
+def test_a_bundle_completes_if_its_executor_hangs(fleet):
     fleet.start_gateway()
     worker = fleet.start_worker()
     first = fleet.await_bundles()
@@ -245,7 +246,7 @@ def test_a_bundle_outlasts_its_executor(fleet):
     assert executor not in worker.executors()
 
 
-def test_broker_cut_off_while_a_bundle_is_computed(fleet, servers, to_broker):
+def test_a_bundle_completes_if_the_broker_connection_is_cut_while_it_runs(fleet, servers, to_broker):
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url))
     first = fleet.await_bundles()
@@ -255,8 +256,8 @@ def test_broker_cut_off_while_a_bundle_is_computed(fleet, servers, to_broker):
     assert_completed_once(fleet, jobs, first)
 
 
-def test_store_loses_all_between_accept_and_finish(fleet, servers):
-    """The gateway, which would repeat its accept, is gone, too."""
+def test_a_bundle_completes_if_redis_is_emptied_between_accept_and_finish(fleet, servers):
+    """The gateway, which would replay its accept, is killed too."""
     gateway = fleet.start_gateway()
     fleet.start_worker()
     fleet.await_bundles()
@@ -268,4 +269,4 @@ def test_store_loses_all_between_accept_and_finish(fleet, servers):
     fleet.start_gateway()
     for job in jobs:
         eventually(lambda job=job: (fleet.job(job) or {}).get("state") == "completed", deadline=30)
-    assert_completed_once(fleet, jobs, fleet.stats()["jobs"]["accepted"] - len(jobs))  # the worker may repeat the first
+    assert_completed_once(fleet, jobs, fleet.stats()["jobs"]["accepted"] - len(jobs))  # earlier jobs may be replayed

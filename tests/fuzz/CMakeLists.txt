@@ -1,4 +1,4 @@
-# fuzz_NAME.c with corpus/CORPUS. Every build replays the corpus; the preset "fuzz" also searches on with libFuzzer.
+# Each target is fuzz_NAME.c with corpus/CORPUS. Every build replays the corpus; the preset "fuzz" also runs libFuzzer.
 add_custom_target(fuzzers)
 function(add_fuzz_target name corpus)
     set(folder ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus})
@@ -33,7 +33,7 @@ add_fuzz_target(batch_parser batch_parser gateway_core)
 add_fuzz_target(amount amount ground)
 add_fuzz_target(image image kind_image kind_specs ground)
 if(MILLRACE_SANITIZE STREQUAL "thread")
-    # GLib's locks are futexes in a library that is not instrumented, so to TSan all threads of libvips race.
+    # GLib's locks are futexes in an uninstrumented library, so TSan reports races between all threads of libvips.
     set_tests_properties(replay_image PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)
 endif()
 add_fuzz_target(metadata metadata kind_image kind_specs ground)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_amount.c - any text as a time, a duration, a size or a range: no crash, and each value prints and reads back. */
+/* fuzz_amount.c - parses any text as a time, a duration, a size or a range. Each value must survive being formatted and
+ * parsed again. */
 #include <math.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -35,7 +36,7 @@ static void check_amount(const char *text, enum unit unit)
         abort();
 }
 
-/* Whatever is a whole number of seconds is the same duration with a fraction allowed. */
+/* Text that parses as whole seconds must give the same duration when fractions are allowed. */
 static void check_seconds(const char *text)
 {
     int64_t whole;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_orders.c - any bytes as the body of a call for many jobs: no crash, and the same jobs however it is cut. */
+/* fuzz_batch_parser.c - parses any bytes as the body of a batch. The jobs must not depend on how it is chunked. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,61 +8,61 @@
 #include "common/buf.h"
 
 #define LINE_BYTES 200
-#define JOBS_MAX 1000 /* a range may have a thousand million */
+#define JOBS_MAX 1000 /* an array may have a billion jobs */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static enum err note_param(void *job, const char *name, const char *value, struct fault *why)
+static enum err print_param(void *job, const char *name, const char *value, struct fault *why)
 {
     (void)why;
     buf_printf(job, "[%s][%s]", name, value);
     return ERR_OK;
 }
 
-static void note_job(struct batch_parser *o, struct buf *out)
+static void print_job(struct batch_parser *parser, struct buf *out)
 {
-    struct job_spec order;
+    struct job_spec spec;
     struct fault    why;
 
-    if (batch_parser_next(o, &order, &why)) {
+    if (batch_parser_next(parser, &spec, &why)) {
         buf_printf(out, "!%d", why.err);
         return;
     }
-    buf_printf(out, "%s:", order.kind);
-    if (order.each(&order, note_param, out, &why))
+    buf_printf(out, "%s:", spec.kind);
+    if (spec.each(&spec, print_param, out, &why))
         buf_printf(out, "!%d", why.err);
-    buf_append(out, order.input, order.len);
-    buf_text(out, order.blob ? order.blob : "");
+    buf_append(out, spec.input, spec.len);
+    buf_text(out, spec.blob ? spec.blob : "");
 }
 
-/* Each piece has an allocation of its own, so that ASan sees a step beyond it. */
-static struct buf read_all(const uint8_t *data, size_t size, size_t piece)
+/* Each chunk has its own allocation, so that ASan detects a read past its end. */
+static struct buf read_all(const uint8_t *data, size_t size, size_t chunk)
 {
-    struct batch_parser *o = batch_parser_new(LINE_BYTES);
+    struct batch_parser *parser = batch_parser_new(LINE_BYTES);
     struct buf           out = {0};
 
-    for (size_t at = 0; at < size; at += piece) {
-        size_t len = size - at < piece ? size - at : piece;
+    for (size_t at = 0; at < size; at += chunk) {
+        size_t len = size - at < chunk ? size - at : chunk;
         char  *copy = xmemdup(data + at, len);
 
-        batch_parser_feed(o, copy, len);
+        batch_parser_feed(parser, copy, len);
         free(copy);
     }
-    batch_parser_end(o);
-    for (int i = 0; i < JOBS_MAX && batch_parser_has_next(o); i++)
-        note_job(o, &out);
-    batch_parser_free(o);
+    batch_parser_end(parser);
+    for (int i = 0; i < JOBS_MAX && batch_parser_has_next(parser); i++)
+        print_job(parser, &out);
+    batch_parser_free(parser);
     return out;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf whole = read_all(data, size, SIZE_MAX / 2),
-               cut = read_all(data, size, 1 + (size ? data[size - 1] % 7 : 0));
+               chunked = read_all(data, size, 1 + (size ? data[size - 1] % 7 : 0));
 
-    if (whole.len != cut.len || (whole.len && memcmp(whole.data, cut.data, whole.len) != 0))
+    if (whole.len != chunked.len || (whole.len && memcmp(whole.data, chunked.data, whole.len) != 0))
         abort();
     buf_free(&whole);
-    buf_free(&cut);
+    buf_free(&chunked);
     return 0;
 }

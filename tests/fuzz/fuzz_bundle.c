@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_bundle.c - any bytes as the body of a bundle: refused with a sentence, or jobs that survive being written to a
- * bundle and read again. */
+/* fuzz_bundle.c - parses any bytes as the body of a bundle. They are either rejected with a reason, or give jobs that
+ * survive being written to a bundle and parsed again. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_cron.c - a cron expression, and a time zone on a second line: refused with a sentence, or due at times that
- * only grow. In UTC each of these times has all the fields that the expression asks for. */
+/* fuzz_cron.c - parses a cron expression, and a time zone on a second line. The expression is either rejected with a
+ * reason, or its due times increase strictly. In UTC, each due time must also match the expression's fields. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_ignore.c - a path on the first line, then the lines of a .gitignore. The answer comes in reasonable time, and is
- * the same if the rules and the path both lie one folder deeper. */
+/* fuzz_ignore.c - the first line is a path, the rest a .gitignore. Matching must end in reasonable time, and give the
+ * same result when both the rules and the path are one folder deeper. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_keyfile.c - any bytes as a key file: refused with a sentence, or keys with whole hashes and sensible limits. */
+/* fuzz_keyfile.c - parses any bytes as a key file. The file is either rejected with a reason, or gives keys with
+ * complete hashes and valid limits. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_notes.c - any bytes as an image file whose metadata goes into a file of each format. It decodes no
- * pixel, and so reaches far more of these parsers in the same time than fuzz_image. */
+/* fuzz_metadata.c - reads the metadata of any bytes as an image, and writes it in each output format. It decodes no
+ * pixels, and so covers these parsers much faster than fuzz_image. */
 #include <stdint.h>
 #include <string.h>
 
@@ -12,11 +12,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* What an encoder gives: one tag, or one chunk of pixels. */
+/* Minimal encoder output: one tag, or one chunk of pixels. */
 static const char tiff[] = "II*\0\x08\0\0\0\x01\0\0\x01\x03\0\x01\0\0\0\x08\0\0\0\0\0\0";
 static const char webp[] = "RIFF\x14\0\0\0WEBPVP8L\x08\0\0\0\x2f\0\0\0\x10\0\0";
 
-static void write_notes(enum image_format to, const struct metadata *meta, const struct metadata_view *view)
+static void write_metadata(enum image_format to, const struct metadata *meta, const struct metadata_view *view)
 {
     struct buf         head = {0}, tail = {0};
     struct webp_pixels pixels;
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         view.is_changed = view.is_recoloured = i % 2 == 0;
         metadata_read(&meta, from, data, size);
         metadata_update(&meta, from, targets[i / 2], &view);
-        write_notes(targets[i / 2], &meta, &view);
+        write_metadata(targets[i / 2], &meta, &view);
         metadata_free(&meta);
     }
     return 0;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_quote.c - a file name, the words of a command and the text before {in}, separated by NUL bytes: quoting the name
- * ends, and leaves that text as it is. */
+/* fuzz_quote.c - the input is a file name, a command's arguments and the text before {in}, separated by NUL bytes.
+ * Quoting the name must terminate and leave that text unchanged. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fuzz_tar.c - any bytes as a tar archive: the same entries however it is cut, and no name or link that leads out. */
+/* fuzz_tar.c - parses any bytes as a tar archive. The entries must not depend on how it is chunked, and no name or link
+ * may point outside the root. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* How many folders deep a path ends that begins so many folders deep. Aborts where it leaves the top. */
+/* Returns the depth reached by following `path` from a folder at `depth`. Aborts if the path leaves the root. */
 static int depth_after(int depth, const char *path)
 {
     if (*path == '/')
@@ -34,7 +35,7 @@ static int depth_after(int depth, const char *path)
     return depth;
 }
 
-static enum err note_entry(void *listing, const struct untar_entry *entry, struct fault *why)
+static enum err list_entry(void *listing, const struct untar_entry *entry, struct fault *why)
 {
     int depth = depth_after(0, entry->path);
 
@@ -48,24 +49,24 @@ static enum err note_entry(void *listing, const struct untar_entry *entry, struc
     return ERR_OK;
 }
 
-static enum err note_bytes(void *listing, const char *bytes, size_t len, struct fault *why)
+static enum err list_bytes(void *listing, const char *bytes, size_t len, struct fault *why)
 {
     (void)why;
     buf_append(listing, bytes, len);
     return ERR_OK;
 }
 
-/* Each piece has an allocation of its own, so that ASan sees a step beyond it. */
-static struct buf list(const char *archive, size_t size, size_t piece)
+/* Each chunk has its own allocation, so that ASan detects a read past its end. */
+static struct buf list(const char *archive, size_t size, size_t chunk)
 {
-    static const struct untar_callbacks face = {.begin = note_entry, .bytes = note_bytes};
+    static const struct untar_callbacks callbacks = {.begin = list_entry, .bytes = list_bytes};
     struct buf                          listing = {0};
-    struct untar                       *u = untar_new(&face, &listing);
+    struct untar                       *u = untar_new(&callbacks, &listing);
     struct fault                        why = {0};
     enum err                            e = ERR_OK;
 
-    for (size_t at = 0; at < size && !e; at += piece) {
-        size_t len = size - at < piece ? size - at : piece;
+    for (size_t at = 0; at < size && !e; at += chunk) {
+        size_t len = size - at < chunk ? size - at : chunk;
         char  *copy = xmemdup(archive + at, len);
 
         e = untar_feed(u, copy, len, &why);
@@ -80,7 +81,7 @@ static struct buf list(const char *archive, size_t size, size_t piece)
     return listing;
 }
 
-/* Without this, nearly every change to a header would only be refused for its checksum. */
+/* Repairs the checksum, or nearly every mutated header would be rejected for that alone. */
 static void correct_sum(char *header)
 {
     unsigned sum = 0;
@@ -94,17 +95,17 @@ static void correct_sum(char *header)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char      *archive = xmemdup(data, size);
-    struct buf whole, cut;
+    struct buf whole, chunked;
 
     for (size_t at = 0; at + TAR_BLOCK <= size; at += TAR_BLOCK)
         if (archive[at + MAGIC_AT] == 'u')
             correct_sum(archive + at);
     whole = list(archive, size, SIZE_MAX / 2);
-    cut = list(archive, size, 1 + size % 600);
-    if (whole.len != cut.len || memcmp(whole.data, cut.data, whole.len) != 0)
+    chunked = list(archive, size, 1 + size % 600);
+    if (whole.len != chunked.len || memcmp(whole.data, chunked.data, whole.len) != 0)
         abort();
     buf_free(&whole);
-    buf_free(&cut);
+    buf_free(&chunked);
     free(archive);
     return 0;
 }

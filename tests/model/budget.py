@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The faults of the small models, hands.py and counts.py: a state has `spent`, its scenario `faults` and `limit`."""
+"""The fault budget of the small models with their own state. A state has `spent`; its scenario has `faults` and
+`limit`."""
 
 
 def can(state, scenario, fault):

@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What bundles add to the contract: jobs that travel in one message, and are computed without a claim.
+"""Models bundles: jobs that share one message and are computed without a claim.
 
-A scenario has one bundle, with all of its jobs. The first part of this file is
-bundle.lua, the others are those who call it: the gateway that sends the bundle,
-the workers, and the gateway that takes it apart when no worker reads it. A job
-that goes on alone has a message of its own from then on, and what happens to it
-is in contract.py and actors.py.
+A scenario has one bundle, which holds all of its jobs. The first part of this file models bundle.lua. The others model
+its callers: the gateway that sends the bundle, the workers, and the gateway that unbundles it when no worker consumes
+bundles. An unbundled job ("alone") has its own message from then on, and follows contract.py and actors.py.
 
-The jobs of a bundle do not depend on each other. So what a ring has of a call
-is kept, and said again, job by job.
+The jobs of a bundle are independent, so a redo ring stores and replays a call job by job.
 """
 
 from contract import TERMINAL, Record, move
@@ -22,21 +19,21 @@ def jobs_of(world):
 
 # ---- the store -------------------------------------------------------------
 
-def is_new(redis, rules, load, message):
-    """Whether a job that has no record gets one. Else it has ended long ago, or nobody was ever told 202."""
+def is_new(redis, rules, bundle, message):
+    """Whether a job without a record gets one. If not, it ended long ago, or its client never got a 202."""
     if message.epoch != redis.epoch:
         return 'older_bundle_recreates' in rules
-    if load.keyed and 'first_record_is_gone' in rules:
+    if bundle.keyed and 'first_record_is_gone' in rules:
         return False
-    return load.young or 'old_bundle_is_gone' not in rules
+    return bundle.young or 'old_bundle_is_gone' not in rules
 
 
-def accept(redis, rules, load, message, jobs):
-    """Counts these jobs. Returns the store, and those that are accepted; they may have ended since."""
+def accept(redis, rules, bundle, message, jobs):
+    """Counts these jobs. Returns the store and the accepted jobs, which may have ended since."""
     accepted = ()
     for job in jobs:
         record = redis.records[job]
-        if record is None and not is_new(redis, rules, load, message):
+        if record is None and not is_new(redis, rules, bundle, message):
             continue
         accepted += (job,)
         if record is None or record.state == 'unconfirmed':
@@ -49,18 +46,18 @@ def complete(redis, job, fence):
     return move(redis, job, record._replace(state='completed', counted=True, fence=fence))
 
 
-def finish(redis, rules, load, message, job, fence):
-    """A result that nobody had claimed the job for. It counts unless the job has ended, whoever else runs it."""
+def finish(redis, rules, bundle, message, job, fence):
+    """Stores a result that has no claim. It counts unless the job has ended, even if another worker is running it."""
     record = redis.records[job]
-    if record is None and not ('finish_makes_new' in rules and is_new(redis, rules, load, message)):
+    if record is None and not ('finish_makes_new' in rules and is_new(redis, rules, bundle, message)):
         return redis
     if record is not None and record.state in TERMINAL and 'finish_spares_ended' in rules:
         return redis
     return complete(redis, job, fence)
 
 
-def finish_again(redis, rules, job, fence):
-    """On a new epoch. As the replay of a single job's finish, it wins over a claim, and over an older failure."""
+def finish_replayed(redis, rules, job, fence):
+    """Replays a finish in a new epoch. As for a single job, it overrides a claim and an older failure."""
     record = redis.records[job]
     if record and record.state in ('completed', 'cancelled'):
         return redis
@@ -72,7 +69,7 @@ def finish_again(redis, rules, job, fence):
 # ---- the gateway -----------------------------------------------------------
 
 def travels(world, request):
-    """Whether the next step of this request is made for all jobs at once."""
+    """Whether this request's next step is taken for all jobs of the bundle at once."""
     return world.bundle is not None and (
         request.step in ('publish', 'confirmed') or request.step == 'new' and not world.bundle.keyed)
 
@@ -84,11 +81,11 @@ def gateway_steps(world, rules):
     if not world.gateway.redo and any(q.step == 'confirmed' for q in world.gateway.requests):
         yield from accept_steps(world, rules)
     if not world.bundle.read and 'unread_taken_apart' in rules:
-        yield from apart_steps(world, rules)
+        yield from unbundle_steps(world, rules)
 
 
 def send_steps(world, rules):
-    """One message for all. If its confirm does not come, each job goes to the outbox, as one that travels alone."""
+    """Publishes one message for all jobs. Without a confirm, each job goes to the outbox like a single job."""
     requests, keyed = world.gateway.requests, world.bundle.keyed
     ready = [q for q in requests if q.step == ('publish' if keyed else 'new')]
     if {q.job for q in ready} != set(jobs_of(world)):
@@ -110,7 +107,7 @@ def send_steps(world, rules):
 
 
 def accept_steps(world, rules):
-    """One script for all, behind the confirm; then each client is told."""
+    """After the confirm, one script call accepts all jobs. Then each client gets its response."""
     gw = world.gateway
     waiting = [q for q in gw.requests if q.step == 'confirmed']
     message, jobs = Message(BUNDLE, 0, min(q.epoch for q in waiting)), sorted({q.job for q in waiting})
@@ -126,15 +123,15 @@ def accept_steps(world, rules):
 
 
 def call_accept(world, rules, actor, message, jobs):
-    """Returns the world, the actor's ring, and those that are accepted."""
+    """Returns the world, the actor's ring, and the accepted jobs."""
     redis, accepted = accept(world.redis, rules, world.bundle, message, jobs)
     for job in accepted if 'refused_not_in_ring' in rules else jobs:
         actor = actor._replace(ring=remember(world, rules, actor, 'accept', job))
-    return judge_made(write(world, redis), world), actor.ring, accepted
+    return judge_created(write(world, redis), world), actor.ring, accepted
 
 
-def apart_steps(world, rules):
-    """Its jobs go on alone, as those do that a worker could not compute."""
+def unbundle_steps(world, rules):
+    """The gateway unbundles: it republishes each job alone, as a worker does with jobs that it could not compute."""
     gw = world.gateway
     if not gw.apart:
         for message in dict.fromkeys(m for m in world.broker if m.job == BUNDLE):
@@ -143,19 +140,20 @@ def apart_steps(world, rules):
     message, epoch, alone = gw.apart
     if epoch and alone:
         sent = publish(world, rules, Message(alone[0]), epoch)
-        yield f'gateway: sends job {alone[0]} on alone', False, set_gateway(sent, apart=(message, epoch, alone[1:]))
+        yield f'gateway: sends job {alone[0]} alone', False, set_gateway(sent, apart=(message, epoch, alone[1:]))
     elif epoch:
         yield 'gateway: acks the bundle', False, set_gateway(world, apart=())
     elif not gw.redo:
         after, ring, alone = call_accept(world, rules, gw, message, jobs_of(world))
-        yield (f'gateway: accept of those that go on alone -> {alone}', False,
+        yield (f'gateway: accept of the unbundled jobs -> {alone}', False,
                set_gateway(after, ring=ring, apart=(message, world.redis.epoch, alone)))
 
 
 # ---- the workers -----------------------------------------------------------
 
 def worker_steps(world, rules, w, me):
-    """got, [begun,] finish, [accept, send,] ack. Who has lost his delivery goes on until the results are stored."""
+    """The steps are got, [begun,] finish, [accept, send,] ack. A worker that has lost its delivery continues until the
+    results are stored."""
     if me.step == 'send':
         yield from send_alone_steps(world, rules, w, me)
     elif me.step == 'begun' or me.step == 'got' and me.message.copy != AGAIN:
@@ -170,14 +168,15 @@ def worker_steps(world, rules, w, me):
         after, ring, alone = world, me.ring, me.alone
         if 'alone_accepted' in rules:
             after, ring, alone = call_accept(world, rules, me, me.message, me.alone)
-        yield (f'accept of those that go on alone -> {alone}', False,
+        yield (f'accept of the unbundled jobs -> {alone}', False,
                set_worker(after, w, ring=ring, step='send', alone=alone, epoch=world.redis.epoch))
 
 
 def begin_steps(world, rules, w, me):
-    """Somebody had this bundle before. He may only have lost it; whom it meets next may not."""
+    """The bundle is redelivered. Its first worker may only have lost the channel, so it gets one more try as a
+    whole."""
     if world.redis.begun and 'begun_once' in rules:
-        yield 'begin -> refused', False, go_alone(world, rules, w, me, jobs_of(world))
+        yield 'begin -> refused', False, unbundle(world, rules, w, me, jobs_of(world))
         return
     after = write(world, world.redis._replace(begun=True))
     if can(world, 'lose reply'):
@@ -186,7 +185,7 @@ def begin_steps(world, rules, w, me):
 
 
 def is_deadly(world, me):
-    """Whether what this worker computes ends it."""
+    """Whether the work that this worker is computing kills it."""
     if world.bundle is None or not world.bundle.deadly:
         return False
     if me.message.job == BUNDLE:
@@ -195,7 +194,7 @@ def is_deadly(world, me):
 
 
 def compute_steps(world, rules, w, me):
-    """All have a result, or one of them fails, or the executor ends: then nobody knows over which."""
+    """All jobs get a result, or one fails, or the executor dies and the worker cannot know which job caused that."""
     if is_deadly(world, me):
         return
     held = me.held and 'results_before_ack' in rules
@@ -205,11 +204,11 @@ def compute_steps(world, rules, w, me):
             yield (f'computes the bundle, but job {job} fails', True,
                    set_worker(pay(world, 'transient error'), w, step='finish', held=held, alone=(job,)))
     if can(world, 'lose executor'):
-        yield 'its executor ends', True, go_alone(pay(world, 'lose executor'), rules, w, me, jobs_of(world))
+        yield 'its executor ends', True, unbundle(pay(world, 'lose executor'), rules, w, me, jobs_of(world))
 
 
 def finish_steps(world, rules, w, me):
-    """One script for all results."""
+    """One script call stores all results."""
     redis, fence, ring = world.redis, me.fence or world.redis.clock + 1, me.ring
     for job in jobs_of(world):
         if job in me.alone:
@@ -218,15 +217,15 @@ def finish_steps(world, rules, w, me):
         counts = redis.records[job] is not None and redis.records[job].state == 'completed'
         if 'finish_in_ring' in rules and (counts or 'refused_not_in_ring' not in rules):
             ring = remember(world, rules, me._replace(ring=ring), 'finish', job, fence, counts)
-    after = judge_made(write(world, redis._replace(clock=max(redis.clock, fence))), world)
+    after = judge_created(write(world, redis._replace(clock=max(redis.clock, fence))), world)
     if can(world, 'lose reply'):
         yield 'finish of the bundle, reply lost', True, set_worker(pay(after, 'lose reply'), w, fence=fence)
     after = set_worker(after, w, ring=ring)
-    yield f'finish of the bundle, fence {fence}', False, go_alone(after, rules, w, me, me.alone)
+    yield f'finish of the bundle, fence {fence}', False, unbundle(after, rules, w, me, me.alone)
 
 
-def go_alone(world, rules, w, me, jobs):
-    """What is left of the bundle; nothing, if the broker gives it to somebody else."""
+def unbundle(world, rules, w, me, jobs):
+    """Starts to unbundle these jobs, unless the worker has lost the delivery and the broker will redeliver it."""
     if not jobs or not me.held:
         return set_worker(world, w, step='ack', fence=0, alone=())
     return set_worker(world, w, step='accept', fence=0, alone=jobs, held='alone_before_ack' in rules)
@@ -237,31 +236,31 @@ def send_alone_steps(world, rules, w, me):
         yield 'has sent them all', False, set_worker(world, w, step='ack', epoch=0)
         return
     sent = publish(world, rules, Message(me.alone[0]), me.epoch)
-    yield f'sends job {me.alone[0]} on alone', False, set_worker(sent, w, alone=me.alone[1:])
+    yield f'sends job {me.alone[0]} alone', False, set_worker(sent, w, alone=me.alone[1:])
     if can(world, 'lose confirm'):
-        yield f'sends job {me.alone[0]} on alone, confirm lost', True, pay(sent, 'lose confirm')
+        yield f'sends job {me.alone[0]} alone, confirm lost', True, pay(sent, 'lose confirm')
 
 
 def replay_finish(world, rules, w, me):
     _, job, fence, counted = me.redo[0]
-    redis = finish_again(world.redis, rules, job, fence)
+    redis = finish_replayed(world.redis, rules, job, fence)
     return judge_replay(write(set_worker(world, w, redo=me.redo[1:]), redis), world, job, fence, counted)
 
 
 # ---- time ------------------------------------------------------------------
 
 def time_steps(world):
-    """No submit takes a minute."""
+    """A bundle ages only after all submits have ended, because no submit takes a minute."""
     if world.bundle and world.bundle.young and can(world, 'age bundle') and all(
             q.step in OVER for q in world.gateway.requests):
         aged = world._replace(bundle=world.bundle._replace(young=False))
         yield 'time: the bundle is no longer young', True, pay(aged, 'age bundle')
 
 
-# ---- what the witness says -------------------------------------------------
+# ---- the checked properties
 
-def judge_made(after, before):
-    """Who comes after the record that a key or a group had is too late."""
+def judge_created(after, before):
+    """A job with a key or a group must not get a new record after its first one was deleted."""
     records = zip(before.redis.records, after.redis.records)
     if before.bundle.freed and any(old is None and new is not None for old, new in records):
         return foul(after, 'K: a job lives again whose key or group had given it up')
@@ -269,7 +268,7 @@ def judge_made(after, before):
 
 
 def judge_replay(after, before, job, fence, counted):
-    """What is said again had been accepted, and nothing has come after it."""
+    """A replayed result must have been accepted originally, and must not override a later failure."""
     record = before.redis.records[job]
     if after.redis is before.redis:
         return after

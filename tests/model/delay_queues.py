@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that may not start yet: their messages come back to the gateway, which sends them to the workers.
+"""Models jobs that may not start yet. Their messages return from a delay queue to the gateway, which forwards them.
 
-How often a message goes round before that is one and the same to the model, since its broker delivers at any time. So
-it comes back once, when its time has come.
+The model's broker may deliver at any time, so it does not matter how many delay queues a message passes through. Each
+message returns once, when it is due.
 """
 
 from contract import TERMINAL, Record, move
@@ -10,7 +10,7 @@ from world import Message, publish, set_gateway, take, write
 
 
 def due(redis, rules, message):
-    """The script: is the message still needed?"""
+    """due.lua: decides whether the message is still needed."""
     record = redis.records[message.job]
     if record is not None:
         return redis, 'terminal' if record.state in TERMINAL else 'ok'
@@ -20,12 +20,12 @@ def due(redis, rules, message):
 
 
 def steps(world, rules):
-    """Delivery, due, publish, ack."""
+    """The gateway's steps: receive, call due, publish, ack."""
     gw = world.gateway
     if not gw.guest:
         for message in dict.fromkeys(world.broker):
             if message.waits:
-                yield (f'gateway: job {message.job} comes back from the waiting room', False,
+                yield (f'gateway: job {message.job} returns from a delay queue', False,
                        set_gateway(take(world, message), guest=(message, 'look', 0)))
         return
     message, step, epoch = gw.guest

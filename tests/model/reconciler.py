@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A gateway that looks for jobs whose message is lost, and ends them.
+"""Models a gateway's check for jobs whose message is lost.
 
-A look has two moments. In the first one the store names the live jobs that have
-neither a lease nor an outbox entry, and every queue is empty. In the second one
-no worker has had a message beside its running jobs since then. What stood still
-all the while has no message: it is published again from its kept input, or fails.
+A check (`look` in world.py) has two moments. At the first, every queue is empty and the store lists the live jobs that
+have neither a lease nor an outbox entry. At the second, no worker has held a message since then, except those of its
+running jobs. A job that did not change in between has no message: it is republished from its kept input, or fails.
 
-The real gateway does this twice before it ends a job. That is for what is not
-modelled: brokers and clocks that tell something wrong.
+The real gateway checks twice before it ends a job. That guards against brokers and clocks that report something wrong,
+which are not modelled.
 """
 
 import groups as store
@@ -19,15 +18,16 @@ def has_lease(record):
     return record.state == 'in-progress' and record.owner != 0 and record.lease
 
 
-def is_bare(world, job):
-    """A message should be there for it."""
+def needs_message(world, job):
+    """Whether the job depends on a message: it is live and not retrying, and has no lease or outbox entry."""
     record = world.redis.records[job]
     return (record is not None and record.state in LIVE and record.state != 'retrying' and not has_lease(record)
             and not world.redis.outbox[job])
 
 
 def is_quiet(worker):
-    """It has no message but that of a job that it runs, and says so: it has come back to the store, too."""
+    """Whether the worker holds no message except that of a running job, and has reconnected to the store to report
+    so."""
     return worker.step in ('idle', 'computing') and not worker.redo
 
 
@@ -37,7 +37,7 @@ def has_message(world, job):
 
 
 def watch(before, after, rules):
-    """What happens between the two moments of a look: whoever moved is no longer looked at."""
+    """Between the two moments of a check, removes every job that changed from the candidates."""
     records = zip(before.redis.records, after.redis.records)
     look = tuple(is_seen and old == new and not after.redis.outbox[job]
                  for job, (is_seen, (old, new)) in enumerate(zip(after.look, records)))
@@ -47,22 +47,23 @@ def watch(before, after, rules):
 
 
 def is_visited(world):
-    """A visit is over in a moment, a look takes seconds: no look finds the queues empty by that."""
+    """Whether a tiled product's parent has a message. A worker holds it only for a moment at each visit, so a check,
+    which takes seconds, never finds the queues empty."""
     return world.redis.group is not None and has_message(world, store.PARENT)
 
 
 def late_visits(world):
-    """The parent's message keeps the queues from being empty, so its visits must mend the members. The real ones go by
-    time and epoch, and may double a message; that would never end here."""
+    """The parent's message keeps the queues from being empty, so its visits must republish lost tiles. Real visits
+    decide by time and epoch and may duplicate a message, which would make the state space infinite here."""
     group = world.redis.group
     for number in sorted(group.open if is_visited(world) else ()):
         job = store.job_of(group, number)
-        if is_bare(world, job) and not has_message(world, job):
+        if needs_message(world, job) and not has_message(world, job):
             yield f'a late visit: sends job {job} again', False, write(world, store.enter(world.redis, job))
 
 
 def steps(world, rules):
-    """Nothing in scenarios that lose no messages: there all jobs have one."""
+    """Yields no steps in scenarios that lose no messages."""
     if world.look is None:
         return
     for message in dict.fromkeys(world.broker if can(world, 'lose message') else ()):
@@ -75,8 +76,8 @@ def steps(world, rules):
     if not world.look:
         is_empty = not world.broker and not any(world.redis.outbox) and not is_visited(world)
         if is_empty or 'lost_after_queues' not in rules:
-            look = tuple(is_bare(world, job) for job in range(len(world.redis.records)))
-            yield 'reconciler: looks at queues', False, world._replace(look=look)
+            look = tuple(needs_message(world, job) for job in range(len(world.redis.records)))
+            yield 'reconciler: checks the queues', False, world._replace(look=look)
         return
     for job, is_seen in enumerate(world.look):
         if is_seen:

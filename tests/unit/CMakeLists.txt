@@ -1,4 +1,4 @@
-# Each test_NAME.c is a program and a test of that name.
+# Each test_NAME.c becomes a program and a ctest test of that name.
 pkg_check_modules(cmocka IMPORTED_TARGET cmocka)
 if(NOT cmocka_FOUND)
     message(STATUS "cmocka is missing: no unit tests")
@@ -9,7 +9,7 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.c)
 foreach(source IN LISTS sources)
     get_filename_component(name ${source} NAME_WE)
     set(runs kind_runs)
-    if(name STREQUAL "test_flip") # brings the fault that these runs ask for
+    if(name STREQUAL "test_flip") # defines the bit flip that this variant of the kinds calls
         set(runs kind_runs_flip)
     endif()
     add_executable(${name} ${source})
@@ -26,7 +26,7 @@ target_link_libraries(test_image PRIVATE kind_image)
 target_link_libraries(test_ticker PRIVATE ticker)
 target_sources(test_keyfile PRIVATE ${CMAKE_SOURCE_DIR}/api/auth/auth.c)
 
-# Helpers of tests/behave: the jail from inside, the reader on a pipe, and quantities on a pipe.
+# Helpers of tests/behave: one probes the seccomp jail from inside; two run the matrix and quantity parsers on a pipe.
 add_executable(jail-probe jail_probe.c ${CMAKE_SOURCE_DIR}/worker/executor/jail.c)
 target_link_libraries(jail-probe PRIVATE ground PkgConfig::libseccomp)
 add_executable(reader-probe reader_probe.c)

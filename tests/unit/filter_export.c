@@ -6,7 +6,7 @@
 #include <seccomp.h>
 #include <unistd.h>
 
-#define API_LEVEL 3 /* has TSYNC and KILL_PROCESS, which libseccomp would otherwise ask the kernel about */
+#define API_LEVEL 3 /* includes TSYNC and KILL_PROCESS, for which libseccomp would otherwise probe the kernel */
 
 __attribute__((constructor)) static void assume_kernel_support(void) { seccomp_api_set(API_LEVEL); }
 

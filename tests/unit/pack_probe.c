@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack-probe PATH.. - the packer of --with without a gateway: the tar on stdout, its notice or error on stderr. */
+/* pack-probe PATH.. - packs files as --with does. Writes the tar to stdout, and the notice or error to stderr. */
 #include <stdio.h>
 
 #include "cli/program/pack.h"

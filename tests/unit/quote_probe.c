@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote-probe PATH PROGRAM ARGUMENT.. - runs a line as a job of the kind run would, with PATH for {in}, but without a
- * fleet and a jail. Exits with 100 if the job is refused. */
+/* quote-probe PATH PROGRAM ARGUMENT.. - runs a command line as a job of the kind run would, with PATH for {in}, but
+ * without a fleet or a sandbox. Exits with 100 if the job is rejected. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

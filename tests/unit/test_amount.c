@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_amount.c - sizes, durations, ranges and times as people and programs write them. */
+/* test_amount.c - parsing of sizes, durations, ranges and times. */
 #include "common/amount.h"
 #include "common/clock.h"
 #include "tests/unit/check.h"
@@ -8,7 +8,7 @@
 #define GIB (INT64_C(1) << 30)
 #define REFUSED (-1)
 
-static void amounts__are_read_in_the_unit_of_their_row(void **state)
+static void amounts__are_converted_to_the_requested_unit(void **state)
 {
     static const struct {
         const char *text;
@@ -64,7 +64,7 @@ static void amounts__are_read_in_the_unit_of_their_row(void **state)
     for (size_t i = 0; i < COUNT(never); i++)
         for (int unit = UNIT_COUNT; unit <= UNIT_HOURS; unit++)
             if (amount_read(never[i], (enum unit)unit, &(int64_t){0}))
-                fail_msg("'%s' is taken", never[i]);
+                fail_msg("'%s' is accepted", never[i]);
 }
 
 static void ranges__are_two_plain_numbers_up_to_the_limit(void **state)
@@ -79,8 +79,8 @@ static void ranges__are_two_plain_numbers_up_to_the_limit(void **state)
         assert_false(amount_read_range(wrong[i], &from, &to));
 }
 
-/* The values are those of `date -d TEXT +%s%3N`, but for the leap second and the two limits. */
-static void times__are_all_of_rfc_3339_and_exist(void **state)
+/* The values come from `date -d TEXT +%s%3N`, except for the leap second and the two limits. */
+static void times__accept_rfc_3339_and_reject_impossible_dates(void **state)
 {
     static const struct {
         const char *text;
@@ -120,9 +120,9 @@ static void times__are_all_of_rfc_3339_and_exist(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(amounts__are_read_in_the_unit_of_their_row),
+        cmocka_unit_test(amounts__are_converted_to_the_requested_unit),
         cmocka_unit_test(ranges__are_two_plain_numbers_up_to_the_limit),
-        cmocka_unit_test(times__are_all_of_rfc_3339_and_exist),
+        cmocka_unit_test(times__accept_rfc_3339_and_reject_impossible_dates),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,7 @@ from certificates import Authority
 
 
 def verify(certificate, authority, *options):
-    """What openssl objects to; empty if it accepts the certificate."""
+    """Returns openssl's error, or an empty string if it accepts the certificate."""
     done = subprocess.run(["openssl", "verify", *options, "-purpose", "sslserver", "-verify_ip", "127.0.0.1",
                            "-CAfile", authority, certificate.path], capture_output=True, text=True, check=False)
     return done.stdout + done.stderr if done.returncode else ""

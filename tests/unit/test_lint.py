@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every linter of tools/lint.py finds a fault that is its own, and its cache hides none."""
+"""Each linter of tools/lint.py finds the error planted for it, and the cache hides no finding."""
 import json
 import shutil
 import subprocess
@@ -80,12 +80,12 @@ def bad(tmp_path_factory):
     ("bad.py:4:", "no-untyped-def"),
     ("bad.yaml:2:", "key-duplicates"),
 ])
-def test_a_bad_file__the_finding_of_each_linter(bad, place, rule):
+def test_bad_files__each_linter_reports_its_finding(bad, place, rule):
     assert any(line.startswith(place) and rule in line for line in bad), "\n".join(bad)
 
 
 def checkout(folder, *copied):
-    """A checkout with the linter, the good and bad files, and these parts of ours. Returns its linter."""
+    """Creates a checkout with the linter, the good and bad files, and the `copied` paths. Returns its lint.py."""
     (folder / "tools").mkdir(parents=True)
     (folder / "build" / "release").mkdir(parents=True)
     for name in ".clang-format", ".clang-tidy", ".gitignore", "tools/lint.py", "tools/lint_old.txt", *copied:
@@ -96,7 +96,7 @@ def checkout(folder, *copied):
     return folder / "tools" / "lint.py"
 
 
-def test_the_cache__serves_another_checkout_until_an_included_file_differs(tmp_path, monkeypatch):
+def test_cache__is_shared_between_checkouts_until_an_included_file_differs(tmp_path, monkeypatch):
     def entries():
         return {path: path.stat().st_mtime_ns for path in (tmp_path / "cache" / "millrace" / "lint").iterdir()}
 
@@ -115,8 +115,8 @@ def test_the_cache__serves_another_checkout_until_an_included_file_differs(tmp_p
 
 
 @pytest.mark.skipif(not shutil.which("npm"), reason="npm is not installed")
-def test_a_bad_script_of_the_page__the_finding_of_each_checker(tmp_path, monkeypatch):
-    monkeypatch.setenv("CI", "true")  # with which Prettier would print colours
+def test_bad_page_script__each_checker_reports_its_finding(tmp_path, monkeypatch):
+    monkeypatch.setenv("CI", "true")  # makes Prettier print colours by default
     program = checkout(tmp_path, "tools/lint_page.sh", "api/page", "tests/page")
     (tmp_path / "api" / "page" / "bad.js").write_text("export var  n = (1).length;\n")
     status, output = lint(tmp_path / "api" / "page" / "bad.js", program=program)
@@ -125,7 +125,7 @@ def test_a_bad_script_of_the_page__the_finding_of_each_checker(tmp_path, monkeyp
         assert finding in output, output
 
 
-def test_an_old_file_that_was_moved__the_list_is_wrong(tmp_path, monkeypatch, capsys):
+def test_list_of_old_files__a_missing_file_is_an_error(tmp_path, monkeypatch, capsys):
     old = tmp_path / "old"
     old.write_text("\n".join(["no/such.c", *map(linters.shown, linters.all_files())]))
     monkeypatch.setattr(linters, "OLD", old)

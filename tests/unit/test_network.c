@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_network.c - addresses and networks, however they are written. */
+/* test_network.c - parsing and matching of IP addresses and networks. */
 #include <arpa/inet.h>
 #include <string.h>
 
@@ -24,7 +24,7 @@ static bool has(const char *network, const char *address)
     return network_has(&read, &of);
 }
 
-static void a_network__has_the_addresses_that_agree_in_its_bits(void **state)
+static void network__contains_the_addresses_with_its_prefix(void **state)
 {
     (void)state;
     assert_true(has("10.1.0.0/16", "10.1.255.255"));
@@ -41,7 +41,7 @@ static void a_network__has_the_addresses_that_agree_in_its_bits(void **state)
     assert_true(has("::ffff:10.0.0.0/104", "10.2.3.4"));
 }
 
-static void what_is_no_network__is_refused(void **state)
+static void network__with_invalid_text_is_rejected(void **state)
 {
     static const char *const texts[] = {"",           "localhost",  "10.0.0",           "10.0.0.0/33",
                                         "10.0.0.0/",  "10.0.0.0/x", "::/129",           "10.0.0.0/-1",
@@ -53,7 +53,7 @@ static void what_is_no_network__is_refused(void **state)
         assert_false(network_read(texts[i], &network));
 }
 
-static void an_address__is_special_unless_any_host_of_the_internet_may_have_it(void **state)
+static void address__is_special_unless_it_is_public(void **state)
 {
     static const char *const special[] = {"127.0.0.1",
                                           "10.0.0.1",
@@ -86,7 +86,7 @@ static void an_address__is_special_unless_any_host_of_the_internet_may_have_it(v
     }
 }
 
-static void a_socket__tells_the_same_address(void **state)
+static void address__of_a_socket_equals_the_parsed_one(void **state)
 {
     struct sockaddr_in v4 = {.sin_family = AF_INET};
     struct sockaddr    other = {.sa_family = AF_UNIX};
@@ -102,10 +102,10 @@ static void a_socket__tells_the_same_address(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_network__has_the_addresses_that_agree_in_its_bits),
-        cmocka_unit_test(what_is_no_network__is_refused),
-        cmocka_unit_test(an_address__is_special_unless_any_host_of_the_internet_may_have_it),
-        cmocka_unit_test(a_socket__tells_the_same_address),
+        cmocka_unit_test(network__contains_the_addresses_with_its_prefix),
+        cmocka_unit_test(network__with_invalid_text_is_rejected),
+        cmocka_unit_test(address__is_special_unless_it_is_public),
+        cmocka_unit_test(address__of_a_socket_equals_the_parsed_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

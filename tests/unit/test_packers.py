@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is sent with a program: one table for the packer of the C client and that of the Python client, and both
-against git."""
+"""Which files are sent with a program. One table of cases tests the packers of both the C and the Python client, and
+their .gitignore rules are compared with git's."""
 import io
 import os
 import random
@@ -25,7 +25,7 @@ class RefusedError(Exception):
 
 
 def pack_in_c(paths):
-    """The tar, and what the user reads."""
+    """Returns the tar and the notice for the user."""
     ended = subprocess.run([os.path.join(BUILD, "pack-probe"), *paths], capture_output=True, check=False)
     if ended.returncode == 1:
         raise RefusedError(os.fsdecode(ended.stderr))
@@ -46,19 +46,20 @@ def pack_in_python(paths):
 @pytest.fixture(params=[pack_in_c, pack_in_python], ids=["c", "python"])
 def pack(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(program, "_compiled", lambda *_: b"")  # most of Python's time, and no part of the rules
+    monkeypatch.setattr(program, "_compiled", lambda *_: b"")  # slow, and irrelevant to these rules
     return request.param
 
 
 def listing(packed):
-    """As `ls -F` marks them, without Python's runtime and second names."""
+    """The archive's names, marked as by `ls -F`, without the Python runtime and without hard links."""
     with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
         return sorted(one.name + ("/" if one.isdir() else "*" if one.mode & 0o100 else "") for one in tar
                       if one.name.partition("/")[0] not in RUNTIME and not one.islnk())
 
 
 def make(tree, ignores):
-    """Words as of `ls -F`: folder/, program*, pipe|, link@target. A file holds its own name."""
+    """Creates files from names marked as by `ls -F`: folder/, program*, pipe|, link@target. A file contains its
+    name."""
     for word in tree:
         name, _, target = word.partition("@")
         path = Path(name.rstrip("*|"))
@@ -90,11 +91,11 @@ PROJECT = ".git/HEAD fit.py top.csv data/a.csv data/deep/b.csv"
 CSV = {".": "*.csv\n"}
 LONG = "d" * 120
 CASES = {
-    "dot obeys": Case(PROJECT, CSV, ".", ".gitignore data/deep/ fit.py",
-                      "3 by .gitignore (data/a.csv, data/deep/b.csv, top.csv)" + REMEDY),
-    "dot obeys what is above": Case(PROJECT + " data/x", CSV, "./", "deep/ x",
-                                    "2 by .gitignore (a.csv, deep/b.csv)" + REMEDY, "data"),
-    "but only in a repository": Case("data/a.csv", CSV, ".", "a.csv", start="data"),
+    "dot applies .gitignore": Case(PROJECT, CSV, ".", ".gitignore data/deep/ fit.py",
+                                   "3 by .gitignore (data/a.csv, data/deep/b.csv, top.csv)" + REMEDY),
+    "dot applies a parent's rules": Case(PROJECT + " data/x", CSV, "./", "deep/ x",
+                                         "2 by .gitignore (a.csv, deep/b.csv)" + REMEDY, "data"),
+    "no parent's rules outside a repository": Case("data/a.csv", CSV, ".", "a.csv", start="data"),
     "named folder": Case(PROJECT, CSV, "data", "data/a.csv data/deep/b.csv"),
     "named folder that is ignored": Case(PROJECT, {".": "data/\n"}, "./data//deep/", "data/deep/b.csv"),
     "named file": Case(PROJECT, CSV, "top.csv data/a.csv", "data/a.csv top.csv"),
@@ -114,7 +115,7 @@ CASES = {
     "hidden files": Case("d/.config d/.in/x d/.git/HEAD d/__pycache__/x", {}, "d", "d/.config d/.in/x"),
     "modes": Case("tool* d/tool* d/text", {}, "tool d", "d/text d/tool* tool*"),
     "empty folders": Case(f"d/x d/out/ d/{LONG}/ e/", {}, "d e", f"d/{LONG}/ d/out/ d/x e/"),
-    "one last part": Case("train/data test/data", {}, "train/data test/data", "test/data train/data"),
+    "same basename": Case("train/data test/data", {}, "train/data test/data", "test/data train/data"),
     "one file twice": Case("a", {}, "a ./a ROOT/a .", "a"),
     "links": Case("x/f* d/file@../x/f d/folder@../x d/broken@no d/loop@loop d/pipe|", {}, "d", "d/file*",
                   "1 link to a folder (d/folder/), 3 broken links or special files (d/broken, d/loop, d/pipe)"
@@ -125,7 +126,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
-def test_what_is_sent_and_what_is_counted(pack, tmp_path, case):
+def test_the_archive_has_the_expected_files_and_the_notice_counts_the_omitted_ones(pack, tmp_path, case):
     make(case.tree.split(), case.ignores)
     os.chdir(case.start)
     packed, notice = pack([path.replace("ROOT", str(tmp_path)) for path in case.paths.split()])
@@ -141,7 +142,7 @@ def test_what_is_sent_and_what_is_counted(pack, tmp_path, case):
     ("a", {}, "b", "No such file"),
     ("a", {".": "*.log\n\0\na\n"}, ".", "NUL"),
 ])
-def test_what_is_refused(pack, tmp_path, tree, ignores, paths, words):
+def test_name_clashes_and_unusable_paths_are_rejected(pack, tmp_path, tree, ignores, paths, words):
     make(tree.split(), ignores)
     with pytest.raises(RefusedError, match=words):
         pack([path.replace("ROOT", str(tmp_path)) for path in paths.split()])
@@ -153,12 +154,12 @@ PATTERNS = ["a", "b", "*", "**", "***", "?", "??", "a*", "*b", "*.c", "a**b", "*
             "#a", "\\#a", "\\!a", "\\*a", "é", "a b", "", "[\\]]", "[!]", "[^/]*.c"]
 
 
-def test_patterns_mean_what_they_mean_to_git(pack):
-    dice = random.Random(1)
+def test_ignore_patterns_match_as_in_git(pack):
+    rng = random.Random(1)
 
     def rule():
-        parts = "/".join(dice.choices(PATTERNS + ["a", "**", "*"] * 6, k=dice.choice([1, 1, 2, 3])))
-        return dice.choice(["", "", "!"]) + dice.choice(["", "", "/"]) + parts + dice.choice(["", "", "/"])
+        parts = "/".join(rng.choices(PATTERNS + ["a", "**", "*"] * 6, k=rng.choice([1, 1, 2, 3])))
+        return rng.choice(["", "", "!"]) + rng.choice(["", "", "/"]) + parts + rng.choice(["", "", "/"])
 
     lists = [[pattern] for pattern in PATTERNS] + [["**/" * 40 + "x"], ["*a" * 40 + "x"]]
     lists += [[rule() for _ in range(6)] for _ in range(60)]
@@ -175,7 +176,7 @@ def test_patterns_mean_what_they_mean_to_git(pack):
 
 
 @pytest.mark.parametrize("build_file", ["Makefile", "deep/build.ninja", "notes"])
-def test_times_are_sent_only_as_their_order_and_only_for_make(pack, build_file):
+def test_modification_times_keep_only_their_order_and_only_with_a_build_file(pack, build_file):
     def sent_times(start):
         for name, nanoseconds in (build_file, 0), ("b", 1000), ("c", 1000), ("a", 2000):
             os.utime(name, ns=(0, start * 10**9 + nanoseconds))
@@ -192,14 +193,14 @@ def test_times_are_sent_only_as_their_order_and_only_for_make(pack, build_file):
 
 
 def unpacked(tmp_path, paths, modules=()):
-    """By GNU tar."""
+    """Packs the paths and unpacks them with GNU tar."""
     folder = tmp_path / "unpacked"
     folder.mkdir()
     subprocess.run(["tar", "-x", "-C", folder], input=program.archive(map(Path, paths), modules), check=True)
     return folder
 
 
-def test_python__a_last_part_is_a_name_too_unless_it_is_ambiguous(tmp_path, monkeypatch):
+def test_python__a_path_is_also_available_under_its_basename_unless_that_is_ambiguous(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make(["in/a.csv", "in/set/b", "in/set/out/", "train/data", "test/data", "top", "in/top"], {})
     folder = unpacked(tmp_path, ["in/a.csv", "in/set", "train/data", "test/data", "top", "in/top"])
@@ -226,7 +227,7 @@ def test_python__the_earlier_part_of_a_namespace_package_wins(tmp_path, monkeypa
     assert {path.name: path.read_text() for path in space.iterdir()} == {"both": "b/space/both", "own": "a/space/own"}
 
 
-def test_python__a_prefix_for_caches_does_not_change_the_program(tmp_path, monkeypatch):
+def test_python__pycache_prefix_does_not_change_the_archive(tmp_path, monkeypatch):
     plain = program.archive([])
     monkeypatch.setattr(sys, "pycache_prefix", str(tmp_path))
     assert program.archive([]) == plain
@@ -234,5 +235,5 @@ def test_python__a_prefix_for_caches_does_not_change_the_program(tmp_path, monke
 
 @pytest.mark.parametrize(("path", "name"), [(r"data\deep\a.csv", "data/deep/a.csv"), (r"C:\data\a.csv", "a.csv"),
                                             (r"..\data", "data"), (r"\\host\share\a", "a"), ("C:\\", "")])
-def test_python__names_from_windows_have_slashes(path, name):
+def test_python__windows_paths_get_forward_slashes(path, name):
     assert files.name_of(PureWindowsPath(path)) == name

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What other files repeat of the page's source."""
+"""Values that other files copy from the web page's source stay in sync with it."""
 
 import re
 from pathlib import Path

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""clients/python: how calls are packed, run by calling.py in a process of its own, as on a worker, and unpacked; and
-how many travel together."""
+"""Function calls in clients/python: packing them, running them with calling.py in a separate process as a worker does,
+unpacking the outcomes, and choosing how many calls share a job."""
 import base64
 import io
 import platform
@@ -24,7 +24,7 @@ PYTHON = sys.executable
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    """The program, unpacked as a worker has it."""
+    """The program, unpacked as on a worker."""
     folder = tmp_path_factory.mktemp("program")
     tarfile.open(fileobj=io.BytesIO(program.archive([]))).extractall(folder)
     return folder
@@ -44,7 +44,7 @@ def call(folder, tmp_path):
         body, files = pack(snapshots, blob_of)
         (tmp_path / "in").mkdir()
         packed = b"".join(map(bytes, body.blocks()))
-        if files:  # a form of one file
+        if files:  # a multipart form with one file
             packed = packed.partition(b"\r\n\r\n")[2].rpartition(b"\r\n--")[0]
         (tmp_path / "in" / "input").write_bytes(packed)
         for blob, name in files.items():
@@ -58,7 +58,7 @@ def call(folder, tmp_path):
 
 
 def by_value(source, name):
-    """A function of a main file, which no worker can import."""
+    """Defines a function in __main__, which no worker can import, so it is pickled by value."""
     space = {"__name__": "__main__"}
     exec(textwrap.dedent(source), space)
     return space[name]
@@ -74,7 +74,7 @@ def test_calls_return_their_values_in_order(call):
     assert all(one.error is None and one.seconds >= 0 for one in outcomes)
 
 
-def test_an_exception_is_that_of_the_call_with_its_traceback_and_ends_no_other(call):
+def test_an_exception_keeps_its_type_and_traceback_and_affects_no_other_call(call):
     fail = by_value("""
         def inner(x): raise KeyError(x)
         def fail(x): return inner(x)
@@ -87,7 +87,7 @@ def test_an_exception_is_that_of_the_call_with_its_traceback_and_ends_no_other(c
     assert isinstance(left.error, SystemExit)
 
 
-def test_an_exception_that_cannot_travel_keeps_its_words(call):
+def test_an_exception_that_cannot_be_pickled_keeps_its_message(call):
     fail = by_value("""
         class Two(Exception):
             def __init__(self, a, b): super().__init__(f"{a} and {b}")
@@ -100,7 +100,7 @@ def test_an_exception_that_cannot_travel_keeps_its_words(call):
     assert type(error) is RuntimeError and str(error).endswith("Locked: 1 and 2")
 
 
-def test_a_traceback_has_the_lines_of_files_that_only_this_machine_has(call, tmp_path):
+def test_a_traceback_shows_source_lines_of_files_that_only_the_client_has(call, tmp_path):
     (tmp_path / "mine.py").write_text("def fail():\n    raise ValueError('here')\n")
     space = {"__name__": "__main__"}
     exec(compile((tmp_path / "mine.py").read_text(), str(tmp_path / "mine.py"), "exec"), space)
@@ -108,7 +108,7 @@ def test_a_traceback_has_the_lines_of_files_that_only_this_machine_has(call, tmp
     assert f'File "{tmp_path}/mine.py", line 2, in fail\n    raise ValueError(\'here\')\n' in text
 
 
-def test_a_large_array_comes_as_a_file_and_may_be_changed(call):
+def test_a_large_array_is_sent_as_a_file_and_is_writable(call):
     change = by_value("""
         def change(a, b):
             a[0] = 7
@@ -119,13 +119,13 @@ def test_a_large_array_comes_as_a_file_and_may_be_changed(call):
     assert array[0] == 1
 
 
-def test_what_cannot_be_returned_is_an_exception_of_that_call(call):
+def test_an_unpicklable_result_fails_only_its_call(call):
     generate = by_value("def generate(): return (i for i in range(3))", "generate")
     bad, good = call((generate,), (len, "a"))
     assert isinstance(bad.error, TypeError) and "generator" in str(bad.error) and good.value == 1
 
 
-def test_a_missing_module_is_told_without_a_call(call, monkeypatch):
+def test_a_missing_module_fails_a_call_before_it_runs(call, monkeypatch):
     class Odd:
         def __reduce__(self):
             return by_value("def load(): import not_there", "load"), ()
@@ -147,7 +147,7 @@ def test_another_version_of_python_is_refused_by_the_worker(folder, tmp_path, mo
 
 @pytest.mark.parametrize("large", [numpy.ones(200_000), list(range(400_000)), bytes(2_000_000)], ids=type)
 @pytest.mark.parametrize("series", [None, True, False])
-def test_calls_that_wait_share_the_memory_of_a_large_argument(large, series):
+def test_pending_calls_share_the_memory_of_a_large_argument(large, series):
     snapshots, series = Snapshots(), None if series is None else Series(series)
     first, *others = [snapshots.take(Call(max, (large, number), {}), (), series) for number in range(5)]
     assert first.new_bytes > 1_000_000 and all(one.new_bytes < 70_000 for one in others)
@@ -166,7 +166,7 @@ def test_one_changed_item_of_a_large_global_variable_reaches_the_next_call(table
 
 
 @pytest.mark.parametrize("table", LARGE_GLOBALS[:2])
-def test_a_global_variable_that_costs_too_much_is_reused_with_a_warning_until_a_call_has_ended(table, monkeypatch):
+def test_a_global_that_is_slow_to_pickle_is_reused_with_a_warning_until_a_call_has_ended(table, monkeypatch):
     monkeypatch.setattr("millrace.snapshots.REPEAT_SECONDS", -1)
     read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
 
@@ -194,7 +194,7 @@ def test_files_that_cannot_be_packed_again_fail_every_job(tmp_path):
 
 # ---- another NumPy ----------------------------------------------------------------------------
 
-# Written by NumPy 2.4: a float64, an array, and an array with exchanged axes.
+# Pickled by NumPy 2.4: a float64, an array, and a transposed array.
 NUMPY_2 = (
     "gAWVBQEAAAAAAACMFm51bXB5Ll9jb3JlLm11bHRpYXJyYXmUjAZzY2FsYXKUk5SMBW51bXB5lIwFZHR5cGWUk5SMAmY4lImIh5RSlChLA4wBPJRO"
     "Tk5K/////0r/////SwB0lGJDCAAAAAAAAPg/lIaUUpSME251bXB5Ll9jb3JlLm51bWVyaWOUjAtfZnJvbWJ1ZmZlcpSTlCiWAwAAAAAAAAAAAQKU"
@@ -283,7 +283,7 @@ def test_the_same_files_make_the_same_program(tmp_path):
     assert "data/table.csv" in names([tmp_path / "data"])
 
 
-# ---- how many travel together -------------------------------------------------------------------
+# ---- how many calls share a job
 
 
 def test_pace__sends_single_calls_until_it_knows_how_long_they_take():
@@ -295,14 +295,14 @@ def test_pace__sends_single_calls_until_it_knows_how_long_they_take():
 
 
 @pytest.mark.parametrize("cost, waiting, slots, calls", [
-    (Cost(0.01, 0, 0), 90, 2, 15),  # a share for each slot, and some more for who is ready first
-    (Cost(0.01, 0, 0), 3, 2, 10),  # not less than is worth its way
-    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 500),  # more where a job costs more
+    (Cost(0.01, 0, 0), 90, 2, 15),  # each slot gets several jobs, to balance the load
+    (Cost(0.01, 0, 0), 3, 2, 10),  # at least enough calls to be worth a job's overhead
+    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 500),  # more calls if a job's overhead is higher
     (Cost(10, 0, 0), 1000, 2, 1),
     (Cost(0, 0, 0), 10 ** 9, 1, CALLS_MAX),
-    (Cost(0.001, 0.25, 0), 1000, 1, 4),  # no more than it carries
+    (Cost(0.001, 0.25, 0), 1000, 1, 4),  # no more calls than a job's size limit allows
 ])
-def test_pace__fits_the_calls_to_their_cost_and_to_what_is_left(cost, waiting, slots, calls):
+def test_pace__sizes_jobs_by_the_cost_of_a_call_and_the_calls_left(cost, waiting, slots, calls):
     pace = Pace()
     pace.learn("f", cost)
     assert pace.calls("f", waiting, slots) == calls

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The name of the input never changes the meaning of a line. Real interpreters run each line, and it must print the
-path of the file unchanged."""
+"""The input file's name never changes the meaning of a command line. Real interpreters run each line, which must print
+the file's path unchanged."""
 import os
 import subprocess
 
@@ -10,7 +10,7 @@ from harness import BUILD
 
 REFUSED = 100
 NAMES = ["first draft.txt", "it's \"x\" $(y) `z` $HOME; a&b|c <d> *?[e] {f,g} #{h} @i !j ~ é\\n\\", "a\\\\'b''"]
-SAY = "printf '%s\\n'"
+PRINTF = "printf '%s\\n'"
 SHELL_LINES = [
     "SAY {in} | cat",
     'SAY "{in}"',
@@ -74,7 +74,7 @@ OTHER_LINES = [
 def run(folder, name, line):
     path = folder / name
     path.touch()
-    words = [word.replace("SAY", SAY) for word in line]
+    words = [word.replace("SAY", PRINTF) for word in line]
     return path, subprocess.run([os.path.join(BUILD, "quote-probe"), path, *words], cwd=folder, capture_output=True,
                                 text=True, stdin=subprocess.DEVNULL, check=False,
                                 env={"PATH": "/usr/bin:/bin", "HOME": str(folder), "LANG": "C.UTF-8"})
@@ -97,7 +97,7 @@ def test_other_programs_see_one_path(tmp_path, line):
     check(tmp_path, line)
 
 
-def test_a_raw_string_takes_what_it_can_hold_and_the_rest_is_refused(tmp_path):
+def test_a_raw_string_accepts_only_names_that_it_can_represent(tmp_path):
     line = ["python3", "-Sc", "print(r'{in}')"]
     path, ended = run(tmp_path, 'a \\ "b"', line)
     assert ended.stdout == f"{path}\n"
@@ -106,6 +106,6 @@ def test_a_raw_string_takes_what_it_can_hold_and_the_rest_is_refused(tmp_path):
     assert "pass {in} as an argument of its own" in ended.stderr
 
 
-def test_a_line_that_nests_without_end_is_refused(tmp_path):
+def test_a_too_deeply_nested_line_is_rejected(tmp_path):
     for line in "$(" * 1000 + "{in}", "eval " * 100 + "{in}":
         assert run(tmp_path, "a b", ["sh", "-c", line])[1].returncode == REFUSED

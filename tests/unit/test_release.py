@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/release.py: one version everywhere, and notes that have their form."""
+"""tools/release.py checks that all files name the same version, and that the release notes have the required form."""
 
 import shutil
 import subprocess
@@ -18,7 +18,7 @@ OTHER_LISTS = "### Changed\n\n- B\n\n### Fixed\n\n- C\n\n### Upgrade\n\n- D"
 
 @pytest.fixture
 def copy(tmp_path):
-    """What the script reads and writes, to be changed."""
+    """A scratch copy of the files that the script reads and writes."""
     for name in ("CMakeLists.txt", "CHANGELOG.md", release.PACKAGE):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
@@ -26,18 +26,18 @@ def copy(tmp_path):
     return tmp_path
 
 
-def test_version_and_notes_of_this_tree_are_in_order():
+def test_this_tree_passes_the_release_check():
     assert release.faults(ROOT) == []
 
 
-def test_a_version_that_differs_somewhere_is_a_fault(copy):
+def test_an_image_tag_of_another_version_is_reported(copy):
     version = release.version_of(copy)
     gateway = copy / "k8s" / "base" / "gateway.yaml"
     gateway.write_text(gateway.read_text().replace(f"millrace-api:{version}", "millrace-api:0.0.1"))
     assert release.faults(copy) == [f"k8s/base/gateway.yaml: an image of 0.0.1, the version is {version}"]
 
 
-def test_a_python_client_of_another_version_is_a_fault(copy):
+def test_a_python_client_of_another_version_is_reported(copy):
     package = copy / release.PACKAGE
     package.write_text(package.read_text().replace(release.version_of(copy), "0.0.1"))
     assert [fault.partition(": ")[2] for fault in release.faults(copy)] == [
@@ -51,11 +51,11 @@ def test_a_python_client_of_another_version_is_a_fault(copy):
     (f"### New\n\n- A (#12)\n\n{OTHER_LISTS}", "number of an issue"),
     (f"### New\n\n- A, by 9186f16c\n\n{OTHER_LISTS}", "is a commit"),
 ])
-def test_notes_without_their_form_are_refused(text, fault):
+def test_malformed_release_notes_are_reported(text, fault):
     assert [fault in found for found in release.faults_of(text)] == [True]
 
 
-def test_the_next_version_begins_everywhere_and_wants_its_notes(copy):
+def test_begin_sets_the_version_everywhere_and_check_then_requires_notes(copy):
     old = release.version_of(copy)
     release.begin(copy, "99.0.0")
     assert release.version_of(copy) == "99.0.0"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The test runner, tools/suite: it chooses the tests of a part, and no failure or skip gets lost on the way."""
+"""The test runner, tools/suite, selects the tests of a part and reports every failure and skip."""
 
 import os
 import subprocess
@@ -49,7 +49,7 @@ def test_pytest__each_outcome_is_counted_and_strict_fails_an_unlisted_skip(tmp_p
         "passes": ("passed", "passed"), "has_a_long_form": ("passed", "passed"),
         "fails": ("failed", "failed"), "lacks_a_fixture": ("failed", "failed"),
         "lacks_a_program": ("skipped", "failed"), "lacks_a_listed_program": ("skipped", "skipped")}
-    assert found["passes"].cpu_seconds >= 0.15  # that of its child, in ticks of 10 ms
+    assert found["passes"].cpu_seconds >= 0.15  # includes its child; measured in ticks of 10 ms
     assert not report.total(list(found.values()))
     assert capsys.readouterr().out.endswith("\n2 passed, 2 failed, 2 skipped\n")
 
@@ -78,7 +78,7 @@ def test_a_run_in_which_nothing_passed_fails():
     assert not report.total([outcomes.Outcome("file", "test", "skipped")])
 
 
-def test_every_mark_is_run_whole_by_a_part_and_every_place_exists():
+def test_parts__cover_every_mark_and_name_only_existing_paths():
     runs = [run for runs in (*parts.PARTS.values(), parts.QUICK) for run in runs]
     assert {mark for run in runs if run.places == ("",) for mark in run.marks} == set(selection.PARTS)
     assert [place for run in runs for place in run.places if not (TESTS / place).exists()] == []

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_textfile.c - the same list, however it was saved. */
+/* test_textfile.c - text files read the same in any encoding and with any line endings. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,20 +8,20 @@
 #include "common/textfile.h"
 #include "tests/unit/check.h"
 
-static void check_plain(const char *saved, size_t len, const char *meant)
+static void check_plain(const char *saved, size_t len, const char *expected)
 {
     struct buf text = {0};
 
     buf_append(&text, saved, len);
     textfile_plain(&text);
-    assert_string_equal(text.data, meant);
-    assert_int_equal(text.len, strlen(meant));
+    assert_string_equal(text.data, expected);
+    assert_int_equal(text.len, strlen(expected));
     buf_free(&text);
 }
 
-#define PLAIN(saved, meant) check_plain(saved, sizeof(saved) - 1, meant)
+#define PLAIN(saved, expected) check_plain(saved, sizeof(saved) - 1, expected)
 
-static void text__is_the_same_however_it_was_saved(void **state)
+static void text__is_normalised_to_utf8_and_newlines(void **state)
 {
     (void)state;
     PLAIN("", "");
@@ -30,20 +30,20 @@ static void text__is_the_same_however_it_was_saved(void **state)
     PLAIN("\xef\xbb\xbf"
           "a\r\nb\r\n",
           "a\nb\n");
-    PLAIN("a\rb\r\r", "a\nb\n\n"); /* an old Mac's */
+    PLAIN("a\rb\r\r", "a\nb\n\n"); /* classic Mac OS */
     PLAIN("\xff\xfe"
           "a\0\r\0\n\0\xe4\0",
           "a\n\xc3\xa4");
     PLAIN("\xfe\xff\0a\x20\xac\xd8\x3d\xde\x00", "a\xe2\x82\xac\xf0\x9f\x98\x80");
-    PLAIN("a\0b\0", "ab"); /* without a mark */
+    PLAIN("a\0b\0", "ab"); /* UTF-16 without a byte order mark */
     PLAIN("\0a\0b", "ab");
     PLAIN("\xff\xfe"
           "a\0\x3d\xd8",
-          "a\xef\xbf\xbd"); /* half a character */
+          "a\xef\xbf\xbd"); /* an unpaired surrogate */
     PLAIN("\xff\xfe", "");
 }
 
-static void text__is_told_where_it_is_not_utf8(void **state)
+static void text__that_is_not_utf8_is_reported_with_its_line(void **state)
 {
     struct buf   text = {0};
     struct fault why;
@@ -57,7 +57,7 @@ static void text__is_told_where_it_is_not_utf8(void **state)
     buf_free(&text);
 }
 
-static void lines__have_no_blanks_around_them_and_none_is_empty(void **state)
+static void lines__are_trimmed_and_empty_ones_skipped(void **state)
 {
     char  text[] = "\n  one two \t\n \n\nthree", *rest = text;
     int   number = 0;
@@ -71,7 +71,7 @@ static void lines__have_no_blanks_around_them_and_none_is_empty(void **state)
     assert_null(text_next_line(&rest, &number));
 }
 
-static void words__are_parted_by_blanks_and_commas(void **state)
+static void words__are_separated_by_whitespace_and_commas(void **state)
 {
     static const char *const lists[] = {"hash,image", "hash image", " hash ,\timage,\r\n", ",hash\n\nimage"};
     char                     none[] = " ,, ", *nothing = none;
@@ -88,8 +88,8 @@ static void words__are_parted_by_blanks_and_commas(void **state)
     assert_null(text_next_word(&nothing));
 }
 
-/* The pipe stays open: who wrote the key may live on. */
-static void a_key__is_the_first_line_with_anything_in_it(void **state)
+/* The pipe stays open, because the process that wrote the key may keep running. */
+static void key__is_the_first_non_empty_line(void **state)
 {
     static const char saved[] = "\xef\xbb\xbf\r\n  secret \r\n";
     int               ends[2];
@@ -112,7 +112,7 @@ static void a_key__is_the_first_line_with_anything_in_it(void **state)
     close(ends[1]);
 }
 
-static void a_file__that_is_too_long_is_refused(void **state)
+static void file__that_is_too_long_is_rejected(void **state)
 {
     struct buf   text = {0};
     struct fault why;
@@ -126,12 +126,12 @@ static void a_file__that_is_too_long_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(text__is_the_same_however_it_was_saved),
-        cmocka_unit_test(text__is_told_where_it_is_not_utf8),
-        cmocka_unit_test(lines__have_no_blanks_around_them_and_none_is_empty),
-        cmocka_unit_test(words__are_parted_by_blanks_and_commas),
-        cmocka_unit_test(a_key__is_the_first_line_with_anything_in_it),
-        cmocka_unit_test(a_file__that_is_too_long_is_refused),
+        cmocka_unit_test(text__is_normalised_to_utf8_and_newlines),
+        cmocka_unit_test(text__that_is_not_utf8_is_reported_with_its_line),
+        cmocka_unit_test(lines__are_trimmed_and_empty_ones_skipped),
+        cmocka_unit_test(words__are_separated_by_whitespace_and_commas),
+        cmocka_unit_test(key__is_the_first_non_empty_line),
+        cmocka_unit_test(file__that_is_too_long_is_rejected),
     };
 
     return cmocka_run_group_tests_name("textfile", tests, NULL, NULL);

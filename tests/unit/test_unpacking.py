@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An archive that the reader accepts unpacks as with GNU tar; the others are refused with the reason."""
+"""An archive that the tar reader accepts unpacks as with GNU tar. Any other is rejected with a reason."""
 import bz2
 import gzip
 import io
@@ -17,7 +17,7 @@ from harness import BUILD
 
 
 def archive(words):
-    """Of `file`, `folder/`, `symlink@target` and `hardlink=target`. Each file has other bytes."""
+    """Builds a tar from words like `file`, `folder/`, `symlink@target` and `hardlink=target`. All files differ."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
         for number, word in enumerate(words):
@@ -38,7 +38,7 @@ def contents(folder):
 
 @pytest.fixture
 def unpack(tmp_path):
-    """Returns the refusal, or "" after it has compared the files with those of GNU tar."""
+    """Unpacks an archive and returns the error. On success, compares the files with GNU tar's and returns ""."""
     numbers = itertools.count()
 
     def run(data):
@@ -59,7 +59,7 @@ def unpack(tmp_path):
 
 @pytest.mark.parametrize("words", ["a a=a", "d/ d/a d/a=./d/a d/", "a a", "a b=a a", "a b=a a=b", "a a/ a/b", "a/ a",
                                    "l@a l", "l@a l/ l/b", "a l@a d/m=l", "a d/l@./../a", "l@a l=l"])
-def test_the_later_entry_of_a_name_counts(unpack, words):
+def test_the_last_entry_with_a_name_wins(unpack, words):
     assert unpack(archive(words.split())) == ""
 
 
@@ -75,14 +75,14 @@ def test_the_later_entry_of_a_name_counts(unpack, words):
     ("a/b a", "both a file and a folder"),
     pytest.param("x" * 256, "255 bytes", id="long"),
 ])
-def test_what_could_not_be_unpacked_is_refused_by_the_reader(unpack, words, reason):
+def test_the_reader_rejects_archives_that_cannot_be_unpacked(unpack, words, reason):
     assert reason in unpack(archive(words.split()))
 
 
-def test_no_order_of_entries_passes_the_reader_and_fails_later(unpack):
-    dice, names = random.Random(1), ["a", "b", "a/b", "b/a"]
+def test_an_archive_that_the_reader_accepts_always_unpacks(unpack):
+    rng, names = random.Random(1), ["a", "b", "a/b", "b/a"]
     forms = ["{}", "{}", "{}/", "{}@{}", "{}={}"]
-    refusals = [unpack(archive([dice.choice(forms).format(*dice.choices(names, k=2)) for _ in range(4)]))
+    refusals = [unpack(archive([rng.choice(forms).format(*rng.choices(names, k=2)) for _ in range(4)]))
                 for _ in range(200)]
     assert 20 < refusals.count("") < 180
 
@@ -97,9 +97,9 @@ def zipped(data):
 @pytest.mark.parametrize("size", [10, 5000])
 @pytest.mark.parametrize(("wrap", "words"), [(zipped, "zip file"), (gzip.compress, "Content-Encoding: gzip"),
                                              (bz2.compress, "bzip2"), (lzma.compress, "xz"), (bytes, "?name=FILE")])
-def test_other_formats_are_called_by_their_names(unpack, wrap, words, size):
+def test_the_error_for_another_format_names_that_format(unpack, wrap, words, size):
     assert words in unpack(wrap(random.Random(1).randbytes(size)))
 
 
-def test_a_file_whose_name_begins_like_another_format_is_a_file(unpack):
+def test_a_tar_whose_first_name_looks_like_a_magic_number_is_unpacked(unpack):
     assert unpack(archive(["BZh9.py"])) == ""

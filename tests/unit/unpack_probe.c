@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unpack-probe FOLDER < TAR - unpacks a file as a worker does. Exits with 1 for what the reader refuses, and so a
- * gateway does, and with 2 for what only the unpacking finds. */
+/* unpack-probe FOLDER < TAR - unpacks an archive as a worker does. Exits with 1 if the tar reader rejects it, as a
+ * gateway would, and with 2 for an error that only unpacking finds. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
