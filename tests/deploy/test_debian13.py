@@ -61,7 +61,7 @@ def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
 
 
 @in_systems
-@pytest.mark.parametrize("name", ["tls", "image", "image_colours", "image_notes", "each_kind"])
+@pytest.mark.parametrize("name", ["tls", "image", "image_colours", "image_metadata", "each_kind"])
 def test_features_that_depend_on_library_versions_work(after_demo, name):
     """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
     root, _ = after_demo(RELEASE)
