@@ -1,6 +1,6 @@
-# What systemd reads. Below the prefixes /usr and /usr/local it looks by itself; elsewhere: docs/start/install.md.
-# The units name the programs by their whole path, and `cmake --install --prefix` may choose another prefix than the
-# build did. So they are made when they are installed.
+# Files for systemd. It finds them below the prefixes /usr and /usr/local; for others see docs/start/install.md.
+# The units contain the programs' absolute paths, and `cmake --install --prefix` may override the build's prefix, so the
+# units are generated at install time.
 install(CODE "
     get_filename_component(prefix \"\${CMAKE_INSTALL_PREFIX}\" ABSOLUTE BASE_DIR \"\${CMAKE_BINARY_DIR}\")
     set(programs \"\${prefix}/${CMAKE_INSTALL_BINDIR}\")

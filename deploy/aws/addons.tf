@@ -1,20 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-# What EKS itself keeps in a cluster. Versions: what var.addon_versions says, else the one that is EKS's default for this
-# Kubernetes; deploy/up records those that it found, so that they change when somebody wants it.
+# The EKS add-ons. Each has the version in var.addon_versions, or else EKS's default for this Kubernetes version.
+# deploy/up records the versions that it found, so they change only on request.
 
 locals {
   addons = {
-    vpc-cni                = { enableNetworkPolicy = "true" } # without it network.yaml is only paper
+    vpc-cni                = { enableNetworkPolicy = "true" } # enforces the network policies
     kube-proxy             = null
     eks-pod-identity-agent = null
     coredns                = null
     metrics-server         = null
-    # By this tag deploy/down finds volumes that stayed behind.
+    # deploy/down finds leftover volumes by this tag.
     aws-ebs-csi-driver = { controller = { extraVolumeTags = { "millrace:cluster" = var.name } } }
     aws-efs-csi-driver = null
   }
-  before_nodes = ["vpc-cni", "kube-proxy", "eks-pod-identity-agent"] # nodes are not ready without
-  # EKS does not always name a default of these, and without one there would be no plan: the newest that fits.
+  before_nodes = ["vpc-cni", "kube-proxy", "eks-pod-identity-agent"] # nodes need these to become ready
+  # EKS does not always have a default version of these, which would fail the plan. Use the newest compatible one.
   without_default = ["aws-efs-csi-driver", "metrics-server"]
 }
 

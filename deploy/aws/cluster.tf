@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The control plane, and who may speak to it.
+# The control plane, and who may access it.
 
 locals {
   kubernetes_version = "1.${max([for one in compact([var.kubernetes_version, var.cluster_version]) : tonumber(split(".", one)[1])]...)}"
@@ -21,7 +21,7 @@ resource "aws_iam_role_policy_attachment" "cluster" {
   policy_arn = "${local.policies}/AmazonEKSClusterPolicy"
 }
 
-# Made here, else EKS makes one that keeps logs for ever and outlives the cluster.
+# Created here; otherwise EKS creates a log group that keeps logs forever and outlives the cluster.
 resource "aws_cloudwatch_log_group" "cluster" {
   name              = "/aws/eks/${var.name}/cluster"
   retention_in_days = var.log_days
@@ -32,21 +32,21 @@ resource "aws_eks_cluster" "this" {
   version                       = local.kubernetes_version
   role_arn                      = aws_iam_role.cluster.arn
   enabled_cluster_log_types     = ["api", "audit", "authenticator", "controllerManager", "scheduler"]
-  bootstrap_self_managed_addons = false # addons.tf has them, with versions
+  bootstrap_self_managed_addons = false # addons.tf installs them, with versions
 
   access_config {
-    authentication_mode                         = "API" # access entries alone, no ConfigMap
+    authentication_mode                         = "API" # only access entries, no aws-auth ConfigMap
     bootstrap_cluster_creator_admin_permissions = true
   }
 
-  # At the end of its support the version is raised rather than the price.
+  # When standard support ends, AWS upgrades the cluster instead of charging for extended support.
   upgrade_policy {
     support_type = "STANDARD"
   }
 
   vpc_config {
     subnet_ids              = [for zone in local.zones : aws_subnet.private[zone].id]
-    endpoint_private_access = true # nodes stay inside
+    endpoint_private_access = true # nodes reach the API within the VPC
     endpoint_public_access  = true
     public_access_cidrs     = local.api_ranges
   }
@@ -54,7 +54,7 @@ resource "aws_eks_cluster" "this" {
   lifecycle {
     precondition {
       condition     = length(local.api_ranges) > 0 && alltrue([for range in local.api_ranges : !can(regex(local.reserved, range))])
-      error_message = "EKS lets no private network reach the cluster's API. Set api_ranges in deploy/aws/REGION-NAME.tfvars to the public addresses that you come from, such as [\"203.0.113.7/32\"]."
+      error_message = "EKS does not accept private networks for access to the cluster's API. Set api_ranges in deploy/aws/REGION-NAME.tfvars to the public addresses that you connect from, such as [\"203.0.113.7/32\"]."
     }
   }
 

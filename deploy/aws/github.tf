@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# What workflows of one repository may do, by a token that GitHub signs for each run; no key is stored anywhere. deploy: those
-# that run in one environment, which is where approvals are asked for. look: those of pull requests, which may read.
+# Roles for the GitHub workflows of one repository. GitHub signs a token for each run (OIDC), so no key is stored.
+#   deploy  for workflows that run in one GitHub environment, which can require approvals
+#   look    for pull requests; read-only
 
 locals {
   has_github = var.github_repository != null
@@ -9,10 +10,10 @@ locals {
     deploy = "repo:${var.github_repository}:environment:${var.github_environment}"
     look   = "repo:${var.github_repository}:pull_request"
   } : {}
-  # in the cluster
+  # Each role's access policy in the cluster.
   github_access = {
-    deploy = "AmazonEKSClusterAdminPolicy" # the manifests hold classes, rights and an admission policy
-    look   = "AmazonEKSViewPolicy"         # no secrets
+    deploy = "AmazonEKSClusterAdminPolicy" # the manifests have classes, RBAC rules and an admission policy
+    look   = "AmazonEKSViewPolicy"         # cannot read secrets
   }
   github_reads  = ["ecr:BatchCheckLayerAvailability", "ecr:BatchGetImage", "ecr:DescribeImages", "ecr:GetDownloadUrlForLayer"]
   github_writes = ["ecr:CompleteLayerUpload", "ecr:InitiateLayerUpload", "ecr:PutImage", "ecr:UploadLayerPart"]
@@ -54,7 +55,7 @@ resource "aws_iam_role_policy" "github" {
     Version = "2012-10-17"
     Statement = [
       { Effect = "Allow", Action = ["eks:DescribeCluster"], Resource = [aws_eks_cluster.this.arn] },
-      { Effect = "Allow", Action = ["ecr:GetAuthorizationToken"], Resource = ["*"] }, # it has no resource
+      { Effect = "Allow", Action = ["ecr:GetAuthorizationToken"], Resource = ["*"] }, # cannot be scoped
       {
         Effect   = "Allow"
         Action   = concat(local.github_reads, each.key == "deploy" ? local.github_writes : [])

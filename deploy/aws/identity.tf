@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What pods may do in the account, by EKS Pod Identity: a role for each service account that needs one, which nobody
-# else can take. No issuer of tokens is named, so nothing of it has to be found out first.
+# The AWS permissions of pods, by EKS Pod Identity. Each service account that needs any has a role that only it can
+# assume. The roles name no token issuer, so they do not have to wait for the cluster's issuer URL.
 
 locals {
   pods = {
@@ -9,14 +9,14 @@ locals {
     efs        = { namespace = "kube-system", service_account = "efs-csi-controller-sa" }
     logs       = { namespace = local.charts["loki"], service_account = "loki" }
   }
-  # chart -> its namespace, of the list that deploy/up installs from
+  # chart -> namespace, from the list that deploy/up installs from
   charts = {
     for line in split("\n", file("${path.module}/../charts/versions")) :
     split(" ", line)[0] => split(" ", line)[4] if length(split(" ", line)) == 5 && !startswith(line, "#")
   }
   own_policies = {
     autoscaler = [
-      { # it looks at all: none of these can be narrowed down
+      { # read-only; these actions cannot be limited to a resource
         Effect = "Allow"
         Action = [
           "autoscaling:DescribeAutoScalingGroups",
@@ -33,7 +33,7 @@ locals {
         Resource  = "*"
         Condition = {}
       },
-      { # and moves its own
+      { # scaling, only for this cluster's groups
         Effect    = "Allow"
         Action    = ["autoscaling:SetDesiredCapacity", "autoscaling:TerminateInstanceInAutoScalingGroup"]
         Resource  = "arn:${local.partition}:autoscaling:${var.region}:${local.account}:autoScalingGroup:*"
@@ -50,7 +50,7 @@ locals {
       },
     ]
   }
-  managed_policies = { # both touch what the driver has tagged and nothing else
+  managed_policies = { # both allow changes only to resources that the driver has tagged
     ebs = "${local.policies}/AmazonEBSCSIDriverPolicyV2"
     efs = "${local.policies}/service-role/AmazonEFSCSIDriverPolicy"
   }
@@ -66,7 +66,7 @@ resource "aws_iam_role" "pod" {
       Effect    = "Allow"
       Action    = ["sts:AssumeRole", "sts:TagSession"]
       Principal = { Service = "pods.eks.amazonaws.com" }
-      # EKS names the pod when it asks for the role.
+      # EKS sets these tags when it assumes the role for a pod.
       Condition = {
         StringEquals = {
           "aws:RequestTag/eks-cluster-arn"            = "arn:${local.partition}:eks:${var.region}:${local.account}:cluster/${var.name}"

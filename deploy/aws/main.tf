@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# A cluster for Millrace in any account and region: network.tf, cluster.tf, nodes.tf, addons.tf, identity.tf, storage.tf,
-# github.tf. docs/operate/aws.md says what each is for and what it costs; deploy/up and deploy/down do the rest.
+# An EKS cluster for Millrace in any account and region. This file has the look-ups and values that the others share.
+# docs/operate/aws.md describes the parts and their cost; deploy/up and deploy/down run Terraform and do the rest.
 
 data "aws_partition" "here" {}
 
 data "aws_caller_identity" "here" {}
 
-# No local zones: they lack most of what follows.
+# Excludes Local Zones, which lack most of the services used here.
 data "aws_availability_zones" "here" {
   state = "available"
 
@@ -30,7 +30,7 @@ locals {
   partition = data.aws_partition.here.partition
   policies  = "arn:${local.partition}:iam::aws:policy"
 
-  # zone -> the types it has, in the order of var.instance_types
+  # zone -> the instance types that it offers, in the order of var.instance_types
   offered = {
     for zone in data.aws_availability_zones.here.names : zone => [
       for type in var.instance_types : type if contains([
@@ -42,7 +42,7 @@ locals {
   usable = sort([for zone, types in local.offered : zone if length(types) > 0])
   zones  = slice(local.usable, 0, min(3, length(local.usable)))
 
-  # One place says how nodes are: the tests hold the pods' requests against it, the simulator computes with it.
+  # hpa/nodes.yaml is the one definition of the nodes. The tests check pod requests against it; the simulator reads it.
   groups      = { for group in yamldecode(file("${path.module}/../../hpa/nodes.yaml")).groups : group.name => group }
   workers     = local.groups["millrace-worker"]
   system      = local.groups["system"]
@@ -52,6 +52,6 @@ locals {
 check "zones" {
   assert {
     condition     = length(local.zones) == 3
-    error_message = "${var.region} has ${length(local.zones)} zones with nodes of these types; brokers and gateways are made for three."
+    error_message = "${var.region} has ${length(local.zones)} zones with these instance types; the brokers and gateways are designed for three."
   }
 }

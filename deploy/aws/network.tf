@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# Two networks in each zone: nodes in the private one, balancers and NAT in the public one.
+# Two subnets in each zone: a private one for nodes, and a public one for load balancers and NAT.
 
 resource "aws_vpc" "this" {
   cidr_block           = var.network
   enable_dns_support   = true
-  enable_dns_hostnames = true # names of EFS
+  enable_dns_hostnames = true # EFS is mounted by name
 
   tags = { Name = var.name }
 }
 
-# Nothing belongs to it: whoever forgets to name a group reaches nobody.
+# The default group has no rules, so a resource that names no security group can reach nothing.
 resource "aws_default_security_group" "this" {
   vpc_id = aws_vpc.this.id
 }
@@ -20,7 +20,7 @@ resource "aws_internet_gateway" "this" {
   tags = { Name = var.name }
 }
 
-# A /19: every pod has an address of its own.
+# A /19, because every pod has its own address.
 resource "aws_subnet" "private" {
   for_each = toset(local.zones)
 
@@ -35,7 +35,7 @@ resource "aws_subnet" "private" {
   }
 }
 
-# A /24, behind the private ones. Nothing gets a public address by itself.
+# A /24, after the private subnets. Public addresses are not assigned automatically.
 resource "aws_subnet" "public" {
   for_each = toset(local.zones)
 
@@ -115,7 +115,7 @@ resource "aws_route_table_association" "private" {
   subnet_id      = each.value.id
 }
 
-# Layers of images and logs go to S3 without paying the NAT.
+# Image layers and logs reach S3 without NAT charges.
 resource "aws_vpc_endpoint" "s3" {
   vpc_id            = aws_vpc.this.id
   service_name      = "${data.aws_partition.here.reverse_dns_prefix}.${var.region}.s3"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# Nodes, as hpa/nodes.yaml wants them: a group for the system over all zones, and a group of workers in each zone. A group
-# that spans zones is kept even by EC2, which ends busy nodes for it (AZRebalance); one that does not has nothing to even.
+# The node groups of hpa/nodes.yaml: one system group across all zones, and one worker group per zone. EC2 balances a
+# group that spans zones by terminating nodes, even busy ones (AZRebalance); a group in one zone avoids that.
 
-# Of nodes, not of pods: those cannot reach it (hop limit below) and have roles of their own.
+# The nodes' role. Pods cannot use it (see the hop limit below) and have their own roles.
 resource "aws_iam_role" "node" {
   name_prefix = "${var.name}-node-"
   assume_role_policy = jsonencode({
@@ -24,7 +24,7 @@ resource "aws_launch_template" "node" {
 
   metadata_options {
     http_tokens                 = "required"
-    http_put_response_hop_limit = 1 # the node itself; pods are a hop further
+    http_put_response_hop_limit = 1 # only the node itself; pods are one hop further
   }
 
   block_device_mappings {
@@ -101,7 +101,7 @@ resource "aws_eks_node_group" "worker" {
   subnet_ids             = [aws_subnet.private[each.key].id]
   ami_type               = "AL2023_x86_64_STANDARD"
   capacity_type          = var.spot ? "SPOT" : "ON_DEMAND"
-  # On Spot EC2 takes of several the pool that it is least likely to need back, which is what EKS asks of it.
+  # For Spot, EKS has EC2 choose the instance type that is least likely to be reclaimed.
   instance_types = var.spot ? local.offered[each.key] : slice(local.offered[each.key], 0, 1)
   labels         = local.workers.labels
 
@@ -131,14 +131,14 @@ resource "aws_eks_node_group" "worker" {
 
   lifecycle {
     create_before_destroy = true
-    ignore_changes        = [scaling_config[0].desired_size] # the Cluster Autoscaler's
+    ignore_changes        = [scaling_config[0].desired_size] # set by the Cluster Autoscaler
   }
 
   depends_on = [aws_iam_role_policy_attachment.node, aws_eks_addon.before_nodes, aws_route.nat, aws_route_table_association.private]
 }
 
-# What a node of an empty group would be like, for who decides whether one would help. The tags that let the group be found,
-# k8s.io/cluster-autoscaler/enabled and .../NAME = owned, are EKS's own doing.
+# These tags describe the nodes of an empty group, so that the Cluster Autoscaler can decide whether a pod would fit.
+# EKS itself adds the discovery tags k8s.io/cluster-autoscaler/enabled and .../NAME = owned.
 locals {
   template = "k8s.io/cluster-autoscaler/node-template"
   template_tags = merge(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What deploy/up and workflows go on with.
+# Values for deploy/up and the workflows.
 
 output "cluster" {
   value = aws_eks_cluster.this.name
@@ -18,12 +18,12 @@ output "file_system" {
 }
 
 output "source_ranges" {
-  description = "comma separated, as k8s/overlays/eks/eks.env has them"
+  description = "comma-separated, as in k8s/overlays/eks/eks.env"
   value       = join(",", var.source_ranges)
 }
 
 output "registry" {
-  description = "host, and the beginning of the repositories' names"
+  description = "the registry's host and the prefix of the repository names"
   value       = trimsuffix(aws_ecr_repository.this["millrace-api"].repository_url, "/millrace-api")
 }
 
@@ -36,7 +36,7 @@ output "log_days" {
 }
 
 output "nodes_max" {
-  description = "of all groups together, for the Cluster Autoscaler"
+  description = "the maximum number of nodes in all groups, for the Cluster Autoscaler"
   value       = local.max_workers + local.system.max
 }
 
@@ -57,8 +57,8 @@ output "look_role" {
   value = local.has_github ? aws_iam_role.github["look"].arn : null
 }
 
-# For the estimate of deploy/up.
+# For the cost estimate of deploy/up.
 output "priced" {
-  description = "what runs all the time, and what a worker is"
+  description = "the resources that always run, and the type and maximum number of workers"
   value       = "system=${aws_eks_node_group.system.instance_types[0]} systems=${local.system.min} worker=${var.spot ? "spot" : "on-demand"} type=${local.offered[local.zones[0]][0]} nats=${length(local.nat_zones)} workers=${local.max_workers}"
 }

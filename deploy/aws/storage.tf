@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where things lie: blobs on a file system that all nodes share, images in ECR, logs in S3. Disks of brokers and store are
-# the cluster's own doing (k8s/overlays/eks/storage.yaml).
+# Storage: blobs on a file system that all nodes share, images in ECR, logs in S3. The cluster itself creates the disks
+# of the brokers and the store (k8s/overlays/eks/storage.yaml).
 
 resource "aws_efs_file_system" "blobs" {
   creation_token  = "${var.name}-blobs"
   encrypted       = true
-  throughput_mode = "elastic" # pays by what is moved; bursting starves a small file system of many workers
+  throughput_mode = "elastic" # billed by transfer; bursting mode would throttle a small, busy file system
 
   tags = { Name = "${var.name}-blobs" }
 }
@@ -42,7 +42,7 @@ resource "aws_ecr_repository" "this" {
 
   name                 = "${var.name}/${each.key}"
   image_tag_mutability = "IMMUTABLE"
-  force_delete         = true # what is in it can be built again
+  force_delete         = true # the images can be rebuilt
 
   image_scanning_configuration {
     scan_on_push = true
@@ -63,10 +63,10 @@ resource "aws_ecr_lifecycle_policy" "this" {
   })
 }
 
-# Its name is random, so that one that was left behind is in nobody's way.
+# The name has a random suffix, so a bucket left from an earlier cluster causes no conflict.
 resource "aws_s3_bucket" "logs" {
   bucket_prefix = "${var.name}-logs-"
-  force_destroy = true # deploy/down decides whether it goes
+  force_destroy = true # deploy/down decides whether to delete it
 }
 
 resource "aws_s3_bucket_public_access_block" "logs" {
@@ -95,7 +95,7 @@ resource "aws_s3_bucket_lifecycle_configuration" "logs" {
     status = "Enabled"
     filter {}
     expiration {
-      days = var.log_days + 7 # after Loki's own deletion, for what it forgot
+      days = var.log_days + 7 # removes what Loki's own retention missed
     }
     abort_incomplete_multipart_upload {
       days_after_initiation = 1

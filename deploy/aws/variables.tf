@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-# What differs between clusters. Accounts, zones and images of nodes are looked up.
+# The settings of a cluster. The account, the zones and the node images are looked up.
 
 variable "region" {
-  description = "where, such as eu-central-1"
+  description = "the AWS region, such as eu-central-1"
   type        = string
 }
 
 variable "name" {
-  description = "of the cluster, and the beginning of the name of whatever belongs to it"
+  description = "the cluster's name, and the prefix of its resources' names"
   type        = string
 
   validation {
@@ -17,7 +17,7 @@ variable "name" {
 }
 
 variable "source_ranges" {
-  description = "networks that may reach the gateways; nobody is the default of none, so it has to be said"
+  description = "networks that may reach the gateways; required, because no default is safe"
   type        = list(string)
 
   validation {
@@ -27,7 +27,7 @@ variable "source_ranges" {
 }
 
 variable "api_ranges" {
-  description = "networks that may reach the cluster's API, which asks for an identity besides; null: the public ones of source_ranges"
+  description = "networks that may reach the cluster's API, which also requires authentication; null: the public networks in source_ranges"
   type        = list(string)
   default     = null
 
@@ -38,13 +38,13 @@ variable "api_ranges" {
 }
 
 variable "admins" {
-  description = "ARNs of IAM roles and users that may do everything in the cluster, besides who made it"
+  description = "ARNs of IAM roles and users that administer the cluster, in addition to its creator"
   type        = set(string)
   default     = []
 }
 
 variable "kubernetes_version" {
-  description = "minor version; the Cluster Autoscaler's follows it"
+  description = "the minor version of Kubernetes; it also selects the Cluster Autoscaler's version"
   type        = string
   default     = "1.35"
 
@@ -55,31 +55,31 @@ variable "kubernetes_version" {
 }
 
 variable "cluster_version" {
-  description = "what the cluster has already, as deploy/up finds it. Where AWS has raised it by itself that is the least, since EKS takes no step back"
+  description = "the existing cluster's version, set by deploy/up. It is the minimum, because AWS may have upgraded the cluster and EKS cannot downgrade"
   type        = string
   default     = null
 }
 
 variable "addon_versions" {
-  description = "add-on -> version, as deploy/up records them when it makes the cluster; those not named get the default of kubernetes_version"
+  description = "add-on -> version, recorded by deploy/up when it creates the cluster; other add-ons get the default for kubernetes_version"
   type        = map(string)
   default     = {}
 }
 
 variable "spot" {
-  description = "workers on Spot: cheaper, and any of them may be taken away at two minutes' notice"
+  description = "run workers on Spot instances, which are cheaper but can be reclaimed at two minutes' notice"
   type        = bool
   default     = false
 }
 
 variable "instance_types" {
-  description = "equal in CPUs (4) and memory (16 GiB), the preferred one first; a zone gets those that it has. Only on Spot are several in use at once"
+  description = "instance types with 4 CPUs and 16 GiB, the preferred one first. Each zone uses those that it offers; only Spot uses several at once"
   type        = list(string)
   default     = ["m7i.xlarge", "m6i.xlarge", "m7a.xlarge", "m6a.xlarge", "m5.xlarge", "m5a.xlarge"]
 }
 
 variable "max_workers" {
-  description = "nodes for workers; null: what hpa/nodes.yaml says. The Cluster Autoscaler keeps to it, each zone's group could hold as many"
+  description = "the maximum number of worker nodes; null: the value in hpa/nodes.yaml. The Cluster Autoscaler enforces the total; each zone's group has the same maximum"
   type        = number
   default     = null
 
@@ -90,35 +90,35 @@ variable "max_workers" {
 }
 
 variable "network" {
-  description = "of the VPC, a /16 of private addresses; another one where networks are to be joined"
+  description = "the VPC's addresses, a private /16; change it if it overlaps with a network that you connect"
   type        = string
   default     = "10.64.0.0/16"
 
   validation {
     condition     = can(regex("^(10\\.[0-9]{1,3}|172\\.(1[6-9]|2[0-9]|3[01])|192\\.168)\\.0\\.0/16$", var.network)) && can(cidrnetmask(var.network))
-    error_message = "network: a private IPv4 /16; the network policies know no other."
+    error_message = "network: a private IPv4 /16; the network policies assume private addresses."
   }
 }
 
 variable "nat_per_zone" {
-  description = "a NAT gateway in each zone; otherwise one, and a lost zone may take the way out along for all"
+  description = "a NAT gateway in each zone; otherwise there is one, and the loss of its zone cuts outbound traffic for all zones"
   type        = bool
   default     = false
 }
 
 variable "log_days" {
-  description = "how long logs are kept, of jobs and of the control plane"
+  description = "the number of days for which the logs of jobs and of the control plane are kept"
   type        = number
   default     = 14
 
   validation {
     condition     = contains([1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365], var.log_days)
-    error_message = "log_days: 1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180 or 365, which is what CloudWatch has."
+    error_message = "log_days: 1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180 or 365, the values that CloudWatch accepts."
   }
 }
 
 variable "github_repository" {
-  description = "whose workflows may deploy and look, as GitHub names it in its tokens: OWNER/NAME, or OWNER@ID/NAME@ID if it was made, renamed or moved since 2026-07-15; null: none"
+  description = "the repository whose workflows get access, as GitHub names it in its tokens: OWNER/NAME, or OWNER@ID/NAME@ID if it was created, renamed or moved since 2026-07-15; null: none"
   type        = string
   default     = null
 
@@ -129,7 +129,7 @@ variable "github_repository" {
 }
 
 variable "github_environment" {
-  description = "of that repository; a workflow may deploy from no other"
+  description = "the only GitHub environment from which workflows may deploy"
   type        = string
   default     = "production"
 
@@ -140,7 +140,7 @@ variable "github_environment" {
 }
 
 variable "github_provider_exists" {
-  description = "the account has GitHub's identity provider already (there can be one only)"
+  description = "true if the account already has GitHub's identity provider; an account can have only one"
   type        = bool
   default     = false
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Terraform 1.7 or later, or OpenTofu 1.8 or later. Where the state lies is not said here: beside, in state/, unless
-# backend.hcl says otherwise (backend.hcl.example).
+# Terraform 1.7 or later, or OpenTofu 1.8 or later. The state is kept in the folder state/, unless backend.hcl names a
+# bucket (see backend.hcl.example).
 
 terraform {
   required_version = ">= 1.7"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What the instances may do at AWS. Servers alone may do anything: two programs run there that need it, on the host's
-# network, for no pod of another network gets at the role (one hop). Gateways and workers have no role at all.
+# The AWS permissions of the instances. Only servers have a role, for the cloud controller and the Cluster Autoscaler.
+# Both run on the host network; the hop limit of 1 keeps all other pods from the role.
 
 data "aws_partition" "here" {}
 
@@ -22,7 +22,7 @@ data "aws_iam_policy_document" "instances" {
 }
 
 data "aws_iam_policy_document" "server" {
-  # The cloud controller: is there still an instance behind this node, in which zone, of which type.
+  # Read-only. The cloud controller checks whether a node's instance still exists, and reads its zone and type.
   statement {
     sid = "See"
     actions = [
@@ -43,7 +43,7 @@ data "aws_iam_policy_document" "server" {
     resources = ["*"]
   }
 
-  # The Cluster Autoscaler: this group of workers, and no other of the account.
+  # The Cluster Autoscaler may scale only this fleet's group of workers.
   statement {
     sid = "Scale"
     actions = [
@@ -63,7 +63,7 @@ data "aws_iam_policy_document" "server" {
 }
 
 resource "aws_iam_role" "server" {
-  name               = "${var.name}-${var.region}-server" # roles are of the account, not of the region
+  name               = "${var.name}-${var.region}-server" # role names are global to the account
   assume_role_policy = data.aws_iam_policy_document.instances.json
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# A network of its own. Servers and gateways are in public subnets, since they fetch packages and images; workers are in
-# private ones without any way out: what they need they have from the servers. So there is no NAT to pay or to lose.
+# The fleet's VPC. Servers and gateways are in public subnets, because they download packages and images. Workers are in
+# private subnets without internet access and get everything from the servers, so there is no NAT to pay for or to fail.
 
 data "aws_availability_zones" "here" {
   state = "available"
@@ -16,7 +16,7 @@ locals {
   port    = 30080 # the node port of k8s/overlays/ec2/service.yaml
   cluster = "kubernetes.io/cluster/${var.name}"
 
-  # Addresses that are known before anything runs, and that a replaced instance has again.
+  # Fixed addresses: known before any instance runs, and kept when an instance is replaced.
   servers  = [for i in range(3) : cidrhost(local.public[i % length(local.zones)], 10 + i)]
   gateways = [for i in range(2) : cidrhost(local.public[i % length(local.zones)], 20 + i)]
   public   = [for i in range(length(local.zones)) : cidrsubnet(var.network, 8, i)]
@@ -64,7 +64,7 @@ resource "aws_route_table_association" "public" {
   route_table_id = aws_route_table.public.id
 }
 
-# The network itself, and nothing beyond.
+# Only the implicit route within the VPC.
 resource "aws_route_table" "private" {
   vpc_id = aws_vpc.fleet.id
   route  = []
@@ -85,14 +85,14 @@ resource "aws_route_table_association" "private" {
   route_table_id = aws_route_table.private.id
 }
 
-# ---- who may speak to whom -----------------------------------------------------------------------------------------
+# ---- security groups -----------------------------------------------------------------------------------------------
 
 locals {
   roles = toset(["server", "gateway", "worker"])
 
-  # From roles to roles. 6443: the cluster's API, on agents the images that a node shares; 5001: who has which image;
-  # 8472: pods of different nodes; 10250: logs, metrics; 9100: node-exporter, where there is one; 2379: etcd;
-  # 2049: blobs; 6450: the token for a worker that is not yet a node; 22: by way of a server.
+  # Traffic between roles. 6443: the cluster's API, and on agents the images that a node shares; 5001: image discovery;
+  # 8472: pod traffic between nodes; 10250: logs and metrics; 9100: node-exporter, if installed; 2379, 2380: etcd;
+  # 2049: blobs (NFS); 6450: the join token for a new worker; 22: ssh to workers through a server.
   inside = flatten([
     for rule in [
       { from = local.roles, to = local.roles, protocol = "tcp", port = 6443 },

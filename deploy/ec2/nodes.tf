@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The five instances that are always there: three servers, each with a data volume that outlives it, and two gateways,
-# each with an address that outlives it. What an instance does when it starts is in node/; nothing there is a secret.
+# The five permanent instances: three servers, each with a data volume that outlives it, and two gateways, each with an
+# address that outlives it. node/ has the files that set up an instance at boot; they contain no secrets.
 
 data "aws_ami" "debian" {
   count       = var.ami == "" ? 1 : 0
@@ -16,7 +16,7 @@ data "aws_ami" "debian" {
 locals {
   ami = var.ami != "" ? var.ami : data.aws_ami.debian[0].id
 
-  # What node/ reads about this fleet: common lines, then those of a role.
+  # The variables of /etc/millrace/node.env, which the scripts in node/ read: the common ones, then those of each role.
   facts = {
     NAME        = var.name
     SERVERS     = join(" ", local.servers)
@@ -45,7 +45,7 @@ locals {
     worker  = [for path in keys(local.files) : path if !strcontains(path, "usher")]
   }
 
-  # The user data of a role, but for /etc/millrace/node.env.
+  # The files in each role's user data, except /etc/millrace/node.env.
   start = {
     for role in local.roles : role => [
       for path in local.files_of[role] : merge({ path = path }, local.files[path])
@@ -97,7 +97,7 @@ resource "aws_instance" "server" {
     encrypted   = true
   }
 
-  # A newer image or another start is no reason to replace it: that is done one at a time, and on purpose.
+  # A newer image or changed user data must not replace a server: the operator replaces them one at a time.
   lifecycle {
     ignore_changes = [ami, user_data_base64]
   }
@@ -108,7 +108,7 @@ resource "aws_volume_attachment" "server" {
   device_name = "/dev/sdf"
   volume_id   = aws_ebs_volume.server[count.index].id
   instance_id = aws_instance.server[count.index].id
-  # With the instance goes what writes to it.
+  # Stops the programs that write to the volume.
   stop_instance_before_detaching = true
 }
 

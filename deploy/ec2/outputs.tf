@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What ./up reads.
+# Values for ./up.
 
 output "servers" {
   description = "ID@ADDRESS of each server, for ssh"
@@ -12,7 +12,7 @@ output "gateways" {
 }
 
 output "urls" {
-  description = "MILLRACE_URL"
+  description = "the value for MILLRACE_URL"
   value       = join(",", [for address in aws_eip.gateway[*].public_ip : "http://${address}:${local.port}"])
 }
 

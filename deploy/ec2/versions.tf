@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Millrace on instances of EC2 and nothing else of AWS: no EKS, ECR, S3, EFS, load balancer, NAT gateway or parameter
-# store. docs/operate/ec2.md has the reasons; ./up and ./down do the work. OpenTofu (1.8 or later) takes it as Terraform does.
+# Millrace on plain EC2 instances, without EKS, ECR, S3, EFS, load balancer, NAT gateway or parameter store.
+# docs/operate/ec2.md gives the reasons; ./up and ./down run this module. It also works with OpenTofu 1.8 or later.
 terraform {
   required_version = ">= 1.7.0"
 
@@ -11,7 +11,7 @@ terraform {
     }
   }
 
-  # Where the file is, ./up says. For a state that several people share, an override file names another backend.
+  # ./up sets the path of the state file. To share the state, name another backend in an override file.
   backend "local" {}
 }
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The workers: a group that the Cluster Autoscaler grows from zero and shrinks. The tags below the group's name are what
-# it knows of a node before there is one.
+# The workers: an Auto Scaling group that the Cluster Autoscaler scales from zero. The group's node-template tags
+# describe a node to the autoscaler while the group is empty.
 
 resource "aws_launch_template" "worker" {
   name                   = "${var.name}-worker"
@@ -9,7 +9,7 @@ resource "aws_launch_template" "worker" {
   vpc_security_group_ids = [aws_security_group.role["worker"].id]
   update_default_version = true
 
-  # One that switched itself off, when its Spot capacity was called back, is not to be kept.
+  # A worker shuts itself down when its Spot capacity is reclaimed, and must not remain as a stopped instance.
   instance_initiated_shutdown_behavior = "terminate"
 
   user_data = base64encode(join("\n", ["#cloud-config", yamlencode({
@@ -28,7 +28,7 @@ resource "aws_launch_template" "worker" {
   }
 
   block_device_mappings {
-    device_name = "/dev/xvda" # Debian's root
+    device_name = "/dev/xvda" # Debian's root device
     ebs {
       volume_type           = "gp3"
       volume_size           = var.worker_disk_gib
@@ -51,7 +51,7 @@ resource "aws_autoscaling_group" "worker" {
   health_check_type         = "EC2"
   wait_for_capacity_timeout = "0"
   force_delete              = true
-  suspended_processes       = ["AZRebalance"] # it ends busy instances
+  suspended_processes       = ["AZRebalance"] # it would terminate busy instances
 
   mixed_instances_policy {
     instances_distribution {
@@ -91,7 +91,7 @@ resource "aws_autoscaling_group" "worker" {
     }
   }
 
-  # How many there are is the autoscaler's business.
+  # The Cluster Autoscaler sets the number of instances.
   lifecycle {
     ignore_changes = [desired_capacity]
   }

@@ -1,17 +1,17 @@
-# What Debian wants otherwise than `cmake --install` lays it out. Run by cpack when the files of the package are there.
+# Adapts the layout of `cmake --install` to Debian's policy. cpack runs this after staging the package's files.
 set(share ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/usr/share)
 set(doc ${share}/doc/millrace)
 
 file(MAKE_DIRECTORY ${share}/zsh/vendor-completions)
 file(RENAME ${share}/zsh/site-functions/_millrace ${share}/zsh/vendor-completions/_millrace)
 file(REMOVE_RECURSE ${share}/zsh/site-functions)
-file(REMOVE ${doc}/LICENSE) # the copyright file names the copy that every Debian has
+file(REMOVE ${doc}/LICENSE) # the copyright file refers to Debian's copy of the licence
 
 file(CHMOD ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/etc/millrace/common.env PERMISSIONS OWNER_READ OWNER_WRITE)
 file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/lintian-overrides DESTINATION ${share}/lintian/overrides)
 file(RENAME ${share}/lintian/overrides/lintian-overrides ${share}/lintian/overrides/millrace)
 
-# SOURCE_DATE_EPOCH, where it is set, makes the date that of the release.
+# If SOURCE_DATE_EPOCH is set, this is the date of the release.
 string(TIMESTAMP now "%a, %d %b %Y %H:%M:%S +0000" UTC)
 file(WRITE ${doc}/changelog.Debian "millrace (${CPACK_PACKAGE_VERSION}-${CPACK_DEBIAN_PACKAGE_RELEASE}) stable; urgency=medium
 

@@ -1,5 +1,5 @@
-# Read by cpack, once for each sort of package.
-set(CPACK_SET_DESTDIR ON) # the units name the programs where they will be, and not where the package is made
+# Read by cpack, once for each package format.
+set(CPACK_SET_DESTDIR ON) # the units get the installed paths of the programs, not the staging paths
 if(CPACK_GENERATOR STREQUAL "DEB")
     set(CPACK_INSTALL_PREFIX /usr)
     list(GET CPACK_INSTALL_CMAKE_PROJECTS 0 build)

@@ -1,21 +1,21 @@
-# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/start/install.md tells what is in them.
-set(MILLRACE_MAINTAINER "Millrace maintainers <maintainers@millrace.invalid>" CACHE STRING "Whom the package names as its maintainer")
-# A package is for the release that it was built on, whose libraries it needs. The ~ sorts it below a package of Debian's
-# own, and that of Debian 12 below that of Debian 13.
+# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/start/install.md lists their contents.
+set(MILLRACE_MAINTAINER "Millrace maintainers <maintainers@millrace.invalid>" CACHE STRING "The package's maintainer")
+# A package needs the libraries of the Debian release that built it. The ~ sorts its version below an official Debian
+# package, and the package for Debian 12 below that for Debian 13.
 cmake_host_system_information(RESULT system QUERY DISTRIB_INFO)
 set(system ${system_ID}${system_VERSION_ID})
 
-# Only a package writes to /etc: `cmake --install` has the same files among the examples.
+# Only a package writes to /etc: `cmake --install` installs the same files as examples.
 install(FILES ${settings} DESTINATION /etc/millrace COMPONENT settings EXCLUDE_FROM_ALL)
 
 set(CPACK_PACKAGE_NAME millrace)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT ${MILLRACE_MAINTAINER})
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "fleet for CPU-bound jobs: gateway, workers and client")
-set(CPACK_PACKAGE_DESCRIPTION "Millrace takes jobs over HTTP: products of large matrices, images to turn and
-scale, programs of your own to run on files. A gateway puts them into RabbitMQ
-and keeps their state in Redis; workers on any number of hosts compute them in
-jailed processes. A job that was accepted is not lost.")
+set(CPACK_PACKAGE_DESCRIPTION "Millrace accepts jobs over HTTP: products of large matrices, image rotation and
+scaling, and your own programs run on files. A gateway queues the jobs in
+RabbitMQ and keeps their state in Redis; workers on any number of hosts run them
+in sandboxed processes. An accepted job is not lost.")
 set(CPACK_PACKAGE_FILE_NAME millrace-${PROJECT_VERSION}-${system}-${CMAKE_SYSTEM_PROCESSOR})
 set(CPACK_STRIP_FILES ON)
 set(CPACK_VERBATIM_VARIABLES ON)
@@ -26,11 +26,11 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_RELEASE 1~${system})
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
-# dpkg-shlibdeps finds libcurl and libmicrohttpd, too: a worker loads them when a setting asks for them, but the client
-# and the gateway, in the same package, are linked with them. systemd makes the user and the folders.
+# dpkg-shlibdeps finds libcurl and libmicrohttpd too: a worker loads them at run time, but the client and the gateway in
+# the same package link them. systemd is needed to create the user and the folders.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS systemd)
-# One host of a fleet has them, and not each.
+# Only suggested, because one host of a fleet runs the servers for all.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "rabbitmq-server, redis-server (>= 5:7)")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${debian}/postinst ${debian}/prerm ${debian}/postrm ${debian}/conffiles)

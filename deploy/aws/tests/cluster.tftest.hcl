@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# What must hold whatever is changed: nodes as the manifests want them, nobody let in who was not named, roles for one
-# holder each. Planned with a provider that makes up its answers.
+# Invariants of the cluster, checked with a mock provider: the nodes match the manifests, only the named networks have
+# access, and each role has one holder.
 
 mock_provider "aws" {
   mock_data "aws_availability_zones" {
@@ -12,7 +12,7 @@ mock_provider "aws" {
   mock_data "aws_caller_identity" {
     defaults = { account_id = "123456789012" }
   }
-  # zone-a lacks all of them; zone-b the newest.
+  # zone-a offers none of the instance types; zone-b lacks the newest.
   mock_data "aws_ec2_instance_type_offerings" {
     defaults = {
       instance_types = ["m6i.xlarge", "m5.xlarge", "m7i.xlarge", "m6i.xlarge", "m5.xlarge", "m7i.xlarge", "m6i.xlarge"]
@@ -30,12 +30,12 @@ variables {
   source_ranges = ["203.0.113.0/24"]
 }
 
-run "workers_are_nodes_of_their_own_in_each_zone" {
+run "each_zone_has_a_group_of_dedicated_worker_nodes" {
   command = plan
 
   assert {
     condition     = toset(keys(aws_eks_node_group.worker)) == toset(["zone-b", "zone-c", "zone-d"])
-    error_message = "a group in each zone that has such nodes, and in no other"
+    error_message = "exactly the zones that offer the instance types must have a group"
   }
   assert {
     condition = alltrue([
@@ -45,32 +45,32 @@ run "workers_are_nodes_of_their_own_in_each_zone" {
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.labels["millrace/worker"] == "true"])
-    error_message = "workers look for this label"
+    error_message = "worker pods select nodes by this label"
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.labels["node.kubernetes.io/exclude-from-external-load-balancers"] == "true"])
-    error_message = "a balancer that counts on workers drops connections when they go"
+    error_message = "a load balancer must not use worker nodes: scaling in would drop connections"
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.scaling_config[0].min_size == 0 && group.scaling_config[0].max_size == 144])
-    error_message = "from zero, to what hpa/nodes.yaml says"
+    error_message = "a group must scale from zero to the maximum in hpa/nodes.yaml"
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.capacity_type == "ON_DEMAND" && length(group.instance_types) == 1])
-    error_message = "on demand, of one type: the first would be taken anyway"
+    error_message = "an on-demand group must have one type, because EC2 would always use the first"
   }
   assert {
     condition     = aws_eks_node_group.worker["zone-b"].instance_types == tolist(["m6i.xlarge"]) && aws_eks_node_group.worker["zone-c"].instance_types == tolist(["m7i.xlarge"])
-    error_message = "the preferred type that the zone has"
+    error_message = "a group must use the most preferred type that its zone offers"
   }
 }
 
-run "an_empty_group_says_what_its_nodes_would_be_like" {
+run "tags_describe_the_nodes_of_an_empty_group" {
   command = plan
 
   assert {
     condition     = length(aws_autoscaling_group_tag.worker) == 3 * 3
-    error_message = "two labels and a taint for each of three groups"
+    error_message = "each of the three groups must have tags for two labels and a taint"
   }
   assert {
     condition = alltrue([
@@ -78,15 +78,15 @@ run "an_empty_group_says_what_its_nodes_would_be_like" {
       aws_autoscaling_group_tag.worker["${zone} k8s.io/cluster-autoscaler/node-template/taint/millrace/worker"].tag[0].value == "true:NoSchedule" &&
       aws_autoscaling_group_tag.worker["${zone} k8s.io/cluster-autoscaler/node-template/label/millrace/worker"].tag[0].value == "true"
     ])
-    error_message = "without these no node is ordered for a group that is empty"
+    error_message = "without these tags the autoscaler does not scale up an empty group"
   }
   assert {
     condition     = alltrue([for one in aws_autoscaling_group_tag.worker : one.tag[0].propagate_at_launch == false])
-    error_message = "they are the group's, not the instances'"
+    error_message = "the tags must not propagate to the instances"
   }
 }
 
-run "the_system_stands_on_three_nodes_that_nobody_takes_back" {
+run "the_system_group_has_three_on_demand_nodes_even_with_spot" {
   command = plan
 
   variables {
@@ -99,23 +99,23 @@ run "the_system_stands_on_three_nodes_that_nobody_takes_back" {
   }
   assert {
     condition     = aws_eks_node_group.system.scaling_config[0].min_size == 3
-    error_message = "a broker each"
+    error_message = "each of the three brokers needs its own node"
   }
   assert {
     condition     = aws_eks_node_group.system.instance_types == tolist(["m6i.xlarge"])
-    error_message = "a type that every zone has"
+    error_message = "the system group must use a type that every zone offers"
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.capacity_type == "SPOT"])
-    error_message = "workers are"
+    error_message = "workers must be on Spot"
   }
   assert {
     condition     = aws_eks_node_group.worker["zone-c"].instance_types == tolist(["m7i.xlarge", "m6i.xlarge", "m5.xlarge"])
-    error_message = "of as many equal types as the zone has: the more pools, the fewer reclaims"
+    error_message = "a Spot group must use all types of its zone: more pools mean fewer reclaims"
   }
 }
 
-run "max_workers_is_what_the_autoscaler_is_held_to" {
+run "max_workers_limits_the_autoscaler" {
   command = plan
 
   variables {
@@ -124,40 +124,40 @@ run "max_workers_is_what_the_autoscaler_is_held_to" {
 
   assert {
     condition     = output.nodes_max == 6 + 3 && alltrue([for group in aws_eks_node_group.worker : group.scaling_config[0].max_size == 6])
-    error_message = "workers and the system"
+    error_message = "max_workers must limit each group, and nodes_max must add the system nodes"
   }
 }
 
-run "nobody_is_let_in_who_was_not_named" {
+run "only_named_networks_have_access" {
   command = plan
 
   assert {
     condition     = aws_eks_cluster.this.vpc_config[0].public_access_cidrs == toset(["203.0.113.0/24"]) && aws_eks_cluster.this.vpc_config[0].endpoint_private_access
-    error_message = "the cluster's API"
+    error_message = "the cluster's API must be open only to the named networks and the VPC"
   }
   assert {
     condition     = aws_vpc_security_group_ingress_rule.blobs.cidr_ipv4 == null && aws_vpc_security_group_ingress_rule.blobs.from_port == 2049
-    error_message = "the file system is for the cluster's nodes, not for a network"
+    error_message = "the file system must admit the nodes' security group, not an address range"
   }
   assert {
     condition     = alltrue([for subnet in concat(values(aws_subnet.private), values(aws_subnet.public)) : subnet.map_public_ip_on_launch != true])
-    error_message = "nothing gets a public address by itself"
+    error_message = "no subnet may assign public addresses"
   }
   assert {
     condition     = length([for route in [for one in aws_route.nat : one] : route if route.gateway_id != null]) == 0
-    error_message = "private networks have no way in from outside"
+    error_message = "private subnets must not route to the internet gateway"
   }
   assert {
     condition     = aws_launch_template.node.metadata_options[0].http_tokens == "required" && aws_launch_template.node.metadata_options[0].http_put_response_hop_limit == 1
-    error_message = "a pod must not take the role of its node"
+    error_message = "a pod must not assume the role of its node"
   }
   assert {
     condition     = aws_eks_cluster.this.access_config[0].authentication_mode == "API"
-    error_message = "access entries, and nothing beside them"
+    error_message = "only access entries may grant access"
   }
 }
 
-run "the_api_can_be_opened_further_than_the_gateways" {
+run "the_api_and_the_gateways_can_admit_different_networks" {
   command = plan
 
   variables {
@@ -166,11 +166,11 @@ run "the_api_can_be_opened_further_than_the_gateways" {
 
   assert {
     condition     = aws_eks_cluster.this.vpc_config[0].public_access_cidrs == toset(["198.51.100.0/24"]) && output.source_ranges == "203.0.113.0/24"
-    error_message = "two lists"
+    error_message = "api_ranges and source_ranges must be independent"
   }
 }
 
-run "a_private_network_reaches_the_gateways_and_is_not_named_to_eks" {
+run "a_private_network_reaches_the_gateways_but_not_the_api" {
   command = plan
 
   variables {
@@ -183,11 +183,11 @@ run "a_private_network_reaches_the_gateways_and_is_not_named_to_eks" {
   }
   assert {
     condition     = output.source_ranges == "10.0.0.0/8,203.0.113.0/24,100.64.0.0/10,172.16.0.0/12,172.32.0.0/16"
-    error_message = "the balancer takes them"
+    error_message = "the load balancer must get all networks"
   }
 }
 
-run "private_networks_alone_are_refused_before_anything_is_made" {
+run "private_networks_alone_are_refused_in_the_plan" {
   command = plan
 
   variables {
@@ -207,7 +207,7 @@ run "a_private_network_for_the_api_is_refused" {
   expect_failures = [aws_eks_cluster.this]
 }
 
-run "a_cluster_that_aws_has_raised_is_not_taken_back" {
+run "a_cluster_that_aws_has_upgraded_is_not_downgraded" {
   command = plan
 
   variables {
@@ -216,11 +216,11 @@ run "a_cluster_that_aws_has_raised_is_not_taken_back" {
 
   assert {
     condition     = aws_eks_cluster.this.version == "1.36" && output.kubernetes_version == "1.36" && data.aws_eks_addon_version.this["coredns"].kubernetes_version == "1.36"
-    error_message = "EKS takes no step back"
+    error_message = "EKS cannot downgrade a cluster"
   }
 }
 
-run "a_cluster_is_raised_to_what_is_asked_for" {
+run "a_cluster_is_upgraded_to_the_requested_version" {
   command = plan
 
   variables {
@@ -230,7 +230,7 @@ run "a_cluster_is_raised_to_what_is_asked_for" {
 
   assert {
     condition     = aws_eks_cluster.this.version == "1.36"
-    error_message = "a step up is what the setting is for"
+    error_message = "a higher kubernetes_version must upgrade the cluster"
   }
 }
 
@@ -244,7 +244,7 @@ run "a_version_without_standard_support_is_refused" {
   expect_failures = [var.kubernetes_version]
 }
 
-run "each_pod_has_a_role_that_no_other_can_take" {
+run "each_pod_has_a_role_that_no_other_can_assume" {
   command = plan
 
   override_resource {
@@ -267,7 +267,7 @@ run "each_pod_has_a_role_that_no_other_can_take" {
   }
   assert {
     condition     = aws_eks_pod_identity_association.this["autoscaler"].namespace == "kube-system" && aws_eks_pod_identity_association.this["autoscaler"].service_account == "cluster-autoscaler"
-    error_message = "as k8s/cluster-autoscaler has it"
+    error_message = "the service account must match k8s/cluster-autoscaler"
   }
   assert {
     condition = alltrue([
@@ -275,7 +275,7 @@ run "each_pod_has_a_role_that_no_other_can_take" {
       statement.Condition == { StringEquals = { "aws:ResourceTag/k8s.io/cluster-autoscaler/mill" = "owned" } } ||
       alltrue([for action in statement.Action : can(regex(":(Describe|Get)", action))])
     ])
-    error_message = "what changes something is for this cluster's groups alone"
+    error_message = "write actions must be limited to this cluster's groups"
   }
   assert {
     condition = alltrue([
@@ -286,11 +286,11 @@ run "each_pod_has_a_role_that_no_other_can_take" {
   }
   assert {
     condition     = [for one in jsondecode(aws_iam_role_policy.pod["logs"].policy).Statement : one.Resource] == ["arn:aws:s3:::mill-logs-1", "arn:aws:s3:::mill-logs-1/*"]
-    error_message = "Loki's bucket and no other"
+    error_message = "Loki must have access only to its own bucket"
   }
 }
 
-run "logs_and_images_are_kept_as_they_should" {
+run "logs_images_and_blobs_are_stored_safely" {
   command = plan
 
   assert {
@@ -298,27 +298,27 @@ run "logs_and_images_are_kept_as_they_should" {
       aws_s3_bucket_public_access_block.logs.block_public_acls, aws_s3_bucket_public_access_block.logs.block_public_policy,
       aws_s3_bucket_public_access_block.logs.ignore_public_acls, aws_s3_bucket_public_access_block.logs.restrict_public_buckets,
     ])
-    error_message = "logs are nobody else's"
+    error_message = "the log bucket must block public access"
   }
   assert {
     condition     = aws_s3_bucket_lifecycle_configuration.logs.rule[0].expiration[0].days > output.log_days
-    error_message = "Loki deletes first, the bucket what it forgot"
+    error_message = "the bucket must keep logs longer than Loki does"
   }
   assert {
     condition     = alltrue([for one in aws_ecr_repository.this : one.image_tag_mutability == "IMMUTABLE" && one.image_scanning_configuration[0].scan_on_push])
-    error_message = "a tag stays what it was"
+    error_message = "image tags must be immutable, and images scanned"
   }
   assert {
     condition     = aws_efs_file_system.blobs.encrypted && length(aws_efs_mount_target.blobs) == 3
-    error_message = "from every zone"
+    error_message = "the file system must be encrypted and reachable from every zone"
   }
   assert {
     condition     = toset(aws_eks_cluster.this.enabled_cluster_log_types) == toset(["api", "audit", "authenticator", "controllerManager", "scheduler"])
-    error_message = "who did what"
+    error_message = "all control plane logs must be enabled"
   }
 }
 
-run "addons_are_those_that_the_manifests_need_and_stay_as_recorded" {
+run "the_required_addons_keep_their_recorded_versions" {
   command = plan
 
   variables {
@@ -329,7 +329,7 @@ run "addons_are_those_that_the_manifests_need_and_stay_as_recorded" {
     condition = toset(concat(keys(aws_eks_addon.before_nodes), keys(aws_eks_addon.on_nodes))) == toset([
       "vpc-cni", "kube-proxy", "eks-pod-identity-agent", "coredns", "metrics-server", "aws-ebs-csi-driver", "aws-efs-csi-driver",
     ])
-    error_message = "seven of them"
+    error_message = "exactly these seven add-ons must be installed"
   }
   assert {
     condition     = jsondecode(aws_eks_addon.before_nodes["vpc-cni"].configuration_values).enableNetworkPolicy == "true"
@@ -337,11 +337,11 @@ run "addons_are_those_that_the_manifests_need_and_stay_as_recorded" {
   }
   assert {
     condition     = aws_eks_addon.on_nodes["coredns"].addon_version == "v9.9.9-eksbuild.9" && aws_eks_addon.on_nodes["metrics-server"].addon_version == "v1.2.3-eksbuild.4"
-    error_message = "recorded, else the default"
+    error_message = "an add-on must have its recorded version, or else the default"
   }
   assert {
     condition     = [for name, one in data.aws_eks_addon_version.this : name if one.most_recent] == ["aws-efs-csi-driver", "metrics-server"]
-    error_message = "EKS names no default of some, and without most_recent there is no plan then"
+    error_message = "add-ons that may have no default version need most_recent, or the plan fails"
   }
 }
 
@@ -350,11 +350,11 @@ run "without_a_repository_no_workflow_has_a_role" {
 
   assert {
     condition     = length(aws_iam_role.github) == 0 && length(aws_iam_openid_connect_provider.github) == 0 && output.deploy_role == null
-    error_message = "nothing of GitHub unless it is asked for"
+    error_message = "no GitHub resource may exist without github_repository"
   }
 }
 
-run "a_workflow_deploys_from_its_environment_and_pull_requests_look" {
+run "a_workflow_deploys_from_its_environment_and_pull_requests_only_read" {
   command = plan
 
   variables {
@@ -374,23 +374,23 @@ run "a_workflow_deploys_from_its_environment_and_pull_requests_look" {
         "token.actions.githubusercontent.com:sub" = "repo:someone/mill:environment:production"
       }
     }
-    error_message = "that environment of that repository, letter by letter"
+    error_message = "the deploy role must match the repository and the environment exactly"
   }
   assert {
     condition     = jsondecode(aws_iam_role.github["look"].assume_role_policy).Statement[0].Condition.StringEquals["token.actions.githubusercontent.com:sub"] == "repo:someone/mill:pull_request"
-    error_message = "pull requests of that repository"
+    error_message = "the look role must match only this repository's pull requests"
   }
   assert {
     condition     = length(setintersection(local.github_reads, local.github_writes)) == 0 && alltrue([for one in local.github_reads : can(regex("^ecr:(Batch(Check|Get)|Describe|Get)", one))])
-    error_message = "who may look may not write"
+    error_message = "the look role must not write"
   }
   assert {
     condition     = endswith(aws_eks_access_policy_association.github["look"].policy_arn, "/AmazonEKSViewPolicy")
-    error_message = "nor see secrets"
+    error_message = "the look role must not read secrets"
   }
 }
 
-run "a_repository_with_ids_is_let_in_by_its_ids_alone" {
+run "a_repository_with_ids_is_matched_by_its_ids" {
   command = plan
 
   variables {
@@ -406,15 +406,15 @@ run "a_repository_with_ids_is_let_in_by_its_ids_alone" {
 
   assert {
     condition     = jsondecode(aws_iam_role.github["deploy"].assume_role_policy).Statement[0].Condition.StringEquals["token.actions.githubusercontent.com:sub"] == "repo:someone@1234/mill@5678:environment:staging"
-    error_message = "as GitHub names repositories that were made since July 2026; whoever takes over the name has other ids"
+    error_message = "the subject must have the ids that GitHub sends for repositories created since July 2026; a new owner of the name has other ids"
   }
   assert {
     condition     = jsondecode(aws_iam_role.github["look"].assume_role_policy).Statement[0].Condition.StringEquals["token.actions.githubusercontent.com:sub"] == "repo:someone@1234/mill@5678:pull_request"
-    error_message = "pull requests too"
+    error_message = "the look role must match the ids too"
   }
 }
 
-run "half_of_the_ids_is_refused" {
+run "a_repository_with_only_one_id_is_refused" {
   command = plan
 
   variables {
@@ -424,7 +424,7 @@ run "half_of_the_ids_is_refused" {
   expect_failures = [var.github_repository]
 }
 
-run "an_account_that_knows_github_is_not_taught_again" {
+run "an_existing_github_provider_is_reused" {
   command = plan
 
   variables {
@@ -434,11 +434,11 @@ run "an_account_that_knows_github_is_not_taught_again" {
 
   assert {
     condition     = length(aws_iam_openid_connect_provider.github) == 0 && length(aws_iam_role.github) == 2
-    error_message = "there can be one only"
+    error_message = "an account can have only one GitHub provider"
   }
 }
 
-run "one_way_out_or_one_for_each_zone" {
+run "nat_per_zone_gives_each_zone_a_nat_gateway" {
   command = plan
 
   variables {
@@ -447,7 +447,7 @@ run "one_way_out_or_one_for_each_zone" {
 
   assert {
     condition     = length(aws_nat_gateway.this) == 3 && length(aws_route.nat) == 3
-    error_message = "a zone that is lost takes nobody else's way out along"
+    error_message = "the loss of one zone must not cut the outbound traffic of the others"
   }
 }
 
@@ -461,7 +461,7 @@ run "wildcards_in_a_repository_are_refused" {
   expect_failures = [var.github_repository]
 }
 
-run "a_list_of_nobody_is_refused" {
+run "empty_source_ranges_are_refused" {
   command = plan
 
   variables {
@@ -471,7 +471,7 @@ run "a_list_of_nobody_is_refused" {
   expect_failures = [var.source_ranges]
 }
 
-run "fewer_than_three_zones_are_told" {
+run "fewer_than_three_zones_fail_the_check" {
   command = plan
 
   override_data {

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The plan without an account: what AWS would answer is made up here. deploy/up --dry-run shows this one to whoever has no
-# credentials.
+# A plan with a mock provider, which needs no account. deploy/up --dry-run shows it to a user without credentials.
 
 mock_provider "aws" {
   mock_data "aws_availability_zones" {

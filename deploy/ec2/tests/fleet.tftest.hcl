@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What the root plans, without an account. Every run is a plan of everything, so there are few.
+# Checks the plan with a mock provider. Every run plans all resources, so there are few runs.
 
 mock_provider "aws" {
   mock_data "aws_availability_zones" {
@@ -27,7 +27,7 @@ variables {
   admin_ranges   = ["203.0.113.7/32"]
 }
 
-run "as_it_comes" {
+run "defaults" {
   command = plan
 
   # five instances in three zones
@@ -45,19 +45,19 @@ run "as_it_comes" {
   }
   assert {
     condition     = alltrue([for i in range(3) : aws_ebs_volume.server[i].availability_zone == aws_subnet.public[i].availability_zone])
-    error_message = "A data volume is not where its server is."
+    error_message = "A data volume is not in its server's zone."
   }
   assert {
     condition     = output.blob_server == aws_instance.server[0].private_ip
     error_message = "Blobs are not on the first server."
   }
 
-  # nothing is open that nobody asked for
+  # only the requested access is open
   assert {
     condition = toset([
       for rule in aws_vpc_security_group_ingress_rule.outside : "${rule.cidr_ipv4} ${rule.from_port}-${rule.to_port}"
     ]) == toset(["192.0.2.0/24 30080-30080", "198.51.100.0/24 30080-30080", "203.0.113.7/32 22-22"])
-    error_message = "Others than the named networks get in, or those to more than they should."
+    error_message = "The rules for outside access are not exactly the named networks and their ports."
   }
   assert {
     condition     = alltrue([for rule in aws_vpc_security_group_ingress_rule.inside : rule.cidr_ipv4 == null && rule.from_port == rule.to_port])
@@ -67,22 +67,22 @@ run "as_it_comes" {
     condition = toset([for key in keys(aws_vpc_security_group_ingress_rule.inside) : key if endswith(key, "-2049")]) == toset(
       ["gateway-server-tcp-2049"]
     )
-    error_message = "Others than gateways reach the blobs."
+    error_message = "A role other than gateway can reach the blobs."
   }
   assert {
     condition     = !anytrue([for key in keys(aws_vpc_security_group_ingress_rule.inside) : endswith(key, "-6450") && !startswith(key, "worker-server")])
-    error_message = "Others than workers are let to the usher."
+    error_message = "A role other than worker can reach the join service on port 6450."
   }
   assert {
     condition     = aws_vpc_security_group_egress_rule.role["worker"].cidr_ipv4 == var.network
-    error_message = "Workers may speak to the internet."
+    error_message = "Workers may connect to the internet."
   }
   assert {
     condition     = alltrue([for subnet in aws_subnet.private : subnet.map_public_ip_on_launch != true]) && length(aws_route_table.private.route) == 0
-    error_message = "Workers have a way out of the network."
+    error_message = "Workers have a route out of the VPC."
   }
 
-  # a role only where it is used
+  # only servers have an IAM role
   assert {
     condition     = alltrue([for one in aws_instance.server : one.iam_instance_profile == "mill-xx-test-1-server"])
     error_message = "A server lacks its role."
@@ -96,7 +96,7 @@ run "as_it_comes" {
       for options in concat([for one in concat(aws_instance.server, aws_instance.gateway) : one.metadata_options[0]], aws_launch_template.worker.metadata_options) :
       options.http_tokens == "required" && options.http_put_response_hop_limit == 1
     ])
-    error_message = "A pod could ask for the role of its instance."
+    error_message = "A pod could assume the role of its instance."
   }
   assert {
     condition = toset(data.aws_iam_policy_document.server.statement[1].actions) == toset([
@@ -113,14 +113,14 @@ run "as_it_comes" {
       for action in data.aws_iam_policy_document.server.statement[0].actions :
       startswith(split(":", action)[1], "Describe") || startswith(split(":", action)[1], "Get")
     ])
-    error_message = "What is allowed everywhere does more than look."
+    error_message = "An action that is allowed on all resources is not read-only."
   }
   assert {
     condition     = one(one(data.aws_iam_policy_document.instances.statement[0].principals).identifiers) == "ec2.test.example"
-    error_message = "The partition is written down somewhere."
+    error_message = "The partition is hard-coded."
   }
 
-  # workers grow from zero, by what the autoscaler knows
+  # the autoscaler can scale workers up from zero
   assert {
     condition     = aws_autoscaling_group.worker.min_size == 0 && aws_autoscaling_group.worker.max_size == 144
     error_message = "The group does not go from 0 to 144."
@@ -138,11 +138,11 @@ run "as_it_comes" {
   }
   assert {
     condition     = contains(aws_autoscaling_group.worker.suspended_processes, "AZRebalance")
-    error_message = "Busy instances are ended to balance zones."
+    error_message = "Busy instances are terminated to balance zones."
   }
   assert {
     condition     = one(one(aws_autoscaling_group.worker.mixed_instances_policy).instances_distribution).on_demand_percentage_above_base_capacity == 100
-    error_message = "Workers are Spot instances though nobody said so."
+    error_message = "Workers are Spot instances by default."
   }
 
   # all disks are encrypted
@@ -156,21 +156,21 @@ run "as_it_comes" {
   }
 }
 
-run "spot_when_asked_for" {
+run "spot_workers" {
   command = plan
   variables { spot = true }
 
   assert {
     condition     = one(one(aws_autoscaling_group.worker.mixed_instances_policy).instances_distribution).on_demand_percentage_above_base_capacity == 0
-    error_message = "Workers are no Spot instances."
+    error_message = "Workers are not Spot instances."
   }
   assert {
     condition     = strcontains(base64decode(aws_launch_template.worker.user_data), "IS_SPOT=\"1\"")
-    error_message = "Workers do not listen for the notice."
+    error_message = "Workers do not watch for the Spot interruption notice."
   }
 }
 
-run "two_zones_an_own_image_and_nobody_let_in" {
+run "two_zones_a_custom_image_and_no_outside_access" {
   command = plan
   variables {
     ami           = "ami-0own"
@@ -184,11 +184,11 @@ run "two_zones_an_own_image_and_nobody_let_in" {
 
   assert {
     condition     = length(aws_vpc_security_group_ingress_rule.outside) == 0
-    error_message = "Somebody gets in."
+    error_message = "A rule allows outside access."
   }
   assert {
     condition     = length(aws_subnet.public) == 2 && length(aws_instance.server) == 3 && length(distinct(aws_instance.server[*].private_ip)) == 3
-    error_message = "Three servers do not find room in two zones."
+    error_message = "Three servers do not fit into two zones."
   }
   assert {
     condition     = aws_instance.server[0].ami == "ami-0own" && aws_launch_template.worker.image_id == "ami-0own" && length(data.aws_ami.debian) == 0
@@ -196,25 +196,25 @@ run "two_zones_an_own_image_and_nobody_let_in" {
   }
 }
 
-run "no_name_that_aws_refuses" {
+run "an_invalid_name_is_refused" {
   command = plan
   variables { name = "Mill_1" }
   expect_failures = [var.name]
 }
 
-run "no_network_that_pods_have" {
+run "the_pod_network_is_refused" {
   command = plan
   variables { network = "10.42.0.0/16" }
   expect_failures = [var.network]
 }
 
-run "ssh_is_not_for_everybody" {
+run "ssh_from_the_whole_internet_is_refused" {
   command = plan
   variables { admin_ranges = ["0.0.0.0/0"] }
   expect_failures = [var.admin_ranges]
 }
 
-# What the three servers are told, which has the ids of their volumes. The last: it leaves a state behind.
+# The servers' user data, which has the ids of their volumes. This run is last, because it leaves state behind.
 run "each_server_knows_its_volume_and_the_first_is_the_store" {
   command = apply
 
@@ -226,10 +226,10 @@ run "each_server_knows_its_volume_and_the_first_is_the_store" {
         if file.path == "/etc/millrace/node.env"
       ])), line)
     ])])
-    error_message = "A server is told something else."
+    error_message = "A server's node.env has wrong values."
   }
   assert {
     condition     = alltrue([for one in aws_instance.server : length(base64decode(one.user_data_base64)) < 16384])
-    error_message = "The user data of a server is larger than EC2 takes."
+    error_message = "The user data of a server is larger than EC2 accepts."
   }
 }
