@@ -200,7 +200,7 @@ def test_the_nodes_are_shown_as_they_are(watched):
     assert value_of(prometheus, "nodes, CPU of the cluster: cores") == os.cpu_count()
     assert 0 < value_of(prometheus, "nodes, CPU of the cluster") <= 1.05
     assert 0 < value_of(prometheus, "nodes, CPU of each node") <= 1.05
-    assert math.isclose(value_of(prometheus, "nodes, Tight fit"), (3.5 + 0.126) / 3.92)
+    assert math.isclose(value_of(prometheus, "nodes, Worker CPU requested"), (3.5 + 0.126) / 3.92)
     assert math.isclose(value_of(prometheus, "nodes, Cores: allocatable, requested, used"), 3.92)
     assert 0 < value_of(prometheus, "nodes, Cores: allocatable, requested, used", 2) <= os.cpu_count() * 1.05
     assert value_of(prometheus, "nodes, Nodes not ready") == 0
@@ -209,8 +209,8 @@ def test_the_nodes_are_shown_as_they_are(watched):
 def test_the_fleet_is_shown_as_it_is(watched):
     prometheus, _ = watched
     assert eventually(lambda: value_of(prometheus, "fleet, Running") == 2)
-    assert value_of(prometheus, "fleet, Slots at work") == 1
-    assert value_of(prometheus, "fleet, Books") == 0
+    assert value_of(prometheus, "fleet, Slots in use") == 1
+    assert value_of(prometheus, "fleet, Unaccounted jobs") == 0
     assert value_of(prometheus, "gateway, Gateways") == value_of(prometheus, "gateway, With RabbitMQ") == 2
     assert prometheus.number('max(millrace_job_losses_total{kind="spin"})') == 1
     assert eventually(lambda: value_of(prometheus, "fleet, Oldest pending") > 0)

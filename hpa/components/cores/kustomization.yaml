@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# A job of N cores counts N (docs/operate/scaling.md). RabbitMQ counts messages, so kind command gets a second trigger, which asks a
-# gateway; the larger number holds. Before pause. k8s/components/programs includes it.
+# Scales on slots, so a job of N cores counts N times (docs/operate/scaling.md). RabbitMQ counts only messages, so the
+# kind command gets a second trigger that asks a gateway; the larger value applies. List this component before pause.
+# k8s/components/programs includes it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [gateway.yaml]
@@ -18,7 +19,7 @@ patches:
             url: http://millrace-api-slots.millrace.svc:9090/metrics
             format: prometheus
             valueLocation: millrace_slots_wanted{kind="command"}
-replacements: # the overlay's size of a pod, and its namespace
+replacements: # copy the overlay's slots per pod and its namespace
   - source: {kind: ScaledObject, name: millrace-worker-command, fieldPath: spec.triggers.0.metadata.value}
     targets:
       - select: {kind: ScaledObject, name: millrace-worker-command}

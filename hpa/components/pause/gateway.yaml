@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Where the scaler asks a gateway which kinds are paused: its metrics port, which needs no key.
+# Lets KEDA read from a gateway which kinds are paused. It uses the metrics port, which needs no key.
 apiVersion: v1
 kind: Service
 metadata:

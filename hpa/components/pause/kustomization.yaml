@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The backlog of a paused kind keeps no pods (docs/operate/scaling.md#paused-kinds): while a gateway says that the kind is paused, the
-# jobs that still run count, and those that wait do not. Not together with calendar: the formula replaces what all triggers say.
+# While a kind is paused, only its running jobs count for scaling, so its backlog keeps no pods
+# (docs/operate/scaling.md#paused-kinds). Do not combine this with calendar: the formula overrides all triggers.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [gateway.yaml]
@@ -136,12 +136,12 @@ patches:
         path: /spec/advanced/scalingModifiers
         value: {formula: "paused > 0 ? running : jobs", target: "4"}
   - target: {kind: ScaledObject, labelSelector: millrace-counts=slots}
-    patch: |- # with the component cores: the slots that a paused kind wants are those of its running jobs
+    patch: |- # with the component cores: a paused kind's slots already count only its running jobs
       - {op: add, path: /spec/triggers/0/name, value: jobs}
       - op: add
         path: /spec/advanced/scalingModifiers
         value: {formula: slots, target: "4"}
-replacements: # the overlay's size of a pod, and its namespace
+replacements: # copy the overlay's slots per pod and its namespace
   - source: {kind: ScaledObject, name: millrace-worker-matrix, fieldPath: spec.triggers.0.metadata.value}
     targets:
       - select: {kind: ScaledObject, name: millrace-worker-matrix}

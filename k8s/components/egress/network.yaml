@@ -20,7 +20,7 @@ spec:
         - {protocol: TCP, port: 80}
         - {protocol: TCP, port: 443}
 ---
-# Managed servers, at public or private addresses. Narrow this to the network of yours.
+# Managed servers, at public or private addresses. Narrow this to your servers' network.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

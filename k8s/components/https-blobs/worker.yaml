@@ -17,4 +17,4 @@ spec:
         - name: authority
           secret:
             secretName: millrace-api-tls
-            items: [{key: ca.crt, path: ca.crt}] # not the key
+            items: [{key: ca.crt, path: ca.crt}] # without the private key

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# An authority of the cluster's own: clients trust ca.crt of the secret millrace-api-tls. If there is a ClusterIssuer whom
-# they trust already, name it in the last object; the others are then not needed.
+# A certificate authority for this cluster: clients trust ca.crt of the secret millrace-api-tls. If they already trust a
+# ClusterIssuer, name it in the last object and remove the others.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -18,7 +18,7 @@ spec:
   isCA: true
   commonName: millrace
   secretName: millrace-authority
-  duration: 87600h # ten years: who trusts it has a copy
+  duration: 87600h # ten years, because clients keep a copy
   privateKey: {algorithm: ECDSA, size: 256}
   issuerRef: {kind: Issuer, name: millrace-itself}
 ---
@@ -37,7 +37,7 @@ metadata:
   namespace: millrace
 spec:
   secretName: millrace-api-tls
-  dnsNames: # add the name of the balancer
+  dnsNames: # add the load balancer's name
     - millrace-api.millrace.svc
     - millrace-api.millrace
     - localhost # kubectl port-forward

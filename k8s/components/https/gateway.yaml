@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# They read the files again when cert-manager has renewed them. Probes ask on the port for metrics, which has no TLS.
+# Gateways reload the files when cert-manager renews them. Probes use the metrics port, which has no TLS.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The gateways speak HTTPS, with a certificate that cert-manager issues and renews (docs/operate/tls.md). On top of overlays/eks;
-# for ec2 take https-blobs. A balancer hands the connections on as they are. certificate.yaml has the names of the gateway.
+# The gateways serve HTTPS with a certificate that cert-manager issues and renews (docs/operate/tls.md). Use this on top
+# of overlays/eks; for ec2 use https-blobs. The load balancer passes TLS through. certificate.yaml has the host names.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [certificate.yaml]

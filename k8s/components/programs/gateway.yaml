@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Programs need a key also where all other calls are open; deploy/secrets --keys makes one.
+# Sending a program needs a key even if all other calls are open. deploy/secrets --keys generates one.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -27,7 +27,7 @@ configMapGenerator:
     files: [environments.json]
     options:
       labels: {app.kubernetes.io/part-of: millrace}
-replacements: # where an overlay has moved the fleet to
+replacements: # the overlay's namespace
   - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
     targets:
       - select: {name: millrace-worker-run}

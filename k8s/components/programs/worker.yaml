@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# These pods run code of clients, so they have no token for the cluster's API. Without one they cannot raise their
-# deletion cost: scaling in may choose a busy pod, which then finishes its jobs within its grace.
+# These pods run clients' code, so they have no token for the cluster's API. Without one they cannot raise their
+# deletion cost: scaling in may choose a busy pod, which then finishes its jobs within its grace period.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

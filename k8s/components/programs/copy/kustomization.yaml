@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Pods and scaler start as copies of those of kind command, with all that the overlay has done to these.
+# Copies the Deployment and the scaler of the kind command, including the overlay's changes, for the kind run.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [objects.yaml]
