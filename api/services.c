@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* services.c - the parts of the gateway, in the order in which they start and stop. The table is at the end. */
+/* services.c - the table of the gateway's services, then the functions that connect them to settings and servers. */
 #include "api/services.h"
 
 #include <stdio.h>
@@ -50,6 +50,102 @@
 /* Descriptors that clients must leave free: for the servers, logs, the loop, tiles of results and incoming blobs. */
 #define OWN_FILES (64 + METRICS_CONNECTIONS + PIECES_EXTRA_MAX + SPILL_WRITERS_MAX)
 
+typedef void     step_fn(struct gateway *gw);
+typedef enum err open_fn(struct gateway *gw, struct fault *why);
+
+static open_fn read_settings, read_keys, check_origins, read_lists, open_blobs, open_store, open_broker, open_http;
+static step_fn free_keys_and_lists, fit_file_limit, start_metrics, free_metrics, stop_blobs, close_blobs, close_store,
+    close_broker, stop_listening, refuse_requests, close_http;
+
+/* Services start from the top down, all before the loop runs. Then drain, stop and free each run from the bottom up. A
+ * row without a start only places a step of the shutdown. Any function may be NULL. */
+static const struct service {
+    open_fn *open; /* a start that can fail */
+    step_fn *start, *drain, *stop, *free;
+} services[] = {
+    {.open = read_settings},
+    {.open = read_keys, .free = free_keys_and_lists},
+    {.open = check_origins},
+    {.open = read_lists},
+    {.start = fit_file_limit},
+    {.start = start_metrics, .free = free_metrics},
+
+    /* Responses use these until the HTTP servers have closed. */
+    {.open = open_blobs, .stop = close_blobs},
+    {.start = followers_start, .stop = followers_stop},
+    {.stop = close_http}, /* every request has its answer by now */
+    {.stop = stop_blobs}, /* fails the pending blob operations */
+
+    /* These stop when neither the broker nor the store can call back any more. */
+    {.start = history_start, .stop = history_stop},
+    {.start = joiner_start, .stop = joiner_stop},
+    {.start = backup_start, .stop = backup_stop},
+    {.start = scheduler_start, .stop = scheduler_stop},
+    {.open = callbacks_start, .stop = callbacks_stop},
+    {.start = tasks_start, .stop = tasks_stop},
+    {.start = losses_start, .stop = losses_stop},
+    {.start = audits_start, .stop = audits_stop},
+    {.start = delayed_start, .stop = delayed_stop},
+    {.start = quotas_start, .stop = quotas_stop},
+    {.start = lanes_start, .stop = lanes_stop},
+    {.start = requeue_start, .stop = requeue_stop},
+    {.start = capacity_start, .stop = capacity_stop},
+    {.open = open_store, .stop = close_store}, /* pending calls end with STORE_DOWN */
+
+    /* These stop before the store closes: their last calls get an answer, and lead to no new work. */
+    {.stop = spills_stop},
+    {.start = sweep_start, .stop = sweep_stop},
+    {.start = depths_start, .stop = depths_stop},
+    {.drain = followers_finish, .stop = followers_finish},
+    {.start = archiver_start, .stop = archiver_stop},
+    {.start = outputs_start, .drain = outputs_finish, .stop = outputs_finish, .free = outputs_free},
+    {.start = longpolls_start, .drain = longpolls_finish, .stop = longpolls_finish, .free = longpolls_free},
+    {.open = open_broker, .stop = close_broker}, /* pending publishes end with BROKER_UNKNOWN or BROKER_DOWN */
+
+    /* These publish, so they stop before the broker. */
+    {.start = lane_router_start, .stop = lane_router_stop},
+    {.start = bundler_start, .stop = bundler_stop},
+    {.start = relay_start, .stop = relay_stop},
+    {.open = open_http, .drain = stop_listening, .stop = refuse_requests},
+};
+
+#define SERVICE_COUNT (sizeof services / sizeof *services)
+
+enum err services_start(struct gateway *gw, struct fault *why)
+{
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < SERVICE_COUNT && !e; i++) {
+        if (services[i].open)
+            e = services[i].open(gw, why);
+        else if (services[i].start)
+            services[i].start(gw);
+    }
+    return e;
+}
+
+void services_drain(struct gateway *gw)
+{
+    gw->is_stopping = true;
+    for (size_t i = SERVICE_COUNT; i-- > 0;)
+        if (services[i].drain)
+            services[i].drain(gw);
+}
+
+void services_stop(struct gateway *gw)
+{
+    for (size_t i = SERVICE_COUNT; i-- > 0;)
+        if (services[i].stop)
+            services[i].stop(gw);
+}
+
+void services_free(struct gateway *gw)
+{
+    for (size_t i = SERVICE_COUNT; i-- > 0;)
+        if (services[i].free)
+            services[i].free(gw);
+}
+
 /* ---- settings and files ---- */
 
 /* An address that other hosts can reach requires keys or MILLRACE_INSECURE. */
@@ -62,9 +158,9 @@ static enum err check_exposure(const struct settings *s, struct fault *why)
     if (address_is_loopback(&address) || *s->api_key_file)
         return ERR_OK;
     if (s->insecure) {
-        log_event(
-            EVENT_OPEN_TO_ANYONE, LOG_TEXT("address", s->listen),
-            LOG_TEXT("reason", "MILLRACE_INSECURE=1: whoever reaches this address may submit, read and cancel jobs"));
+        log_event(EVENT_OPEN_TO_ANYONE, LOG_TEXT("address", s->listen),
+                  LOG_TEXT("reason",
+                           "MILLRACE_INSECURE=1: anyone who can reach this address may submit, read and cancel jobs"));
         return ERR_OK;
     }
     return fault_set(why, ERR_CONFIG,
@@ -103,18 +199,18 @@ static enum err read_keys(struct gateway *gw, struct fault *why)
     return e;
 }
 
-static struct visitor_rules visitors_of(const struct gateway *gw)
+static struct origin_rules origin_rules_of(const struct gateway *gw)
 {
-    return (struct visitor_rules){.origins = gw->settings.origins,
-                                  .names = gw->settings.host_names,
-                                  .has_any_names = gw->auth || gw->settings.insecure};
+    return (struct origin_rules){.origins = gw->settings.origins,
+                                 .names = gw->settings.host_names,
+                                 .allows_any_host = gw->auth || gw->settings.insecure};
 }
 
 static enum err check_origins(struct gateway *gw, struct fault *why)
 {
-    const struct visitor_rules rules = visitors_of(gw);
+    const struct origin_rules rules = origin_rules_of(gw);
 
-    return visitor_rules_check(&rules, why);
+    return origin_rules_check(&rules, why);
 }
 
 /* Checks the syntax of the lists. Only workers check that the listed programs exist. */
@@ -151,7 +247,6 @@ static void fit_file_limit(struct gateway *gw)
     rlim_t           wanted = (rlim_t)s->connections_max + STREAMS_MAX + OWN_FILES, left;
 
     gw->streams_max = STREAMS_MAX;
-
     if (getrlimit(RLIMIT_NOFILE, &limit))
         return;
     if (limit.rlim_cur < wanted) {
@@ -340,8 +435,9 @@ static enum err open_broker(struct gateway *gw, struct fault *why)
                                                 .delivery = on_delivery};
     const struct settings            *s = &gw->settings;
     const char                      **names = name_queues(gw);
+    const struct tls_files            tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file};
     const struct broker_config        config = {.url = s->amqp_url,
-                                                .tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file},
+                                                .tls = tls,
                                                 .name = "millrace-api",
                                                 .kinds = names,
                                                 .kind_count = gw->queue_count,
@@ -372,7 +468,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                    .metrics = gw->metrics,
                                    .auth = gw->auth,
                                    .proxies = s->trusted_proxies,
-                                   .visitors = visitors_of(gw),
+                                   .origin_rules = origin_rules_of(gw),
                                    .hooks = {.identify = admit_identify,
                                              .admit = admit_request,
                                              .reserve = space_reserve,
@@ -393,9 +489,11 @@ static enum err open_http(struct gateway *gw, struct fault *why)
     metrics.routes = metrics_routes;
     metrics.metrics = NULL;
     metrics.auth = NULL;
-    metrics.visitors = (struct visitor_rules){0};
+    metrics.origin_rules = (struct origin_rules){0};
     return http_start(gw->loop, &metrics, &gw->metrics_http, why);
 }
+
+static void stop_listening(struct gateway *gw) { http_quiesce(gw->http); }
 
 static void refuse_requests(struct gateway *gw)
 {
@@ -409,98 +507,4 @@ static void close_http(struct gateway *gw)
     http_stop(gw->http);
     http_stop(gw->metrics_http);
     free(gw->description);
-}
-
-/* ---- the table ---- */
-
-/* Services start from the top down, all before the loop runs, and stop from the bottom up. A row without a start only
- * places a step of the shutdown. Any function may be NULL. */
-static const struct service {
-    void (*start)(struct gateway *gw);
-    void (*stop)(struct gateway *gw);
-    void (*free)(struct gateway *gw);                        /* after the last turn of the loop */
-    enum err (*open)(struct gateway *gw, struct fault *why); /* a start that can fail */
-} services[] = {
-    {.open = read_settings},
-    {.open = read_keys, .free = free_keys_and_lists},
-    {.open = check_origins},
-    {.open = read_lists},
-    {.start = fit_file_limit},
-    {.start = start_metrics, .free = free_metrics},
-
-    /* Responses use these until the HTTP servers have closed. */
-    {.open = open_blobs, .stop = close_blobs},
-    {.start = followers_start, .stop = followers_stop},
-    {.stop = close_http}, /* every request has its answer by now */
-    {.stop = stop_blobs}, /* fails the pending blob operations */
-
-    /* These stop when neither the broker nor the store can call back any more. */
-    {.start = history_start, .stop = history_stop},
-    {.start = joiner_start, .stop = joiner_stop},
-    {.start = backup_start, .stop = backup_stop},
-    {.start = scheduler_start, .stop = scheduler_stop},
-    {.open = callbacks_start, .stop = callbacks_stop},
-    {.start = tasks_start, .stop = tasks_stop},
-    {.start = losses_start, .stop = losses_stop},
-    {.start = audits_start, .stop = audits_stop},
-    {.start = delayed_start, .stop = delayed_stop},
-    {.start = quotas_start, .stop = quotas_stop},
-    {.start = lanes_start, .stop = lanes_stop},
-    {.start = requeue_start, .stop = requeue_stop},
-    {.start = capacity_start, .stop = capacity_stop},
-    {.open = open_store, .stop = close_store}, /* pending calls end with STORE_DOWN */
-
-    /* These stop before the store closes: their last calls get an answer, and lead to no new work. */
-    {.stop = spills_stop},
-    {.start = sweep_start, .stop = sweep_stop},
-    {.start = depths_start, .stop = depths_stop},
-    {.stop = followers_finish},
-    {.start = archiver_start, .stop = archiver_stop},
-    {.start = outputs_start, .stop = outputs_finish, .free = outputs_free},
-    {.start = longpolls_start, .stop = longpolls_finish, .free = longpolls_free},
-    {.open = open_broker, .stop = close_broker}, /* pending publishes end with BROKER_UNKNOWN or BROKER_DOWN */
-
-    /* These publish, so they stop before the broker. */
-    {.start = lane_router_start, .stop = lane_router_stop},
-    {.start = bundler_start, .stop = bundler_stop},
-    {.start = relay_start, .stop = relay_stop},
-    {.open = open_http, .stop = refuse_requests},
-};
-
-#define SERVICE_COUNT (sizeof services / sizeof *services)
-
-enum err services_start(struct gateway *gw, struct fault *why)
-{
-    enum err e = ERR_OK;
-
-    for (size_t i = 0; i < SERVICE_COUNT && !e; i++) {
-        if (services[i].open)
-            e = services[i].open(gw, why);
-        else if (services[i].start)
-            services[i].start(gw);
-    }
-    return e;
-}
-
-void services_drain(struct gateway *gw)
-{
-    gw->is_stopping = true;
-    http_quiesce(gw->http);
-    followers_finish(gw);
-    longpolls_finish(gw);
-    outputs_finish(gw);
-}
-
-void services_stop(struct gateway *gw)
-{
-    for (size_t i = SERVICE_COUNT; i-- > 0;)
-        if (services[i].stop)
-            services[i].stop(gw);
-}
-
-void services_free(struct gateway *gw)
-{
-    for (size_t i = SERVICE_COUNT; i-- > 0;)
-        if (services[i].free)
-            services[i].free(gw);
 }

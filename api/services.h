@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* services.h - the life cycle of the gateway. main.c calls these functions in the order in which they stand. */
+/* services.h - the life cycle of the gateway. main.c calls these functions in this order. */
 #ifndef MILLRACE_SERVICES_H
 #define MILLRACE_SERVICES_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ticker.c - the timer handle is closed when the ticker is both closed and idle; closing it frees the owner. */
+/* ticker.c - a ticker's libuv timer is closed once the ticker is both closed and idle. That frees the owner. */
 #include "common/ticker.h"
 
 #include <stdlib.h>

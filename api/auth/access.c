@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* access.c - see the header. */
+/* access.c - the table of rules, and the checks of who sent a job. */
 #include "api/auth/access.h"
 
 #include <stdio.h>
@@ -12,26 +12,26 @@
 #include "api/reply/errors.h"
 #include "common/blob/blob.h"
 
-enum part { NONE, OWN, ALL };
-enum thing { NOTHING, JOB, GROUP, ACT, SCHEDULE, BLOB }; /* that the path names */
+enum scope { NONE, OWN, ALL };
+enum resource { NOTHING, JOB, GROUP, BULK, SCHEDULE, BLOB }; /* what the path names */
 
 static const struct rule {
-    enum part  may[ROLE_COUNT]; /* submit, read, admin, worker */
-    enum thing thing;
+    enum scope    scopes[ROLE_COUNT]; /* submit, read, admin, worker */
+    enum resource resource;
 } rules[ACCESS_COUNT] = {
-    [ACCESS_UNSAID] = {{NONE, NONE, ALL, NONE}, NOTHING},
+    [ACCESS_UNSET] = {{NONE, NONE, ALL, NONE}, NOTHING},
     [ACCESS_OPEN] = {{ALL, ALL, ALL, ALL}, NOTHING},
     [ACCESS_FLEET] = {{ALL, ALL, ALL, NONE}, NOTHING},
     [ACCESS_WATCH] = {{NONE, ALL, ALL, NONE}, NOTHING},
     [ACCESS_OPERATE] = {{NONE, NONE, ALL, NONE}, NOTHING},
     [ACCESS_SUBMIT] = {{OWN, NONE, ALL, NONE}, NOTHING},
     [ACCESS_LIST] = {{OWN, ALL, ALL, NONE}, NOTHING},
-    [ACCESS_ACT] = {{OWN, NONE, ALL, NONE}, NOTHING},
+    [ACCESS_BULK] = {{OWN, NONE, ALL, NONE}, NOTHING},
     [ACCESS_SEE_JOB] = {{OWN, ALL, ALL, NONE}, JOB},
     [ACCESS_CHANGE_JOB] = {{OWN, NONE, ALL, NONE}, JOB},
     [ACCESS_SEE_GROUP] = {{OWN, ALL, ALL, NONE}, GROUP},
     [ACCESS_CHANGE_GROUP] = {{OWN, NONE, ALL, NONE}, GROUP},
-    [ACCESS_SEE_ACT] = {{OWN, ALL, ALL, NONE}, ACT},
+    [ACCESS_SEE_BULK] = {{OWN, ALL, ALL, NONE}, BULK},
     [ACCESS_SEE_SCHEDULE] = {{OWN, ALL, ALL, NONE}, SCHEDULE},
     [ACCESS_CHANGE_SCHEDULE] = {{OWN, NONE, ALL, NONE}, SCHEDULE},
     [ACCESS_UPLOAD] = {{OWN, NONE, ALL, ALL}, NOTHING},
@@ -41,21 +41,21 @@ static const struct rule {
     [ACCESS_PUT_RESULT] = {{NONE, NONE, ALL, ALL}, NOTHING},
 };
 
-static enum part part_of(const struct request *r)
+static enum scope scope_of(const struct request *r)
 {
-    return rules[request_route(r)->access].may[request_caller(r)->role];
+    return rules[request_route(r)->access].scopes[request_caller(r)->role];
 }
 
 enum err access_check(const struct request *r, struct fault *why)
 {
-    if (part_of(r) != NONE)
+    if (scope_of(r) != NONE)
         return ERR_OK;
     return fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'", role_name(request_caller(r)->role));
 }
 
 const char *access_only(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }
 
-/* ---- ids that tell whose they are --------------------------------------------------------- */
+/* ---- ids that encode their sender --------------------------------------------------------- */
 
 void access_new_id(const struct request *r, char out[JOB_ID_BYTES])
 {
@@ -84,94 +84,94 @@ bool access_has_program(const struct gateway *gw, const struct caller *c, const 
     return !access_only(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
 }
 
-/* ---- jobs, which say it in their records ----------------------------------------------------- */
+/* ---- jobs, whose records name the sender ----------------------------------------------------- */
 
-/* Of several jobs, one after the other. */
-struct question {
+/* Checks that jobs belong to a sender, one record at a time. */
+struct check {
     struct store *store;
-    char         *only;         /* owned: their sender, if they are the caller's */
+    char         *sender;       /* owned */
     char (*jobs)[JOB_ID_BYTES]; /* owned */
     size_t     count, next;
     access_fn *fn;
     void      *ctx;
 };
 
-static void ask(struct question *q);
+static void check_next(struct check *k);
 
-static void conclude(struct question *q, enum store_answer answer)
+static void finish(struct check *k, enum store_answer answer)
 {
-    q->fn(q->ctx, answer);
-    free(q->only);
-    free(q->jobs);
-    free(q);
+    k->fn(k->ctx, answer);
+    free(k->sender);
+    free(k->jobs);
+    free(k);
 }
 
 static void on_record(void *ctx, const struct store_reply *reply)
 {
-    struct question *q = ctx;
-    const char      *sender = reply->answer == STORE_OK ? reply->record->options[JOB_OPTION_sender] : NULL;
+    struct check *k = ctx;
+    const char   *actual = reply->answer == STORE_OK ? reply->record->options[JOB_OPTION_sender] : NULL;
 
     if (reply->answer != STORE_OK)
-        conclude(q, reply->answer);
-    else if (!sender || strcmp(sender, q->only) != 0)
-        conclude(q, STORE_GONE);
+        finish(k, reply->answer);
+    else if (!actual || strcmp(actual, k->sender) != 0)
+        finish(k, STORE_GONE);
     else
-        ask(q);
+        check_next(k);
 }
 
-static void ask(struct question *q)
+static void check_next(struct check *k)
 {
-    if (q->next == q->count)
-        conclude(q, STORE_OK);
+    if (k->next == k->count)
+        finish(k, STORE_OK);
     else
-        store_get(q->store, q->jobs[q->next++], false, on_record, q);
+        store_get(k->store, k->jobs[k->next++], false, on_record, k);
 }
 
-static struct question *question_new(const struct gateway *gw, const char *only, size_t room, access_fn *fn, void *ctx)
+static struct check *check_new(const struct gateway *gw, const char *sender, size_t capacity, access_fn *fn, void *ctx)
 {
-    struct question *q = xcalloc(1, sizeof *q);
+    struct check *k = xcalloc(1, sizeof *k);
 
-    *q = (struct question){.store = gw->store, .only = xstrdup(only), .fn = fn, .ctx = ctx};
-    q->jobs = xcalloc(room, sizeof *q->jobs);
-    return q;
+    *k = (struct check){.store = gw->store, .sender = xstrdup(sender), .fn = fn, .ctx = ctx};
+    k->jobs = xcalloc(capacity, sizeof *k->jobs);
+    return k;
 }
 
-/* Whether the blob is the caller's, as far as its name tells: the result of a job is for q to ask about. */
-static bool is_own_blob(struct question *q, const char *name)
+/* False if the blob's name shows that it is not the sender's. For a result, adds its job to k. */
+static bool is_own_blob(struct check *k, const char *name)
 {
     if (!blob_name_is_valid(name))
         return false;
     if (strlen(name) < JOB_ID_BYTES)
-        return owned_id_is_of(q->only, name);
-    memcpy(q->jobs[q->count++], name, JOB_ID_BYTES - 1);
+        return owned_id_is_of(k->sender, name);
+    memcpy(k->jobs[k->count++], name, JOB_ID_BYTES - 1);
     return true;
 }
 
 void access_use_blobs(const struct gateway *gw, const struct caller *c, const char *const *names, size_t count,
                       access_fn *fn, void *ctx)
 {
-    struct question *q = question_new(gw, access_only(c) ? access_only(c) : "", count + 1, fn, ctx);
-    bool             is_own = true;
+    struct check *k = check_new(gw, access_only(c) ? access_only(c) : "", count + 1, fn, ctx);
+    bool          is_own = true;
 
     for (size_t i = 0; i < count && is_own && access_only(c); i++)
-        is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(q, names[i]);
+        is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(k, names[i]);
     if (is_own)
-        ask(q);
+        check_next(k);
     else
-        conclude(q, STORE_GONE);
+        finish(k, STORE_GONE);
 }
 
 void access_use_ends(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn, void *ctx)
 {
-    size_t           len = strlen(ids); /* each takes JOB_ID_BYTES, with its comma */
-    struct question *q = question_new(gw, access_only(c), len / JOB_ID_BYTES + 2, fn, ctx);
+    size_t        len = strlen(ids); /* an id and its comma take JOB_ID_BYTES */
+    struct check *k = check_new(gw, access_only(c), len / JOB_ID_BYTES + 2, fn, ctx);
 
     for (size_t at = 0; at + JOB_ID_BYTES - 1 <= len; at += JOB_ID_BYTES) {
-        memcpy(q->jobs[q->count], ids + at, JOB_ID_BYTES - 1);
-        if (!owned_id_is_of(q->only, q->jobs[q->count])) /* else it is a group of his */
-            q->count++;
+        memcpy(k->jobs[k->count], ids + at, JOB_ID_BYTES - 1);
+        if (!owned_id_is_of(k->sender, k->jobs[k->count])) /* else it is one of the sender's groups */
+            k->count++;
     }
-    ask(q);
+    check_next(k);
 }
 
 /* ---- the path ------------------------------------------------------------------------------------ */
@@ -180,15 +180,15 @@ static void refuse(struct request *r)
 {
     static void (*const answers[])(struct request * r, const char *id) = {[JOB] = answer_no_job,
                                                                           [GROUP] = answer_no_group,
-                                                                          [ACT] = answer_no_act,
+                                                                          [BULK] = answer_no_act,
                                                                           [SCHEDULE] = answer_no_schedule,
                                                                           [BLOB] = answer_no_blob};
 
     request_log_refused(r, ERR_NOT_FOUND);
-    answers[rules[request_route(r)->access].thing](r, request_segment(r));
+    answers[rules[request_route(r)->access].resource](r, request_segment(r));
 }
 
-static void on_known(void *ctx, enum store_answer answer)
+static void on_checked(void *ctx, enum store_answer answer)
 {
     struct request *r = ctx;
 
@@ -202,21 +202,21 @@ static void on_known(void *ctx, enum store_answer answer)
 
 void access_end(struct request *r)
 {
-    enum thing       thing = rules[request_route(r)->access].thing;
-    const char      *id = request_segment(r);
-    struct question *q;
-    bool             is_own;
+    enum resource resource = rules[request_route(r)->access].resource;
+    const char   *id = request_segment(r);
+    struct check *k;
+    bool          is_own;
 
-    if (part_of(r) != OWN || thing == NOTHING || (thing != BLOB && !job_id_is_valid(id))) { /* it says what an id is */
-        request_route(r)->handler->end(r);
+    if (scope_of(r) != OWN || resource == NOTHING || (resource != BLOB && !job_id_is_valid(id))) {
+        request_route(r)->handler->end(r); /* the handler reports a malformed id */
         return;
     }
-    q = question_new(request_gateway(r), access_only(request_caller(r)), 1, on_known, r);
-    if (thing == JOB)
-        memcpy(q->jobs[q->count++], id, JOB_ID_BYTES);
-    is_own = thing == JOB || (thing == BLOB ? is_own_blob(q, id) : access_has_id(request_caller(r), id));
+    k = check_new(request_gateway(r), access_only(request_caller(r)), 1, on_checked, r);
+    if (resource == JOB)
+        memcpy(k->jobs[k->count++], id, JOB_ID_BYTES);
+    is_own = resource == JOB || (resource == BLOB ? is_own_blob(k, id) : access_has_id(request_caller(r), id));
     if (is_own)
-        ask(q);
+        check_next(k);
     else
-        conclude(q, STORE_GONE);
+        finish(k, STORE_GONE);
 }

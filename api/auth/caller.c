@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* caller.c - see the header. */
+/* caller.c - callers that outlive a request. admit.c makes the caller of a request. */
 #include "api/auth/caller.h"
 
 #include <stdlib.h>

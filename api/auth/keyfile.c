@@ -36,7 +36,7 @@ const char *role_name(enum role role) { return roles[role]; }
 
 /* ---- options ----------------------------------------------------------------- */
 
-/* The last day of a key, until its end in UTC. */
+/* The key is valid until the end of that day in UTC. */
 static bool read_expires(struct key *key, const char *value)
 {
     struct buf time = {0};
@@ -70,17 +70,14 @@ static bool read_bytes(struct key *key, const char *value)
     return amount_read(value, UNIT_BYTES, &key->quota.bytes) && key->quota.bytes;
 }
 
-static bool read_weight(struct key *key, const char *value)
+static bool read_whole(const char *value, int64_t max, int64_t *out)
 {
-    key->weight = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
-    return key->weight >= 1 && key->weight <= WEIGHT_MAX;
+    *out = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
+    return *out >= 1 && *out <= max;
 }
 
-static bool read_slots(struct key *key, const char *value)
-{
-    key->slots = strspn(value, "0123456789") == strlen(value) ? strtoll(value, NULL, 10) : 0;
-    return key->slots >= 1 && key->slots <= SLOTS_MAX;
-}
+static bool read_weight(struct key *key, const char *value) { return read_whole(value, WEIGHT_MAX, &key->weight); }
+static bool read_slots(struct key *key, const char *value) { return read_whole(value, SLOTS_MAX, &key->slots); }
 
 static const struct {
     const char *name;
@@ -96,7 +93,7 @@ static const struct {
 };
 #define OPTION_COUNT (sizeof options / sizeof *options)
 
-/* seen: a bit for each option that the line has had. */
+/* seen: a bit for each option already read from this line. */
 static enum err read_option(struct key *key, char *text, unsigned *seen, struct fault *why)
 {
     char *value = strchr(text, '=');
@@ -125,14 +122,12 @@ static char *take_field(const char **rest)
 {
     const char *start = *rest + strspn(*rest, BLANKS);
     size_t      len;
-    char       *field;
 
     if (*start == ':')
         start += 1 + strspn(start + 1, BLANKS);
     len = strcspn(start, BLANKS ":");
     *rest = start + len;
-    field = xcalloc(1, len + 1);
-    return memcpy(field, start, len);
+    return xmemdup(start, len);
 }
 
 static enum err read_role(struct key *key, const char *text, struct fault *why)
@@ -185,7 +180,7 @@ static bool is_label(const char *word, bool has_name)
 
 /* Takes the word that sha256sum prints after the hash, if there is one. It becomes the name of a key that has rights
  * and no other name. An admin key stays nameless, because other versions in the same fleet know it that way and would
- * not find the owner of its schedules and callbacks. */
+ * not find the sender of its schedules and callbacks. */
 static void read_label(struct key *key, const char **rest)
 {
     const char *after = *rest;
@@ -265,8 +260,7 @@ static enum err read_line(struct key *key, char *line, struct fault *why)
     }
     for (int i = 0; i < KEY_HASH_DIGITS; i++)
         key->hash[i] = (char)(hash[i] >= 'A' && hash[i] <= 'F' ? hash[i] + 32 : hash[i]);
-    key->name = xcalloc(1, name_len + 1);
-    memcpy(key->name, line, name_len);
+    key->name = xmemdup(line, name_len);
     key->role = ROLE_ADMIN;
     key->is_plain = true;
     if (cut_comment(hash, why))
@@ -290,7 +284,7 @@ static enum err check_program_key(const struct key *key, struct fault *why)
     return ERR_OK;
 }
 
-/* Skips byte-order marks, which files that were joined have in the middle, and blanks of both kinds. */
+/* Skips byte-order marks, which concatenated files have in the middle, blanks and no-break spaces. */
 static char *skip_invisible(char *line)
 {
     for (;;) {
@@ -370,7 +364,7 @@ static void share_by_name(struct key *keys, int count)
 
 /* ---- the file ---------------------------------------------------------------------- */
 
-/* Appends to *keys, also in case of an error. *number: the last line that was read. */
+/* Appends to *keys, even on error. *number: the last line that was read. */
 static enum err read_lines(char *text, unsigned flags, struct key **keys, int *count, int *number, struct fault *why)
 {
     enum err e = ERR_OK;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keyfile.h - the keys that a file lists, and what each may do. docs/operate/keys.md has the form of a line. */
+/* keyfile.h - reads a file of API keys with their roles and limits. docs/operate/keys.md has the syntax. */
 #ifndef MILLRACE_KEYFILE_H
 #define MILLRACE_KEYFILE_H
 
@@ -12,40 +12,39 @@
 #define KEY_MARK_BYTES 8
 
 enum role {
-    ROLE_SUBMIT, /* sends jobs; sees and changes its own */
+    ROLE_SUBMIT, /* submits jobs; sees and changes only its own */
     ROLE_READ,   /* sees all, changes nothing */
     ROLE_ADMIN,
     ROLE_WORKER, /* blobs, and nothing else */
     ROLE_COUNT
 };
 
-/* The limits of a key (quota.h); 0: there is none. */
+/* The limits of a key (quota.h); 0: no limit. */
 struct quota {
-    int64_t rate, window_s; /* requests in so many seconds */
+    int64_t rate, window_s; /* requests per window */
     int64_t waiting;        /* jobs */
-    int64_t bytes;          /* kept */
+    int64_t bytes;          /* stored */
 };
 
 struct key {
-    char          hash[KEY_HASH_DIGITS + 1]; /* SHA-256 of its text, lower-case hex */
-    unsigned char mark[KEY_MARK_BYTES];      /* of its sessions: auth.c */
-    char         *name;                      /* owned; "": without */
+    char          hash[KEY_HASH_DIGITS + 1]; /* SHA-256 of the key, lower-case hex */
+    unsigned char mark[KEY_MARK_BYTES];      /* identifies the key in a session (auth.c) */
+    char         *name;                      /* owned; "": none */
     enum role     role;
     struct quota  quota;
-    bool          is_plain;   /* its line has no role: it may do all, and shares Idempotency-Keys with others like it */
+    bool          is_plain;   /* no role: an admin that shares Idempotency-Keys with other plain keys */
     int64_t       expires_ms; /* wall; 0: never */
-    int64_t       weight;     /* of its owner, where slots are shared out */
-    int64_t       slots;      /* that the jobs of its owner may have at a time; 0: any */
+    int64_t       weight;     /* the sender's share of the slots */
+    int64_t       slots;      /* that the sender's jobs may use at a time; 0: no limit */
     int           line;       /* in the file, from 1 */
 };
 
-/* "submit", ..; static. */
+/* Returns the name as in the file; static. */
 const char *role_name(enum role role);
 
 enum keyfile_flag {
     KEYFILE_MAY_BE_EMPTY = 1, /* a file without keys is not an error */
-    KEYFILE_PROGRAMS_ONLY =
-        2, /* the keys only admit programs: roles and limits that nothing would enforce are errors */
+    KEYFILE_PROGRAMS_ONLY = 2 /* the keys only admit programs: roles and limits that nothing enforces are errors */
 };
 
 /* Reads all keys of a file, in its order. setting: the one that names the file, for messages. flags: keyfile_flag.

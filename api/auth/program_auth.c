@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* program_auth.c - see the header. */
+/* program_auth.c - checks requests that send or run a program against the keys and the environments. */
 #include "api/auth/program_auth.h"
 
 #include "api/auth/caller.h"
@@ -12,13 +12,12 @@ enum err program_auth_check(const struct request *r, const char **name, struct f
 
     if (!gw->limits.environments)
         return fault_set(why, ERR_NO_PROGRAMS,
-                         "its operator has to list in what they run: MILLRACE_ENVIRONMENTS_FILE is not set");
+                         "no environments are listed: the operator must set MILLRACE_ENVIRONMENTS_FILE");
     if (!gw->auth && !gw->senders)
         return fault_set(why, ERR_NO_PROGRAMS,
-                         "there are no keys, and nobody can send programs without one: set MILLRACE_PROGRAM_KEY_FILE");
+                         "sending programs needs a key, and this gateway has none: set MILLRACE_PROGRAM_KEY_FILE");
     *name = request_caller(r)->name;
-    return *name ? ERR_OK
-                 : fault_set(why, ERR_KEY, "a program is taken only from who shows a key, also on this machine");
+    return *name ? ERR_OK : fault_set(why, ERR_KEY, "sending a program needs a key, even from this machine");
 }
 
 enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key, struct fault *why)

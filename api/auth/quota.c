@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quota.c - see the header. */
+/* quota.c - each key has at most one call to the store in flight for its rate, and one for admissions. Whatever arrives
+ * meanwhile waits in a queue, and goes into the next call in order. */
 #include "api/auth/quota.h"
 
 #include <inttypes.h>
@@ -13,43 +14,43 @@
 #include "common/store/quota.h"
 #include "common/ticker.h"
 
-#define BATCH_MAX 256 /* in one question: Redis serves nobody else meanwhile */
-#define LOOK_MS 250
-#define RESENT_BYTES_PER_S (8 << 20) /* a refused body is sent again: a large one less often */
+#define BATCH_MAX 256 /* waiters in one call, which blocks Redis */
+#define POLL_MS 250
+#define RESENT_BYTES_PER_S (8 << 20) /* a refused body is sent again, so Retry-After grows with its size */
 #define RETRY_MAX_S 60
 
-struct asker {
-    struct asker     *next;
+struct waiter {
+    struct waiter    *next;
     struct store_need need;
-    struct denial    *first; /* borrowed; NULL */
-    quota_fn         *fn;    /* NULL: ctx is a request that is to be counted */
+    struct denial    *first; /* see quota_admit_job; may be NULL */
+    quota_fn         *fn;    /* NULL: ctx is a request, to be counted against the rate */
     void             *ctx;
 };
 
-/* Those who ask the same of one key. It exists while a question is under way. */
-struct line {
-    struct line   *next;
+/* The waiters of one key, for its rate or for admission. The queue exists while a call is in flight. */
+struct queue {
+    struct queue  *next;
     struct quotas *all;
-    char          *owner; /* owned */
+    char          *sender; /* owned */
     struct quota   quota;
     bool           is_rate;
-    struct asker  *first, **last;
-    size_t         asked; /* so many of the first are in the question */
+    struct waiter *first, **last;
+    size_t         in_flight; /* the first waiters, which that call covers */
 };
 
 struct quotas {
     struct gateway *gw;
-    struct line    *lines;
+    struct queue   *queues;
     struct ticker   ticker;
-    bool            is_idle; /* the store has no entries to look at */
+    bool            is_idle; /* no sender has quota entries in the store */
 };
 
-/* ---- answers ------------------------------------------------------------------------ */
+/* ---- replies ------------------------------------------------------------------------ */
 
-static void add_fields(struct request *r, const struct denial *d)
+static void add_headers(struct request *r, const struct denial *d)
 {
     char text[96];
-    int  len = snprintf(text, sizeof text, "\"%s\";q=%" PRId64, d->limit, d->most);
+    int  len = snprintf(text, sizeof text, "\"%s\";q=%" PRId64, d->limit, d->max);
 
     if (d->window_s)
         snprintf(text + len, sizeof text - (size_t)len, ";w=%" PRId64, d->window_s);
@@ -58,22 +59,22 @@ static void add_fields(struct request *r, const struct denial *d)
     request_add_header(r, "RateLimit", text);
 }
 
-void quota_refuse(struct request *r, const struct denial *no)
+void quota_refuse(struct request *r, const struct denial *d)
 {
     char seconds[24];
 
-    if (no->why.err == ERR_LIMIT) {
-        snprintf(seconds, sizeof seconds, "%" PRId64, no->retry_s);
+    if (d->why.err == ERR_LIMIT) {
+        snprintf(seconds, sizeof seconds, "%" PRId64, d->retry_s);
         request_add_header(r, "Retry-After", seconds);
-        add_fields(r, no);
+        add_headers(r, d);
     }
-    request_fail_why(r, &no->why);
+    request_fail_why(r, &d->why);
 }
 
-/* answer: of the store, NULL without one. place: of the request in the question. */
-static void tell_request(const struct quota *quota, struct request *r, const char *answer, int64_t place)
+/* answer: the store's text (lua/fleet/quota.lua), NULL if the call failed. index: of the request in the call. */
+static void report_rate(const struct quota *quota, struct request *r, const char *answer, int64_t index)
 {
-    struct denial d = {.limit = "rate", .most = quota->rate, .window_s = quota->window_s};
+    struct denial d = {.limit = "rate", .max = quota->rate, .window_s = quota->window_s};
     char         *at;
     int64_t       allowed;
 
@@ -82,14 +83,14 @@ static void tell_request(const struct quota *quota, struct request *r, const cha
         return;
     }
     allowed = strtoll(answer, &at, 10);
-    d.left = strtoll(at, &at, 10) + (place < allowed ? allowed - place - 1 : 0);
+    d.left = strtoll(at, &at, 10) + (index < allowed ? allowed - index - 1 : 0);
     d.retry_s = d.left ? d.window_s : (strtoll(at, NULL, 10) - 1) / 1000 + 1;
-    if (place < allowed) {
-        add_fields(r, &d);
+    if (index < allowed) {
+        add_headers(r, &d);
         request_release(r);
         return;
     }
-    fault_set(&d.why, ERR_LIMIT, "this key may make %" PRId64 " requests a %s; send it again in %" PRId64 " s", d.most,
+    fault_set(&d.why, ERR_LIMIT, "this key may make %" PRId64 " requests a %s; send it again in %" PRId64 " s", d.max,
               d.window_s == 1 ? "second" : "minute", d.retry_s);
     quota_refuse(r, &d);
 }
@@ -97,128 +98,128 @@ static void tell_request(const struct quota *quota, struct request *r, const cha
 static void deny_waiting(const struct quota *quota, int64_t waiting, struct denial *d)
 {
     d->limit = "waiting";
-    d->most = quota->waiting;
+    d->max = quota->waiting;
     fault_set(&d->why, ERR_LIMIT,
-              "%" PRId64 " jobs of this key wait, and %" PRId64 " may; more fit when some have begun", waiting,
-              d->most);
+              "%" PRId64 " jobs of this key wait, and %" PRId64 " may; submit more when some have started", waiting,
+              d->max);
 }
 
 static void deny_bytes(const struct quota *quota, int64_t kept, struct denial *d)
 {
     d->limit = "bytes";
-    d->most = quota->bytes;
-    d->left = kept < d->most ? d->most - kept : 0;
+    d->max = quota->bytes;
+    d->left = kept < d->max ? d->max - kept : 0;
     fault_set(&d->why, ERR_LIMIT,
               "this key keeps %" PRId64 " of %" PRId64 " bytes; delete results or uploads, or wait until they expire",
-              kept, d->most);
+              kept, d->max);
 }
 
-static void tell_need(const struct quota *quota, const struct asker *a, const char *answer, size_t place)
+static void report_need(const struct quota *quota, const struct waiter *w, const char *answer, size_t index)
 {
-    int64_t       seconds = 1 + a->need.bytes / RESENT_BYTES_PER_S, waiting, kept;
+    int64_t       seconds = 1 + w->need.bytes / RESENT_BYTES_PER_S, waiting, kept;
     struct denial d = {.retry_s = seconds < RETRY_MAX_S ? seconds : RETRY_MAX_S};
-    char         *at, letter;
+    char         *at, code;
 
     if (!answer) {
         fault_set(&d.why, ERR_STORE_DOWN, "Redis does not answer; nothing was accepted");
-        a->fn(a->ctx, &d);
+        w->fn(w->ctx, &d);
         return;
     }
     waiting = strtoll(answer, &at, 10);
     kept = strtoll(at, &at, 10);
-    letter = at[1 + place];
-    if (letter == STORE_ADMITTED || letter == STORE_NO_REPEAT) {
-        a->fn(a->ctx, letter == STORE_ADMITTED ? NULL : a->first);
+    code = at[1 + index];
+    if (code == STORE_ADMITTED || code == STORE_NO_REPEAT) {
+        w->fn(w->ctx, code == STORE_ADMITTED ? NULL : w->first);
         return;
     }
-    if (letter == STORE_OVER_WAITING)
+    if (code == STORE_OVER_WAITING)
         deny_waiting(quota, waiting, &d);
     else
         deny_bytes(quota, kept, &d);
-    if (a->first && !a->first->why.err)
-        *a->first = d;
-    a->fn(a->ctx, &d);
+    if (w->first && !w->first->why.err)
+        *w->first = d;
+    w->fn(w->ctx, &d);
 }
 
-/* ---- questions ---------------------------------------------------------------------- */
+/* ---- calls -------------------------------------------------------------------------- */
 
 static store_fn on_answer;
 
-static void ask(struct line *l)
+static void send_batch(struct queue *q)
 {
-    const struct gateway    *gw = l->all->gw;
-    const struct store_quota quota = {l->owner, l->quota.waiting, l->quota.bytes, gw->settings.blob_ttl_s * 1000};
+    const struct gateway    *gw = q->all->gw;
+    const struct store_quota quota = {q->sender, q->quota.waiting, q->quota.bytes, gw->settings.blob_ttl_s * 1000};
     struct store_need        needs[BATCH_MAX];
 
-    l->asked = 0;
-    for (const struct asker *a = l->first; a && l->asked < BATCH_MAX; a = a->next, l->asked++) {
-        needs[l->asked] = a->need;
-        if (a->first && a->first->why.err)
-            needs[l->asked].what = "repeat";
+    q->in_flight = 0;
+    for (const struct waiter *w = q->first; w && q->in_flight < BATCH_MAX; w = w->next, q->in_flight++) {
+        needs[q->in_flight] = w->need;
+        if (w->first && w->first->why.err)
+            needs[q->in_flight].what = "repeat";
     }
-    if (l->is_rate)
-        store_quota_rate(gw->store, l->owner, l->quota.rate, l->quota.window_s * 1000, l->asked, on_answer, l);
+    if (q->is_rate)
+        store_quota_rate(gw->store, q->sender, q->quota.rate, q->quota.window_s * 1000, q->in_flight, on_answer, q);
     else
-        store_quota_admit(gw->store, &quota, needs, l->asked, on_answer, l);
+        store_quota_admit(gw->store, &quota, needs, q->in_flight, on_answer, q);
 }
 
-static void line_free(struct line *l)
+static void queue_free(struct queue *q)
 {
-    struct line **at = &l->all->lines;
+    struct queue **at = &q->all->queues;
 
-    while (*at != l)
+    while (*at != q)
         at = &(*at)->next;
-    *at = l->next;
-    free(l->owner);
-    free(l);
+    *at = q->next;
+    free(q->sender);
+    free(q);
 }
 
 static void on_answer(void *ctx, const struct store_reply *reply)
 {
-    struct line *l = ctx;
-    const char  *answer = reply->answer == STORE_OK ? reply->data : NULL;
+    struct queue *q = ctx;
+    const char   *answer = reply->answer == STORE_OK ? reply->data : NULL;
 
-    l->all->is_idle = l->all->is_idle && l->is_rate;
-    for (size_t i = 0; i < l->asked; i++) {
-        struct asker *a = l->first;
+    q->all->is_idle = q->all->is_idle && q->is_rate;
+    for (size_t i = 0; i < q->in_flight; i++) {
+        struct waiter *w = q->first;
 
-        if (l->is_rate)
-            tell_request(&l->quota, a->ctx, answer, (int64_t)i);
+        if (q->is_rate)
+            report_rate(&q->quota, w->ctx, answer, (int64_t)i);
         else
-            tell_need(&l->quota, a, answer, i);
-        l->first = a->next; /* only now: the callback may have added to the line */
-        free(a);
+            report_need(&q->quota, w, answer, i);
+        q->first = w->next; /* after the callback, which may have added to the queue */
+        free(w);
     }
-    if (l->first)
-        ask(l);
+    if (q->first)
+        send_batch(q);
     else
-        line_free(l);
+        queue_free(q);
 }
 
-static void join(struct quotas *q, const struct caller *c, const struct asker *asker)
+static void enqueue(struct quotas *all, const struct caller *c, const struct waiter *waiter)
 {
-    struct asker *a = xmemdup(asker, sizeof *asker);
-    struct line  *l = q->lines;
-    bool          is_rate = !a->fn;
+    struct waiter *w = xmemdup(waiter, sizeof *waiter);
+    struct queue  *q = all->queues;
+    bool           is_rate = !w->fn;
 
-    while (l && (l->is_rate != is_rate || strcmp(l->owner, c->name) != 0 ||
-                 memcmp(&l->quota, &c->quota, sizeof l->quota) != 0))
-        l = l->next;
-    if (l) {
-        *l->last = a;
-        l->last = &a->next;
+    while (q && (q->is_rate != is_rate || strcmp(q->sender, c->name) != 0 ||
+                 memcmp(&q->quota, &c->quota, sizeof q->quota) != 0))
+        q = q->next;
+    if (q) {
+        *q->last = w;
+        q->last = &w->next;
         return;
     }
-    l = xmalloc(sizeof *l);
-    *l = (struct line){q->lines, q, xstrdup(c->name), c->quota, is_rate, a, &a->next, 0};
-    q->lines = l;
-    ask(l);
+    q = xmalloc(sizeof *q);
+    *q = (struct queue){all->queues, all, xstrdup(c->name), c->quota, is_rate, w, &w->next, 0};
+    all->queues = q;
+    send_batch(q);
 }
 
 void quota_count_request(struct request *r)
 {
     request_hold(r);
-    join(request_gateway(r)->quotas, request_caller(r), &(struct asker){.ctx = r});
+    enqueue(request_gateway(r)->quotas, request_caller(r), &(struct waiter){.ctx = r});
 }
 
 enum err quota_check_size(const struct caller *c, int64_t bytes, struct fault *why)
@@ -230,21 +231,21 @@ enum err quota_check_size(const struct caller *c, int64_t bytes, struct fault *w
                      c->quota.bytes);
 }
 
-static void admit(struct gateway *gw, const struct caller *c, const struct asker *a)
+static void admit(struct gateway *gw, const struct caller *c, const struct waiter *w)
 {
     struct denial d = {0};
 
-    if (quota_check_size(c, a->need.bytes, &d.why))
-        a->fn(a->ctx, &d);
+    if (quota_check_size(c, w->need.bytes, &d.why))
+        w->fn(w->ctx, &d);
     else
-        join(gw->quotas, c, a);
+        enqueue(gw->quotas, c, w);
 }
 
 void quota_admit_job(struct gateway *gw, const struct caller *c, const struct msg *m, int64_t bytes,
                      struct denial *first, quota_fn *fn, void *ctx)
 {
     if (c->quota.waiting || c->quota.bytes)
-        admit(gw, c, &(struct asker){NULL, {"job", m->id, m->idempotency, bytes}, first, fn, ctx});
+        admit(gw, c, &(struct waiter){NULL, {"job", m->id, m->idempotency, bytes}, first, fn, ctx});
     else
         fn(ctx, NULL);
 }
@@ -252,7 +253,7 @@ void quota_admit_job(struct gateway *gw, const struct caller *c, const struct ms
 void quota_admit_upload(struct request *r, const char *id, int64_t bytes, quota_fn *fn, void *ctx)
 {
     if (request_caller(r)->quota.bytes)
-        admit(request_gateway(r), request_caller(r), &(struct asker){NULL, {"upload", id, "", bytes}, NULL, fn, ctx});
+        admit(request_gateway(r), request_caller(r), &(struct waiter){NULL, {"upload", id, "", bytes}, NULL, fn, ctx});
     else
         fn(ctx, NULL);
 }
@@ -265,15 +266,15 @@ void quota_release(struct gateway *gw, const struct caller *c, const char *id)
 
 void quota_release_blob(struct gateway *gw, const char *name)
 {
-    const char *owner = gw->auth && job_id_is_valid(name) ? owned_id_name(gw->auth, name) : "";
+    const char *sender = gw->auth && job_id_is_valid(name) ? owned_id_name(gw->auth, name) : "";
 
-    if (*owner)
-        store_quota_release(gw->store, owner, name);
+    if (*sender)
+        store_quota_release(gw->store, sender, name);
 }
 
-/* ---- life --------------------------------------------------------------------------- */
+/* ---- the service ------------------------------------------------------------------------ */
 
-static void on_looked(void *ctx, const struct store_reply *reply)
+static void on_polled(void *ctx, const struct store_reply *reply)
 {
     struct quotas *q = ctx;
 
@@ -281,7 +282,7 @@ static void on_looked(void *ctx, const struct store_reply *reply)
     q->is_idle = reply->answer == STORE_OK && !strcmp(reply->data, "0");
 }
 
-/* Keeps the numbers fresh between two admissions, and has the entries of owners who have left removed. */
+/* Lets the store update its counts between admissions, and remove the entries of inactive senders. */
 static void on_timer(void *ctx)
 {
     struct quotas *q = ctx;
@@ -289,7 +290,7 @@ static void on_timer(void *ctx)
     if (q->is_idle || !store_is_up(q->gw->store))
         return;
     q->ticker.is_busy = true;
-    store_quota_poll(q->gw->store, on_looked, q);
+    store_quota_poll(q->gw->store, on_polled, q);
 }
 
 void quotas_start(struct gateway *gw)
@@ -301,7 +302,7 @@ void quotas_start(struct gateway *gw)
     q = gw->quotas = xcalloc(1, sizeof *q);
     q->gw = gw;
     ticker_init(&q->ticker, gw->loop, q);
-    ticker_every(&q->ticker, LOOK_MS, LOOK_MS, on_timer);
+    ticker_every(&q->ticker, POLL_MS, POLL_MS, on_timer);
 }
 
 void quotas_stop(struct gateway *gw)

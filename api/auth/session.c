@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* session.c - signing in: GET, POST and DELETE /session.
  *
- * POST takes the key as every call does (Authorization: Bearer KEY), so that it stands in no URL and in no form, and
- * answers with a cookie that stands for it. Nothing is kept here: any gateway that has the key reads the cookie. */
+ * POST reads the key from the Authorization header, so the key appears in no URL or form, and responds with a cookie.
+ * The gateway stores nothing: any gateway that has the key can decrypt the cookie. */
 #include "api/auth/session.h"
 
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #include "common/log.h"
 
 #define COOKIE "millrace"
-#define LASTS_S 604800 /* a week */
+#define LIFETIME_S 604800 /* a week */
 
 const struct key *session_key(const struct request *r, const struct auth *auth)
 {
@@ -28,7 +28,7 @@ const struct key *session_key(const struct request *r, const struct auth *auth)
     return session_find(auth, request_cookie(r, COOKIE), wall_ms());
 }
 
-/* Without keys the page is for who sits at this machine. */
+/* Without keys, the page is available only if the gateway listens on loopback. */
 static bool is_closed(const struct settings *s)
 {
     struct sockaddr_storage address;
@@ -37,7 +37,7 @@ static bool is_closed(const struct settings *s)
     return address_read(s->listen, (int)s->port, &address, &why) || !address_is_loopback(&address);
 }
 
-/* access: "open", "closed", "key" (one is needed) or "signed-in", then with the name of the key and its role. */
+/* The field access is "open", "closed", "key" (one is needed), or "signed-in" with the key's name and role. */
 static void answer_access(struct request *r, const char *name, enum role role)
 {
     struct gateway *gw = request_gateway(r);
@@ -63,7 +63,7 @@ static void session_get_end(struct request *r)
     answer_access(r, key ? key->name : NULL, key ? key->role : ROLE_ADMIN);
 }
 
-/* A proxy in front that is not known may have taken off the TLS: the browser says how its page came. */
+/* An untrusted proxy may have terminated TLS, so the scheme of the browser's Origin counts too. */
 static bool is_over_tls(const struct request *r)
 {
     const char *origin = request_header(r, "Origin");
@@ -71,13 +71,13 @@ static bool is_over_tls(const struct request *r)
     return request_is_secure(r) || (origin && !strncasecmp(origin, "https://", 8));
 }
 
-static void set_cookie(struct request *r, const char *value, int lasts_s)
+static void set_cookie(struct request *r, const char *value, int lifetime_s)
 {
     const char *prefix = request_prefix(r);
     struct buf  cookie = {0};
 
     buf_printf(&cookie, COOKIE "=%s; Path=%s; Max-Age=%d; HttpOnly; SameSite=Strict%s", value, *prefix ? prefix : "/",
-               lasts_s, is_over_tls(r) ? "; Secure" : "");
+               lifetime_s, is_over_tls(r) ? "; Secure" : "");
     request_add_header(r, "Set-Cookie", cookie.data);
     buf_free(&cookie);
 }
@@ -88,12 +88,12 @@ static void session_post_end(struct request *r)
     struct buf           session = {0};
     char                 peer[PEER_BYTES];
 
-    if (!request_gateway(r)->auth || caller->by_session) { /* there are no keys, or a session is there already */
+    if (!request_gateway(r)->auth || caller->by_session) { /* no keys, or already signed in */
         session_get_end(r);
-    } else if (!session_seal(request_header(r, "Authorization"), wall_ms() + LASTS_S * INT64_C(1000), &session)) {
+    } else if (!session_seal(request_header(r, "Authorization"), wall_ms() + LIFETIME_S * INT64_C(1000), &session)) {
         request_fail(r, ERR_KEY, "this key is too long for a browser's cookie; programs can use it");
     } else {
-        set_cookie(r, session.data, LASTS_S);
+        set_cookie(r, session.data, LIFETIME_S);
         request_peer(r, peer);
         log_event(EVENT_SIGNED_IN, LOG_BY(r), LOG_TEXT("role", role_name(caller->role)), LOG_TEXT("peer", peer));
         answer_access(r, caller->name, caller->role);

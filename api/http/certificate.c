@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* certificate.c - see the header. */
+/* certificate.c - loads certificates with GnuTLS, and watches their files by ctime. */
 #include "api/http/certificate.h"
 
 #include <errno.h>
@@ -14,23 +14,23 @@
 #include "common/log.h"
 
 struct pem_files {
-    char               *paths[2];    /* owned: certificate and key */
-    struct timespec     changed[2];  /* when their files were written, replaced or made readable; 0: there is none */
-    bool                has_changed; /* since the look before the last one */
-    struct certificate *present;
+    const char         *paths[2];    /* certificate and key */
+    struct timespec     ctimes[2];   /* 0: the file is missing */
+    bool                has_changed; /* at the last poll */
+    struct certificate *current;
 };
 
 /* ---- one certificate ------------------------------------------------------------------ */
 
-struct certificate *certificate_share(struct certificate *c)
+struct certificate *certificate_ref(struct certificate *c)
 {
-    c->users++;
+    c->refs++;
     return c;
 }
 
-void certificate_free(struct certificate *c)
+void certificate_unref(struct certificate *c)
 {
-    if (!c || --c->users)
+    if (!c || --c->refs)
         return;
     for (unsigned i = 0; i < c->count; i++)
         gnutls_pcert_deinit(&c->chain[i]);
@@ -39,7 +39,7 @@ void certificate_free(struct certificate *c)
     free(c);
 }
 
-static enum err refuse_files(char *const paths[2], int error, struct fault *why)
+static enum err refuse_files(const char *const paths[2], int error, struct fault *why)
 {
     for (int i = 0; i < 2; i++)
         if (access(paths[i], R_OK))
@@ -47,7 +47,7 @@ static enum err refuse_files(char *const paths[2], int error, struct fault *why)
     if (error == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
         return fault_set(why, ERR_CONFIG, "the key in %s does not belong to the certificate in %s", paths[1], paths[0]);
     return fault_set(why, ERR_CONFIG,
-                     "%s and %s are not a certificate and its key, without a password, in PEM form: %s", paths[0],
+                     "%s and %s must be a certificate and its key, without a password, in PEM form: %s", paths[0],
                      paths[1], gnutls_strerror(error));
 }
 
@@ -71,12 +71,12 @@ static enum err check_time(gnutls_x509_crt_t certificate, const char *path, stru
     return ERR_OK;
 }
 
-/* In the form that a handshake wants. */
+/* Copies chain and key into the types that a handshake needs. */
 static struct certificate *convert(gnutls_x509_crt_t *chain, unsigned count, gnutls_x509_privkey_t key)
 {
     struct certificate *c = xcalloc(1, sizeof *c);
 
-    c->users = 1;
+    c->refs = 1;
     c->chain = xcalloc(count, sizeof *c->chain);
     for (; c->count < count; c->count++)
         if (gnutls_pcert_import_x509(&c->chain[c->count], chain[c->count], 0))
@@ -86,23 +86,23 @@ static struct certificate *convert(gnutls_x509_crt_t *chain, unsigned count, gnu
     return c;
 }
 
-/* By way of credentials, since GnuTLS sorts the chain for these, and checks the key. */
-static enum err read_certificate(char *const paths[2], struct certificate **out, struct fault *why)
+/* Loads the files as credentials, because GnuTLS then sorts the chain and checks the key. */
+static enum err read_certificate(const char *const paths[2], struct certificate **out, struct fault *why)
 {
-    gnutls_certificate_credentials_t both;
+    gnutls_certificate_credentials_t credentials;
     gnutls_x509_crt_t               *chain = NULL;
     gnutls_x509_privkey_t            key = NULL;
     unsigned                         count = 0;
     int                              error;
     enum err                         e;
 
-    if (gnutls_certificate_allocate_credentials(&both))
+    if (gnutls_certificate_allocate_credentials(&credentials))
         abort(); /* out of memory */
-    error = gnutls_certificate_set_x509_key_file(both, paths[0], paths[1], GNUTLS_X509_FMT_PEM);
+    error = gnutls_certificate_set_x509_key_file(credentials, paths[0], paths[1], GNUTLS_X509_FMT_PEM);
     if (error >= 0)
-        error = gnutls_certificate_get_x509_crt(both, 0, &chain, &count);
+        error = gnutls_certificate_get_x509_crt(credentials, 0, &chain, &count);
     if (error >= 0)
-        error = gnutls_certificate_get_x509_key(both, 0, &key);
+        error = gnutls_certificate_get_x509_key(credentials, 0, &key);
     e = error < 0 ? refuse_files(paths, error, why) : check_time(chain[0], paths[0], why);
     if (!e)
         *out = convert(chain, count, key);
@@ -110,14 +110,14 @@ static enum err read_certificate(char *const paths[2], struct certificate **out,
         gnutls_x509_crt_deinit(chain[i]);
     gnutls_free(chain);
     gnutls_x509_privkey_deinit(key);
-    gnutls_certificate_free_credentials(both);
+    gnutls_certificate_free_credentials(credentials);
     return e;
 }
 
 /* ---- files that are renewed -------------------------------------------------------------- */
 
-/* Whether one of them is another than at the last look. */
-static bool see(struct pem_files *f)
+/* Returns true if a file has changed since the last call. */
+static bool update_ctimes(struct pem_files *f)
 {
     bool has_changed = false;
 
@@ -126,8 +126,8 @@ static bool see(struct pem_files *f)
 
         if (stat(f->paths[i], &s))
             s.st_ctim = (struct timespec){0};
-        has_changed |= s.st_ctim.tv_sec != f->changed[i].tv_sec || s.st_ctim.tv_nsec != f->changed[i].tv_nsec;
-        f->changed[i] = s.st_ctim;
+        has_changed |= s.st_ctim.tv_sec != f->ctimes[i].tv_sec || s.st_ctim.tv_nsec != f->ctimes[i].tv_nsec;
+        f->ctimes[i] = s.st_ctim;
     }
     return has_changed;
 }
@@ -137,10 +137,10 @@ enum err pem_files_open(const char *certificate, const char *key, struct pem_fil
     struct pem_files *f = xcalloc(1, sizeof *f);
     enum err          e;
 
-    f->paths[0] = xstrdup(certificate);
-    f->paths[1] = xstrdup(key && *key ? key : certificate);
-    see(f);
-    e = read_certificate(f->paths, &f->present, why);
+    f->paths[0] = certificate;
+    f->paths[1] = key && *key ? key : certificate;
+    update_ctimes(f);
+    e = read_certificate(f->paths, &f->current, why);
     if (e)
         pem_files_close(f);
     else
@@ -152,27 +152,25 @@ void pem_files_close(struct pem_files *f)
 {
     if (!f)
         return;
-    certificate_free(f->present);
-    free(f->paths[0]);
-    free(f->paths[1]);
+    certificate_unref(f->current);
     free(f);
 }
 
-struct certificate *pem_files_present(const struct pem_files *f) { return f->present; }
+struct certificate *pem_files_current(const struct pem_files *f) { return f->current; }
 
-void pem_files_look(struct pem_files *f)
+void pem_files_poll(struct pem_files *f)
 {
     bool                had_changed = f->has_changed;
     struct certificate *renewed;
     struct fault        why;
 
-    f->has_changed = see(f);
+    f->has_changed = update_ctimes(f);
     if (f->has_changed || !had_changed)
-        return; /* the second file may still be on its way: they are read when nothing moves any more */
+        return; /* waits for a poll without a change: the second file may still be written */
     if (read_certificate(f->paths, &renewed, &why)) {
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", why.detail));
         return;
     }
-    certificate_free(f->present);
-    f->present = renewed;
+    certificate_unref(f->current);
+    f->current = renewed;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* duplex.c - an answer that begins while the body of its request is still coming.
+/* duplex.c - a response that begins while the request body is still arriving.
  *
- * libmicrohttpd answers only behind the body. So this answer goes past it, to the socket: the head, and a chunk for
- * each piece that the source has. libmicrohttpd goes on reading the body, and closes the connection behind both.
- */
+ * libmicrohttpd responds only after the body. So this response is written directly to the socket, in chunked encoding.
+ * libmicrohttpd keeps reading the body, and closes the connection after both have ended. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,158 +13,158 @@
 #include "common/clock.h"
 
 #define PIECE_BYTES (32u << 10)
-#define FRAME_BYTES 10 /* in front of a piece: its length in eight digits, and a line end */
+#define FRAME_BYTES 10 /* the head of a chunk: its length in eight digits, and CRLF */
 
-struct talk {
+struct duplex {
     struct request    *request;
     struct http_source source;
-    uv_poll_t          poll; /* while the socket takes nothing */
+    uv_poll_t          poll; /* active while the socket is full */
     uint64_t           offset;
     struct buf         out;
-    size_t             sent;     /* of it */
-    int64_t            moved_ms; /* mono: when the socket last took something, or had nothing to take */
-    bool               is_last;  /* behind out comes nothing */
+    size_t             sent;        /* bytes of out */
+    int64_t            progress_ms; /* mono: when bytes were last sent, or none were waiting */
+    bool               is_last;     /* out holds the last chunk */
     bool               is_pumping;
 };
 
 static void on_closed(uv_handle_t *poll)
 {
-    struct talk *t = poll->data;
+    struct duplex *d = poll->data;
 
-    buf_free(&t->out);
-    free(t);
+    buf_free(&d->out);
+    free(d);
 }
 
-void talk_end(struct request *r)
+void duplex_free(struct request *r)
 {
-    struct talk *t = r->talk;
+    struct duplex *d = r->duplex;
 
-    if (!t)
+    if (!d)
         return;
-    r->talk = NULL;
-    r->is_early = true; /* what may still come of the body is dropped */
-    uv_close((uv_handle_t *)&t->poll, on_closed);
-    t->source.close(t->source.ctx);
+    r->duplex = NULL;
+    r->is_early = true; /* the rest of the body is dropped */
+    uv_close((uv_handle_t *)&d->poll, on_closed);
+    d->source.close(d->source.ctx);
 }
 
-/* is_whole: the client has all of it. The end is told also while the body is still coming. */
-static void hang_up(struct talk *t, bool is_whole)
+/* Shuts the socket down, even if the body is still arriving. is_complete: the whole response was sent. */
+static void finish(struct duplex *d, bool is_complete)
 {
-    struct request *r = t->request;
+    struct request *r = d->request;
 
-    if (is_whole)
+    if (is_complete)
         connection_end(r->link);
     else
         shutdown(r->link->fd, SHUT_RDWR);
-    talk_end(r);
+    duplex_free(r);
     request_wake(r);
 }
 
-void talk_cut(struct request *r) { hang_up(r->talk, false); }
+void duplex_abort(struct request *r) { finish(r->duplex, false); }
 
-/* The next piece; false: there is none now. */
-static bool fetch(struct talk *t)
+/* Reads the next chunk from the source into out. Returns false if there is none now. */
+static bool read_chunk(struct duplex *d)
 {
     char    frame[FRAME_BYTES + 1];
     int64_t got;
 
-    t->out.len = t->sent = 0;
-    got = t->source.read(t->source.ctx, t->offset, buf_reserve(&t->out, FRAME_BYTES + PIECE_BYTES + 2) + FRAME_BYTES,
+    d->out.len = d->sent = 0;
+    got = d->source.read(d->source.ctx, d->offset, buf_reserve(&d->out, FRAME_BYTES + PIECE_BYTES + 2) + FRAME_BYTES,
                          PIECE_BYTES);
-    t->moved_ms = mono_ms();
+    d->progress_ms = mono_ms();
     if (got == HTTP_SOURCE_IDLE)
         return false;
     if (got < 0) {
-        hang_up(t, false);
+        finish(d, false);
         return false;
     }
-    t->is_last = !got;
-    if (t->is_last) {
-        buf_text(&t->out, "0\r\n\r\n");
+    d->is_last = !got;
+    if (d->is_last) {
+        buf_text(&d->out, "0\r\n\r\n");
         return true;
     }
     snprintf(frame, sizeof frame, "%08x\r\n", (unsigned)got);
-    memcpy(t->out.data, frame, FRAME_BYTES);
-    t->out.len = FRAME_BYTES + (size_t)got;
-    t->offset += (uint64_t)got;
-    buf_text(&t->out, "\r\n");
+    memcpy(d->out.data, frame, FRAME_BYTES);
+    d->out.len = FRAME_BYTES + (size_t)got;
+    d->offset += (uint64_t)got;
+    buf_text(&d->out, "\r\n");
     return true;
 }
 
 static void on_writable(uv_poll_t *poll, int status, int events);
 
-/* Sends what is there; false: the socket takes no more now. */
-static bool send_out(struct talk *t)
+/* Returns false if the socket is full or broken. */
+static bool send_out(struct duplex *d)
 {
-    ssize_t got = connection_send(t->request->link, t->out.data + t->sent, t->out.len - t->sent);
+    ssize_t got = connection_send(d->request->link, d->out.data + d->sent, d->out.len - d->sent);
 
     if (got >= 0) {
-        t->sent += (size_t)got;
-        t->moved_ms = mono_ms();
+        d->sent += (size_t)got;
+        d->progress_ms = mono_ms();
         return true;
     }
     if (errno == EAGAIN || errno == EINTR)
-        uv_poll_start(&t->poll, UV_WRITABLE, on_writable);
+        uv_poll_start(&d->poll, UV_WRITABLE, on_writable);
     else
-        hang_up(t, false);
+        finish(d, false);
     return false;
 }
 
-void talk_go_on(struct request *r)
+void duplex_pump(struct request *r)
 {
-    struct talk *t = r->talk;
-    bool         is_moving = !t->is_pumping && !uv_is_active((uv_handle_t *)&t->poll);
+    struct duplex *d = r->duplex;
+    bool           can_continue = !d->is_pumping && !uv_is_active((uv_handle_t *)&d->poll);
 
-    if (!is_moving)
+    if (!can_continue)
         return;
-    t->is_pumping = true;
-    while (is_moving) {
-        if (t->sent < t->out.len) {
-            is_moving = send_out(t);
-        } else if (t->is_last) {
-            hang_up(t, true);
-            is_moving = false;
+    d->is_pumping = true;
+    while (can_continue) {
+        if (d->sent < d->out.len) {
+            can_continue = send_out(d);
+        } else if (d->is_last) {
+            finish(d, true);
+            can_continue = false;
         } else {
-            is_moving = fetch(t);
+            can_continue = read_chunk(d);
         }
     }
-    t->is_pumping = false; /* it is freed in the next round of the loop, not before */
+    d->is_pumping = false; /* safe after finish: d is freed in a later turn of the loop */
 }
 
 static void on_writable(uv_poll_t *poll, int status, int events)
 {
-    struct talk *t = poll->data;
+    struct duplex *d = poll->data;
 
     (void)status, (void)events;
     uv_poll_stop(poll);
-    talk_go_on(t->request);
+    duplex_pump(d->request);
 }
 
-bool talk_is_stuck(const struct request *r)
+bool duplex_is_stuck(const struct request *r)
 {
-    return r->talk && uv_is_active((uv_handle_t *)&r->talk->poll) &&
-           mono_ms() - r->talk->moved_ms > r->http->config.idle_s * (int64_t)1000;
+    return r->duplex && uv_is_active((uv_handle_t *)&r->duplex->poll) &&
+           mono_ms() - r->duplex->progress_ms > r->http->config.idle_s * (int64_t)1000;
 }
 
-void request_answer_beside(struct request *r, int status, const char *content_type, const struct http_source *source)
+void request_answer_duplex(struct request *r, int status, const char *content_type, const struct http_source *source)
 {
-    struct talk *t;
+    struct duplex *d;
 
     if (!request_stream_begin(r)) {
         source->close(source->ctx);
         return;
     }
-    t = xcalloc(1, sizeof *t);
-    t->request = r;
-    t->source = *source;
-    t->poll.data = t;
-    t->moved_ms = mono_ms();
-    uv_poll_init(r->http->poll.loop, &t->poll, r->link->fd);
-    r->talk = t;
+    d = xcalloc(1, sizeof *d);
+    d->request = r;
+    d->source = *source;
+    d->poll.data = d;
+    d->progress_ms = mono_ms();
+    uv_poll_init(r->http->poll.loop, &d->poll, r->link->fd);
+    r->duplex = d;
     r->status = status;
     r->is_answered = true;
     request_count(r);
-    request_put_head(r, content_type, &t->out);
-    buf_text(&t->out, "Transfer-Encoding: chunked\r\n\r\n");
-    talk_go_on(r);
+    request_put_head(r, content_type, &d->out);
+    buf_text(&d->out, "Transfer-Encoding: chunked\r\n\r\n");
+    duplex_pump(r);
 }

@@ -124,8 +124,8 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         c = *link = xcalloc(1, sizeof *c);
         c->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         if (h->certificate)
-            c->secure = secure_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
-                                   c->fd, pem_files_present(h->certificate), on_silence, c);
+            c->https = https_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
+                                   c->fd, pem_files_current(h->certificate), on_silence, c);
         c->since_ms = mono_ms();
         c->http = h;
         c->connection = connection;
@@ -137,7 +137,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         if (c->next)
             c->next->before = c->before;
         *(c->before ? &c->before->next : &h->connections) = c->next;
-        secure_free(c->secure);
+        https_free(c->https);
         free(c);
         *link = NULL;
     }
@@ -175,9 +175,9 @@ static void cut_connections(struct http *h)
     int64_t now = mono_ms();
 
     for (struct connection *c = h->connections; c; c = c->next) {
-        bool is_our_turn = c->request && (c->request->is_held || c->request->has_rest || c->request->is_paused);
+        bool is_our_turn = c->request && (c->request->is_held || c->request->has_backlog || c->request->is_paused);
 
-        if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && talk_is_stuck(c->request)))
+        if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && duplex_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
     }
 }
@@ -251,22 +251,22 @@ static void route_appended_link(struct request *r, const char *path)
 /* Refuses what a web page of somebody else sends. One that the rules list may read the answer, too. */
 static bool is_welcome(struct request *r, const char *method, const char *host)
 {
-    struct visitor_rules rules = r->http->config.visitors;
-    const struct visitor visitor = {.method = method,
-                                    .host = *host ? host : request_header(r, MHD_HTTP_HEADER_HOST),
-                                    .origin = request_header(r, MHD_HTTP_HEADER_ORIGIN),
-                                    .site = request_header(r, "Sec-Fetch-Site"),
-                                    .mode = request_header(r, "Sec-Fetch-Mode"),
-                                    .dest = request_header(r, "Sec-Fetch-Dest")};
-    struct fault         why;
+    struct origin_rules         rules = r->http->config.origin_rules;
+    const struct origin_headers headers = {.method = method,
+                                           .host = *host ? host : request_header(r, MHD_HTTP_HEADER_HOST),
+                                           .origin = request_header(r, MHD_HTTP_HEADER_ORIGIN),
+                                           .site = request_header(r, "Sec-Fetch-Site"),
+                                           .mode = request_header(r, "Sec-Fetch-Mode"),
+                                           .dest = request_header(r, "Sec-Fetch-Dest")};
+    struct fault                why;
 
-    rules.has_any_names |= r->client.is_public; /* probes call a host as they like */
-    if (visitor_is_listed(&rules, visitor.origin)) {
-        request_add_header(r, MHD_HTTP_HEADER_ACCESS_CONTROL_ALLOW_ORIGIN, visitor.origin);
+    rules.allows_any_host |= r->client.is_public; /* probes call a host as they like */
+    if (origin_is_listed(&rules, headers.origin)) {
+        request_add_header(r, MHD_HTTP_HEADER_ACCESS_CONTROL_ALLOW_ORIGIN, headers.origin);
         request_add_header(r, "Access-Control-Expose-Headers", "*");
         request_add_header(r, MHD_HTTP_HEADER_VARY, MHD_HTTP_HEADER_ORIGIN);
     }
-    if (!rules.origins || !visitor_check(&rules, &visitor, &why) || r->client.has_key)
+    if (!rules.origins || !origin_check(&rules, &headers, &why) || r->client.has_key)
         return true;
     request_fail_why(r, &why);
     return false;
@@ -276,7 +276,7 @@ static bool is_welcome(struct request *r, const char *method, const char *host)
 static bool is_question(const struct request *r, const char *method)
 {
     return !strcmp(method, "OPTIONS") && request_header(r, "Access-Control-Request-Method") &&
-           visitor_is_listed(&r->http->config.visitors, request_header(r, MHD_HTTP_HEADER_ORIGIN));
+           origin_is_listed(&r->http->config.origin_rules, request_header(r, MHD_HTTP_HEADER_ORIGIN));
 }
 
 static void answer_question(struct request *r, const char *allow)
@@ -389,14 +389,14 @@ static enum MHD_Result on_head(struct request *r)
         r->has_reserved = true;
         r->space = r->http->config.hooks.reserve(r);
     }
-    r->is_counting = r->is_held || (!r->is_answered && r->is_paused);
-    if (r->is_counting)
+    r->is_deferred = r->is_held || (!r->is_answered && r->is_paused);
+    if (r->is_deferred)
         return suspend(r);
     if (!r->is_answered)
         start_handler(r);
     if (!r->is_misframed && answers_at_once(r))
         return request_queue(r);
-    if (r->is_misframed || (r->is_answered && r->text && incoming_is_endless(r)))
+    if (r->is_misframed || (r->is_answered && r->text && incoming_is_too_long_to_drop(r)))
         request_send_early(r);
     return MHD_YES;
 }
@@ -412,26 +412,26 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
         *state = request_new(ctx, connection, method, path);
         return on_head(*state);
     }
-    if (r->is_counting)
+    if (r->is_deferred)
         return on_head(r);
     if (r->http->is_refusing && !r->is_answered && !r->has_ended)
         request_fail(r, ERR_BUSY, "this gateway is stopping");
     if (*len) {
-        bool is_wanted = incoming_take(r, bytes, *len);
+        bool is_wanted = incoming_receive(r, bytes, *len);
 
         *len = 0;
-        if (is_wanted && (r->is_held || r->has_rest || r->is_paused))
+        if (is_wanted && (r->is_held || r->has_backlog || r->is_paused))
             return suspend(r);
         return is_wanted ? MHD_YES : MHD_NO;
     }
-    if (r->has_rest || r->is_paused)
+    if (r->has_backlog || r->is_paused)
         return suspend(r);
     r->link->part = IN_ANSWER;
     if (r->is_early)
         return MHD_NO;
     if (!request_is_done(r) && !r->has_ended && incoming_end(r, &why)) {
-        if (r->talk)
-            talk_cut(r);
+        if (r->duplex)
+            duplex_abort(r);
         else
             request_fail_why(r, &why);
     }
@@ -454,7 +454,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
         return;
     connection_enter(r->link, IN_HEAD);
     r->link->request = NULL;
-    talk_end(r);
+    duplex_free(r);
     if (r->has_started && r->route->handler->gone)
         r->route->handler->gone(r);
     incoming_free(r);
@@ -492,7 +492,7 @@ static void run(struct http *h)
 
     h->is_dirty = false;
     uv_idle_stop(&h->busy);
-    incoming_go_on(h);
+    incoming_drain_backlogs(h);
     log_flush(); /* whoever has an answer finds its line in the log */
     MHD_run(h->daemon);
     if (MHD_get_timeout(h->daemon, &timeout_ms) == MHD_YES && !timeout_ms)
@@ -513,7 +513,7 @@ static void on_tick(uv_timer_t *tick)
     run(h); /* first what has arrived: we may have stood still ourselves */
     cut_connections(h);
     if (h->certificate)
-        pem_files_look(h->certificate);
+        pem_files_poll(h->certificate);
 }
 
 static int hex_digit(char c)
@@ -565,8 +565,8 @@ static struct MHD_Daemon *start_daemon(struct http *h, struct sockaddr_storage *
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)c->idle_s, MHD_OPTION_LISTEN_BACKLOG_SIZE, 1024u,
                             MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1 /* else it would not sendfile */,
                             /* without TLS these two are passed over */
-                            MHD_OPTION_HTTPS_PRIORITIES, SECURE_PRIORITIES, MHD_OPTION_HTTPS_CERT_CALLBACK,
-                            secure_certificate, MHD_OPTION_END);
+                            MHD_OPTION_HTTPS_PRIORITIES, HTTPS_PRIORITIES, MHD_OPTION_HTTPS_CERT_CALLBACK,
+                            https_certificate, MHD_OPTION_END);
 }
 
 enum err http_start(uv_loop_t *loop, const struct http_config *config, struct http **out, struct fault *why)
@@ -643,8 +643,8 @@ void http_stop(struct http *h)
     http_refuse(h);
     for (struct connection *c = h->connections; c; c = c->next) {
         end_silence(c);
-        if (c->request && c->request->talk)
-            talk_cut(c->request);
+        if (c->request && c->request->duplex)
+            duplex_abort(c->request);
         else if (c->request)
             request_release(c->request);
     }

@@ -133,7 +133,7 @@ struct http_config {
     struct metrics      *metrics;  /* NULL: requests are not counted */
     const struct auth   *auth;     /* for the hook identify; NULL: no keys */
     const char          *proxies;  /* that are trusted: proxies.h */
-    struct visitor_rules visitors; /* web pages that may call */
+    struct origin_rules origin_rules; /* web pages that may call */
     struct http_hooks    hooks;
 };
 
@@ -229,7 +229,7 @@ void request_answer_stream(struct request *r, int status, const char *content_ty
 /* The same of an unknown size, from the body of a handler: the answer begins now, the handler goes on getting the body
  * and its end, and the connection closes behind both. If the source ends before the body, the rest of that is dropped.
  * A client that does not read is cut off as any other, so it has to read while it sends. */
-void request_answer_beside(struct request *r, int status, const char *content_type, const struct http_source *source);
+void request_answer_duplex(struct request *r, int status, const char *content_type, const struct http_source *source);
 
 /* The source of this answer was idle and has something to say, or an end. */
 void request_go_on(struct request *r);

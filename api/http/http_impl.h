@@ -38,7 +38,7 @@ struct http {
     bool                is_refusing;
     int                 open_handles;
     int                 streams; /* answers under way that are streamed or sent from a file */
-    int                 rests;   /* requests that have one */
+    int                 backlogs; /* requests with has_backlog */
     int                 epoll_fd;
     struct connection  *connections;
     struct pem_files   *certificate;            /* NULL: plain HTTP */
@@ -54,7 +54,7 @@ struct connection {
     struct MHD_Connection *connection;
     struct request        *request; /* the present one, NULL in a head */
     int                    fd;
-    struct secure         *secure;    /* NULL: plain HTTP */
+    struct https          *https;     /* NULL: plain HTTP */
     bool                   is_silent; /* in its handshake: suspended until something comes */
     int64_t                since_ms; /* mono; when it was opened, or its last request ended, or the present head came */
     int64_t                bytes;    /* of the body since then */
@@ -73,12 +73,12 @@ struct request {
     char                  *segment;      /* owned */
     char                  *prefix;       /* owned; NULL: none */
     void                  *state;
-    bool                   is_counting; /* held before its start: for the key's rate, or for room for its body */
+    bool                   is_deferred; /* waits before its start: for the key's rate, or for space for its body */
     bool                   has_started; /* start was called, gone is owed */
     bool                   has_ended;   /* end was called */
     bool                   is_answered; /* response is set */
     struct unpacker       *unpacker;    /* owned: of a compressed body; NULL for others */
-    bool                   has_rest;    /* some of what came is not unpacked yet: it is suspended until it is */
+    bool                   has_backlog; /* received bytes are still to be decompressed; suspended meanwhile */
     struct space          *space;       /* from the hook reserve; may be NULL */
     bool                   has_reserved; /* that hook was called */
     bool                   is_paused;
@@ -88,7 +88,7 @@ struct request {
     bool                   is_stream;        /* counts in streams */
     bool                   is_queued;        /* response was handed to libmicrohttpd */
     bool                   is_early;         /* it was sent past libmicrohttpd, which may only drop the body yet */
-    struct talk           *talk;             /* it is being sent so while the handler still gets the body; NULL */
+    struct duplex         *duplex;           /* NULL unless the response is sent while the body arrives */
     int                    status;
     struct MHD_Response   *response;
     const char            *content_type, *text; /* of a response that is in memory: what it has, borrowed; or NULL */
@@ -118,14 +118,14 @@ void request_count(const struct request *r);
 /* Whether there may be one more answer that is streamed; else it is refused. */
 bool request_stream_begin(struct request *r);
 
-/* duplex.c; all but talk_end need r->talk. */
-void talk_go_on(struct request *r);
-void talk_cut(struct request *r);
-void talk_end(struct request *r);            /* the connection is going; may have none */
-bool talk_is_stuck(const struct request *r); /* its client reads nothing; may have none */
+/* duplex.c; the first two need r->duplex. */
+void duplex_pump(struct request *r);
+void duplex_abort(struct request *r);
+void duplex_free(struct request *r);
+bool duplex_is_stuck(const struct request *r); /* the client has read nothing for the idle time */
 
 /* Whether the handler gets no more of the body. */
-static inline bool request_is_done(const struct request *r) { return r->is_answered && !r->talk; }
+static inline bool request_is_done(const struct request *r) { return r->is_answered && !r->duplex; }
 
 /* Content-Length as it came, -1: chunked; 0: no body. */
 int64_t request_wire_length(const struct request *r);
@@ -144,14 +144,14 @@ void request_wake(struct request *r);
 enum err incoming_begin(struct request *r, struct fault *why) MUST_CHECK;
 
 /* A piece of the body; false: no more of it is read, and the connection is to be cut. */
-bool incoming_take(struct request *r, const char *bytes, size_t len);
+bool incoming_receive(struct request *r, const char *bytes, size_t len);
 
 /* So much is announced that it is not read only to be dropped. */
-bool incoming_is_endless(const struct request *r);
+bool incoming_is_too_long_to_drop(const struct request *r);
 
-/* One round for each request with a rest. */
-void incoming_go_on(struct http *h);
-void incoming_set_rest(struct request *r, bool has_rest);
+/* One round for each request with a backlog. */
+void incoming_drain_backlogs(struct http *h);
+void incoming_set_backlog(struct request *r, bool has_backlog);
 
 /* All of it has come and is unpacked. ERR_BODY: it is cut short. */
 enum err incoming_end(const struct request *r, struct fault *why) MUST_CHECK;

@@ -1,31 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* incoming.c - the body of a request on its way to its handler: counted, unpacked, dropped behind an answer.
+/* incoming.c - passes a request body to its handler: counts it, decompresses it, or drops it after the response.
  *
- * What a compressed body holds may be a thousand times as long as what arrived. So each request gets UNPACKED_BYTES of
- * it in one round of the loop, and ends its round early where the handler needs long for them, as for an archive in the
- * body. While there is a rest the request is suspended, and nothing more is received for it. */
-#include "api/http/inflate.h"
+ * A compressed body may expand a thousandfold. So a request gets at most UNPACKED_BYTES and ROUND_MS in each turn of
+ * the loop. The remainder is its backlog; a request with a backlog is suspended and receives nothing more. */
 #include "api/http/http_impl.h"
+#include "api/http/inflate.h"
 #include "common/clock.h"
 
-#define DROPPED_BYTES_MAX (64u << 20) /* of a body behind its answer, then the connection is cut */
-#define REST_BYTES_MAX (1 << 20)      /* of a body whose answer is known: it leaves behind the last of them */
+#define DROPPED_BYTES_MAX (64u << 20) /* of a body after its response; then the connection is closed */
+#define REST_BYTES_MAX (1 << 20)      /* a response waits for the end of the body if no more remain */
 #define UNPACKED_BYTES (256u << 10)
 #define ROUND_MS 5
-#define PIECE_BYTES (32u << 10) /* handed out at one time */
+#define PIECE_BYTES (32u << 10) /* passed to the handler at a time */
 
-/* Whether so much of the body is still to come that its end is not worth waiting for with an answer. */
-static bool is_far_from_end(const struct request *r)
-{
-    int64_t length = request_wire_length(r);
-
-    return length < 0 || length - r->link->bytes > REST_BYTES_MAX;
-}
-
-/* An answer that was given while much is still to come leaves at once. */
+/* Sends a response at once if much of the body is still to come. */
 static void answer_early(struct request *r)
 {
-    if (r->is_answered && r->text && !r->is_early && is_far_from_end(r))
+    int64_t length;
+
+    if (!r->is_answered || !r->text || r->is_early)
+        return;
+    length = request_wire_length(r);
+    if (length < 0 || length - r->link->bytes > REST_BYTES_MAX)
         request_send_early(r);
 }
 
@@ -48,15 +44,15 @@ enum err incoming_begin(struct request *r, struct fault *why)
     return unpacker_new(codings, &r->unpacker, why);
 }
 
-void incoming_set_rest(struct request *r, bool has_rest)
+void incoming_set_backlog(struct request *r, bool has_backlog)
 {
-    r->http->rests += has_rest - r->has_rest;
-    r->has_rest = has_rest;
+    r->http->backlogs += has_backlog - r->has_backlog;
+    r->has_backlog = has_backlog;
 }
 
-static bool is_paused(const struct request *r) { return r->is_held || r->is_paused; }
+static bool is_blocked(const struct request *r) { return r->is_held || r->is_paused; }
 
-/* Hands out what can be had in this round; a handler that holds its request gets no more. */
+/* Decompresses this turn's share for the handler. Stops early if the request is held or paused. */
 static void unpack(struct request *r)
 {
     char         piece[PIECE_BYTES];
@@ -64,31 +60,31 @@ static void unpack(struct request *r)
     int64_t      end_ms = mono_ms() + ROUND_MS;
     struct fault why;
 
-    while (got && total < UNPACKED_BYTES && mono_ms() <= end_ms && !request_is_done(r) && !is_paused(r)) {
+    while (got && total < UNPACKED_BYTES && mono_ms() <= end_ms && !request_is_done(r) && !is_blocked(r)) {
         if (unpacker_read(r->unpacker, piece, sizeof piece, &got, &why))
             request_fail_why(r, &why);
         else if (got)
             feed(r, piece, got);
         total += got;
     }
-    incoming_set_rest(r, got && !request_is_done(r));
+    incoming_set_backlog(r, got && !request_is_done(r));
     answer_early(r);
 }
 
-void incoming_go_on(struct http *h)
+void incoming_drain_backlogs(struct http *h)
 {
-    for (struct connection *c = h->connections; c && h->rests; c = c->next) {
+    for (struct connection *c = h->connections; c && h->backlogs; c = c->next) {
         struct request *r = c->request;
 
-        if (!r || !r->has_rest || is_paused(r))
+        if (!r || !r->has_backlog || is_blocked(r))
             continue;
         if (h->is_refusing)
             request_fail(r, ERR_BUSY, "this gateway is stopping");
         else
             unpack(r);
-        if (r->has_rest)
+        if (r->has_backlog)
             http_mark_dirty(h);
-        else if (!is_paused(r))
+        else if (!is_blocked(r))
             request_wake(r);
     }
 }
@@ -100,25 +96,24 @@ enum err incoming_end(const struct request *r, struct fault *why)
 
 void incoming_free(struct request *r)
 {
-    incoming_set_rest(r, false);
+    incoming_set_backlog(r, false);
     unpacker_free(r->unpacker);
 }
 
 /* ---- pieces -------------------------------------------------------------------------- */
 
-bool incoming_is_endless(const struct request *r) { return request_wire_length(r) > DROPPED_BYTES_MAX; }
+bool incoming_is_too_long_to_drop(const struct request *r) { return request_wire_length(r) > DROPPED_BYTES_MAX; }
 
-/* A body that was let in with its length is read to its end even when it turns out to be wrong. */
+/* Returns false if the connection should be closed. A body of known length that the handler began to accept is read to
+ * its end, even if it then turned out to be invalid. */
 static bool drop(struct request *r, size_t len)
 {
-    bool was_let_in;
-
     r->dropped_bytes += len;
-    was_let_in = r->dropped_bytes < (uint64_t)r->link->bytes && request_wire_length(r) > 0;
-    return r->dropped_bytes <= DROPPED_BYTES_MAX || (r->is_early && was_let_in);
+    return r->dropped_bytes <= DROPPED_BYTES_MAX ||
+           (r->is_early && r->dropped_bytes < (uint64_t)r->link->bytes && request_wire_length(r) > 0);
 }
 
-bool incoming_take(struct request *r, const char *bytes, size_t len)
+bool incoming_receive(struct request *r, const char *bytes, size_t len)
 {
     r->link->bytes += (int64_t)len;
     if (request_is_done(r) || !r->route->handler->body)
@@ -129,7 +124,7 @@ bool incoming_take(struct request *r, const char *bytes, size_t len)
         return true;
     }
     unpacker_feed(r->unpacker, bytes, len);
-    if (!r->has_rest && !r->is_held)
+    if (!r->has_backlog && !r->is_held)
         unpack(r);
     return true;
 }

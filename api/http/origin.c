@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* origin.c - see the header. */
+/* origin.c - compares origins and host names with the lists in the settings. */
 #include "api/http/origin.h"
 
 #include <arpa/inet.h>
@@ -7,16 +7,16 @@
 #include <string.h>
 #include <strings.h>
 
-#define BETWEEN ", \t\r\n" /* the words of a list */
-#define NAME_BYTES 256     /* a name of DNS has fewer */
+#define SEPARATORS ", \t\r\n"
+#define NAME_BYTES 256 /* more than any DNS name */
 
 struct text {
     const char *at;
     size_t      len;
 };
 
-/* SCHEME://NAME:PORT, or NAME:PORT. What is absent has the length 0. */
-struct place {
+/* SCHEME://NAME:PORT, or NAME:PORT. An absent part has length 0. */
+struct endpoint {
     struct text scheme, name, port;
 };
 
@@ -24,14 +24,14 @@ static bool is_same(struct text a, struct text b) { return a.len == b.len && !st
 
 static bool is_word(struct text a, const char *word) { return is_same(a, (struct text){word, strlen(word)}); }
 
-static bool says(const char *header, const char *word) { return header && !strcasecmp(header, word); }
+static bool header_is(const char *header, const char *word) { return header && !strcasecmp(header, word); }
 
-/* ---- places ------------------------------------------------------------------------ */
+/* ---- endpoints --------------------------------------------------------------------- */
 
-static struct place read_place(const char *text, size_t len)
+static struct endpoint parse_endpoint(const char *text, size_t len)
 {
-    struct place p = {{text, 0}, {text, len}, {text + len, 0}};
-    const char  *end = text + len, *mark = memmem(text, len, "://", 3), *colon;
+    struct endpoint p = {{text, 0}, {text, len}, {text + len, 0}};
+    const char     *end = text + len, *mark = memmem(text, len, "://", 3), *colon;
 
     if (mark) {
         p.scheme.len = (size_t)(mark - text);
@@ -45,12 +45,12 @@ static struct place read_place(const char *text, size_t len)
     return p;
 }
 
-/* A port that is not told is that of the scheme. For a Host header this is the scheme of the page: a proxy in front may
- * have taken off the TLS. */
-static bool is_same_place(struct place origin, struct place other)
+/* An absent port is the default of the origin's scheme. That also holds for a Host header, because a proxy may have
+ * terminated TLS. */
+static bool is_same_endpoint(struct endpoint origin, struct endpoint other)
 {
-    const char *usual = is_word(origin.scheme, "https") ? "443" : "80";
-    struct text port = {usual, strlen(usual)};
+    const char *standard = is_word(origin.scheme, "https") ? "443" : "80";
+    struct text port = {standard, strlen(standard)};
 
     return is_same(origin.name, other.name) &&
            is_same(origin.port.len ? origin.port : port, other.port.len ? other.port : port);
@@ -58,32 +58,32 @@ static bool is_same_place(struct place origin, struct place other)
 
 /* ---- lists ------------------------------------------------------------------------- */
 
-/* The word at *list, which moves behind it; a slash at the end does not belong to it. Length 0: there is no more. */
+/* Returns the next word without a trailing slash, and advances *list. Length 0: the list has ended. */
 static struct text next_word(const char **list)
 {
-    struct text word = {*list + strspn(*list, BETWEEN), 0};
+    struct text word = {*list + strspn(*list, SEPARATORS), 0};
 
-    word.len = strcspn(word.at, BETWEEN);
+    word.len = strcspn(word.at, SEPARATORS);
     *list = word.at + word.len;
     word.len -= word.len > 1 && word.at[word.len - 1] == '/';
     return word;
 }
 
-bool visitor_is_listed(const struct visitor_rules *rules, const char *origin)
+bool origin_is_listed(const struct origin_rules *rules, const char *origin)
 {
-    struct place from = read_place(origin ? origin : "", origin ? strlen(origin) : 0);
-    const char  *list = rules->origins ? rules->origins : "";
+    struct endpoint from = parse_endpoint(origin ? origin : "", origin ? strlen(origin) : 0);
+    const char     *list = rules->origins ? rules->origins : "";
 
     for (struct text word = next_word(&list); word.len && from.scheme.len; word = next_word(&list)) {
-        struct place listed = read_place(word.at, word.len);
+        struct endpoint listed = parse_endpoint(word.at, word.len);
 
-        if (is_same(listed.scheme, from.scheme) && is_same_place(from, listed))
+        if (is_same(listed.scheme, from.scheme) && is_same_endpoint(from, listed))
             return true;
     }
     return false;
 }
 
-/* Whether text has nothing but the characters of a host's name, or of an address. */
+/* True if text can be a host name or an IP address. */
 static bool is_name(struct text text)
 {
     for (size_t i = 0; i < text.len; i++)
@@ -92,12 +92,12 @@ static bool is_name(struct text text)
     return text.len > 0;
 }
 
-enum err visitor_rules_check(const struct visitor_rules *rules, struct fault *why)
+enum err origin_rules_check(const struct origin_rules *rules, struct fault *why)
 {
     const char *origins = rules->origins, *names = rules->names;
 
     for (struct text word = next_word(&origins); word.len; word = next_word(&origins)) {
-        struct place p = read_place(word.at, word.len);
+        struct endpoint p = parse_endpoint(word.at, word.len);
 
         if (!p.scheme.len || !is_name(p.name))
             return fault_set(why, ERR_CONFIG,
@@ -106,7 +106,7 @@ enum err visitor_rules_check(const struct visitor_rules *rules, struct fault *wh
                              word.len < 80 ? (int)word.len : 80, word.at);
     }
     for (struct text word = next_word(&names); word.len; word = next_word(&names)) {
-        struct place p = read_place(word.at, word.len);
+        struct endpoint p = parse_endpoint(word.at, word.len);
 
         if (p.scheme.len || p.port.len || !is_name(p.name))
             return fault_set(why, ERR_CONFIG,
@@ -119,7 +119,7 @@ enum err visitor_rules_check(const struct visitor_rules *rules, struct fault *wh
 
 /* ---- hosts ------------------------------------------------------------------------- */
 
-/* Nobody else's name leads to such a host: a browser asks no server for it. */
+/* An IP address cannot be rebound, because the browser does not resolve it. */
 static bool is_address(struct text name)
 {
     char           text[NAME_BYTES];
@@ -132,16 +132,16 @@ static bool is_address(struct text name)
 /* The names that systems give to loopback. */
 static bool is_loopback(struct text name)
 {
-    static const char behind[] = ".localhost";
-    size_t            len = sizeof behind - 1;
+    static const char suffix[] = ".localhost";
+    size_t            len = sizeof suffix - 1;
 
     return is_word(name, "localhost") || is_word(name, "localhost.localdomain") || is_word(name, "ip6-localhost") ||
-           (name.len > len && is_word((struct text){name.at + name.len - len, len}, behind));
+           (name.len > len && is_word((struct text){name.at + name.len - len, len}, suffix));
 }
 
-static bool is_own_name(const struct visitor_rules *rules, const char *host)
+static bool is_own_name(const struct origin_rules *rules, const char *host)
 {
-    struct text name = read_place(host, strlen(host)).name;
+    struct text name = parse_endpoint(host, strlen(host)).name;
     const char *list = rules->names;
 
     name.len -= name.len > 1 && name.at[name.len - 1] == '.';
@@ -155,34 +155,34 @@ static bool is_own_name(const struct visitor_rules *rules, const char *host)
 
 /* ---- requests ----------------------------------------------------------------------- */
 
-/* The user follows a link or opens an address: the page that has it does not see the answer. */
-static bool is_visit(const struct visitor *c)
+/* True if the user follows a link or types a URL. The linking page cannot read the response. */
+static bool is_navigation(const struct origin_headers *h)
 {
-    return !strcmp(c->method, "GET") && says(c->mode, "navigate") && (!c->dest || says(c->dest, "document"));
+    return !strcmp(h->method, "GET") && header_is(h->mode, "navigate") && (!h->dest || header_is(h->dest, "document"));
 }
 
-/* Sec-Fetch-Site is what the browser itself found, before a proxy could change the host. */
-static bool is_foreign(const struct visitor *c)
+/* Prefers Sec-Fetch-Site, which the browser computed before a proxy could change the host. */
+static bool is_foreign(const struct origin_headers *h)
 {
-    if (says(c->site, "same-origin"))
+    if (header_is(h->site, "same-origin"))
         return false;
-    if (says(c->site, "cross-site"))
+    if (header_is(h->site, "cross-site"))
         return true;
-    return c->origin &&
-           (!c->host || !is_same_place(read_place(c->origin, strlen(c->origin)), read_place(c->host, strlen(c->host))));
+    return h->origin && (!h->host || !is_same_endpoint(parse_endpoint(h->origin, strlen(h->origin)),
+                                                       parse_endpoint(h->host, strlen(h->host))));
 }
 
-enum err visitor_check(const struct visitor_rules *rules, const struct visitor *claim, struct fault *why)
+enum err origin_check(const struct origin_rules *rules, const struct origin_headers *h, struct fault *why)
 {
-    if (!rules->has_any_names && claim->host && !is_own_name(rules, claim->host))
+    if (!rules->allows_any_host && h->host && !is_own_name(rules, h->host))
         return fault_set(why, ERR_FOREIGN_HOST,
                          "the request is for the host '%.80s'. Without keys this gateway answers to localhost, to IP "
                          "addresses, and to the names in its setting MILLRACE_HOST_NAMES",
-                         claim->host);
-    if (is_foreign(claim) && !is_visit(claim) && !visitor_is_listed(rules, claim->origin))
+                         h->host);
+    if (is_foreign(h) && !is_navigation(h) && !origin_is_listed(rules, h->origin))
         return fault_set(why, ERR_FOREIGN_ORIGIN,
                          "a web page of another site (%.80s) sent this. The gateway serves the pages that its setting "
                          "MILLRACE_ORIGINS lists, and requests with a key",
-                         claim->origin ? claim->origin : "it does not say which");
+                         h->origin ? h->origin : "no Origin header");
     return ERR_OK;
 }

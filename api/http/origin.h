@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* origin.h - whether a request that a browser sent for a web page is served.
+/* origin.h - protects the gateway from requests that a browser sends for another site's page.
  *
- * A browser lets any page send simple requests to any address that it reaches, a gateway on loopback among them, and
- * tells in headers whose page it was. A page whose own name is made to lead here (DNS rebinding) is told by the name
- * that it calls us. Programs send none of these headers, and an address or "localhost" as the host.
- */
+ * A browser lets any page send simple requests to any address, including loopback, and names the page's origin in
+ * headers. A page whose own name resolves to the gateway (DNS rebinding) is recognised by the Host header. Programs
+ * send no origin headers, and an IP address or "localhost" as the host. */
 #ifndef MILLRACE_ORIGIN_H
 #define MILLRACE_ORIGIN_H
 
@@ -12,26 +11,26 @@
 
 #include "common/err.h"
 
-/* Lists have commas or blanks between their words. */
-struct visitor_rules {
-    const char *origins;       /* of pages that may call: "https://jobs.example.com"; MILLRACE_ORIGINS. NULL: all may */
-    const char *names;         /* by which we may be called besides localhost; MILLRACE_HOST_NAMES */
-    bool        has_any_names; /* any name will do */
+/* Commas or blanks separate the words of a list. */
+struct origin_rules {
+    const char *origins; /* MILLRACE_ORIGINS, such as "https://jobs.example.com". NULL: no request is checked */
+    const char *names;   /* MILLRACE_HOST_NAMES: the gateway's names besides localhost */
+    bool        allows_any_host;
 };
 
-/* What a request says of where it comes from: its headers, NULL: absent. */
-struct visitor {
+/* A request's method and headers; NULL: absent. */
+struct origin_headers {
     const char *method, *host, *origin;
     const char *site, *mode, *dest; /* Sec-Fetch-Site, -Mode, -Dest */
 };
 
-/* ERR_CONFIG: names the setting, and the word in it that is neither an origin nor a name. */
-enum err visitor_rules_check(const struct visitor_rules *rules, struct fault *why) MUST_CHECK;
+/* ERR_CONFIG names the setting and its invalid word. */
+enum err origin_rules_check(const struct origin_rules *rules, struct fault *why) MUST_CHECK;
 
-/* ERR_FOREIGN_ORIGIN, ERR_FOREIGN_HOST: it is to be refused, unless it shows a key. */
-enum err visitor_check(const struct visitor_rules *rules, const struct visitor *claim, struct fault *why) MUST_CHECK;
+/* ERR_FOREIGN_ORIGIN, ERR_FOREIGN_HOST: refuse the request unless it has a key. */
+enum err origin_check(const struct origin_rules *rules, const struct origin_headers *h, struct fault *why) MUST_CHECK;
 
-/* Whether the setting lists this origin, which may be NULL: its pages may read answers, too. */
-bool visitor_is_listed(const struct visitor_rules *rules, const char *origin);
+/* True if the rules list origin (may be NULL). Pages of a listed origin may also read responses (CORS). */
+bool origin_is_listed(const struct origin_rules *rules, const char *origin);
 
 #endif

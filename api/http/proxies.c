@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proxies.c - see the header. */
+/* proxies.c - parses MILLRACE_TRUSTED_PROXIES and the X-Forwarded headers. */
 #include "api/http/proxies.h"
 
 #include <stdlib.h>
@@ -58,7 +58,7 @@ struct address proxies_client(const struct proxies *p, struct address from, char
         word += strspn(word, " \t");
         word[strcspn(word, " \t")] = '\0';
         if (strchr(word, '/') || !network_read(word, &next))
-            break; /* also at the beginning, where nothing is left */
+            break; /* also when the header is used up */
         from = next.first;
         *(comma ? comma : forwarded) = '\0';
     }

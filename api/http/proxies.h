@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proxies.h - what proxies in front say of a client: it counts only if they are listed as trusted. */
+/* proxies.h - the X-Forwarded headers, which count only if they come from a trusted proxy. */
 #ifndef MILLRACE_PROXIES_H
 #define MILLRACE_PROXIES_H
 
@@ -8,15 +8,15 @@
 
 struct proxies;
 
-/* list: addresses and networks, with commas or blanks between them; "": *out is NULL, which trusts nobody. ERR_CONFIG
- * names the setting. */
+/* list: addresses and networks, separated by commas or blanks. For "", *out is NULL, which trusts no address.
+ * ERR_CONFIG names the setting. */
 enum err proxies_read(const char *list, struct proxies **out, struct fault *why) MUST_CHECK;
 void     proxies_free(struct proxies *p); /* accepts NULL */
 
 bool proxies_trust(const struct proxies *p, const struct address *from);
 
-/* Who has sent a request that came from `from`. forwarded: X-Forwarded-For, to which each proxy adds the address that
- * it was called from; changed. Read from its end as long as trusted proxies wrote it. */
+/* Returns the client's address for a request from the peer `from`. forwarded: X-Forwarded-For, to which each proxy
+ * appends its own peer; it is modified. It is read backwards for as long as trusted proxies wrote it. */
 struct address proxies_client(const struct proxies *p, struct address from, char *forwarded);
 
 #define PREFIX_BYTES_MAX 200

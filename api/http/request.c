@@ -92,8 +92,8 @@ bool request_is_secure(const struct request *r)
     char          *schemes, *last;
     bool           is_https;
 
-    if (r->link->secure || !proxies_trust(r->http->proxies, &peer))
-        return r->link->secure;
+    if (r->link->https || !proxies_trust(r->http->proxies, &peer))
+        return r->link->https;
     schemes = join_lines(r, "X-Forwarded-Proto");
     last = strrchr(schemes, ',');
     last = last ? last + 1 : schemes;
@@ -188,7 +188,7 @@ void request_release(struct request *r)
         return;
     r->is_held = false;
     r->link->since_ms += mono_ms() - r->held_ms;
-    if (r->has_rest)
+    if (r->has_backlog)
         http_mark_dirty(r->http);
     else
         request_wake(r);
@@ -199,7 +199,7 @@ void request_pause(struct request *r) { r->is_paused = true; }
 void request_resume(struct request *r)
 {
     r->is_paused = false;
-    if (r->has_rest)
+    if (r->has_backlog)
         http_mark_dirty(r->http);
     else if (!r->is_held)
         request_wake(r);
@@ -219,7 +219,7 @@ static void respond(struct request *r, int status, const char *content_type, str
     r->is_answered = true;
     request_count(r);
     r->is_held = false;
-    incoming_set_rest(r, false);
+    incoming_set_backlog(r, false);
     request_wake(r);
 }
 
@@ -249,13 +249,13 @@ void request_put_head(const struct request *r, const char *content_type, struct 
 
 ssize_t connection_send(struct connection *c, const void *bytes, size_t len)
 {
-    return c->secure ? secure_send(c->secure, bytes, len) : send(c->fd, bytes, len, MSG_DONTWAIT | MSG_NOSIGNAL);
+    return c->https ? https_send(c->https, bytes, len) : send(c->fd, bytes, len, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 void connection_end(struct connection *c)
 {
-    if (c->secure)
-        secure_end(c->secure);
+    if (c->https)
+        https_end(c->https);
     shutdown(c->fd, SHUT_WR);
 }
 
@@ -310,8 +310,8 @@ static void on_read_end(void *ctx)
 
 void request_go_on(struct request *r)
 {
-    if (r->talk)
-        talk_go_on(r);
+    if (r->duplex)
+        duplex_pump(r);
     else
         request_wake(r);
 }
@@ -385,7 +385,7 @@ void request_answer_file(struct request *r, int status, const char *content_type
 {
     struct MHD_Response *response = NULL;
 
-    if (r->link->secure) { /* there is no sendfile */
+    if (r->link->https) { /* there is no sendfile */
         posix_fadvise(fd, offset, size, POSIX_FADV_SEQUENTIAL);
         stream_file(r, status, content_type, fd, offset, size);
         return;

@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls.c - see the header. */
+/* tls.c - hooks into the reads and the handshake of libmicrohttpd's GnuTLS session. */
 #include "api/http/tls.h"
 
 #include <errno.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
 #include "common/buf.h"
 
-#define FIRST_LETTER 'A' /* requests begin with one; of TLS the first byte is 22 */
+#define FIRST_LETTER 'A' /* an HTTP request begins with a letter, a TLS handshake with byte 22 */
 
-struct secure {
+struct https {
     gnutls_session_t    session;
     struct certificate *certificate;
     int                 fd;
-    bool                has_begun; /* something came */
-    bool                is_shaken; /* the client has said its last word of the handshake */
-    void (*on_silence)(void *ctx);
+    bool                has_begun;      /* bytes have arrived */
+    bool                is_established; /* the client's Finished message has arrived */
+    void (*on_wait)(void *ctx);
     void *ctx;
 };
 
-/* The answer as request_fail would give it. What came is dropped first: else the end of the connection would overtake
- * the answer. */
+/* Responds as request_fail would. Drains the socket first: unread bytes would cause a reset, losing the response. */
 static void refuse_plain(int fd)
 {
     static const char answer[] =
@@ -37,7 +37,7 @@ static void refuse_plain(int fd)
         shutdown(fd, SHUT_WR);
 }
 
-static struct secure *secure_of(gnutls_session_t session)
+static struct https *https_of(gnutls_session_t session)
 {
     gnutls_transport_ptr_t receiver, sender;
 
@@ -49,56 +49,53 @@ static int on_finished(gnutls_session_t session, unsigned type, unsigned when, u
                        const gnutls_datum_t *message)
 {
     (void)type, (void)when, (void)message;
-    secure_of(session)->is_shaken |= is_incoming;
+    https_of(session)->is_established |= is_incoming;
     return 0;
 }
 
-static ssize_t on_pull(gnutls_transport_ptr_t ctx, void *out, size_t room)
+static ssize_t on_pull(gnutls_transport_ptr_t ctx, void *out, size_t len)
 {
-    struct secure *s = ctx;
-    ssize_t        got = recv(s->fd, out, room, 0);
+    struct https *s = ctx;
+    ssize_t       got = recv(s->fd, out, len, 0);
 
     if (got > 0 && !s->has_begun && *(const char *)out >= FIRST_LETTER) {
         refuse_plain(s->fd);
         return 0; /* the handshake fails */
     }
     s->has_begun |= got > 0;
-    if (got < 0 && errno == EAGAIN && !s->is_shaken) {
-        s->on_silence(s->ctx);
+    if (got < 0 && errno == EAGAIN && !s->is_established) {
+        s->on_wait(s->ctx);
         errno = EAGAIN;
     }
     return got;
 }
 
-struct secure *secure_new(gnutls_session_t session, int fd, struct certificate *certificate,
-                          void (*on_silence)(void *ctx), void *ctx)
+struct https *https_new(gnutls_session_t session, int fd, struct certificate *certificate, void (*on_wait)(void *ctx),
+                        void *ctx)
 {
-    struct secure *s = xcalloc(1, sizeof *s);
+    struct https *s = xcalloc(1, sizeof *s);
 
-    *s = (struct secure){.session = session,
-                         .fd = fd,
-                         .certificate = certificate_share(certificate),
-                         .on_silence = on_silence,
-                         .ctx = ctx};
-    gnutls_transport_set_ptr2(session, s, (gnutls_transport_ptr_t)(intptr_t)fd); /* GnuTLS itself goes on sending */
+    *s = (struct https){
+        .session = session, .fd = fd, .certificate = certificate_ref(certificate), .on_wait = on_wait, .ctx = ctx};
+    gnutls_transport_set_ptr2(session, s, (gnutls_transport_ptr_t)(intptr_t)fd); /* GnuTLS still writes to fd */
     gnutls_transport_set_pull_function(session, on_pull);
     gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST, on_finished);
     return s;
 }
 
-void secure_free(struct secure *s)
+void https_free(struct https *s)
 {
     if (!s)
         return;
-    certificate_free(s->certificate);
+    certificate_unref(s->certificate);
     free(s);
 }
 
-int secure_certificate(gnutls_session_t session, const gnutls_datum_t *authorities, int authority_count,
-                       const gnutls_pk_algorithm_t *algorithms, int algorithm_count, gnutls_pcert_st **chain,
-                       unsigned *count, gnutls_privkey_t *key)
+int https_certificate(gnutls_session_t session, const gnutls_datum_t *authorities, int authority_count,
+                      const gnutls_pk_algorithm_t *algorithms, int algorithm_count, gnutls_pcert_st **chain,
+                      unsigned *count, gnutls_privkey_t *key)
 {
-    struct certificate *c = secure_of(session)->certificate;
+    struct certificate *c = https_of(session)->certificate;
 
     (void)authorities, (void)authority_count, (void)algorithms, (void)algorithm_count;
     *chain = c->chain;
@@ -107,7 +104,7 @@ int secure_certificate(gnutls_session_t session, const gnutls_datum_t *authoriti
     return 0;
 }
 
-ssize_t secure_send(struct secure *s, const void *bytes, size_t len)
+ssize_t https_send(struct https *s, const void *bytes, size_t len)
 {
     ssize_t sent = gnutls_record_send(s->session, bytes, len);
 
@@ -117,4 +114,4 @@ ssize_t secure_send(struct secure *s, const void *bytes, size_t len)
     return -1;
 }
 
-void secure_end(struct secure *s) { (void)gnutls_bye(s->session, GNUTLS_SHUT_WR); }
+void https_end(struct https *s) { (void)gnutls_bye(s->session, GNUTLS_SHUT_WR); }

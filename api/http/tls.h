@@ -1,32 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tls.h - what a connection with TLS needs beside libmicrohttpd, which does the rest.
- *
- * Plain HTTP that comes on such a connection gets a plain answer that names the mistake.
- */
+/* tls.h - the parts of an HTTPS connection that libmicrohttpd does not provide: a certificate for each connection, a
+ * 400 for plain HTTP, notice of a waiting handshake, and direct writes. */
 #ifndef MILLRACE_HTTP_TLS_H
 #define MILLRACE_HTTP_TLS_H
 
-#include <stdbool.h>
-#include <stddef.h>
 #include <sys/types.h>
 
 #include "api/http/certificate.h"
 
-#define SECURE_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1" /* TLS 1.2 and later, as GnuTLS writes it */
+#define HTTPS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1" /* TLS 1.2 and later, in GnuTLS's syntax */
 
-struct secure;
+/* Call it before the handshake. Takes a reference to certificate. on_wait is called whenever the handshake has to wait
+ * for the client. */
+struct https *https_new(gnutls_session_t session, int fd, struct certificate *certificate, void (*on_wait)(void *ctx),
+                        void *ctx);
+void          https_free(struct https *s); /* after the session has ended; accepts NULL */
 
-/* Of a new connection, before its handshake. certificate is borrowed: the connection has a share in it. on_silence is
- * called each time that the handshake has to wait for the client. */
-struct secure *secure_new(gnutls_session_t session, int fd, struct certificate *certificate,
-                          void (*on_silence)(void *ctx), void *ctx);
-void           secure_free(struct secure *s); /* when the session is no more; accepts NULL */
+/* GnuTLS's callback: returns the certificate that https_new was given. */
+gnutls_certificate_retrieve_function2 https_certificate;
 
-/* For the handshake: the certificate that secure_new was given. */
-gnutls_certificate_retrieve_function2 secure_certificate;
-
-/* As send, without waiting: -1 with EAGAIN when the socket takes nothing now. The next call has the same bytes then. */
-ssize_t secure_send(struct secure *s, const void *bytes, size_t len);
-void    secure_end(struct secure *s); /* tells the client that nothing more comes */
+/* Like a non-blocking send. After -1 with EAGAIN, the next call must pass the same bytes. */
+ssize_t https_send(struct https *s, const void *bytes, size_t len);
+void    https_end(struct https *s); /* sends close_notify */
 
 #endif

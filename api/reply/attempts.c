@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* attempts.c - each run of a job, and how it ended.
- *
- * The record has what ended without a result (`tries`, common/store/lua/lib/lib.lua), the last one first. The present run,
- * and one that brought the result or was cancelled, follows from its other fields, so that a job that simply completes
- * keeps nothing for this.
- */
+/* attempts.c - the record's field `tries` lists the attempts that ended without a result, the newest first (record_try
+ * in common/store/lua/lib/rare.lua). A running, completed or cancelled attempt is derived from the record's other
+ * fields, so a job that simply completes stores nothing extra. */
 #include "api/reply/attempts.h"
 
 #include <inttypes.h>
@@ -13,21 +10,22 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "api/gateway.h"
+#include "common/buf.h"
 #include "common/clock.h"
+#include "common/store/record.h"
 
 #define TRIES_MAX 16 /* the store keeps fewer */
 
 struct attempt {
-    int64_t     number, started_ms, finished_ms; /* finished 0: it runs */
+    int64_t     number, started_ms, finished_ms; /* finished_ms 0: still running */
     int64_t     cpu_ms, peak_bytes;              /* 0: not known */
-    int         status;                          /* as of waitpid; 0: none is known */
-    char        worker[256], code[32];           /* code: of the error, or a word below; "" without */
-    const char *detail, *said;
-    size_t      detail_len, said_len;
+    int         status;                          /* from waitpid; 0: not known */
+    char        worker[256], code[32];           /* code: an error code or one of `ends`; "": completed */
+    const char *detail, *output;
+    size_t      detail_len, output_len;
 };
 
-/* Who ended it, by the code of its error. Any other: the job itself. */
+/* The field ended_by for each code. Any other code is the job's own error. */
 static const struct {
     const char *code, *ended_by;
 } ends[] = {
@@ -43,13 +41,13 @@ static const char *ended_by(const char *code)
     return *code ? "error" : "completed";
 }
 
-/* Whether the code is one of an error, and no word of ours for an end without one. */
+/* False for the codes of attempts that ended without an error. */
 static bool has_error(const char *code)
 {
     return *code && strcmp(code, "drained") != 0 && strcmp(code, "paused") != 0 && strcmp(code, "cancelled") != 0;
 }
 
-/* Reads the first entry; returns what follows it, NULL where there is none. */
+/* Parses one entry of `tries`. Returns the text after it, or NULL if it is malformed. */
 static const char *read_try(const char *text, struct attempt *a)
 {
     size_t len = strlen(text);
@@ -58,16 +56,16 @@ static const char *read_try(const char *text, struct attempt *a)
     *a = (struct attempt){0};
     if (sscanf(text, "%" SCNd64 " %255s %" SCNd64 " %" SCNd64 " %31s %d %" SCNd64 " %" SCNd64 " %zu %zu%n", &a->number,
                a->worker, &a->started_ms, &a->finished_ms, a->code, &a->status, &a->cpu_ms, &a->peak_bytes,
-               &a->detail_len, &a->said_len, &head) != 10 ||
-        text[head] != '\n' || a->detail_len > len || a->said_len > len ||
-        (size_t)head + 1 + a->detail_len + a->said_len > len)
+               &a->detail_len, &a->output_len, &head) != 10 ||
+        text[head] != '\n' || a->detail_len > len || a->output_len > len ||
+        (size_t)head + 1 + a->detail_len + a->output_len > len)
         return NULL;
     a->detail = text + (size_t)head + 1;
-    a->said = a->detail + a->detail_len;
-    return a->said + a->said_len;
+    a->output = a->detail + a->detail_len;
+    return a->output + a->output_len;
 }
 
-/* The run that the other fields of the record tell of; false: there is none, or tries has it. */
+/* Derives the last attempt from the record. Returns false if there is none, or if `tries` already has it. */
 static bool read_last(const struct record *r, const struct attempt *newest, struct attempt *a)
 {
     bool is_running = r->state == JOB_IN_PROGRESS;
@@ -117,16 +115,16 @@ static void put_attempt(struct buf *out, const struct attempt *a)
         put_end(out, a);
     if (a->cpu_ms || a->peak_bytes)
         buf_printf(out, ",\"cpu_seconds\":%.3f,\"peak_memory\":%" PRId64, (double)a->cpu_ms / 1000, a->peak_bytes);
-    if (a->said_len) {
+    if (a->output_len) {
         buf_text(out, ",\"said\":");
-        buf_json_bytes(out, a->said, a->said_len);
+        buf_json_bytes(out, a->output, a->output_len);
     }
     buf_text(out, "}");
 }
 
 void attempts_put(const struct record *r, struct buf *out)
 {
-    struct attempt all[TRIES_MAX + 1]; /* the last one first */
+    struct attempt all[TRIES_MAX + 1]; /* the newest first */
     int            count = 0, first;
     bool           has_last;
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* attempts.h - each run of a job, and how it ended. */
+/* attempts.h - the attempts of a job as JSON: when and where each ran, and how it ended. */
 #ifndef MILLRACE_REPLY_ATTEMPTS_H
 #define MILLRACE_REPLY_ATTEMPTS_H
 
-#include "api/gateway.h"
+struct buf;
+struct record;
 
-/* Appends ,"attempts":[..] if there were any. */
+/* Appends ,"attempts":[..], the oldest first, or nothing if the job never started. */
 void attempts_put(const struct record *record, struct buf *out);
 
 #endif

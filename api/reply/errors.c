@@ -7,7 +7,8 @@
 void answer_store_trouble(struct request *r, enum store_answer answer)
 {
     if (answer == STORE_FULL)
-        request_fail(r, ERR_STORE_FULL, "Redis has reached its maxmemory, or the outbox its bound");
+        request_fail(r, ERR_STORE_FULL,
+                     "Redis has reached its maxmemory, or the outbox has reached MILLRACE_OUTBOX_MAX");
     else
         request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
 }

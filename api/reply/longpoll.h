@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* longpoll.h - calls about one job or group that may wait for its end, or for that of a member (?wait=S). */
+/* longpoll.h - requests that may wait (?wait=S) until a job, a group or one of its jobs has ended. */
 #ifndef MILLRACE_REPLY_LONGPOLL_H
 #define MILLRACE_REPLY_LONGPOLL_H
 
@@ -9,26 +9,26 @@ struct gateway;
 struct longpolls;
 struct request;
 
-/* A call about a job or a group that may wait for something to happen. ask asks the store, which is to tell
- * of the next event of this id where watch is set; is_over: whether there is nothing to wait for. Once, answer is
- * called with a reply that is OK, or answer_gone. To be started from a handler's end, with longpoll_gone as its gone.
- */
+/* How one route waits. A request ends with one call of answer or answer_gone, or with an error if the store fails. */
 struct longpoll {
-    int  linger_ms;    /* after an event: more may be about to come */
-    bool wants_result; /* of a job that has completed */
+    int  linger_ms;    /* pause after an event, because more may follow */
+    bool wants_result; /* answer needs the result of a completed job */
+    /* Reads from the store. watch: the store must also report the next event of this id. */
     void (*ask)(struct request *r, const char *id, bool watch, store_fn *fn, void *ctx);
-    bool (*is_over)(const struct store_reply *reply);
-    void (*answer)(struct request *r, const struct store_reply *reply);
+    bool (*is_over)(const struct store_reply *reply);                   /* there is nothing to wait for */
+    void (*answer)(struct request *r, const struct store_reply *reply); /* with STORE_OK */
     void (*answer_gone)(struct request *r, const char *id);
 };
-void              longpoll_start(struct request *r, const char *id, const struct longpoll *poll);
-void              longpoll_gone(struct request *r);
+
+/* Call longpoll_start from a handler's end, and use longpoll_gone as the handler's gone. */
+void longpoll_start(struct request *r, const char *id, const struct longpoll *poll);
+void longpoll_gone(struct request *r);
 
 void longpolls_start(struct gateway *gw);
 void longpolls_finish(struct gateway *gw); /* answers all waiting requests; may be repeated */
 void longpolls_free(struct gateway *gw);
 
-/* Something happened: the job has ended, with this reply; NULL: who waits has to ask. id NULL: everyone looks again. */
+/* The store's event for a job or group. reply NULL: the waiters must read it. id NULL: all waiters read again. */
 void longpolls_ended(struct longpolls *set, const char *id, const struct store_reply *reply);
 
 #endif

@@ -131,7 +131,7 @@ static void begin_answer(struct batch *b)
     if (b->has_ended)
         request_answer_stream(b->request, 200, "application/x-ndjson", -1, &source);
     else
-        request_answer_beside(b->request, 200, "application/x-ndjson", &source);
+        request_answer_duplex(b->request, 200, "application/x-ndjson", &source);
 }
 
 static void on_outcome(void *ctx, const struct outcome *outcome)

@@ -17,7 +17,7 @@ import check_includes  # noqa: E402
 import release  # noqa: E402
 
 
-def test_every_include_stays_inside_its_walls():
+def test_every_include_follows_the_rules():
     assert list(check_includes.faults()) == []
 
 
