@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What each owner has used: as a call, as metrics, and on the page."""
+"""Usage per sender (CPU seconds, jobs, bytes) in GET /accounts, in the metrics and on the web page."""
 
 import json
 import os
@@ -12,14 +12,15 @@ from harness import eventually, refused
 from people import Caller, KeyFile, sign_in
 
 BURN = "import time\nwhile time.process_time() < 0.4: pass\ntime.sleep(1)\nprint(end='done')"
-ODD = 'b"ö\\b'
+ODD_NAME = 'b"ö\\b'
 
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    """ann has sent small jobs, a large one and an upload; another one a program that computes, and then sleeps."""
+    """ann has sent 500 small jobs, a large job and an upload. bob, whose key is named ODD_NAME, has sent a program that
+    computes and then sleeps."""
     keys = KeyFile(tmp_path_factory.mktemp("accounts") / "keys")
-    keys.write(keys.line("rita", "read"), keys.line("bob", "submit").replace("bob", ODD),
+    keys.write(keys.line("rita", "read"), keys.line("bob", "submit").replace("bob", ODD_NAME),
                *(keys.line(name, "submit") for name in ("ann", "cleo", "dan", "eve")))
     environments = keys.path.with_name("environments.json")
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
@@ -34,29 +35,29 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     ann("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1000}, "input": "abc", "array": "1-500"})
     ann.made("PUT", "/blobs", data=bytes(7))
     for what, amount in ("jobs", 501), ("input_bytes", 301_507):
-        reaches(fleet, "ann", what, amount)
+        wait_for_total(fleet, "ann", what, amount)
     return fleet
 
 
 def total(fleet, name, what):
-    """By the metrics, as this owner sees them."""
+    """Returns the sum of millrace_owner_WHAT_total in the metrics that this sender can see."""
     lines = Caller(fleet, name)("GET", "/metrics").text.splitlines()
     return sum(float(line.split()[-1]) for line in lines if line.startswith(f"millrace_owner_{what}_total"))
 
 
-def reaches(fleet, name, what, amount):
-    def is_there():
+def wait_for_total(fleet, name, what, amount):
+    def is_reached():
         assert total(fleet, name, what) == amount
         return True
-    eventually(is_there, deadline=15, every=0.2)
+    eventually(is_reached, deadline=15, every=0.2)
 
 
-def test_each_owner_has_his_cpu_seconds_jobs_and_bytes(fleet):
+def test_each_sender_has_an_account_of_cpu_seconds_jobs_and_bytes(fleet):
     rita = Caller(fleet, "rita")
     ann, bob = rita("GET", "/accounts").json()["accounts"][:2]
     assert (ann["sender"], ann["jobs"], ann["input_bytes"], ann["result_bytes"]) == ("ann", 501, 301_507, 501 * 64)
     assert ann["cpu_seconds"] > 0.01
-    assert (bob["sender"], bob["jobs"], bob["result_bytes"]) == (ODD, 1, 4) and 0.35 < bob["cpu_seconds"] < 1.3
+    assert (bob["sender"], bob["jobs"], bob["result_bytes"]) == (ODD_NAME, 1, 4) and 0.35 < bob["cpu_seconds"] < 1.3
     days = rita("GET", "/accounts?sender=ann").json()["days"]
     assert sum(day["jobs"] for day in days) == 501
     assert rita("GET", f"/accounts?period={days[-1]['day']}").json()["accounts"][0]["jobs"] == days[-1]["jobs"]
@@ -65,7 +66,7 @@ def test_each_owner_has_his_cpu_seconds_jobs_and_bytes(fleet):
         refused(rita("GET", f"/accounts?{query}"), 400, "bad-parameter")
 
 
-def test_who_sees_only_his_jobs_sees_only_his_account(fleet):
+def test_the_role_submit_sees_only_its_own_account(fleet):
     bob = Caller(fleet, "bob")
     everything = Caller(fleet, "rita")("GET", "/metrics").text
     assert 'millrace_owner_jobs_total{sender="b\\"ö\\\\b"} 1\n' in everything and '"ann"' in everything
@@ -73,7 +74,7 @@ def test_who_sees_only_his_jobs_sees_only_his_account(fleet):
     refused(bob("GET", "/accounts?sender=ann"), 403, "not-allowed")
 
 
-def test_a_long_job_counts_while_it_runs_and_programs_report_before_they_end(fleet):
+def test_a_running_job_is_counted_and_workers_and_gateways_report_usage_at_shutdown(fleet):
     cleo, worker, gateway = Caller(fleet, "cleo"), fleet.start_worker(MILLRACE_KINDS="spin"), fleet.start_gateway()
     job = cleo.made("POST", "/jobs/spin?seconds=60")
     eventually(lambda: total(fleet, "cleo", "cpu_seconds") > 0.05)
@@ -86,11 +87,11 @@ def test_a_long_job_counts_while_it_runs_and_programs_report_before_they_end(fle
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
-def test_the_page_shows_owners_and_their_days(fleet, tmp_path):
+def test_the_page_shows_usage_by_sender_and_day(fleet, tmp_path):
     with Browser(tmp_path) as browser:
         browser.open(f"{fleet.gateways[0].url}/#/accounts?period=nonsense")
         sign_in(browser, "rita")
-        browser.sees(ODD, "main")
+        browser.sees(ODD_NAME, "main")
         browser.click("td a", "ann")
         browser.sees("501 jobs and", "main")
         browser.click("a", "Earlier")
@@ -102,7 +103,7 @@ def test_the_page_shows_owners_and_their_days(fleet, tmp_path):
         assert "Your account" in browser.text("h1") and browser.console == []
 
 
-def test_jobs_that_share_an_executor_are_charged_what_it_has_used(fleet):
+def test_jobs_that_share_an_executor_are_charged_its_cpu_time_in_total(fleet):
     def used():
         stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in fleet.workers[0].executors())
         ticks = sum(int(stat[13]) + int(stat[14]) for stat in stats if stat[1] == "(millrace-exec)")
@@ -110,11 +111,11 @@ def test_jobs_that_share_an_executor_are_charged_what_it_has_used(fleet):
     before = used()
     Caller(fleet, "eve")("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1_000_000}, "input": "{index}",
                                                 "array": "1-8"})
-    reaches(fleet, "eve", "jobs", 8)
+    wait_for_total(fleet, "eve", "jobs", 8)
     assert total(fleet, "eve", "cpu_seconds") == pytest.approx(used() - before, rel=0.3)
 
 
-def test_sums_without_an_answer_count_once(fleet):
+def test_usage_is_counted_once_if_redis_does_not_answer_in_time(fleet):
     dan, gateway = Caller(fleet, "dan"), fleet.gateways[0]
     fleet.servers.redis.sigstop()
     try:
@@ -124,4 +125,4 @@ def test_sums_without_an_answer_count_once(fleet):
         fleet.servers.redis.sigcont()
     gateway.wait_ready()
     dan.made("PUT", "/blobs", data=bytes(100))
-    reaches(fleet, "dan", "input_bytes", 105)
+    wait_for_total(fleet, "dan", "input_bytes", 105)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that come after others: after=ID[,ID]."""
+"""Jobs that wait for other jobs or groups (after=ID[,ID]), or use their results as input (result_of=ID[,ID])."""
 
 import hashlib
 import io
@@ -25,7 +25,7 @@ def fleet(standing_servers, make_standing_fleet):
 
 @pytest.fixture
 def first(fleet):
-    """A job that waits until the test lets its kind go on."""
+    """A job that stays pending until the test resumes the kind spin."""
     fleet.call("POST", "/kinds/spin/pause")
     yield fleet.submit("spin", seconds=0)
     fleet.call("POST", "/kinds/spin/resume")
@@ -35,19 +35,19 @@ def why(fleet, job):
     return fleet.call("GET", f"/jobs/{job}/why").json()
 
 
-def failed_after(fleet, job, other):
+def assert_failed_after(fleet, job, other):
     record = fleet.wait_end(job)
     assert (record["state"], record["attempt"]) == ("failed", 0), record
     assert record["error"]["code"] == "after-failed" and other in record["error"]["detail"]
 
 
-def test_it_starts_when_all_of_them_have_completed(fleet, first):
+def test_a_job_starts_when_all_its_predecessors_have_completed(fleet, first):
     done = fleet.submit("hash", b"x", iterations=1)
     fleet.wait_end(done)
     second = Client(fleet.gateways[0].url).out("submit", "hash", "iterations=1", f"after={done.upper()},{first}",
                                                "-f", __file__)
     third = fleet.submit("hash", b"x", iterations=1, after=second)
-    found = eventually(lambda: (w := why(fleet, second))["after"] == first and w, what="it waits for one only")
+    found = eventually(lambda: (w := why(fleet, second))["after"] == first and w, what="one predecessor is left")
     assert found["reason"] == "after" and found["says"] == f"It waits for the end of {first}."
     assert fleet.job(second)["after"] == f"{done},{first}" and "blocked" not in fleet.job(second)
     assert fleet.stats()["queues"]["hash"]["delayed"] == 2
@@ -58,11 +58,11 @@ def test_it_starts_when_all_of_them_have_completed(fleet, first):
     fleet.assert_adds_up()
 
 
-def test_it_is_told_of_the_end(fleet, first):
-    """Not by its message, which is lost here."""
+def test_the_end_of_a_predecessor_wakes_the_waiting_job(fleet, first):
+    """The job's delayed message is purged here, so only the notice can start the job."""
     second = fleet.submit("hash", b"x", iterations=1, after=first)
     store = fleet.servers.store()
-    eventually(lambda: store.hget(f"job:{first}", "awaited"), what="the first one knows it")
+    eventually(lambda: store.hget(f"job:{first}", "awaited"), what="the predecessor is marked as awaited")
     with fleet.servers.amqp() as connection:
         for queue in ROOM:
             connection.channel().queue_purge(queue)
@@ -70,7 +70,7 @@ def test_it_is_told_of_the_end(fleet, first):
     assert fleet.wait_end(second)["state"] == "completed"
 
 
-def test_it_starts_though_nobody_told_it(fleet, first):
+def test_a_job_starts_even_if_the_notice_is_lost(fleet, first):
     second = fleet.submit("hash", b"x", iterations=1, after=first)
     store = fleet.servers.store()
     eventually(lambda: store.hdel(f"job:{first}", "awaited"), what="the notice is lost")
@@ -79,15 +79,15 @@ def test_it_starts_though_nobody_told_it(fleet, first):
     assert fleet.wait_end(second)["state"] == "completed"
 
 
-def test_a_group_has_to_be_closed_and_to_end(fleet, first):
-    """An open one could get a job that waits for this one."""
+def test_a_group_must_be_closed_to_be_a_predecessor(fleet, first):
+    """An open group could get a member that waits for this job, which would be a cycle."""
     group = fleet.call("POST", "/groups").json()["id"]
-    circle = fleet.call("PUT", f"/enqueue?iterations=1&after={group}&group={group}", data=b"x")
-    refused(circle, 409, "wrong-state", "close")
+    cycle = fleet.call("PUT", f"/enqueue?iterations=1&after={group}&group={group}", data=b"x")
+    refused(cycle, 409, "wrong-state", "close")
     member = fleet.submit("hash", b"x", iterations=1, group=group, after=first)
     fleet.call("POST", f"/groups/{group}/close")
     job, cancelled = (fleet.submit("hash", b"x", iterations=1, after=group) for _ in range(2))
-    eventually(lambda: fleet.servers.store().hget(f"set:{group}", "awaited"), what="the group knows them")
+    eventually(lambda: fleet.servers.store().hget(f"set:{group}", "awaited"), what="the group is marked as awaited")
     assert [fleet.job(each)["state"] for each in (member, job)] == ["pending"] * 2
     assert fleet.call("DELETE", f"/jobs/{cancelled}").json()["state"] == "cancelled"
     fleet.call("POST", "/kinds/spin/resume")
@@ -95,21 +95,21 @@ def test_a_group_has_to_be_closed_and_to_end(fleet, first):
     fleet.assert_adds_up()
 
 
-def test_it_fails_with_them_unless_any_end_will_do(fleet, first):
+def test_a_job_fails_with_its_predecessor_unless_after_any_is_set(fleet, first):
     second = fleet.submit("hash", b"x", iterations=1, after=first)
     third = fleet.submit("hash", b"x", iterations=1, after=second)
     last = fleet.submit("hash", b"x", iterations=1, after=f"{third},{first}", after_any=1)
     fleet.call("DELETE", f"/jobs/{first}")
-    failed_after(fleet, second, first)
-    failed_after(fleet, third, second)
+    assert_failed_after(fleet, second, first)
+    assert_failed_after(fleet, third, second)
     assert fleet.wait_end(last)["state"] == "completed"
     assert fleet.call("POST", f"/jobs/{third}/retry").status_code == 202
-    failed_after(fleet, third, second)  # it has looked again, and did not run
+    assert_failed_after(fleet, third, second)  # the retry checked the predecessor again, and the job did not run
     fleet.assert_adds_up()
 
 
-def test_the_results_of_others_are_its_input(fleet, first):
-    """Of jobs, and of a group in the order of its submits. A hash has 64 bytes."""
+def test_result_of_joins_the_results_of_jobs_and_groups(fleet, first):
+    """A group's results are joined in the order of submission. A hash result has 64 bytes."""
     def result(job):
         assert fleet.wait_end(job)["state"] == "completed", fleet.job(job)
         return fleet.result(job, headers={"Accept": "application/octet-stream"}).content
@@ -123,8 +123,8 @@ def test_the_results_of_others_are_its_input(fleet, first):
     refused(fleet.call("PUT", f"/enqueue?iterations=1&result_of={other}", data=b"x"), 400, "bad-body", "result_of")
 
 
-def test_no_result_of_a_group_is_missing_because_others_were_retried(fleet):
-    """Each retry leaves one more end; here some are written as if there had been a thousand."""
+def test_result_of_gets_every_result_of_a_group_with_many_retries(fleet):
+    """Each retry adds an entry to the group's stream of ends. The test writes 1001 such entries."""
     group, store = fleet.call("POST", "/groups").json()["id"], fleet.servers.store()
     first = fleet.submit("hash", b"a", iterations=1, group=group)
     fleet.wait_end(first)
@@ -140,17 +140,17 @@ def test_no_result_of_a_group_is_missing_because_others_were_retried(fleet):
     assert fleet.result(total).json()["value"] == hashlib.sha512(parts).hexdigest()
 
 
-def test_a_large_result_is_passed_on_as_it_lies(fleet):
-    """Its blob stays as long as the next job needs it, also if its client has done with it."""
+def test_a_large_result_is_passed_on_as_its_blob(fleet):
+    """Once the result is deleted, it can no longer be an input."""
     picture = io.BytesIO()
     Image.effect_noise((200, 200), 90).save(picture, "PNG")
-    turned = fleet.submit("image", picture.getvalue(), ops="rotate:90")
-    assert fleet.wait_end(turned)["result"]["size"] > 8192
-    again = fleet.submit("image", ops="rotate:270", result_of=turned)
+    rotated = fleet.submit("image", picture.getvalue(), ops="rotate:90")
+    assert fleet.wait_end(rotated)["result"]["size"] > 8192
+    again = fleet.submit("image", ops="rotate:270", result_of=rotated)
     assert fleet.wait_end(again)["state"] == "completed", fleet.job(again)
     assert Image.open(io.BytesIO(fleet.result(again).content)).tobytes() == Image.open(picture).tobytes()
-    assert fleet.call("DELETE", f"/jobs/{turned}/result").status_code == 204
-    late = fleet.wait_end(fleet.submit("image", ops="rotate:270", result_of=turned))
+    assert fleet.call("DELETE", f"/jobs/{rotated}/result").status_code == 204
+    late = fleet.wait_end(fleet.submit("image", ops="rotate:270", result_of=rotated))
     assert late["error"]["code"] == "after-failed" and "no result any more: it was deleted" in late["error"]["detail"]
 
 
@@ -169,15 +169,15 @@ def test_results_of_any_number_and_size_are_joined(fleet):
     assert fleet.result(total).json()["value"] == hashlib.sha512(edge + parts + edge).hexdigest()
 
     fleet.call("DELETE", f"/jobs/{first}/result")
-    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), first)
-    fleet.servers.store().delete(f"job:{first}")  # as when it expires
-    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), group)
+    assert_failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), first)
+    fleet.servers.store().delete(f"job:{first}")  # as if the record had expired
+    assert_failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{group}"), group)
     for path in pathlib.Path(fleet.blob_dir).rglob(f"{large}*"):
         path.unlink()
-    failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{large}"), "cannot be joined")
+    assert_failed_after(fleet, fleet.submit("hash", iterations=1, result_of=f"{large},{large}"), "cannot be joined")
 
 
-def test_reuse_heeds_whose_results_are_the_input(fleet):
+def test_reuse_distinguishes_jobs_by_result_of(fleet):
     for text in (b"one", b"two"):
         first = fleet.submit("hash", text, iterations=1)
         job = fleet.submit("hash", iterations=1, result_of=first, reuse=1)
@@ -196,12 +196,12 @@ def test_an_empty_group_adds_nothing_to_an_input(fleet):
         assert fleet.result(job).json()["value"] == hashlib.sha512(joined).hexdigest()
 
 
-def test_a_deadline_goes_on_while_it_waits(fleet, first):
+def test_the_deadline_applies_while_a_job_waits_for_a_predecessor(fleet, first):
     job = fleet.submit("hash", b"x", iterations=1, after=first, deadline=1)
     assert fleet.wait_end(job, 60)["error"]["code"] == "expired"
 
 
-def test_what_is_not_there_is_refused(fleet):
+def test_an_unknown_or_malformed_predecessor_is_refused(fleet):
     def submit(after):
         return fleet.call("PUT", f"/enqueue?iterations=1&after={after}", data=b"x")
     refused(submit(UNKNOWN), 404, "not-found", "after")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How each run of a job ended: who ended it, what it took, what its program said last."""
+"""The attempts in a job's record: what ended each one, its CPU time and memory, and its program's last output."""
 
 import json
 import os
@@ -30,15 +30,15 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 
 def attempts(fleet, job, *ended_by):
-    """Those of a record, the first one first, when so many have ended, each like this."""
-    def has_them():
+    """Waits until the record's attempts have these values of ended_by, and returns them, oldest first."""
+    def check():
         found = fleet.job(job).get("attempts", [])
         assert [each.get("ended_by") for each in found] == list(ended_by), found
         return found
-    return eventually(has_them, deadline=30)
+    return eventually(check, deadline=30)
 
 
-def test_a_simple_job_keeps_nothing_more_than_before(fleet):
+def test_a_short_successful_job_stores_no_extra_fields_for_its_attempt(fleet):
     job = fleet.submit_hash(b"x")
     fleet.wait_end(job)
     only, = attempts(fleet, job, "completed")
@@ -47,7 +47,7 @@ def test_a_simple_job_keeps_nothing_more_than_before(fleet):
     assert "attempts" not in fleet.call("GET", "/jobs?limit=1").json()["jobs"][0]
 
 
-def test_a_program_that_fails_tells_its_status_and_its_last_lines(fleet):
+def test_a_failed_attempt_has_the_exit_status_and_the_last_output_lines(fleet):
     job = fleet.submit("command", command="again", attempts=2)
     first, last = attempts(fleet, job, "error", "error")
     assert (first["number"], last["number"]) == (1, 2) and first["finished"] <= last["started"]
@@ -61,40 +61,39 @@ def test_a_program_that_fails_tells_its_status_and_its_last_lines(fleet):
     assert "run 1" in shown and "exit code 3" in shown and "line 4" in shown
 
 
-def test_cpu_and_memory_of_a_longer_run(fleet):
+def test_a_longer_attempt_has_cpu_seconds_and_peak_memory(fleet):
     job = fleet.submit("command", command="busy")
     fleet.wait_end(job)
     only, = attempts(fleet, job, "completed")
     assert 1.4 < only["cpu_seconds"] < 20 and 1 << 20 < only["peak_memory"] < 1 << 30
 
 
-def test_who_ended_it(fleet):
-    """The time limit, a crash, a client."""
+def test_ended_by_distinguishes_time_limit_crash_and_cancel(fleet):
     slow = fleet.submit("spin", seconds=60, timeout=1, attempts=1)
     assert attempts(fleet, slow, "time-limit")[0]["error"]["code"] == "timeout"
     job = fleet.submit("spin", seconds=60)
     fleet.wait_state(job, "in-progress")
-    eventually(lambda: fleet.job(job)["attempts"][0].get("cpu_seconds"), what="it is seen while it runs")
+    eventually(lambda: fleet.job(job)["attempts"][0].get("cpu_seconds"), what="the attempt has CPU time")
     worker = next(each for each in fleet.workers if each.is_alive())
-    os.kill(busiest(worker), signal.SIGKILL)
+    os.kill(busiest_executor(worker), signal.SIGKILL)
     crashed, _ = attempts(fleet, job, "crash", None)
     assert crashed["signal"] == "SIGKILL"
     fleet.call("DELETE", f"/jobs/{job}")
     attempts(fleet, job, "crash", "cancel")
 
 
-def busiest(worker):
+def busiest_executor(worker):
     def cpu(pid):
         with open(f"/proc/{pid}/stat", encoding="ascii") as file:
             return int(file.read().rsplit(")", 1)[1].split()[11])
     return max(worker.executors(), key=cpu)
 
 
-def test_a_worker_that_stops_and_one_that_dies(fleet):
+def test_ended_by_distinguishes_a_drain_from_a_lost_worker(fleet):
     job = fleet.submit("spin", seconds=60)
     fleet.wait_state(job, "in-progress")
     fleet.workers[0].sigterm()
-    eventually(lambda: not fleet.workers[0].is_ready(), what="it got the first signal")  # two at once count as one
+    eventually(lambda: not fleet.workers[0].is_ready(), what="the worker is draining")  # two quick signals would merge
     fleet.workers[0].sigterm()
     fleet.workers[0].wait()
     drained, = attempts(fleet, job, "drain")
@@ -108,7 +107,7 @@ def test_a_worker_that_stops_and_one_that_dies(fleet):
     fleet.call("DELETE", f"/jobs/{job}")
 
 
-def test_of_many_runs_the_last_ones_are_kept(fleet):
+def test_ten_earlier_attempts_are_listed_and_malformed_entries_are_skipped(fleet):
     job = fleet.submit_hash(b"x")
     fleet.wait_end(job)
     entry = "7 w-1-1-0 1763679000123 1763679000124 io 0 0 0 5 2\nerrorhi"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many jobs in one call: a line each, and for each a line of the answer."""
+"""Batches: POST /jobs takes one job per line and answers with one line per job."""
 
 import base64
 import hashlib
@@ -21,7 +21,7 @@ def digest(data, iterations=1):
 
 
 def send(fleet, lines, path="/jobs", gateway=None, **more):
-    """The answers as dicts; a line may be a dict or a text."""
+    """Posts the lines, each a dict or a string. Returns the response lines as dicts."""
     body = "".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in lines)
     answer = fleet.call("POST", path, gateway, data=body.encode(), **more)
     assert answer.status_code == 200, answer.text
@@ -29,7 +29,7 @@ def send(fleet, lines, path="/jobs", gateway=None, **more):
     return [json.loads(line) for line in answer.text.splitlines()]
 
 
-def hash_of(text, **more):
+def hash_job(text, **more):
     return {"kind": "hash", "params": {"iterations": 1}, "input": text, **more}
 
 
@@ -39,7 +39,7 @@ def value(fleet, answer):
 
 def test_each_line_is_a_job_and_gets_its_answer_in_order(working_fleet):
     fleet = working_fleet
-    answers = send(fleet, [hash_of(f"text {i}") for i in range(3000)])
+    answers = send(fleet, [hash_job(f"text {i}") for i in range(3000)])
     assert [answer["number"] for answer in answers] == list(range(1, 3001))
     assert len({answer["id"] for answer in answers}) == 3000
     for i in (0, 1, 1499, 2999):
@@ -47,14 +47,14 @@ def test_each_line_is_a_job_and_gets_its_answer_in_order(working_fleet):
     eventually(lambda: fleet.assert_adds_up()["completed"] == 3000)
 
 
-def test_a_wrong_line_spoils_no_other(renewed_fleet):
+def test_an_invalid_line_does_not_affect_the_others(renewed_fleet):
     fleet = renewed_fleet
     answers = send(fleet, [
-        hash_of("a"), "{no json", "", "[]", {"kind": "none"}, {"params": {}}, hash_of("b", more=1),
-        {"kind": "hash", "params": {"iterations": 0}, "input": "c"}, hash_of("d", base64="ZA=="),
-        hash_of("e", array="2-1"),
+        hash_job("a"), "{no json", "", "[]", {"kind": "none"}, {"params": {}}, hash_job("b", more=1),
+        {"kind": "hash", "params": {"iterations": 0}, "input": "c"}, hash_job("d", base64="ZA=="),
+        hash_job("e", array="2-1"),
         {"kind": "hash", "params": {"iterations": {}}}, {"kind": "hash", "params": {"iterations": 1}, "base64": "="},
-        hash_of("f" * 500000), hash_of("g")])
+        hash_job("f" * 500000), hash_job("g")])
     assert [answer["number"] for answer in answers] == list(range(1, 14))
     errors = [answer.get("error", {}).get("code") for answer in answers]
     assert errors == [None, "bad-json", "bad-json", "not-found", "bad-parameter", "bad-parameter", "bad-parameter",
@@ -63,7 +63,7 @@ def test_a_wrong_line_spoils_no_other(renewed_fleet):
     assert fleet.stats()["jobs"]["accepted"] == 2
 
 
-def test_inputs_come_as_text_bytes_json_or_a_blob(working_fleet):
+def test_an_input_is_text_base64_json_or_a_blob(working_fleet):
     fleet = working_fleet
     blob = fleet.call("PUT", "/blobs", data=b"a file").json()["id"]
     one = {"kind": "hash", "params": {"iterations": "2"}}
@@ -77,9 +77,9 @@ def test_inputs_come_as_text_bytes_json_or_a_blob(working_fleet):
     assert answers[5]["error"]["code"] == "no-blob"
 
 
-def test_an_array_is_a_job_for_each_number(working_fleet):
+def test_an_array_creates_one_job_per_index(working_fleet):
     fleet = working_fleet
-    answers = send(fleet, [hash_of("{index}"), hash_of("no. {index} of {index}", array="8-1007"),
+    answers = send(fleet, [hash_job("{index}"), hash_job("no. {index} of {index}", array="8-1007"),
                            {"kind": "hash", "params": {"iterations": "{index}"}, "array": "2-3"}])
     assert len(answers) == 1003
     assert value(fleet, answers[0]) == digest(b"{index}")
@@ -88,21 +88,21 @@ def test_an_array_is_a_job_for_each_number(working_fleet):
     assert value(fleet, answers[1002]) == digest(b"", 3)
 
 
-def test_lines_that_are_sent_again_are_the_same_jobs(renewed_fleet):
+def test_resending_with_the_same_idempotency_key_returns_the_same_jobs(renewed_fleet):
     fleet = renewed_fleet
-    lines, key = [hash_of(f"{i}") for i in range(100)], {"Idempotency-Key": "monday"}
+    lines, key = [hash_job(f"{i}") for i in range(100)], {"Idempotency-Key": "monday"}
     first = send(fleet, lines, headers=key)
     other = fleet.start_gateway()
     assert send(fleet, lines, headers=key, gateway=other) == first
     assert send(fleet, lines[60:], headers=key, path="/jobs?first=61") == first[60:]
     assert fleet.stats()["jobs"]["accepted"] == 100
-    assert send(fleet, [hash_of("other")], headers=key)[0]["id"] not in {answer["id"] for answer in first}
+    assert send(fleet, [hash_job("other")], headers=key)[0]["id"] not in {answer["id"] for answer in first}
     assert fleet.stats()["jobs"]["accepted"] == 101
 
 
-def test_jobs_that_ran_do_not_run_again_when_they_are_sent_again(working_fleet):
+def test_completed_jobs_do_not_run_again_when_they_are_resent(working_fleet):
     fleet = working_fleet
-    lines = [hash_of("{index}", array="1-500"), {"kind": "spin", "params": {"seconds": 0}}]  # with a record or without
+    lines = [hash_job("{index}", array="1-500"), {"kind": "spin", "params": {"seconds": 0}}]  # bundled and unbundled
     key = {"Idempotency-Key": "k"}
     first = send(fleet, lines, headers=key)
     eventually(lambda: fleet.assert_adds_up()["completed"] == 501)
@@ -114,17 +114,17 @@ def test_jobs_that_ran_do_not_run_again_when_they_are_sent_again(working_fleet):
     assert fleet.assert_adds_up()["completed"] == 502
 
 
-def test_all_join_a_group(renewed_fleet):
+def test_a_batch_can_be_submitted_to_an_open_group(renewed_fleet):
     fleet = renewed_fleet
     group = fleet.call("POST", "/groups").json()["id"]
-    answers = send(fleet, [hash_of("x", array="1-300")], path=f"/groups/{group}/jobs")
+    answers = send(fleet, [hash_job("x", array="1-300")], path=f"/groups/{group}/jobs")
     assert fleet.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 300 == len(answers)
     fleet.call("POST", f"/groups/{group}/close")
-    assert send(fleet, [hash_of("x")], path=f"/groups/{group}/jobs")[0]["error"]["code"] == "wrong-state"
+    assert send(fleet, [hash_job("x")], path=f"/groups/{group}/jobs")[0]["error"]["code"] == "wrong-state"
     refused(fleet.call("POST", "/groups/none/jobs", data="{}"), 404, "not-found")
 
 
-def test_the_call_itself_is_checked(renewed_fleet):
+def test_the_requests_parameters_and_headers_are_validated(renewed_fleet):
     fleet = renewed_fleet
     refused(fleet.call("POST", "/jobs?first=0", data="{}"), 400, "bad-parameter", "first")
     refused(fleet.call("POST", "/jobs?frist=1", data="{}"), 400, "bad-parameter", "frist")
@@ -132,11 +132,11 @@ def test_the_call_itself_is_checked(renewed_fleet):
     assert send(fleet, []) == []
 
 
-def test_answers_come_while_lines_are_still_being_sent(renewed_fleet):
-    """More than any buffer between the two holds; who does not read cannot send for ever."""
+def test_the_response_streams_while_lines_are_still_being_sent(renewed_fleet):
+    """The lines exceed the buffers between client and gateway. A client that never reads would eventually block."""
     fleet = renewed_fleet
     url = urllib.parse.urlsplit(fleet.gateways[0].url)
-    line = json.dumps(hash_of("x" * 40)).encode() + b"\n"
+    line = json.dumps(hash_job("x" * 40)).encode() + b"\n"
     with socket.create_connection((url.hostname, url.port), timeout=30) as client:
         client.sendall(b"POST /jobs HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n")
         for _ in range(20):
@@ -151,7 +151,7 @@ def test_answers_come_while_lines_are_still_being_sent(renewed_fleet):
 
 
 def unchunked(data):
-    """Of a whole body."""
+    """Decodes a complete body in chunked transfer coding."""
     text = b""
     while True:
         size, _, data = data.partition(b"\r\n")
@@ -161,7 +161,7 @@ def unchunked(data):
         text, data = text + data[:int(size, 16)], data[int(size, 16) + 2:]
 
 
-def test_the_client_sends_a_range_in_some_calls(working_fleet):
+def test_the_cli_splits_a_large_array_into_several_requests(working_fleet):
     fleet = working_fleet
     client = Client(fleet.gateways[0].url)
     group = fleet.call("POST", "/groups").json()["id"]
@@ -173,10 +173,10 @@ def test_the_client_sends_a_range_in_some_calls(working_fleet):
     assert fleet.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 10001
 
 
-def test_the_client_sends_the_lines_of_a_file(renewed_fleet, tmp_path):
+def test_the_cli_submits_the_lines_of_a_file(renewed_fleet, tmp_path):
     fleet = renewed_fleet
     (tmp_path / "jobs").write_text("\n".join(json.dumps(line) for line in (
-        hash_of("a"), {"kind": "none"}, hash_of("b", array="1-3"), hash_of("c"))))
+        hash_job("a"), {"kind": "none"}, hash_job("b", array="1-3"), hash_job("c"))))
     client = Client(fleet.gateways[0].url)
     ended = client.run("submit", "--jobs", tmp_path / "jobs", "--idempotency-key", "k", status=REFUSED)
     assert len(ended.stdout.splitlines()) == 5 and "job 2: 404 not-found" in ended.stderr
@@ -184,18 +184,18 @@ def test_the_client_sends_the_lines_of_a_file(renewed_fleet, tmp_path):
     assert again.stdout == ended.stdout
     (tmp_path / "empty").touch()
     assert len(client.out("submit", "hash", "iterations=1", "--array", "1-2", "-f", tmp_path / "empty").split()) == 2
-    complaints = client.run("submit", "hash", "iterations=0", "--array", "1-30000", status=REFUSED).stderr.splitlines()
-    assert len(complaints) == 11 and "9990 more" in complaints[10]  # one call was enough
+    errors = client.run("submit", "hash", "iterations=0", "--array", "1-30000", status=REFUSED).stderr.splitlines()
+    assert len(errors) == 11 and "9990 more" in errors[10]  # the CLI stopped after its first request
     client.run("submit", "hash", "--array", "3-1", status=USAGE)
     client.run("submit", status=USAGE)
 
 
 def test_jobs_keep_their_order(working_fleet):
-    """In what a group tells of them, and in the input that they make together: also where calls have keys."""
+    """The order holds in the group's list of ids and in its joined results, also with idempotency keys."""
     fleet = working_fleet
     group = fleet.call("POST", "/groups").json()["id"]
     ids = [answer["id"] for key in ("one", "two", "three")
-           for answer in send(fleet, [hash_of(key + " {index}", array="1-70")], f"/groups/{group}/jobs",
+           for answer in send(fleet, [hash_job(key + " {index}", array="1-70")], f"/groups/{group}/jobs",
                               headers={"Idempotency-Key": key})]
     fleet.call("POST", f"/groups/{group}/close")
     assert fleet.call("GET", f"/groups/{group}/states?ids=0:1000").json()["ids"] == ids
@@ -205,18 +205,18 @@ def test_jobs_keep_their_order(working_fleet):
     assert value(fleet, {"id": total}) == digest(joined)
 
 
-def test_python_sends_many(working_fleet):
+def test_the_python_client_submits_a_batch(working_fleet):
     fleet = working_fleet
     with millrace.Client(fleet.gateways[0].url) as client, client.group() as group:
-        jobs = group.submit_many([hash_of("a"), hash_of("{index}", array="1-200")])
+        jobs = group.submit_many([hash_job("a"), hash_job("{index}", array="1-200")])
         assert [job.json()["value"] for job in (jobs[0], jobs[200])] == [digest(b"a"), digest(b"200")]
         with pytest.raises(millrace.Refused, match="job 2: .*iterations"):
-            client.submit_many([hash_of("a"), {"kind": "hash"}])
+            client.submit_many([hash_job("a"), {"kind": "hash"}])
         assert group.refresh().record["jobs"]["accepted"] == 201
 
 
-def test_a_client_goes_on_at_another_gateway(working_fleet):
-    """The first one is killed while it takes jobs. Each is there once, and computed."""
+def test_the_cli_continues_a_batch_at_another_gateway(working_fleet):
+    """The first gateway is killed during the batch. Each job is accepted once and completes."""
     fleet = working_fleet
     other = fleet.start_gateway()
     urls = f"{fleet.gateways[0].url},{other.url}"
@@ -227,15 +227,15 @@ def test_a_client_goes_on_at_another_gateway(working_fleet):
     assert client.wait(timeout=60) == 0, client.stderr.read()
     assert len(ids) == 40000
     eventually(lambda: fleet.assert_adds_up(other)["completed"] == 40000, deadline=60)
-    fleet.gateways[0].start()  # the other tests want it
+    fleet.gateways[0].start()  # the other tests need this gateway
     fleet.gateways[0].wait_ready()
 
 
-def test_jobs_that_wait_are_sent_again_without_harm(working_fleet):
-    """They have a record, and one message."""
+def test_resending_jobs_that_wait_for_a_predecessor_creates_no_duplicates(working_fleet):
+    """Such a job already has a record, and must keep a single message."""
     fleet = working_fleet
     first = fleet.submit("spin", seconds=1)
-    line, key = {**hash_of("x", array="1-20"), "params": {"iterations": 1, "after": first}}, {"Idempotency-Key": "k"}
+    line, key = {**hash_job("x", array="1-20"), "params": {"iterations": 1, "after": first}}, {"Idempotency-Key": "k"}
     answers = send(fleet, [line], headers=key)
     assert send(fleet, [line], headers=key) == answers
     assert value(fleet, answers[19]) == digest(b"x")

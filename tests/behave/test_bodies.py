@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Requests as clients and proxies send them: compressed, in a form, with JSON under another name, with a whole URL."""
+"""Requests as clients and proxies send them: compressed, as forms, as JSON with other media types, with a full URL."""
 
 import gzip
 import hashlib
@@ -42,19 +42,19 @@ def hash_of(fleet, body, coding):
     return fleet.result(answer.json()["id"]).json()["value"]
 
 
-# ---- compressed ---------------------------------------------------------------------------
+# ---- compressed bodies --------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("coding, pack", [
     ("gzip", gzip.compress), ("x-gzip", gzip.compress), ("deflate", zlib.compress), ("deflate", raw_deflate),
     ("identity", bytes), ("gzip", lambda data: gzip.compress(data[:100]) + gzip.compress(data[100:]))])
-def test_a_compressed_body_is_what_it_holds(fleet, coding, pack):
-    wanted = hashlib.sha512(DATA).hexdigest()
-    assert hash_of(fleet, pack(DATA), coding) == wanted
-    assert hash_of(fleet, iter([pack(DATA)[:9], pack(DATA)[9:]]), coding) == wanted  # chunked
+def test_a_compressed_body_is_decompressed(fleet, coding, pack):
+    expected = hashlib.sha512(DATA).hexdigest()
+    assert hash_of(fleet, pack(DATA), coding) == expected
+    assert hash_of(fleet, iter([pack(DATA)[:9], pack(DATA)[9:]]), coding) == expected  # chunked
 
 
-def test_every_call_with_a_body_takes_it_compressed(fleet):
+def test_uploads_and_json_documents_may_be_compressed(fleet):
     large = os.urandom(1000) * 3000
     blob = fleet.call("PUT", "/blobs", data=gzip.compress(large), headers={"Content-Encoding": "gzip"}).json()
     assert blob["size"] == len(large)
@@ -68,7 +68,7 @@ def test_every_call_with_a_body_takes_it_compressed(fleet):
     assert fleet.result(answer.json()["id"]).json()["C"] == a.tolist()
 
 
-def test_limits_count_what_comes_out(fleet):
+def test_size_limits_apply_to_the_decompressed_body(fleet):
     packed = gzip.compress(bytes(40_000_001))
     assert len(packed) < 50_000
     for body in packed, iter([packed]):
@@ -78,7 +78,7 @@ def test_limits_count_what_comes_out(fleet):
                       headers={"Content-Encoding": "gzip"}).json()["size"] == 40_000_000
 
 
-def test_other_codings_are_refused_with_those_that_are_taken(fleet):
+def test_an_unsupported_encoding_returns_415_with_accept_encoding(fleet):
     for coding in "br", "zstd", "gzip, gzip":
         answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"x", headers={**OCTETS, "Content-Encoding": coding})
         refused(answer, 415, "bad-media-type", coding)
@@ -87,12 +87,12 @@ def test_other_codings_are_refused_with_those_that_are_taken(fleet):
 
 @pytest.mark.parametrize("body, word", [(DATA, "not the gzip"), (gzip.compress(DATA)[:-3], "cut short"),
                                         (gzip.compress(DATA) + b"x", "cut short"), (gzip.compress(b""), "empty")],
-                         ids=["not packed", "cut", "with more", "empty"])  # else the time in them would be in the names
-def test_a_body_that_is_not_what_it_says(fleet, body, word):
+                         ids=["not packed", "cut", "with more", "empty"])  # gzip data has a timestamp
+def test_a_corrupt_or_empty_gzip_body_returns_400(fleet, body, word):
     refused(fleet.call("PUT", "/blobs", data=body, headers={"Content-Encoding": "gzip"}), 400, "bad-body", word)
 
 
-def test_a_client_that_goes_while_its_body_is_unpacked_harms_nobody(fleet):
+def test_the_gateway_survives_a_disconnect_during_decompression(fleet):
     packed = gzip.compress(bytes(39_000_000))
     for _ in range(3):
         with connect(fleet) as connection:
@@ -104,7 +104,7 @@ def test_a_client_that_goes_while_its_body_is_unpacked_harms_nobody(fleet):
 # ---- forms ----------------------------------------------------------------------------------
 
 
-def test_every_call_that_takes_a_file_takes_it_out_of_a_form(fleet):
+def test_a_blob_can_be_uploaded_as_a_multipart_form(fleet):
     large = os.urandom(700_000)
     for data in b"\r\n--x\r\n", large:
         blob = fleet.call("PUT", "/blobs", files={"file": ("name", data)}).json()
@@ -119,7 +119,7 @@ def test_every_call_that_takes_a_file_takes_it_out_of_a_form(fleet):
     assert fleet.call("PUT", "/blobs", data=gzip.compress(packed.body), headers=headers).json()["size"] == len(DATA)
 
 
-def test_forms_that_are_no_blob(fleet):
+def test_a_form_without_exactly_one_complete_file_returns_400(fleet):
     two = {"a": ("a", b"x"), "b": ("b", b"y")}
     refused(fleet.call("PUT", "/blobs", files=two), 400, "bad-body", "more than one file")
     refused(fleet.call("PUT", "/blobs", files={"a": (None, b"x")}), 400, "bad-body", "'a' is no file")
@@ -134,25 +134,25 @@ def test_forms_that_are_no_blob(fleet):
 
 @pytest.mark.parametrize("kind", ["text/plain;charset=UTF-8", "text/json", "application/octet-stream", "Text/Plain",
                                   "application/vnd.api+json", "application/json; charset=utf-8"])
-def test_json_under_its_other_names(fleet, kind):
+def test_json_is_accepted_under_other_media_types(fleet, kind):
     text = ' \n{"A":[[3]],"B":[[2]]}'
     answer = fleet.call("POST", "/matrix_multiplication", data=text, headers={"Content-Type": kind})
     assert answer.status_code == 202, answer.text
     assert fleet.call("GET", f"/jobs/{answer.json()['id']}/result?wait=20").json() == {"C": [[6]]}
-    if "octet" not in kind:  # there this means the numbers themselves
+    if "octet" not in kind:  # for /jobs/matrix, that media type means raw cells
         assert fleet.call("POST", "/jobs/matrix", data=text, headers={"Content-Type": kind}).status_code == 202
 
 
-def test_the_name_of_a_group_may_come_in_json(fleet):
-    def named(body, query="", **headers):
+def test_the_name_of_a_group_may_be_sent_as_json(fleet):
+    def created_name(body, query="", **headers):
         answer = fleet.call("POST", "/groups" + query, data=body, headers=headers)
         assert answer.status_code == 201, answer.text
         return answer.json()["name"]
 
-    assert named(json.dumps({"name": "caf\u00e9"})) == "caf\u00e9"
-    assert named('\ufeff {"name":"caf\u00e9","colour":1}'.encode()) == "caf\u00e9"
-    assert named(b'{"name":"two"}', "?name=one") == "one"
-    assert named(b"{}") == named(b"") == named(b"name=x") == ""
+    assert created_name(json.dumps({"name": "caf\u00e9"})) == "caf\u00e9"
+    assert created_name('\ufeff {"name":"caf\u00e9","colour":1}'.encode()) == "caf\u00e9"
+    assert created_name(b'{"name":"two"}', "?name=one") == "one"
+    assert created_name(b"{}") == created_name(b"") == created_name(b"name=x") == ""
     refused(fleet.call("POST", "/groups", data=b'{"name":5}'), 400, "bad-json", "name")
     refused(fleet.call("POST", "/groups", data=b'{"name":"x"'), 400, "bad-json")
     refused(fleet.call("POST", "/groups", data=b'{"name":"caf\xe9"}'), 400, "bad-json")
@@ -160,15 +160,15 @@ def test_the_name_of_a_group_may_come_in_json(fleet):
     refused(fleet.call("POST", "/groups", data=b"{" * 70000), 413, "too-large")
 
 
-# ---- names ----------------------------------------------------------------------------------
+# ---- names and ids --------------------------------------------------------------------------
 
 
-def test_text_that_is_not_utf_8_is_refused_by_name(fleet):
+def test_a_parameter_that_is_not_utf_8_is_named_in_the_error(fleet):
     refused(fleet.call("POST", "/groups?name=caf%E9"), 400, "bad-parameter", "name is not UTF-8", "byte 4")
     assert fleet.call("POST", "/groups?name=caf%C3%A9").json()["name"] == "caf\u00e9"
 
 
-def test_ids_may_be_written_in_capitals(fleet):
+def test_ids_are_case_insensitive(fleet):
     group = fleet.call("POST", "/groups").json()["id"].upper()
     job = fleet.submit_hash(b"x", 1)
     answer = fleet.call("PUT", f"/enqueue?iterations=1&group={group}", data=b"x")
@@ -193,43 +193,44 @@ def connect(fleet):
     return socket.create_connection(("127.0.0.1", int(fleet.gateways[0].url.rsplit(":", 1)[1])), timeout=90)
 
 
-def ask(connection, target, host="localhost"):
+def status_line(connection, target, host="localhost"):
     connection.sendall(f"GET {target} HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
     return connection.recv(65536).split(b"\r\n")[0].decode()
 
 
-def test_a_target_may_be_a_whole_url(fleet):
+def test_the_request_target_may_be_an_absolute_url(fleet):
     job = fleet.submit_hash(b"x", 1)
     with connect(fleet) as connection:
-        assert ask(connection, f"http://localhost/jobs/{job}?wait=0") == "HTTP/1.1 200 OK"
-        assert ask(connection, f"HTTPS://127.0.0.1:1/jobs/{job}", "other.example") == "HTTP/1.1 200 OK"
-        assert ask(connection, "http://localhost") == "HTTP/1.1 404 Not Found"
-        assert ask(connection, "http://other.example/stats").startswith("HTTP/1.1 403")
+        assert status_line(connection, f"http://localhost/jobs/{job}?wait=0") == "HTTP/1.1 200 OK"
+        assert status_line(connection, f"HTTPS://127.0.0.1:1/jobs/{job}", "other.example") == "HTTP/1.1 200 OK"
+        assert status_line(connection, "http://localhost") == "HTTP/1.1 404 Not Found"
+        assert status_line(connection, "http://other.example/stats").startswith("HTTP/1.1 403")
 
 
 @pytest.mark.part("long")
-def test_times_fit_proxies_that_give_up_after_a_minute(fleet):
-    """Waits are cut short, idle connections outlast it. That waits end before the minute: ./run bench reactions."""
-    took = []
+def test_timeouts_suit_proxies_that_give_up_after_a_minute(fleet):
+    """Long polls are capped, and idle connections stay open for more than a minute. `./run bench reactions` checks that
+    long polls end within the minute."""
+    durations = []
 
     def wait(path):
-        begun = time.monotonic()
+        started = time.monotonic()
         assert fleet.call("GET", path, timeout=300).status_code == 200
-        took.append(time.monotonic() - begun)
+        durations.append(time.monotonic() - started)
 
     group = fleet.call("POST", "/groups").json()["id"]
-    job = fleet.submit("spin", seconds=1)  # no worker takes it
+    job = fleet.submit("spin", seconds=1)  # no worker runs this kind
     threads = [threading.Thread(target=wait, args=[f"/{path}?wait=600"]) for path in (f"jobs/{job}", f"groups/{group}")]
     with connect(fleet) as connection:
-        assert ask(connection, "/healthz") == "HTTP/1.1 200 OK"
+        assert status_line(connection, "/healthz") == "HTTP/1.1 200 OK"
         for thread in threads:
             thread.start()
-        used = time.monotonic()
-        assert ask(connection, "/healthz") == "HTTP/1.1 200 OK"
+        idle_since = time.monotonic()
+        assert status_line(connection, "/healthz") == "HTTP/1.1 200 OK"
         connection.settimeout(300)
         while connection.recv(4096):  # until the gateway closes it
             pass
-        assert time.monotonic() - used > 70
+        assert time.monotonic() - idle_since > 70
     for thread in threads:
         thread.join()
-    assert len(took) == 2 and min(took) > 50
+    assert len(durations) == 2 and min(durations) > 50

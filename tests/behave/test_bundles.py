@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Small jobs that travel together: each as if it were alone."""
+"""Bundles: small jobs share one message, and each job behaves as if it had its own."""
 
 import contextlib
 import hashlib
@@ -19,7 +19,7 @@ import requests
 from harness import eventually, refused
 
 QUEUE = "millrace.hash.bundles"
-READERS = "readers:hash"  # exists while a worker takes these bundles
+READERS = "readers:hash"  # exists while a worker consumes QUEUE
 
 
 def digest(data, iterations=1):
@@ -42,7 +42,7 @@ def start_worker(fleet, **settings):
 
 
 def submit_many(fleet, count, clients=8, headers=lambda i: {}, **params):
-    """From several clients at once; returns {id: data}."""
+    """Submits hashes from several clients at once. Returns {id: input}."""
     jobs, url = {}, fleet.gateways[0].url
 
     def client(number):
@@ -67,32 +67,32 @@ def check_results(fleet, jobs):
         assert fleet.result(job, params={"wait": 30}).json()["value"] == digest(data, 2)
 
 
-def test_jobs_that_come_together_travel_together(fleet):
+def test_concurrent_small_jobs_share_bundles(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=2)
     jobs = submit_many(fleet, 400)
     check_results(fleet, jobs)
     eventually(lambda: {event["job_id"] for event in worker.events("job-completed")} >= set(jobs), what="the log")
-    told = [event for event in worker.events("job-completed") if event["job_id"] in jobs]
-    assert len(told) == 400 and len({event["bundle"] for event in told}) < 400
+    logged = [event for event in worker.events("job-completed") if event["job_id"] in jobs]
+    assert len(logged) == 400 and len({event["bundle"] for event in logged}) < 400
     fleet.assert_adds_up()
 
 
-def test_hashes_of_any_lengths_advance_together(fleet):
-    """More than a pass holds, some with the params of their neighbour."""
+def test_bundled_hashes_with_different_iteration_counts_are_correct(fleet):
+    """There are more jobs than one SIMD pass holds, and neighbouring pairs have equal parameters."""
     start_worker(fleet, MILLRACE_SLOTS=1)
-    wanted = [(f"input {i}", 1 + i // 2 * 37 % 500) for i in range(100)] + [("long", 5000), ("", 2049)]
-    lines = [json.dumps({"kind": "hash", "params": {"iterations": rounds}, "input": text}) for text, rounds in wanted]
+    inputs = [(f"input {i}", 1 + i // 2 * 37 % 500) for i in range(100)] + [("long", 5000), ("", 2049)]
+    lines = [json.dumps({"kind": "hash", "params": {"iterations": rounds}, "input": text}) for text, rounds in inputs]
     answers = fleet.call("POST", "/jobs", data="\n".join(lines) + "\n").text.splitlines()
-    for answer, (text, rounds) in zip(answers, wanted, strict=True):
+    for answer, (text, rounds) in zip(answers, inputs, strict=True):
         result = fleet.result(json.loads(answer)["id"], params={"wait": 30})
         assert result.json()["value"] == digest(text.encode(), rounds)
     jobs = {json.loads(answer)["id"] for answer in answers}
     eventually(lambda: {event["job_id"] for event in fleet.events("job-completed")} >= jobs, what="the log")
-    told = [event for event in fleet.events("job-completed") if event["job_id"] in jobs]
-    assert len({event["bundle"] for event in told}) < len(wanted) / 4
+    logged = [event for event in fleet.events("job-completed") if event["job_id"] in jobs]
+    assert len({event["bundle"] for event in logged}) < len(inputs) / 4
 
 
-def test_a_wrong_job_behind_one_with_the_same_params_fails_alone(fleet, servers):
+def test_an_invalid_job_fails_alone_among_jobs_with_the_same_parameters(fleet, servers):
     start_worker(fleet, MILLRACE_SLOTS=1)
     inputs = {str(uuid.uuid4()): struct.pack(f"{count}d", *range(2, 2 + count)) for count in (2, 1, 2)}
     body, now = b"", int(time.time() * 1000)
@@ -107,7 +107,7 @@ def test_a_wrong_job_behind_one_with_the_same_params_fails_alone(fleet, servers)
     assert states == ["completed", "failed", "completed"]
 
 
-def test_keys_and_groups_travel_with_them(fleet):
+def test_bundled_jobs_keep_their_idempotency_keys_and_groups(fleet):
     start_worker(fleet, MILLRACE_SLOTS=2)
     group = fleet.call("POST", "/groups").json()["id"]
     jobs = submit_many(fleet, 200, headers=lambda i: {"Idempotency-Key": f"key {i}"}, group=group)
@@ -119,7 +119,7 @@ def test_keys_and_groups_travel_with_them(fleet):
     fleet.assert_adds_up()
 
 
-def test_without_a_worker_that_takes_bundles_each_job_has_a_message(fleet, servers):
+def test_without_a_bundle_consumer_each_job_has_its_own_message(fleet, servers):
     jobs = submit_many(fleet, 20)
     with servers.amqp() as connection:
         channel = connection.channel()
@@ -129,7 +129,7 @@ def test_without_a_worker_that_takes_bundles_each_job_has_a_message(fleet, serve
     check_results(fleet, jobs)
 
 
-def test_a_worker_that_is_killed_costs_no_job(fleet):
+def test_no_job_is_lost_when_a_worker_is_killed(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=2)
     killer = threading.Timer(0.3, worker.kill9)
     killer.start()
@@ -140,17 +140,17 @@ def test_a_worker_that_is_killed_costs_no_job(fleet):
     fleet.assert_adds_up()
 
 
-def test_an_executor_that_is_killed_costs_no_job(fleet):
+def test_no_job_is_lost_when_an_executor_is_killed(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     executor = worker.executors()[0]
-    os.kill(executor, signal.SIGSTOP)  # so that it dies with a bundle
+    os.kill(executor, signal.SIGSTOP)  # so that it holds a bundle when it is killed
     jobs = {}
-    sender = threading.Thread(target=lambda: jobs.update(submit_many(fleet, 100)))
-    sender.start()
-    eventually(lambda: fleet.stats()["jobs"]["pending"] > 10, what="jobs that wait")
+    submitter = threading.Thread(target=lambda: jobs.update(submit_many(fleet, 100)))
+    submitter.start()
+    eventually(lambda: fleet.stats()["jobs"]["pending"] > 10, what="pending jobs")
     with contextlib.suppress(ProcessLookupError):  # on a busy machine the worker has killed it by now
         os.kill(executor, signal.SIGKILL)
-    sender.join()
+    submitter.join()
     check_results(fleet, jobs)
     fleet.assert_adds_up()
 
@@ -160,13 +160,13 @@ def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
     jobs = {}
 
     def audit_while_held():
-        """None if the time of the bundle was over before, as on a busy machine."""
+        """Returns the audit report, or None if the bundle timed out first, as it may on a busy machine."""
         executor = worker.executors()[0]
         os.kill(executor, signal.SIGSTOP)
         job = fleet.submit("hash", b"held", iterations=2)
         jobs[job] = b"held"
         eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == 0 and
-                   fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1, what="the worker's word")
+                   fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1, what="the worker reports the held job")
         report = fleet.call("GET", "/audit").json()
         is_held = executor in worker.executors()
         with contextlib.suppress(ProcessLookupError):
@@ -179,60 +179,61 @@ def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
 
 
 def frozen_worker(fleet):
-    """Gateways go on sending it bundles. A stopped executor would not do: the worker replaces that after 5 s."""
+    """Starts a worker and stops it with SIGSTOP; gateways keep publishing bundles for it. Stopping only the executor is
+    not enough, because the worker replaces it after 5 s."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     worker.sigstop()
     fleet.servers.store().set(READERS, 1)
     return worker
 
 
-def leave_waiting(fleet, count):
-    """Jobs whose bundles wait: their worker is gone, and gateways do not know it while the key READERS exists."""
+def queue_bundles(fleet, count):
+    """Leaves jobs queued in bundles. Their worker is dead, but gateways keep bundling while the key READERS exists."""
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, count)
     worker.kill9()
     with fleet.servers.amqp() as connection:
         channel = connection.channel()
         eventually(lambda: channel.queue_declare(QUEUE, passive=True).method.consumer_count == 0,
-                   what="the broker has taken back what the worker held")
+                   what="the broker has requeued the worker's messages")
     return jobs
 
 
-def test_the_last_word_of_a_killed_worker_hides_no_loss_from_the_audit(fleet, servers):
+def test_the_last_heartbeat_of_a_killed_worker_does_not_hide_a_loss_from_the_audit(fleet, servers):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     os.kill(worker.executors()[0], signal.SIGSTOP)
     job = fleet.submit("hash", b"lost", iterations=2)
     eventually(lambda: fleet.stats()["workers"][0]["queues"]["hash"]["held"] == 1 and
-               fleet.stats()["queues"]["hash"]["ready"] == 0, what="the worker's word")
+               fleet.stats()["queues"]["hash"]["ready"] == 0, what="the worker reports the held job")
     worker.kill9()
     with servers.amqp() as connection:
         channel = connection.channel()
-        eventually(lambda: channel.queue_purge(QUEUE).method.message_count, what="the bundle is back")
+        eventually(lambda: channel.queue_purge(QUEUE).method.message_count, what="the bundle is requeued")
     assert [each["id"] for each in fleet.call("GET", "/audit").json()["exceptions"]] == [job]
 
 
-def test_a_crowd_that_does_not_come_back_holds_up_nobody(fleet):
+def test_a_single_job_after_a_burst_does_not_linger_forever(fleet):
     start_worker(fleet)
     jobs = submit_many(fleet, 330, clients=32)
     jobs[fleet.submit("hash", b"last", iterations=2)] = b"last"
     check_results(fleet, jobs)
 
 
-def test_the_numbers_of_the_fleet_have_the_jobs_of_bundles_that_wait(fleet, servers):
-    jobs = leave_waiting(fleet, 50)
-    eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == len(jobs), what="all of them")
+def test_stats_and_audit_count_the_jobs_in_queued_bundles(fleet, servers):
+    jobs = queue_bundles(fleet, 50)
+    eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == len(jobs), what="all jobs are ready")
     report = fleet.call("GET", "/audit").json()
     assert report["ok"] and report["unchecked"] == [], report
     assert report["kinds"]["hash"] == {"live": len(jobs), "messages": len(jobs), "outbox": 0, "leases": 0}
     with servers.amqp() as connection:
         connection.channel().queue_purge(QUEUE)
-        connection.channel().queue_purge("millrace.hash")  # those that were sent alone
+        connection.channel().queue_purge("millrace.hash")  # the jobs that were not bundled
     report = fleet.call("GET", "/audit").json()
     assert {each["id"] for each in report["exceptions"]} == set(jobs) and not report["ok"]
 
 
-def test_bundles_that_nobody_takes_any_more_are_taken_apart(fleet, servers):
-    """As after a change to workers that are older: the jobs go where those look."""
+def test_bundles_without_a_consumer_are_split_into_single_messages(fleet, servers):
+    """This happens after a rollback to older workers, which consume only the kind's queue."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     worker.sigstop()
     jobs = submit_many(fleet, 300)
@@ -249,7 +250,7 @@ def test_bundles_that_nobody_takes_any_more_are_taken_apart(fleet, servers):
     fleet.assert_adds_up()
 
 
-def test_a_job_that_was_cancelled_stays_so_and_hurts_no_other(fleet):
+def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, 50)
     cancelled = list(jobs)[::5]
@@ -261,7 +262,7 @@ def test_a_job_that_was_cancelled_stays_so_and_hurts_no_other(fleet):
     fleet.assert_adds_up()
 
 
-def test_what_is_no_bundle_is_a_dead_message(fleet, servers):
+def test_a_worker_dead_letters_a_malformed_bundle(fleet, servers):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     with servers.amqp() as connection:
         for body in b"", b"12\n{}", b"x":
@@ -275,21 +276,21 @@ def counted_as_dead(fleet):
     return int(re.search(r"^millrace_dead_messages_total (\d+)", fleet.call("GET", "/metrics").text, re.M)[1])
 
 
-def test_a_gateway_that_finds_no_bundle_counts_a_dead_message(fleet, servers):
+def test_a_gateway_dead_letters_and_counts_a_malformed_bundle(fleet, servers):
     before = counted_as_dead(fleet)
     with servers.amqp() as connection:
         properties = pika.BasicProperties(message_id=str(uuid.uuid4()), delivery_mode=2)
         connection.channel().basic_publish("", QUEUE, b"12\n{}", properties)
     eventually(lambda: fleet.events("message-dead", job_id=properties.message_id), deadline=30, what="a dead message")
-    eventually(lambda: counted_as_dead(fleet) == before + 1, what="its count")
+    eventually(lambda: counted_as_dead(fleet) == before + 1, what="the metric counts the message")
     (letter,) = fleet.call("GET", "/dead").json()["dead"]
     assert letter["kind"] == "hash" and "jobs" not in letter
     refused(fleet.call("POST", f"/dead/{letter['id']}/replay"), 409, "wrong-state", "still no job")
 
 
 def test_the_jobs_of_a_dead_bundle_are_listed_and_run_when_it_is_replayed(fleet, servers):
-    """Rejected by a program of somebody else. Two of its jobs have ended in other ways meanwhile."""
-    jobs = leave_waiting(fleet, 60)
+    """A foreign consumer rejects the bundles. A job that is cancelled before the replay does not run."""
+    jobs = queue_bundles(fleet, 60)
     with servers.amqp() as connection:
         channel = connection.channel()
         rejected = 0

@@ -24,8 +24,8 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 
 @pytest.fixture(autouse=True)
-def no_leftovers(fleet):
-    """A receiver may get the port of an earlier one."""
+def clear_callbacks(fleet):
+    """A receiver may get the port of an earlier test's receiver, so callbacks and pauses are deleted first."""
     store = fleet.servers.store()
     store.delete("callbacks", *store.keys("quota:callback-pause:*"))
 
@@ -35,7 +35,7 @@ def call(fleet, method, path, key="ann", **more):
 
 
 def end_group(fleet, url, key="ann"):
-    """An empty group ends when it is closed, so no worker is needed. Returns its path."""
+    """Creates and closes an empty group, which ends it without a worker. Returns the group's path."""
     path = call(fleet, "POST", "/groups", key, json={"callback": url})["links"]["self"]
     call(fleet, "POST", f"{path}/close", key)
     return path
@@ -50,7 +50,7 @@ def seconds(text):
 
 
 @pytest.mark.parametrize("status, form", [(429, "seconds"), (429, "date"), (503, "seconds"), (500, "date")])
-def test_the_next_try_is_when_the_receiver_says(fleet, status, form):
+def test_the_next_try_respects_retry_after(fleet, status, form):
     earliest = int(time.time()) + HOUR
     header = str(HOUR) if form == "seconds" else email.utils.formatdate(earliest, usegmt=True)
     with Receiver(status, headers={"Retry-After": header}) as receiver:
@@ -60,14 +60,14 @@ def test_the_next_try_is_when_the_receiver_says(fleet, status, form):
 
 @pytest.mark.parametrize("header, wait", [("soon", 2), ("0", 2), ("Sun, 06 Nov 1994 08:49:37 GMT", 2),
                                           ("999999999999999999", 24 * HOUR)])
-def test_a_useless_value_leaves_the_usual_wait_and_a_huge_one_is_cut(fleet, header, wait):
+def test_an_invalid_retry_after_is_ignored_and_a_huge_one_is_capped(fleet, header, wait):
     with Receiver(*[429] * 20, headers={"Retry-After": header}) as receiver:
         called = outcome(fleet, end_group(fleet, receiver.url))
-    least = max(min(wait, 6 * HOUR), 2 ** called["tries"])  # libcurl 8.12 and later cut at six hours
+    least = max(min(wait, 6 * HOUR), 2 ** called["tries"])  # libcurl 8.12 and later cap it at six hours
     assert least <= seconds(called["next"]) - seconds(called["at"]) + 0.01 <= max(wait, least) + 60
 
 
-def test_the_pause_holds_for_the_senders_other_callbacks_at_every_gateway(fleet):
+def test_the_pause_applies_to_the_senders_other_callbacks_at_every_gateway(fleet):
     with Receiver(429, headers={"Retry-After": str(HOUR)}) as receiver, Receiver() as other:
         earliest = time.time() + HOUR
         outcome(fleet, end_group(fleet, receiver.url))
@@ -84,10 +84,10 @@ def test_a_burst_stops_at_the_first_refusal(fleet):
     with Receiver(*[429] * 20, headers={"Retry-After": str(HOUR)}) as receiver:
         for path in [end_group(fleet, receiver.url) for _ in range(20)]:
             outcome(fleet, path)
-        assert len(receiver.got) < 20  # four are sent at a time, and a few may cross the refusal
+        assert len(receiver.got) < 20  # four are sent at a time, and a few may start before the 429 arrives
 
 
-def test_all_are_delivered_after_the_pause(fleet):
+def test_all_callbacks_are_delivered_after_the_pause(fleet):
     with Receiver(429, headers={"Retry-After": "1"}) as receiver:
         paths = [end_group(fleet, receiver.url) for _ in range(8)]
         eventually(lambda: all("error" not in outcome(fleet, path) for path in paths), deadline=60)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How both clients reach a gateway: through MILLRACE_PROXY, with the gateways' authority, and after Retry-After."""
+"""How both clients reach a gateway: MILLRACE_PROXY, a separate CA file for gateways, and Retry-After."""
 
 import base64
 import contextlib
@@ -50,7 +50,7 @@ def authority(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def gateways(standing_fleet, authority):
-    """URLs by scheme."""
+    """Returns {scheme: URL} of an HTTP and an HTTPS gateway."""
     certificate = authority.issue("gateway")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("REQUESTS_CA_BUNDLE", authority.path)
@@ -61,7 +61,8 @@ def gateways(standing_fleet, authority):
 
 @pytest.fixture
 def proxy(gateways):
-    """A forward proxy that wants LOGIN and connects to the gateways only. Its address, and the heads that it got."""
+    """A forward proxy that requires LOGIN and connects only to the gateways. Yields its address and the list of request
+    heads that it has received."""
     heads, ports = [], {urlsplit(url).port for url in gateways.values()}
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -79,7 +80,7 @@ def proxy(gateways):
                     if self.command == "CONNECT":
                         self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
                     else:
-                        gateway.sendall(heads[-1].encode())  # a gateway accepts a whole URL as the target
+                        gateway.sendall(heads[-1].encode())  # a gateway accepts an absolute URL as the target
                     relay(self.connection, gateway)
 
         do_CONNECT = do_GET = do_POST = forward  # noqa: N815 - names of http.server
@@ -88,11 +89,11 @@ def proxy(gateways):
         yield address, heads
 
 
-def by_program(url, env):
+def submit_with_cli(url, env):
     return Client(url, **env).out("submit", "spin", "seconds=0", "--patience", 0)
 
 
-def by_python(url, env):
+def submit_with_python(url, env):
     with pytest.MonkeyPatch.context() as patch:
         for name, value in env.items():
             patch.setenv(name, value)
@@ -100,20 +101,20 @@ def by_python(url, env):
             return client.submit("spin", seconds=0).id
 
 
-def complaints(url, env, status=AWAY):
-    """What each of the clients says as it fails."""
+def error_messages(url, env, status=AWAY):
+    """Returns the error messages of the Python client and the CLI."""
     with pytest.raises(ValueError if status == USAGE else millrace.GatewayAway) as raised:
-        by_python(url, env)
+        submit_with_python(url, env)
     return str(raised.value), Client(url, **env).run("stats", "--patience", 0, status=status).stderr
 
 
-each_client = pytest.mark.parametrize("submit", [by_program, by_python])
+each_client = pytest.mark.parametrize("submit", [submit_with_cli, submit_with_python])
 each_scheme = pytest.mark.parametrize("scheme", ["http", "https"])
 
 
 @each_client
 @each_scheme
-def test_only_millrace_proxy_names_a_proxy(gateways, authority, proxy, submit, scheme):
+def test_only_millrace_proxy_selects_a_proxy(gateways, authority, proxy, submit, scheme):
     address, heads = proxy
     url, proxy_url = gateways[scheme], f"http://{LOGIN}@{address}"
     env = {"MILLRACE_TLS_CA_FILE": authority.path}
@@ -124,7 +125,7 @@ def test_only_millrace_proxy_names_a_proxy(gateways, authority, proxy, submit, s
 
 
 @each_client
-def test_the_key_of_this_machine_does_not_go_to_a_proxy(gateways, proxy, submit, tmp_path):
+def test_the_local_key_is_not_sent_to_a_proxy(gateways, proxy, submit, tmp_path):
     address, heads = proxy
     key = tmp_path / "millrace" / f"{urlsplit(gateways['http']).port}.key"
     key.parent.mkdir()
@@ -137,24 +138,24 @@ def test_the_key_of_this_machine_does_not_go_to_a_proxy(gateways, proxy, submit,
 @each_scheme
 def test_a_failure_names_the_proxy_and_not_its_password(gateways, proxy, scheme):
     for address, words in (proxy[0], "valid USER:PASSWORD@"), (f"127.0.0.1:{free_port()}", "through MILLRACE_PROXY"):
-        for text in complaints(gateways[scheme], {"MILLRACE_PROXY": f"http://ann:wrong@{address}"}):
+        for text in error_messages(gateways[scheme], {"MILLRACE_PROXY": f"http://ann:wrong@{address}"}):
             assert words in text and "wrong" not in text
 
 
-def test_a_tunnel_that_is_refused_is_named(proxy):
-    for text in complaints(f"https://127.0.0.1:{free_port()}", {"MILLRACE_PROXY": f"http://{LOGIN}@{proxy[0]}"}):
+def test_a_refused_tunnel_is_reported_with_its_status(proxy):
+    for text in error_messages(f"https://127.0.0.1:{free_port()}", {"MILLRACE_PROXY": f"http://{LOGIN}@{proxy[0]}"}):
         assert "MILLRACE_PROXY refuses to connect there (403)" in text
 
 
 @pytest.mark.parametrize("form", ["{}", "socks5://{}", "https://{}", "http://{}/path", "http://127.0.0.1",
                                   "http://127.0.0.1:99999", "http://:3128"])
-def test_another_form_of_a_proxy_is_refused(gateways, proxy, form):
-    for text in complaints(gateways["http"], {"MILLRACE_PROXY": form.format(proxy[0])}, USAGE):
+def test_a_malformed_proxy_url_is_refused(gateways, proxy, form):
+    for text in error_messages(gateways["http"], {"MILLRACE_PROXY": form.format(proxy[0])}, USAGE):
         assert "MILLRACE_PROXY must be http://HOST:PORT" in text
 
 
 @each_client
-def test_the_gateways_authority_has_a_setting_of_its_own(gateways, authority, submit, tmp_path):
+def test_the_gateway_ca_file_overrides_the_general_one(gateways, authority, submit, tmp_path):
     assert submit(gateways["https"], {"MILLRACE_TLS_GATEWAY_CA_FILE": authority.path,
                                       "MILLRACE_TLS_CA_FILE": Authority(tmp_path).path})
 
@@ -173,7 +174,7 @@ def test_the_python_client_needs_neither_poll_nor_geteuid(gateways, monkeypatch,
 
 @pytest.mark.parametrize("status", [429, 503])
 def test_retry_after_may_be_a_date(status):
-    """A proxy's rate limit may answer so. The second answer, 404, ends the call."""
+    """A rate-limiting proxy may send a date. The second response, 404, ends the call."""
     calls = {}
 
     class Handler(http.server.BaseHTTPRequestHandler):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The kind command when its surroundings are not as they should be: processes that die, a full disk, a user without
-rights, another list."""
+"""The kind command under faults: killed processes, a full disk, an unprivileged user, a bad or changed commands
+file."""
 
 import fcntl
 import json
@@ -19,14 +19,14 @@ from test_command import expect_nothing_left, failed, family, is_alive, output, 
 
 @pytest.fixture
 def servers(standing_servers):
-    """Empty for each test, but with the queues that the one before had made."""
+    """Emptied for each test. The queues that earlier tests declared remain."""
     standing_servers.empty()
     return standing_servers
 
 
 @pytest.fixture
 def commands(servers, make_fleet, tmp_path, monkeypatch):
-    """Starts a fleet with these commands; its .runs are the private folders that exist."""
+    """Returns a function that starts a fleet with these commands. fleet.runs() lists the jobs' private folders."""
     scratch = tmp_path / "scratch"
     scratch.mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
@@ -44,7 +44,7 @@ def commands(servers, make_fleet, tmp_path, monkeypatch):
     return start
 
 
-def test_a_program_that_goes_away_is_tried_again(commands, tmp_path):
+def test_a_job_is_retried_if_its_program_cannot_be_started(commands, tmp_path):
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\nexit 0\n")
     program.chmod(0o755)
@@ -58,7 +58,7 @@ def test_a_program_that_goes_away_is_tried_again(commands, tmp_path):
     assert fleet.wait_end(job)["state"] == "completed"
 
 
-def test_a_full_disk_under_the_private_folders_is_tried_again(commands, small_disk, monkeypatch):
+def test_a_job_is_retried_if_the_disk_of_its_private_folder_is_full(commands, small_disk, monkeypatch):
     monkeypatch.setenv("TMPDIR", small_disk)
     fleet = commands({"c": {"argv": ["/bin/cat"]}}, MILLRACE_ATTEMPTS_MAX=10)
     ballast = os.path.join(small_disk, "ballast")
@@ -88,7 +88,7 @@ def guard_of(worker):
 
 
 @pytest.mark.parametrize("victim", ["worker", "executor", "guard"])
-def test_whoever_is_killed_the_tree_ends_and_the_folder_goes(commands, tmp_path, victim):
+def test_killing_worker_executor_or_guard_ends_the_process_tree_and_removes_the_folder(commands, tmp_path, victim):
     fleet = commands({"c": family(tmp_path)})
     worker, = fleet.workers
     fleet.submit("command", b"x", command="c")
@@ -98,20 +98,20 @@ def test_whoever_is_killed_the_tree_ends_and_the_folder_goes(commands, tmp_path,
         first = fleet.runs()
         os.kill(guard_of(worker), signal.SIGKILL)
         eventually(lambda: not any(is_alive(pid) for pid in pids), what="the whole tree ended")
-        eventually(lambda: first[0] not in fleet.runs(), what="its folder is gone")
+        eventually(lambda: first[0] not in fleet.runs(), what="the job's folder is removed")
         worker.kill9()
     elif victim == "executor":
         first = fleet.runs()
         os.kill(executor_of(worker), signal.SIGKILL)
         eventually(lambda: not any(is_alive(pid) for pid in pids), what="the whole tree ended")
-        eventually(lambda: first[0] not in fleet.runs(), what="its folder is gone")
+        eventually(lambda: first[0] not in fleet.runs(), what="the job's folder is removed")
         worker.kill9()
     else:
         worker.kill9()
     expect_nothing_left(fleet, pids)
 
 
-def test_a_guard_that_somebody_stopped_ends_the_run_as_well(commands, tmp_path):
+def test_timeout_and_cancel_work_while_the_guard_is_stopped(commands, tmp_path):
     one, other = tmp_path / "one", tmp_path / "other"
     one.mkdir(), other.mkdir()
     fleet = commands({"limited": family(one, timeout_s=seconds_to_start()), "c": family(other)},
@@ -129,28 +129,28 @@ def test_a_guard_that_somebody_stopped_ends_the_run_as_well(commands, tmp_path):
     expect_nothing_left(fleet, pids)
 
 
-def test_the_first_process_of_a_container_leaves_no_zombies(commands):
+def test_a_worker_that_is_pid_1_leaves_no_zombies(commands):
     fleet = commands({"c": {"argv": ["/bin/sleep", "1000"], "input": "none"}}, worker=False)
-    alone = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
-    if subprocess.run([*alone, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("no namespace of processes may be made here")
-    fleet.start_worker(MILLRACE_KINDS="command", within=alone)
+    as_pid_1 = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
+    if subprocess.run([*as_pid_1, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("this machine does not allow a new PID namespace")
+    fleet.start_worker(MILLRACE_KINDS="command", within=as_pid_1)
     worker, = children_of(fleet.workers[0].pid)
     for _ in range(3):
         job = fleet.submit("command", b"", command="c")
         executor, = eventually(lambda: children_of(worker))
         guard, = eventually(lambda: children_of(executor))
         assert fleet.call("DELETE", f"/jobs/{job}").status_code == 202
-        eventually(lambda: not os.path.exists(f"/proc/{guard}"), what="the guard is gone, and nothing is left of it")
+        eventually(lambda: not os.path.exists(f"/proc/{guard}"), what="the guard is reaped")
 
 
-def test_what_a_crash_of_all_left_is_swept_at_the_next_start(commands, tmp_path):
+def test_a_starting_worker_removes_folders_left_by_a_crash(commands, tmp_path):
     fleet = commands({"c": family(tmp_path), "quick": {"argv": ["/bin/true"]}})
     worker, = fleet.workers
     job = fleet.submit("command", b"x", command="c")
     pids_of(tmp_path)
     guard, executor = guard_of(worker), executor_of(worker)
-    os.kill(executor, signal.SIGSTOP)  # or it would see to it
+    os.kill(executor, signal.SIGSTOP)  # otherwise the executor would clean up
     os.kill(guard, signal.SIGKILL)
     worker.kill9()
     eventually(lambda: not is_alive(executor))
@@ -162,7 +162,7 @@ def test_what_a_crash_of_all_left_is_swept_at_the_next_start(commands, tmp_path)
     locked.mkdir()
     other = os.open(locked, os.O_RDONLY)
     try:
-        fcntl.flock(other, fcntl.LOCK_EX)  # a run of somebody else's
+        fcntl.flock(other, fcntl.LOCK_EX)  # like the folder of another worker's running job
         fleet.start_worker(MILLRACE_KINDS="command")
         assert run(fleet, "quick")["state"] == "completed"
         assert left not in fleet.runs() and locked.name in fleet.runs()
@@ -170,7 +170,7 @@ def test_what_a_crash_of_all_left_is_swept_at_the_next_start(commands, tmp_path)
         os.close(other)
 
 
-def test_a_flood_of_output_is_cut_off(commands, tmp_path):
+def test_output_is_limited_and_a_flood_on_stderr_is_harmless(commands, tmp_path):
     flood = "import sys\nwhile True: sys.{}.buffer.write(b'x' * 65536)"
     fleet = commands({"out": script(flood.replace("{}", "stdout")),
                       "err": script("import sys\nfor _ in range(2000): sys.stderr.write('x' * 65536)\n"
@@ -188,16 +188,17 @@ def test_a_flood_of_output_is_cut_off(commands, tmp_path):
     eventually(lambda: fleet.runs() == [])
 
 
-# ---- as a user of its own ------------------------------------------------------------------------------
+# ---- an unprivileged worker ----------------------------------------------------------------------------
 
 NOBODY = 65534
 
 
 @pytest.fixture
 def nobody(commands, monkeypatch):
-    """The same with a worker that is not root, may have 250 processes, and has a place where it may write: .place."""
+    """Like `commands`, but the worker runs as the user nobody, with at most 250 processes. fleet.place is a folder that
+    the worker may write to."""
     if os.getuid():
-        pytest.skip("only root can become somebody else")
+        pytest.skip("only root can switch to another user")
     with tempfile.TemporaryDirectory(prefix="millrace-nobody-") as place:
         os.chmod(place, 0o777)
         wrapper = os.path.join(place, "millrace-worker")
@@ -224,7 +225,7 @@ def nobody(commands, monkeypatch):
         yield start
 
 
-def test_a_user_without_rights_cleans_up_as_well(nobody):
+def test_an_unprivileged_worker_removes_folders_with_mode_0(nobody):
     text = """
 import os
 os.mkdir("shut"); os.mkdir("shut/inner"); open("shut/inner/file", "w"); os.chmod("shut/inner", 0); os.chmod("shut", 0)
@@ -236,21 +237,21 @@ print(os.getuid())
     eventually(lambda: fleet.runs() == [])
 
 
-def test_a_user_without_rights_ends_the_whole_tree_as_well(nobody):
-    family_place = tempfile.mkdtemp(prefix="millrace-family-")
-    os.chmod(family_place, 0o777)
+def test_an_unprivileged_worker_ends_the_whole_process_tree(nobody):
+    pid_folder = tempfile.mkdtemp(prefix="millrace-family-")
+    os.chmod(pid_folder, 0o777)
     try:
-        place = pathlib.Path(family_place)
+        place = pathlib.Path(pid_folder)
         fleet = nobody({"c": family(place)})
         job = fleet.submit("command", b"x", command="c")
         pids = pids_of(place)
         fleet.call("DELETE", f"/jobs/{job}")
         expect_nothing_left(fleet, pids)
     finally:
-        shutil.rmtree(family_place)
+        shutil.rmtree(pid_folder)
 
 
-# Parent and children go on to fork, more than one process after the other could be ended.
+# Parent and children keep forking, faster than they could be killed one by one.
 BOMB = """
 import os, sys, time
 if os.fork() == 0:
@@ -264,13 +265,13 @@ print("done")
 
 
 @pytest.mark.parametrize("how", ["group", "sessions"])
-def test_what_forks_without_end_is_ended_with_its_run(nobody, how):
+def test_a_fork_bomb_ends_with_its_job(nobody, how):
     fleet = nobody({"c": script(BOMB, more=[how], memory_mib=256)})
     assert output(fleet, "c").content == b"done\n"
     eventually(lambda: fleet.runs() == [])
 
 
-def test_the_workers_passwords_are_out_of_reach(nobody):
+def test_a_program_cannot_read_the_environment_of_guard_executor_or_worker(nobody):
     text = """
 import os
 up = os.getppid()
@@ -284,10 +285,10 @@ for who in (up, parent(up), parent(parent(up))):  # guard, executor, worker
     assert output(fleet, "c").content == b"Permission denied\n" * 3
 
 
-# ---- its list ------------------------------------------------------------------------------------------
+# ---- the commands file ---------------------------------------------------------------------------------
 
 
-def test_without_a_list_there_are_no_commands(servers, make_fleet):
+def test_without_a_commands_file_there_are_no_commands(servers, make_fleet):
     fleet = make_fleet(servers)
     fleet.start_gateway()
     refused(fleet.call("POST", "/jobs/command?command=c", data=b"x"), 400, "bad-parameter", "MILLRACE_COMMANDS_FILE")
@@ -302,7 +303,7 @@ def test_without_a_list_there_are_no_commands(servers, make_fleet):
     ('{"c": {"argv": ["/bin/echo", "{x}"]}}', "command 'c', argv: {x} stands for no parameter"),
     ('{"c": ', "line 1"),
 ])
-def test_a_bad_list_is_refused_at_start_by_both(servers, make_fleet, tmp_path, text, words):
+def test_gateway_and_worker_refuse_an_invalid_commands_file_at_startup(servers, make_fleet, tmp_path, text, words):
     path = tmp_path / "list.json"
     path.write_text(text)
     fleet = make_fleet(servers, MILLRACE_COMMANDS_FILE=path)
@@ -311,7 +312,7 @@ def test_a_bad_list_is_refused_at_start_by_both(servers, make_fleet, tmp_path, t
         assert "list.json" in program.log() and words in program.log()
 
 
-def test_a_list_that_changes_takes_effect_with_a_restart_alone(commands, tmp_path):
+def test_a_changed_commands_file_has_no_effect_on_a_running_worker(commands, tmp_path):
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\necho first\n")
     program.chmod(0o755)
@@ -330,7 +331,7 @@ def test_a_list_that_changes_takes_effect_with_a_restart_alone(commands, tmp_pat
     assert not worker.events("executor-broken")
 
 
-def test_programs_that_cannot_be_run_are_refused_by_the_worker_alone(commands, tmp_path):
+def test_only_the_worker_refuses_a_missing_or_non_executable_program(commands, tmp_path):
     plain = tmp_path / "plain"
     plain.write_text("")
     for path, words in (("/nonexistent/x", "is not there"), (str(plain), "cannot be run"), ("/bin", "cannot be run")):
@@ -339,7 +340,7 @@ def test_programs_that_cannot_be_run_are_refused_by_the_worker_alone(commands, t
         assert worker.wait() == 2 and f"command 'c', argv: the program {path} {words}" in worker.log()
 
 
-def test_the_program_of_the_executor_answers_for_itself():
+def test_the_command_executor_has_help_and_refuses_to_run_by_hand():
     program = os.path.join(BUILD, "millrace-exec-command")
     assert b"MILLRACE_COMMANDS_FILE" in subprocess.run([program, "--help"], capture_output=True, check=True).stdout
     assert subprocess.run([program], capture_output=True, check=False).returncode == 2

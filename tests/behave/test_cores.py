@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that say how many cores and how much memory their programs need: cores=N, memory=SIZE."""
+"""Jobs that declare the cores and memory that their programs need (cores=N, memory=SIZE), and take several slots."""
 
 import concurrent.futures
 import json
@@ -14,7 +14,7 @@ WAIT = 'while [ ! -e "$0" ]; do sleep 0.02; done; echo "$OMP_NUM_THREADS"'
 
 @pytest.fixture
 def gate(tmp_path):
-    """Programs that wait end when this file is there."""
+    """The command `wait` runs until this file exists."""
     return tmp_path / "gate"
 
 
@@ -34,7 +34,7 @@ def fleet(standing_servers, make_fleet, tmp_path, gate):
 
 
 def start_worker(fleet, slots, **settings):
-    """Returns when the gateway knows of it."""
+    """Starts a worker and waits until the gateway lists it."""
     known = len(fleet.stats()["workers"])
     worker = fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=slots, **settings)
     eventually(lambda: len(fleet.stats()["workers"]) == known + 1, what="another worker")
@@ -49,7 +49,7 @@ def states(fleet, jobs):
     return sorted(fleet.job(job)["state"] for job in jobs)
 
 
-def test_a_job_of_several_cores_takes_as_many_slots(fleet, gate):
+def test_a_job_takes_one_slot_per_core(fleet, gate):
     start_worker(fleet, 3)
     large = submit(fleet, "wait", cores=2)
     fleet.wait_state(large, "in-progress")
@@ -64,7 +64,7 @@ def test_a_job_of_several_cores_takes_as_many_slots(fleet, gate):
     fleet.assert_adds_up()
 
 
-def test_the_scaler_is_told_slots_rather_than_jobs(fleet):
+def test_the_scaling_metric_counts_slots_rather_than_jobs(fleet):
     def wanted():
         return int(fleet.call("GET", "/metrics").text.split('millrace_slots_wanted{kind="command"} ')[1].split()[0])
     assert wanted() == 0
@@ -79,38 +79,38 @@ def test_the_scaler_is_told_slots_rather_than_jobs(fleet):
     fleet.wait_state(first, "in-progress")
     eventually(lambda: fleet.stats()["jobs"]["in-progress"] == 3)
     assert wanted() == 4 + 1 + 3
-    for _ in range(150):  # more than are looked at
+    for _ in range(150):  # more jobs than the metric samples
         submit(fleet, "wait", cores=2)
     assert wanted() == 8 + 300
 
 
-def test_small_jobs_do_not_keep_a_large_one_from_running(fleet):
+def test_small_jobs_do_not_starve_a_large_one(fleet):
     start_worker(fleet, 2)
     before = [submit(fleet, "short") for _ in range(4)]
     large = submit(fleet, "short", cores=2)
-    behind = [submit(fleet, "short") for _ in range(40)]
-    ended = {job: fleet.wait_end(job) for job in [*before, large, *behind]}
+    after = [submit(fleet, "short") for _ in range(40)]
+    ended = {job: fleet.wait_end(job) for job in [*before, large, *after]}
     assert {record["state"] for record in ended.values()} == {"completed"}
-    assert ended[large]["started"] < ended[behind[10]]["started"]
+    assert ended[large]["started"] < ended[after[10]]["started"]
 
 
-def test_large_jobs_run_one_after_the_other_and_wait_for_what_runs(fleet, gate):
+def test_large_jobs_wait_for_running_jobs_and_then_all_complete(fleet, gate):
     start_worker(fleet, 2)
     first = submit(fleet, "wait")
     fleet.wait_state(first, "in-progress")
     large = [submit(fleet, "short", cores=2) for _ in range(3)]
-    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="one that waits for a slot")
+    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="the large job has reserved the free slots")
     assert states(fleet, large) == ["pending"] * 3
     gate.touch()
     assert {fleet.wait_end(job)["state"] for job in large} == {"completed"}
 
 
-def test_a_worker_that_stops_gives_back_what_waits_for_slots(fleet, gate):
+def test_a_draining_worker_requeues_a_job_that_waits_for_slots(fleet, gate):
     worker = start_worker(fleet, 2)
     first = submit(fleet, "wait")
     fleet.wait_state(first, "in-progress")
     large = submit(fleet, "short", cores=2)
-    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="one that waits for a slot")
+    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="the large job has reserved the free slots")
     worker.sigterm()
     start_worker(fleet, 2)
     assert fleet.wait_end(large)["state"] == "completed"
@@ -118,20 +118,20 @@ def test_a_worker_that_stops_gives_back_what_waits_for_slots(fleet, gate):
     assert worker.wait(20) == 0 and fleet.wait_end(first)["state"] == "completed"
 
 
-def test_what_waits_for_slots_goes_where_they_are_free(fleet, gate):
+def test_a_job_that_waits_for_slots_moves_to_a_worker_with_free_ones(fleet, gate):
     start_worker(fleet, 2)
     first = submit(fleet, "wait")
     fleet.wait_state(first, "in-progress")
     large = submit(fleet, "short", cores=2)
-    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="one that waits for a slot")
+    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="the large job has reserved the free slots")
     start_worker(fleet, 2)
     assert fleet.wait_end(large)["state"] == "completed" and fleet.job(first)["state"] == "in-progress"
     gate.touch()
     assert fleet.wait_end(first)["state"] == "completed"
 
 
-def test_slots_that_wait_for_a_job_are_free_when_it_is_cancelled(fleet, gate):
-    """They wait for an old job for as long as it is old: here a day."""
+def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
+    """The older a job is, the longer its reservation lasts. This job is a day old, so only the cancel ends it."""
     large = submit(fleet, "short", cores=3)
     connection = fleet.servers.amqp()
     channel = connection.channel()
@@ -143,7 +143,7 @@ def test_slots_that_wait_for_a_job_are_free_when_it_is_cancelled(fleet, gate):
     connection.close()
     start_worker(fleet, 3)
     fleet.wait_state(first, "in-progress")
-    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 3, what="one that waits for a slot")
+    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 3, what="the large job has reserved the free slots")
     fleet.call("DELETE", f"/jobs/{large}")
     small = submit(fleet, "short")
     assert fleet.wait_end(small)["state"] == "completed" and fleet.job(first)["state"] == "in-progress"
@@ -151,22 +151,22 @@ def test_slots_that_wait_for_a_job_are_free_when_it_is_cancelled(fleet, gate):
     assert fleet.wait_end(first)["state"] == "completed"
 
 
-def test_what_no_worker_has_is_refused_or_waits_for_one(fleet):
-    early = submit(fleet, "short", cores=4)  # nobody knows yet which workers there will be
+def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(fleet):
+    early = submit(fleet, "short", cores=4)  # accepted, because no worker is known yet
     start_worker(fleet, 2, MILLRACE_MEMORY_MAX="256M")
-    # The gateway asks once a second who is there.
+    # The gateway reads the list of workers once a second.
     large = "/jobs/command?command=short&cores=3"
     eventually(lambda: fleet.call("POST", large).status_code == 400, what="a refusal")
     refused(fleet.call("POST", large), 400, "bad-parameter", "takes 3 slots", "has 2")
     refused(fleet.call("POST", "/jobs/command?command=short&memory=513M"), 400, "bad-parameter", "takes 3 slots")
-    said = fleet.call("GET", f"/jobs/{early}/why").json()
-    assert said["reason"] == "too-large" and "takes 4 slots of one worker" in said["says"], said
+    why = fleet.call("GET", f"/jobs/{early}/why").json()
+    assert why["reason"] == "too-large" and "takes 4 slots of one worker" in why["says"], why
     assert fleet.wait_end(submit(fleet, "short", memory="512M"))["memory"] == 512 * MIB
     start_worker(fleet, 4)
     assert fleet.wait_end(early)["state"] == "completed"
 
 
-def test_the_memory_of_a_program_follows(fleet):
+def test_cores_and_memory_set_the_programs_memory_limit(fleet):
     start_worker(fleet, 2, MILLRACE_MEMORY_MAX="200M")
     assert fleet.wait_end(submit(fleet, "eat", mib=250, attempts=1))["state"] == "failed"
     for more in {"memory": "400M"}, {"cores": 2}:
@@ -175,7 +175,7 @@ def test_the_memory_of_a_program_follows(fleet):
     assert fleet.wait_end(submit(fleet, "eat", mib=100, memory="64M", attempts=1))["state"] == "failed"
 
 
-def test_only_programs_have_needs_and_a_declared_parameter_keeps_its_meaning(fleet):
+def test_cores_and_memory_are_validated_and_a_commands_own_parameter_wins(fleet):
     refused(fleet.call("PUT", "/enqueue?iterations=1&cores=2", data=b"x"), 400, "bad-parameter", "cores")
     refused(fleet.call("POST", "/jobs/command?command=short&cores=0"), 400, "bad-parameter", "cores")
     refused(fleet.call("POST", "/jobs/command?command=short&memory=2X"), 400, "bad-parameter", "memory")
@@ -184,7 +184,7 @@ def test_only_programs_have_needs_and_a_declared_parameter_keeps_its_meaning(fle
     assert fleet.wait_end(job)["cores"] == 2 and fleet.result(job).text == "many\n"
 
 
-def test_large_jobs_run_beside_small_ones_that_travel_together(fleet):
+def test_large_jobs_run_alongside_bundled_jobs(fleet):
     for _ in range(2):
         fleet.start_worker(MILLRACE_KINDS="command,hash", MILLRACE_SLOTS=2)
     with concurrent.futures.ThreadPoolExecutor(8) as pool:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the gateway counts: books, metrics and statistics, on a fleet that has done nothing before."""
+"""The gateway's counters, metrics and statistics. Each test starts with an empty fleet."""
 import math
 import time
 import os
@@ -12,7 +12,7 @@ from harness import eventually, kinds
 
 @pytest.fixture
 def servers(standing_servers):
-    """Empty for each test, but with the queues that the one before had made."""
+    """Emptied for each test. The queues that earlier tests declared remain."""
     standing_servers.empty()
     return standing_servers
 
@@ -25,13 +25,13 @@ def fleet(fleet):
 
 
 def metric(fleet, series):
-    """A value of the gateway's /metrics."""
+    """Returns the value of one series of the gateway's /metrics."""
     value, = [line.rsplit(" ", 1)[1] for line in fleet.call("GET", "/metrics").text.splitlines()
               if line.startswith(series + " ")]
     return float(value)
 
 
-def test_books_that_do_not_add_up_are_a_metric(fleet, servers):
+def test_counters_that_do_not_add_up_show_in_the_metrics_and_the_audit(fleet, servers):
     fleet.wait_end(fleet.submit_hash(b"x", 1))
     servers.store().hincrby("count", "accepted:hash", 2)
     assert metric(fleet, "millrace_books_difference") == 2
@@ -43,8 +43,8 @@ def test_books_that_do_not_add_up_are_a_metric(fleet, servers):
 
 
 def test_retries_and_losses_are_counted(fleet):
-    """A worker that is killed loses its attempt, which is made again at once; one whose executor dies asks for another.
-    """
+    """A killed worker and a killed executor each count as a loss. Only the executor's also counts as a retry; the
+    killed worker's job is redelivered at once."""
     job = fleet.submit("spin", seconds=30)
     fleet.wait_state(job, "in-progress")
     assert metric(fleet, 'millrace_job_losses_total{kind="spin"}') == 0
@@ -68,7 +68,7 @@ def test_stats_and_metrics_count_what_happened(fleet):
                              "cancelled": 0}
     assert set(stats["queues"]) == set(kinds())
     assert stats["queues"]["hash"] == {"ready": 0, "unacknowledged": 0, "oldest_seconds": 0, "delayed": 0}
-    # it may have told of a job before
+    # The worker's last heartbeat may still report a job.
     worker, = eventually(lambda: [w for w in fleet.stats()["workers"] if w["busy"] == 0])
     assert worker["pid"] == fleet.workers[0].pid and worker["slots"] == 2 and worker["host"]
     text = fleet.call("GET", "/metrics").text
@@ -83,7 +83,7 @@ def test_stats_and_metrics_count_what_happened(fleet):
     eventually(lambda: 'millrace_job_run_seconds_count{kind="hash"} 3\n' in fleet.call("GET", "/metrics").text)
 
 
-def test_stats_tell_what_waits_and_what_runs(fleet):
+def test_stats_report_queued_and_running_jobs(fleet):
     fleet.workers[0].stop()
     before = time.time()
     jobs = [fleet.submit("spin", seconds=600) for _ in range(5)]

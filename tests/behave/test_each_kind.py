@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One job of each kind through a whole fleet: the short way to see that everything fits together."""
+"""Smoke test: one job of each kind runs through a whole fleet."""
 import hashlib
 import io
 import json
@@ -11,19 +11,19 @@ from harness import kinds
 BLACK = Image.new("RGB", (4, 2))
 
 
-def bytes_of(image):
+def png_of(image):
     file = io.BytesIO()
     image.save(file, "PNG")
     return file.getvalue()
 
 
-JOBS = {  # kind: how it is submitted, and whether the answer has the right result
+JOBS = {  # kind: (function that submits the job, function that checks the response with its result)
     "matrix": (lambda fleet: fleet.submit_matrix([[1, 2], [3, 4]], [[5, 6], [7, 8]]),
                lambda answer: answer.json() == {"C": [[19, 22], [43, 50]]}),
     "hash": (lambda fleet: fleet.submit_hash(b"abc", 2),
              lambda answer: hashlib.sha512(hashlib.sha512(b"abc").digest()).hexdigest() in answer.text),
     "spin": (lambda fleet: fleet.submit("spin", seconds=0), lambda answer: answer.ok),
-    "image": (lambda fleet: fleet.submit("image", bytes_of(BLACK), ops="rotate:90"),
+    "image": (lambda fleet: fleet.submit("image", png_of(BLACK), ops="rotate:90"),
               lambda answer: Image.open(io.BytesIO(answer.content)).size == (2, 4)),
     "command": (lambda fleet: fleet.submit("command", b"abc", command="upper"),
                 lambda answer: answer.content == b"ABC"),

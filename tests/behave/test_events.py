@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /events: what happens in a fleet, as it happens, for readers who come back, stand still or leave."""
+"""GET /events: the fleet's live event stream, with readers that reconnect, stall or disconnect."""
 import contextlib
 import hashlib
 import json
@@ -19,7 +19,7 @@ from timing import release, start_holding_worker
 
 
 class Reader:
-    """A client of server-sent events: each is (id, event, data)."""
+    """A client of server-sent events. self.events collects them as (id, event, data)."""
 
     def __init__(self, fleet, gateway=None, last=None, key=None, **filters):
         url = (gateway or fleet.gateways[0]).url
@@ -27,10 +27,10 @@ class Reader:
                                    headers={"Last-Event-ID": last, "Authorization": key and f"Bearer {key}"})
         assert self.answer.status_code == 200, self.answer.text
         assert self.answer.headers["Content-Type"] == "text/event-stream"
-        self.events, self.last, self.is_greeted, self.has_ended = [], None, False, False
+        self.events, self.last, self.has_started, self.has_ended = [], None, False, False
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
-        eventually(lambda: self.is_greeted, what="the id to go on from")
+        eventually(lambda: self.has_started, what="the first id or status of the stream")
 
     def _run(self):
         fields = {}
@@ -43,7 +43,7 @@ class Reader:
                 self.last = fields.get("id", self.last)
                 if "data" in fields:
                     self.events.append((fields.get("id"), fields["event"], json.loads(fields["data"])))
-                self.is_greeted = self.is_greeted or "id" in fields or fields.get("event") == "status"
+                self.has_started = self.has_started or "id" in fields or fields.get("event") == "status"
                 fields = {}
             self.has_ended = True
         except (requests.RequestException, AttributeError):  # closed by the test
@@ -56,12 +56,12 @@ class Reader:
     def latest(self, name):
         return eventually(lambda: [data for _, event, data in self.events if event == name])[-1]
 
-    def kinds_of_events(self):
+    def event_types(self):
         return {event for _, event, _ in self.events}
 
     def close(self):
         if self._thread.is_alive():
-            with contextlib.suppress(AttributeError, OSError):  # it ends just now
+            with contextlib.suppress(AttributeError, OSError):  # the stream may be ending already
                 self.answer.raw._fp.fp.raw._sock.shutdown(socket.SHUT_RDWR)
             self._thread.join()
 
@@ -70,8 +70,8 @@ class Reader:
 def follow(renewed_fleet):
     readers = []
 
-    def start(**how):
-        readers.append(Reader(renewed_fleet, **how))
+    def start(**options):
+        readers.append(Reader(renewed_fleet, **options))
         return readers[-1]
 
     yield start
@@ -80,13 +80,13 @@ def follow(renewed_fleet):
 
 
 def has_run(reader, job):
-    """He saw it start and complete. A worker may claim a job before the gateway has counted it as pending, and claims
-    none of those that travel together."""
+    """True if the reader saw the job start and complete. `pending` may be missing, because a worker can claim a job
+    before the gateway has counted it. `in-progress` is missing for a bundled job, which is not claimed."""
     seen = [state for _, state in reader.states(job) if state != "pending"]
     return seen in (["in-progress", "completed"], ["completed"])
 
 
-def test_reader__sees_each_state_and_the_numbers_of_the_fleet(renewed_fleet, follow):
+def test_reader__sees_each_job_state_and_the_fleet_counters(renewed_fleet, follow):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2)
     reader = follow()
@@ -96,55 +96,55 @@ def test_reader__sees_each_state_and_the_numbers_of_the_fleet(renewed_fleet, fol
     assert data["kind"] == "hash" and data["time"].endswith("Z") and set(data) == {"id", "kind", "state", "time"}
     eventually(lambda: [data for _, event, data in reader.events if event == "fleet" and data["slots"] == 2
                         and data["kinds"]["hash"]["completed"] == 1 and data["kinds"]["hash"]["pending"] == 0])
-    assert reader.kinds_of_events() == {"job", "fleet"}
+    assert reader.event_types() == {"job", "fleet"}
 
 
-def test_snapshots__say_what_the_calls_say_and_have_no_state_written_down(renewed_fleet, follow):
+def test_snapshots__match_the_stats_and_do_not_enable_the_event_log(renewed_fleet, follow):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
     reader = follow(types="status,workers,fleet")
 
-    def is_left_alone():
-        """The gateway notices only when it writes that the reader of an earlier test has gone."""
+    def stays_disabled():
+        """The gateway notices that an earlier test's reader has left only when it next writes to that reader."""
         fleet.servers.store().delete("listeners", "events")
         seen = len(reader.events)
         eventually(lambda: len(reader.events) > seen + 3)
         return not fleet.servers.store().exists("listeners")
 
-    eventually(is_left_alone, deadline=60)
+    eventually(stays_disabled, deadline=60)
     fleet.submit_hash(b"x")
     eventually(lambda: reader.latest("status")["queues"]["hash"]["pending"] == 1)
     eventually(lambda: reader.latest("status")["workers"] == {"count": 1, "busy": 0, "slots": 2, "busy_slots": 0})
     eventually(lambda: reader.latest("status")["health"].get("no_worker_for") == ["hash"])
     assert reader.latest("status")["jobs"] == fleet.stats()["jobs"]
     eventually(lambda: [worker["jobs"] for worker in reader.latest("workers")["workers"]] == [[]])
-    assert reader.kinds_of_events() == {"status", "workers", "fleet"}
+    assert reader.event_types() == {"status", "workers", "fleet"}
     assert not fleet.servers.store().exists("listeners", "events")
 
 
-def test_stream__shows_what_its_key_may_see_and_ends_with_it(renewed_fleet, follow, tmp_path):
+def test_stream__is_limited_to_the_role_of_its_key_and_ends_when_the_key_is_revoked(renewed_fleet, follow, tmp_path):
     keys = tmp_path / "keys"
     ann, bob = (f"{name}:{hashlib.sha256(name.encode()).hexdigest()}:submit\n" for name in ("ann", "bob"))
     keys.write_text(ann + bob)
     gateway = renewed_fleet.start_gateway(MILLRACE_API_KEY_FILE=keys)
     renewed_fleet.start_worker()
-    stays, goes = (follow(gateway=gateway, key=name, types="status,workers") for name in ("bob", "ann"))
-    assert "jobs" not in eventually(lambda: goes.latest("workers")["workers"])[0]
+    kept, revoked = (follow(gateway=gateway, key=name, types="status,workers") for name in ("bob", "ann"))
+    assert "jobs" not in eventually(lambda: revoked.latest("workers")["workers"])[0]
     keys.write_text(bob)
-    eventually(lambda: goes.has_ended, deadline=30)
-    assert not stays.has_ended
+    eventually(lambda: revoked.has_ended, deadline=30)
+    assert not kept.has_ended
 
 
-def test_reader_of_one_job__is_told_when_its_state_may_be_among_the_missed(renewed_fleet, follow):
+def test_reader_of_one_job__gets_missed_when_events_were_skipped(renewed_fleet, follow):
     reader = follow(job=uuid.uuid4())
     with renewed_fleet.servers.store().pipeline() as pipe:
         for _ in range(2001):
             pipe.xadd("events", {"job": f"{uuid.uuid4()} hash completed - -"})
         pipe.execute()
-    eventually(lambda: reader.kinds_of_events() == {"missed"})
+    eventually(lambda: reader.event_types() == {"missed"})
 
 
-def test_watch__ends_as_its_job_does(renewed_fleet):
+def test_watch__exits_with_the_outcome_of_its_job(renewed_fleet):
     fleet, client = renewed_fleet, Client(renewed_fleet.gateways[0].url)
     job, cancelled = fleet.submit("spin", seconds=0.3), fleet.submit("spin", seconds=0)
     fleet.call("DELETE", f"/jobs/{cancelled}")
@@ -157,7 +157,7 @@ def test_watch__ends_as_its_job_does(renewed_fleet):
     client.run("watch", job, "--kind", "spin", status=USAGE)
 
 
-def test_watch__misses_nothing_while_its_gateway_is_away(renewed_fleet):
+def test_watch__misses_nothing_while_its_gateway_restarts(renewed_fleet):
     fleet = renewed_fleet
     other = fleet.start_gateway()
     watch = Client(other.url).start("watch", "--kind", "hash", "--json")
@@ -182,29 +182,29 @@ def test_watch__misses_nothing_while_its_gateway_is_away(renewed_fleet):
     assert watch.wait(20) == INTERRUPTED
 
 
-def test_filters__let_through_what_was_asked_for(renewed_fleet, follow):
+def test_filters__select_events_by_job_group_and_kind(renewed_fleet, follow):
     fleet = renewed_fleet
     worker = start_holding_worker(fleet)
     group = fleet.call("POST", "/groups").json()["id"]
-    waits = fleet.submit("spin", seconds=0)
-    gateway = fleet.start_gateway()  # one that still serves a reader of an earlier test reports missed events
-    readers = {name: follow(gateway=gateway, **how) for name, how in
-               {"job": {"job": waits.upper()}, "group": {"group": group}, "kind": {"kind": "hash"}}.items()}
+    waiting = fleet.submit("spin", seconds=0)
+    gateway = fleet.start_gateway()  # a gateway that still serves an earlier test's reader reports missed events
+    readers = {name: follow(gateway=gateway, **options) for name, options in
+               {"job": {"job": waiting.upper()}, "group": {"group": group}, "kind": {"kind": "hash"}}.items()}
     release(worker)
     member, other = fleet.submit("hash", b"x", iterations=1, group=group), fleet.submit_hash(b"y")
-    for job in (waits, member, other):
+    for job in (waiting, member, other):
         fleet.wait_end(job)
     eventually(lambda: has_run(readers["kind"], member) and has_run(readers["kind"], other))
-    eventually(lambda: (waits, "completed") in readers["job"].states())
-    assert {job for job, _ in readers["job"].states()} == {waits}
+    eventually(lambda: (waiting, "completed") in readers["job"].states())
+    assert {job for job, _ in readers["job"].states()} == {waiting}
     assert {job for job, _ in readers["kind"].states()} == {member, other}
     eventually(lambda: has_run(readers["group"], member))
     assert {job for job, _ in readers["group"].states()} == {member}
     assert readers["group"].events[0][2]["group"] == group
-    assert readers["group"].kinds_of_events() == {"job"}
+    assert readers["group"].event_types() == {"job"}
 
 
-def test_tiles__are_told_to_who_follows_their_product(renewed_fleet, follow):
+def test_tiles__are_reported_to_readers_of_their_product(renewed_fleet, follow):
     fleet = renewed_fleet
     operands = {name: {"random": {"rows": 40, "cols": 40, "seed": 1}} for name in "AB"}
     job = fleet.call("POST", "/matrix_multiplication?tile_m=20&tile_n=20", json=operands).json()["id"]
@@ -215,7 +215,7 @@ def test_tiles__are_told_to_who_follows_their_product(renewed_fleet, follow):
     assert len(tiles) == 4
 
 
-def test_reader_who_comes_back__misses_nothing_at_another_gateway(renewed_fleet, follow):
+def test_last_event_id__resumes_without_a_gap_at_another_gateway(renewed_fleet, follow):
     fleet = renewed_fleet
     other = fleet.start_gateway()
     first = follow()
@@ -229,21 +229,21 @@ def test_reader_who_comes_back__misses_nothing_at_another_gateway(renewed_fleet,
     again = follow(gateway=other, last=seen)
     jobs.append(fleet.submit_hash(b"last"))
     eventually(lambda: all(has_run(again, job) for job in jobs))
-    assert "missed" not in again.kinds_of_events() and (jobs[0], "pending") not in again.states()
+    assert "missed" not in again.event_types() and (jobs[0], "pending") not in again.states()
     ids = [event[0] for event in again.events if event[0]]
     assert len(ids) == len(set(ids))
 
 
-def test_reader_who_was_away_for_too_long__is_told(renewed_fleet, follow):
+def test_last_event_id__that_is_too_old_gets_missed(renewed_fleet, follow):
     reader = follow(last="1-0", types="job")
-    assert reader.kinds_of_events() == {"missed"}
+    assert reader.event_types() == {"missed"}
 
 
-def test_states__are_written_down_only_while_somebody_follows(store):
+def test_state_changes__are_logged_only_while_there_is_a_reader(store):
     make_pending(store)
     assert not store.r.exists("events")
-    word, last, is_missing, text = store.call("events", "", 10)
-    assert (word, is_missing, text) == ("ok", 0, "") and 0 < store.ttl("listeners") <= 60_000
+    status, last, is_missing, text = store.call("events", "", 10)
+    assert (status, is_missing, text) == ("ok", 0, "") and 0 < store.ttl("listeners") <= 60_000
     group = store.make_set()
     job = make_pending(store, group=group)
     store.finish(store.leased(job))
@@ -252,14 +252,14 @@ def test_states__are_written_down_only_while_somebody_follows(store):
         f"{job.id} {KIND} {state} {group} -" for state in ("pending", "in-progress", "completed")]
     ids = [line.split(" ")[0] for line in lines]
     assert store.call("events", ids[0], 10) == ["ok", ids[2], 0, "\n".join(lines[1:]) + "\n"]
-    assert store.call("events", ids[0], 1) == ["ok", ids[2], 1, lines[2] + "\n"]  # the last, of more
+    assert store.call("events", ids[0], 1) == ["ok", ids[2], 1, lines[2] + "\n"]  # over the limit: only the newest
     assert store.call("events", ids[2], 10) == ["ok", ids[2], 0, ""]
     assert 0 < store.ttl("events") <= 600_000
     store.r.delete("listeners")
     make_pending(store)
     assert store.r.xlen("events") == 3
     eventually(lambda: store.now() > int(ids[2].split("-")[0]))  # a gap is measured in whole milliseconds
-    assert store.call("events", ids[2], 10)[2] == 1  # nobody wrote meanwhile
+    assert store.call("events", ids[2], 10)[2] == 1  # the last job was not logged, which is a gap
 
 
 def test_gap__is_reported_once_although_no_event_follows_it(store):
@@ -281,17 +281,17 @@ def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store)
         assert store.call("events", start, 10)[3].endswith(" first\n")
 
 
-def test_reader_who_stands_still__delays_nobody_and_costs_no_memory(renewed_fleet, follow):
-    """His socket is full soon; the others go on, and so do jobs."""
+def test_stalled_readers__delay_no_others_and_use_bounded_memory(renewed_fleet, follow):
+    """The stalled readers' sockets soon fill up. Other readers and jobs continue."""
     fleet, gateway = renewed_fleet, renewed_fleet.gateways[0]
     store = fleet.servers.store()
     port = int(gateway.url.rsplit(":", 1)[1])
-    still = []
+    stalled = []
     for _ in range(50):
         client = socket.create_connection(("127.0.0.1", port))
         client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         client.sendall(b"GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        still.append(client)
+        stalled.append(client)
     reader = follow()
 
     def resident():
@@ -307,29 +307,29 @@ def test_reader_who_stands_still__delays_nobody_and_costs_no_memory(renewed_flee
         time.sleep(0.2)
     job = fleet.submit_hash(b"x")
     eventually(lambda: reader.states(job) == [(job, "pending")])
-    assert "missed" in reader.kinds_of_events()  # more than anybody could look at
-    assert resident() - before < 24 << 20 or IS_SANITIZED  # that one keeps what was freed
-    for client in still:
+    assert "missed" in reader.event_types()  # the events came faster than the gateway forwards them
+    assert resident() - before < 24 << 20 or IS_SANITIZED  # a sanitizer holds on to freed memory
+    for client in stalled:
         client.close()
 
 
-def test_gateway_that_stops__ends_the_answers_at_once(renewed_fleet, follow):
+def test_stopping_gateway__ends_its_streams_cleanly(renewed_fleet, follow):
     fleet = renewed_fleet
     other = fleet.start_gateway()
     readers = [follow(gateway=other) for _ in range(3)]
     other.sigterm()
     assert other.wait(30) == 0
-    eventually(lambda: all(reader.has_ended for reader in readers))  # cut at the time limit, they would lack their end
+    eventually(lambda: all(reader.has_ended for reader in readers))  # a stream cut by a timeout has no last chunk
 
 
-def test_store_that_was_away__is_followed_again(private_servers, make_fleet):
+def test_stream__continues_after_a_restart_of_redis(private_servers, make_fleet):
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
     reader = Reader(fleet)
     private_servers.redis.restart()
     fleet.gateways[0].wait_ready()
     job = fleet.submit_hash(b"x")
-    eventually(lambda: (job, "pending") in reader.states() or "missed" in reader.kinds_of_events())
+    eventually(lambda: (job, "pending") in reader.states() or "missed" in reader.event_types())
     reader.close()
 
 
@@ -339,18 +339,18 @@ def test_store_that_was_away__is_followed_again(private_servers, make_fleet):
     *(("", {"Last-Event-ID": last}, "Last-Event-ID")
       for last in ("yesterday", "1", "1-", "-1", "1-2-3", "1--2", "9" * 20 + "-0")),
 ])
-def test_what_cannot_be_followed__is_refused(standing_fleet, query, headers, word):
+def test_invalid_filter_or_last_event_id__returns_400(standing_fleet, query, headers, word):
     refused(standing_fleet.call("GET", f"/events?{query}", headers=headers), 400, "bad-parameter", word)
 
 
-def test_reader_whom_nothing_concerns__is_sent_a_sign_of_life(renewed_fleet):
-    """Else proxies would cut him off, and nobody would notice that he has left."""
+def test_idle_stream__gets_keepalive_comments(renewed_fleet):
+    """Otherwise proxies would close the stream, and the gateway would not notice a reader that has left."""
     answer = renewed_fleet.call("GET", f"/events?job={uuid.uuid4()}", stream=True)
     lines = answer.iter_lines(chunk_size=1)
     assert eventually(lambda: next(lines) == b":", deadline=30)
     answer.close()
 
 
-def test_head__has_no_events(standing_fleet):
+def test_head__returns_the_headers_of_the_stream(standing_fleet):
     answer = standing_fleet.call("HEAD", "/events")
     assert answer.status_code == 200 and answer.headers["Content-Type"] == "text/event-stream"

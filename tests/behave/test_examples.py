@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""examples/clients: the same client in four languages. It prints the result, or says why there is none and fails."""
+"""examples/clients: the same client in four languages. Each prints the result, or prints the error and fails."""
 
 import hashlib
 import os
@@ -30,14 +30,14 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet = make_standing_fleet(standing_servers)
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="hash")
-    fleet.locked = fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys)
-    fleet.locked.wait_ready()
+    fleet.gateway_with_keys = fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys)
+    fleet.gateway_with_keys.wait_ready()
     return fleet
 
 
 @pytest.fixture(params=PROGRAMS)
 def start(request):
-    """Starts the example of one language on a file."""
+    """Returns a function that starts one language's example, which hashes the file LICENSE."""
     program = PROGRAMS[request.param]
     if not shutil.which(program[0]):
         pytest.skip(f"needs {program[0]}")
@@ -51,13 +51,13 @@ def start(request):
 
 
 def test_the_result_is_printed(fleet, start):
-    with start(fleet.locked, "secret") as client:
+    with start(fleet.gateway_with_keys, "secret") as client:
         output, errors = client.communicate(timeout=120)
     assert client.returncode == 0 and digest_of(LICENSE) in output, errors
 
 
-def test_a_refusal_is_told(fleet, start):
-    with start(fleet.locked) as client:
+def test_a_refused_request_is_reported(fleet, start):
+    with start(fleet.gateway_with_keys) as client:
         output, errors = client.communicate(timeout=120)
     assert client.returncode and not output and "no-key" in errors
 
@@ -67,11 +67,11 @@ def cancel_pending(fleet):
     return jobs and fleet.call("DELETE", f"/jobs/{jobs[0]['id']}").status_code == 202
 
 
-def test_a_job_without_a_result_is_told(fleet, start):
+def test_a_cancelled_job_is_reported(fleet, start):
     fleet.workers[0].sigstop()
     try:
         with start(fleet.gateways[0]) as client:
-            eventually(lambda: client.poll() is not None or cancel_pending(fleet), deadline=60, what="its job")
+            eventually(lambda: client.poll() is not None or cancel_pending(fleet), deadline=60, what="a pending job")
             output, errors = client.communicate(timeout=120)
     finally:
         fleet.workers[0].sigcont()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Results that are marked as fetched, over two gateways with keys: the limit, quotas, other jobs, a full Redis."""
+"""Results marked as fetched, with two gateways and keys: MILLRACE_FETCHED_MAX, quotas, use as input, a full Redis."""
 
 import hashlib
 import os
@@ -19,14 +19,14 @@ def two_gateways(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_FETCHED_MAX=FETCHED_MAX)
     fleet.start_gateway()
     fleet.start_gateway()
-    # Without a directory its results stay in Redis.
+    # Without a blob directory, the worker stores its results in Redis.
     fleet.start_worker(MILLRACE_KINDS="hash,matrix", MILLRACE_BLOB_DIR="")
     return fleet
 
 
 @pytest.fixture
 def adam(two_gateways):
-    """The admin of a fleet without fetched results."""
+    """The admin. Results of earlier tests are deleted first."""
     caller = Caller(two_gateways, "adam")
     assert caller("POST", "/jobs/forget?state=completed").status_code == 200
     assert not two_gateways.servers.store().keys("out:*")
@@ -34,7 +34,7 @@ def adam(two_gateways):
 
 
 def product(caller, side):
-    """A completed one, of 8 * side * side bytes and a header."""
+    """Runs a matrix product to completion and returns its id. The result has 8 * side * side bytes plus a header."""
     operands = {"A": {"random": {"rows": side, "cols": 2, "seed": 1}},
                 "B": {"random": {"rows": 2, "cols": side, "seed": 2}}}
     job = caller.made("POST", "/matrix_multiplication", json=operands)
@@ -62,7 +62,7 @@ def test_a_marked_result_is_readable_until_it_is_deleted(adam):
     refused(adam("GET", f"/jobs/{job}/result"), 410, "result-gone", "DELETE")
 
 
-def test_what_cannot_be_marked_is_refused_and_stays(adam):
+def test_an_invalid_request_to_mark_is_refused_and_changes_nothing(adam):
     job, waiting = adam.job(), adam.made("POST", "/jobs/spin?seconds=0&delay=3000")
     for value in "yes", "2", "":
         refused(adam("DELETE", f"/jobs/{job}/result?fetched={value}"), 400, "bad-parameter", "fetched")
@@ -73,25 +73,25 @@ def test_what_cannot_be_marked_is_refused_and_stays(adam):
     refused(adam("DELETE", f"/jobs/{waiting}/result?fetched=1"), 409, "no-result")
 
 
-def test_the_gateways_keep_one_limit_together(adam):
+def test_the_limit_on_fetched_results_is_shared_by_all_gateways(adam):
     jobs = [mark(adam, product(adam, 170), number % 2) for number in range(10)]  # eight of them fit
     assert statuses(adam, jobs) == [410] * 2 + [200] * 8
     refused(adam("GET", f"/jobs/{jobs[0]}/result"), 410, "result-gone", "MILLRACE_FETCHED_MAX")
 
 
-def test_they_count_against_no_quota(adam):
+def test_fetched_results_do_not_count_against_a_quota(adam):
     ann = Caller(adam.fleet, "ann")
-    jobs = [mark(ann, ann.job()) for _ in range(3)]  # before the quota has seen their end
+    jobs = [mark(ann, ann.job()) for _ in range(3)]  # marked before the quota has counted their results
     jobs += [ann.job(), ann.job()]
     refused(ann("PUT", "/enqueue?iterations=1", data=b"x"), 429, "over-limit", "128 of 100")
     mark(ann, jobs[-1])
     jobs.append(ann.job())
     assert statuses(ann, jobs) == [200] * 6
-    ann("DELETE", f"/jobs/{jobs[0]}/result")  # frees nothing a second time
+    ann("DELETE", f"/jobs/{jobs[0]}/result")  # must not free its bytes a second time
     refused(ann("PUT", "/enqueue?iterations=1", data=b"x"), 429, "over-limit", "128 of 100")
 
 
-def test_a_marked_result_is_an_input_but_is_not_reused(adam):
+def test_a_marked_result_can_be_an_input_but_is_not_reused(adam):
     job = mark(adam, adam.job(b"leaf", "reuse=1"))
     assert adam.job(b"leaf", "reuse=1") != job
     twice = adam.job(b"", f"result_of={job}")
@@ -104,17 +104,17 @@ def submit_one(caller):
 
 
 def submit_small(caller):
-    """With a key it needs a record before its bundle, which a full Redis refuses."""
+    """With an idempotency key, a bundled job needs a record first, and a full Redis refuses to create it."""
     answer = caller("PUT", "/enqueue?iterations=1", {"Idempotency-Key": os.urandom(8).hex()}, data=b"x")
     return answer.status_code == 202
 
 
-def make_group(caller):
+def create_group(caller):
     return caller("POST", "/groups").status_code == 201
 
 
-@pytest.mark.parametrize("call", [submit_one, submit_small, make_group])
-def test_they_go_before_redis_refuses(adam, call):
+@pytest.mark.parametrize("call", [submit_one, submit_small, create_group])
+def test_fetched_results_are_evicted_before_a_full_redis_causes_a_refusal(adam, call):
     redis = adam.fleet.servers.store()
     unmarked = product(adam, 170)
     jobs = [mark(adam, product(adam, 170)) for _ in range(8)]
@@ -131,10 +131,11 @@ def test_they_go_before_redis_refuses(adam, call):
         redis.config_set("maxmemory", 0)
 
 
-def test_a_redis_user_with_the_keys_of_version_2_can_mark(adam, make_fleet):
-    """Its rights are the prefixes that programs check when they connect."""
+def test_a_redis_user_limited_to_the_key_patterns_of_version_2_can_mark(adam, make_fleet):
+    """The user's ACL allows only the key prefixes that the programs check when they connect."""
     redis = adam.fleet.servers.store()
-    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/fleet/boot.lua"), encoding="utf-8") as file:
+    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/fleet/boot.lua"),
+              encoding="utf-8") as file:
         listed = file.read().split("KEYS_USED =")[1].split("local COMMANDS")[0].replace("'", " ").replace("..", " ")
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in listed.split()]
     redis.execute_command("ACL", "SETUSER", "narrow", "reset", "on", ">pw", "&*", "+@all", *patterns)

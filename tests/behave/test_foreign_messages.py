@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Messages of foreign producers, and those that are no jobs."""
+"""Messages from other AMQP producers, and messages that are not valid jobs."""
 import hashlib
 import json
 import uuid
@@ -20,7 +20,7 @@ def fleet(standing_servers, make_standing_fleet):
 
 
 def publish(servers, kind="hash", body=b"x", message_id=None, headers=None, **properties):
-    """As a foreign producer would: any AMQP client, no epoch, no copy."""
+    """Publishes as a foreign producer would: with a plain AMQP client, and without the headers epoch and copy."""
     connection = servers.amqp()
     connection.channel().basic_publish(
         "", f"millrace.{kind}", body,
@@ -40,7 +40,7 @@ def test_any_amqp_client_can_be_a_producer(fleet):
     assert fleet.assert_adds_up()["accepted"] == before + 1
 
 
-def test_an_empty_message_has_a_hash(fleet):
+def test_a_message_with_an_empty_body_is_a_valid_hash_job(fleet):
     job = str(uuid.uuid4())
     publish(fleet.servers, body=b"", message_id=job, headers={"params": '{"iterations":1}'})
     eventually(lambda: fleet.job(job) and fleet.job(job)["state"] == "completed")
@@ -57,7 +57,7 @@ def test_an_empty_message_has_a_hash(fleet):
     (None, b"x"),
     ({"params": 5}, b"x"),
 ])
-def test_a_message_whose_parameters_are_none_fails_for_good(fleet, headers, body):
+def test_a_message_with_invalid_parameters_fails_without_a_retry(fleet, headers, body):
     worker, = fleet.workers
     job = str(uuid.uuid4())
     publish(fleet.servers, body=body, message_id=job, headers=headers)
@@ -79,7 +79,7 @@ def test_a_message_without_an_id_goes_to_the_dead_queue_and_is_counted(fleet, me
     assert fleet.stats()["jobs"]["accepted"] == accepted + 1
 
 
-def test_a_message_for_another_kind_is_not_run_as_this_one(fleet):
+def test_a_message_whose_type_does_not_match_its_queue_fails(fleet):
     job = str(uuid.uuid4())
     publish(fleet.servers, kind="hash", body=b"x", message_id=job, type="matrix",
             headers={"params": '{"iterations":1}'})

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sent programs and their inputs where a disk is full: refused with the reason or tried again, and nothing is left."""
+"""Sent programs and their inputs on a full disk: they are refused with the reason or retried, and leave no files."""
 
 import hashlib
 import io
@@ -17,7 +17,8 @@ MEGABYTE = 1 << 20
 
 @pytest.fixture
 def start(standing_servers, make_fleet, tmp_path):
-    """Starts a fleet for sent programs; blob_dir: where its gateway keeps them."""
+    """Returns a function that starts a fleet for sent programs. blob_dir is the gateway's blob directory. A worker
+    starts only if there are settings for it."""
     def make(blob_dir=None, **settings):
         environments, keys = tmp_path / "environments.json", tmp_path / "keys"
         environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
@@ -33,7 +34,7 @@ def start(standing_servers, make_fleet, tmp_path):
 
 
 def program(text, ballast=0):
-    """A tar with run.sh, and so many bytes beside it."""
+    """Returns a tar archive with run.sh and a file of `ballast` bytes."""
     file = io.BytesIO()
     with tarfile.open(fileobj=file, mode="w") as archive:
         for name, data in ("run.sh", text.encode()), ("ballast", b"x" * ballast):
@@ -57,7 +58,7 @@ def files(folder):
     return [name for _, _, names in os.walk(folder) for name in names]
 
 
-def test_a_program_or_input_without_room_is_refused_and_leaves_nothing(start, small_disk):
+def test_a_program_or_input_that_does_not_fit_is_refused_and_leaves_no_files(start, small_disk):
     fleet = start(os.path.join(small_disk, "blobs"))
     before = files(fleet.blob_dir)
     large = program("true", ballast=6 * MEGABYTE)
@@ -66,22 +67,22 @@ def test_a_program_or_input_without_room_is_refused_and_leaves_nothing(start, sm
     refused(send(fleet, large, "?name=data"), 507, "disk-full")
     parts = {"a": b"a" * 3 * MEGABYTE, "b": b"b" * 3 * MEGABYTE}
     refused(fleet.call("POST", "/jobs/run?arg=cat&arg={in}/a", files=parts, headers=KEY), 507, "disk-full")
-    eventually(lambda: files(fleet.blob_dir) == before, what="nothing left of them")
+    eventually(lambda: files(fleet.blob_dir) == before, what="the refused uploads are removed")
     sent = send(fleet, program("true"))
     assert sent.status_code == 201
     submit(fleet, sent, data=b"x")
 
 
-def test_programs_that_nobody_uses_make_room_for_others_on_a_full_disk(start, small_disk):
+def test_unused_programs_are_evicted_to_make_space_for_new_ones(start, small_disk):
     fleet = start(TMPDIR=small_disk)
-    for text in "echo one", "echo two", "echo three":  # two of them and a job's copy have no room together
+    for text in "echo one", "echo two", "echo three":  # two programs and a job's copy do not fit together
         job = submit(fleet, send(fleet, program(text, ballast=3 * MEGABYTE // 2)))
         record = fleet.wait_end(job)
         assert record["state"] == "completed" and record["attempt"] == 1, record
         assert fleet.result(job).text == text[5:] + "\n"
 
 
-def test_an_input_that_has_no_room_beside_old_programs_is_tried_again(start, small_disk):
+def test_a_job_is_retried_if_its_input_does_not_fit_beside_cached_programs(start, small_disk):
     fleet = start(TMPDIR=small_disk)
     old = send(fleet, program("true", ballast=3 * MEGABYTE // 2))
     assert fleet.wait_end(submit(fleet, old))["state"] == "completed"
@@ -90,7 +91,7 @@ def test_an_input_that_has_no_room_beside_old_programs_is_tried_again(start, sma
     assert fleet.result(job).text.strip() == str(3 * MEGABYTE)
 
 
-def test_a_program_is_unpacked_when_there_is_room_again(start, small_disk):
+def test_a_program_is_unpacked_once_there_is_space_again(start, small_disk):
     fleet = start(TMPDIR=small_disk, MILLRACE_ATTEMPTS_MAX=10)
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:

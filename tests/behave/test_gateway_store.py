@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A gateway and its store, of which nobody else takes anything: it is away, has lost everything, is too young to know
-of every job, or is being asked when the gateway stops."""
+"""A gateway whose Redis is down, has lost its data, or is too new to know every job, and a gateway that stops during an
+audit."""
 
 import os
 import time
@@ -12,20 +12,20 @@ from test_dead import begin_calls
 from test_groups import Group
 
 
-def test_a_store_that_is_down_takes_nothing(fleet, servers):
+def test_without_the_store_a_submit_returns_503_and_leaves_no_blob(fleet, servers):
     fleet.start_gateway()
     servers.redis.kill9()
     refused(fleet.call("PUT", "/enqueue?iterations=1", data=b"x" * 500000), 503, "store-down")
     assert files(fleet) == []
 
 
-def test_without_the_store_there_are_no_books(fleet, servers):
+def test_without_the_store_the_audit_returns_503(fleet, servers):
     fleet.start_gateway()
     servers.redis.kill9()
     refused(fleet.call("GET", "/audit"), 503, "store-down")
 
 
-def test_without_the_store_nothing_is_removed(fleet, servers):
+def test_without_the_store_a_blob_cannot_be_deleted(fleet, servers):
     fleet.start_gateway()
     blob = put(fleet)["id"]
     servers.redis.kill9()
@@ -33,25 +33,25 @@ def test_without_the_store_nothing_is_removed(fleet, servers):
     assert get(fleet, blob).content == BYTES
 
 
-def old(fleet, blob, seconds=90000):
-    """As if it had been sealed long ago."""
+def backdate(fleet, blob, seconds=90000):
+    """Changes the blob's file times, as if it had been sealed this many seconds ago."""
     path = next(path for path in files(fleet) if os.path.basename(path) == blob)
     os.utime(path, (time.time() - seconds,) * 2)
 
 
-def test_a_sweep_removes_what_is_old_and_needed_by_nobody(fleet, servers):
+def test_a_sweep_removes_old_blobs_that_no_job_needs(fleet, servers):
     gateway = fleet.start_gateway(MILLRACE_RETENTION_SECONDS=120)
     unused, young = put(fleet)["id"], put(fleet, b"young")["id"]
-    result = put(fleet, name=f"/{JOB}-3")["id"]  # of a job that nobody knows any more
+    result = put(fleet, name=f"/{JOB}-3")["id"]  # the result of a job that has no record
     fleet.submit_hash(BYTES)
     needed = ({os.path.basename(path) for path in files(fleet) if not path.endswith(".sum")}
               - {unused, young, result}).pop()
     for blob in (unused, needed, result):
-        old(fleet, blob)
+        backdate(fleet, blob)
     gateway.stop()
     other = fleet.start_gateway(MILLRACE_RETENTION_SECONDS=120)
     eventually(lambda: "millrace_blobs 4" in fleet.call("GET", "/metrics", other).text, what="a sweep")
-    assert get(fleet, unused, gateway=other).content == BYTES  # the store's epoch is too young to know of every job
+    assert get(fleet, unused, gateway=other).content == BYTES  # the store's epoch is too recent to know every job
     other.stop()
     servers.store().set("epoch", 1000)
     last = fleet.start_gateway(MILLRACE_RETENTION_SECONDS=120)
@@ -61,7 +61,7 @@ def test_a_sweep_removes_what_is_old_and_needed_by_nobody(fleet, servers):
     assert last.events("blobs-swept", removed=2, bytes=1024000, left=2)
 
 
-def test_a_client_goes_on_where_he_was_after_a_loss_of_everything(fleet, servers):
+def test_a_client_continues_from_its_position_in_a_group_after_redis_is_emptied(fleet, servers):
     fleet.start_gateway()
     worker = fleet.start_worker()
     group = Group(fleet)
@@ -74,7 +74,7 @@ def test_a_client_goes_on_where_he_was_after_a_loss_of_everything(fleet, servers
     assert sorted(seen) == sorted(first)
     worker.stop()
     later = [group.hash(bytes([n])) for n in range(4)]
-    fleet.gateways[0].stop()  # and with it all that it would say again
+    fleet.gateways[0].stop()  # a running gateway would restore the records of its jobs
     fleet.gateways.clear()
     servers.store().flushall()
     fleet.start_gateway()
@@ -89,14 +89,14 @@ def test_a_client_goes_on_where_he_was_after_a_loss_of_everything(fleet, servers
     assert group.view()["jobs"]["accepted"] == 4 and group.close()["state"] == "ended"
 
 
-def test_a_gateway_that_stops_answers_who_waits_for_an_audit(servers, fleet):
+def test_a_stopping_gateway_answers_requests_that_wait_for_an_audit(servers, fleet):
     store = servers.store()
     gateway = fleet.start_gateway()
     lost = fleet.submit_hash(b"x")
     purge(servers, "hash")
     store.config_resetstat()
     calls = begin_calls(fleet, ("GET", "/audit"), ("GET", "/audit"))
-    # the counters twice, the walk and the oldest: then it waits for its second look
+    # The audit reads the counters twice, the jobs and the oldest job. Then it waits before its second check.
     eventually(lambda: store.info("commandstats").get("cmdstat_evalsha", {}).get("calls", 0) >= 8 and lost)
     gateway.sigterm()
     codes = sorted(call.getresponse().status for call in calls)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a group ends: what a failed job does to the others, what the group says of it, and all results in one answer."""
+"""How a group ends: on_fail, the group's summary of errors, and GET /groups/ID/results."""
 
 import base64
 import hashlib
@@ -13,7 +13,7 @@ import requests
 from harness import eventually, refused
 
 
-def make(fleet, **params):
+def create_group(fleet, **params):
     answer = fleet.call("POST", "/groups", params=params)
     assert answer.status_code == 201, answer.text
     return answer.json()["id"]
@@ -36,7 +36,7 @@ def view(fleet, group, **params):
     return fleet.call("GET", f"/groups/{group}", params=params).json()
 
 
-def ended(fleet, group):
+def wait_ended(fleet, group):
     return eventually(lambda: (found := view(fleet, group))["state"] == "ended" and found, deadline=30)
 
 
@@ -50,31 +50,31 @@ def results(fleet, group, **more):
     return [json.loads(line) for line in answer.text.splitlines()]
 
 
-def test_one_failed_job_cancels_the_others(renewed_fleet):
+def test_on_fail_stop_cancels_the_other_jobs_at_the_first_failure(renewed_fleet):
     fleet = renewed_fleet
-    group = make(fleet, on_fail="stop")
+    group = create_group(fleet, on_fail="stop")
     assert view(fleet, group)["on_fail"] == "stop"
-    failed, *others = submit(fleet, group, BAD_IMAGE, *[SPIN] * 250)  # all are in before it can stop
-    fleet.start_worker(MILLRACE_KINDS="image")  # else one of the others may keep the slot
-    found = ended(fleet, group)
+    failed, *others = submit(fleet, group, BAD_IMAGE, *[SPIN] * 250)  # all are accepted before one can fail
+    fleet.start_worker(MILLRACE_KINDS="image")  # otherwise a spin job could occupy the slot
+    found = wait_ended(fleet, group)
     assert found["stopped"] and found["jobs"]["failed"] == 1 and found["jobs"]["cancelled"] == 250
     assert [(error["count"], error["example"]) for error in found["errors"]] == [(1, failed)]
     assert fleet.job(others[-1])["state"] == "cancelled"
     refused(fleet.call("POST", "/jobs/spin", params={"seconds": 0, "group": group}), 409, "wrong-state")
 
 
-def test_a_group_takes_as_many_failures_as_it_was_told(renewed_fleet):
+def test_on_fail_with_a_number_stops_the_group_at_that_many_failures(renewed_fleet):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_KINDS="image,hash")
-    group = make(fleet, on_fail="3")
+    group = create_group(fleet, on_fail="3")
     submit(fleet, group, BAD_IMAGE, BAD_IMAGE, hashes(1, 1))
     eventually(lambda: view(fleet, group)["jobs"]["completed"] == 1 and view(fleet, group)["jobs"]["failed"] == 2)
     assert view(fleet, group)["state"] == "open" and view(fleet, group)["on_fail"] == "3"
     submit(fleet, group, SPIN, BAD_IMAGE)
-    assert ended(fleet, group)["jobs"]["cancelled"] == 1
+    assert wait_ended(fleet, group)["jobs"]["cancelled"] == 1
 
 
-def test_on_fail_is_checked(renewed_fleet):
+def test_on_fail_is_validated(renewed_fleet):
     fleet = renewed_fleet
     for wrong in "0", "never", "-1", "":
         refused(fleet.call("POST", "/groups", params={"on_fail": wrong}), 400, "bad-parameter", "on_fail")
@@ -82,27 +82,27 @@ def test_on_fail_is_checked(renewed_fleet):
     assert fleet.call("POST", "/groups").json()["on_fail"] == "continue"
 
 
-def test_all_that_failed_run_again(working_fleet):
-    """What the group says of errors is about those that are failed now."""
+def test_the_failed_jobs_of_a_group_can_be_retried_together(working_fleet):
+    """The group's `errors` count the jobs that are failed now, not earlier failures."""
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     submit(fleet, group, BAD_IMAGE, BAD_IMAGE, hashes(1, 3))
     close(fleet, group)
-    before = ended(fleet, group)
+    before = wait_ended(fleet, group)
     assert before["errors"][0]["count"] == 2 and before["started"] <= before["finished"]
-    act = fleet.call("POST", "/jobs/retry", params={"group": group, "state": "failed"}).json()
-    assert act["jobs"] == 2
+    operation = fleet.call("POST", "/jobs/retry", params={"group": group, "state": "failed"}).json()
+    assert operation["jobs"] == 2
     after = eventually(lambda: (found := view(fleet, group))["ends"] == 7 and found)
     assert after["state"] == "ended" and after["errors"][0]["count"] == 2 and after["jobs"]["failed"] == 2
     assert len(results(fleet, group)) == 5
 
 
-def test_results_come_as_lines(working_fleet):
+def test_results_are_returned_as_json_lines(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     ids = submit(fleet, group, hashes(1, 100), BAD_IMAGE, {"kind": "matrix", "input": {"A": [[1, 2]], "B": [[3], [4]]}})
     close(fleet, group)
-    ended(fleet, group)
+    wait_ended(fleet, group)
     found = {line["id"]: line for line in results(fleet, group)}
     assert set(found) == set(ids)
     for number in 1, 50, 100:
@@ -111,10 +111,9 @@ def test_results_come_as_lines(working_fleet):
     assert found[ids[101]]["result"] == {"C": [[11]]}
 
 
-def test_results_come_as_they_end(working_fleet):
-    """Until the group has ended, if that is asked for."""
+def test_follow_streams_results_until_the_group_ends(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     first, = submit(fleet, group, hashes(1, 1))
     eventually(lambda: len(results(fleet, group)) == 1)
     with fleet.call("GET", f"/groups/{group}/results?follow=1", stream=True) as answer:
@@ -126,9 +125,9 @@ def test_results_come_as_they_end(working_fleet):
         assert list(lines) == []
 
 
-def test_a_job_that_runs_again_comes_when_it_has_ended_again(working_fleet):
+def test_a_retried_job_is_streamed_only_when_it_has_ended_again(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     again, last = submit(fleet, group, BAD_IMAGE, hashes(1, 1))
     assert [fleet.wait_end(job)["state"] for job in (again, last)] == ["failed", "completed"]
     fleet.call("POST", "/kinds/image/pause")
@@ -143,7 +142,7 @@ def test_a_job_that_runs_again_comes_when_it_has_ended_again(working_fleet):
 
 def test_a_job_that_is_retried_after_its_line_gets_another_one(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     job, = submit(fleet, group, BAD_IMAGE)
     fleet.wait_end(job)
     with fleet.call("GET", f"/groups/{group}/results?follow=1", stream=True, timeout=30) as answer:
@@ -155,22 +154,22 @@ def test_a_job_that_is_retried_after_its_line_gets_another_one(working_fleet):
         assert [json.loads(line)["id"] for line in lines] == [job]
 
 
-def test_no_result_is_missing_of_a_group_that_has_forgotten_ends(working_fleet):
+def test_results_are_complete_after_the_stream_of_ends_was_trimmed(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     jobs = submit(fleet, group, hashes(1, 50))
     close(fleet, group)
-    ended(fleet, group)
-    fleet.servers.store().xtrim(f"set-ends:{group}", 40, approximate=False)  # as beyond a million
+    wait_ended(fleet, group)
+    fleet.servers.store().xtrim(f"set-ends:{group}", 40, approximate=False)  # as after a million ends
     assert [line["id"] for line in results(fleet, group)] == jobs
 
 
-def test_results_that_are_no_longer_kept_leave_a_line_and_no_file(working_fleet):
+def test_a_deleted_result_has_a_json_line_but_no_file_in_the_tar(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     gone, kept = submit(fleet, group, hashes(1, 2))
     close(fleet, group)
-    ended(fleet, group)
+    wait_ended(fleet, group)
     assert fleet.call("DELETE", f"/jobs/{gone}/result").ok
     assert {line["id"]: "result" in line for line in results(fleet, group)} == {gone: False, kept: True}
     answer = fleet.call("GET", f"/groups/{group}/results", headers={"Accept": "application/x-tar"})
@@ -178,11 +177,11 @@ def test_results_that_are_no_longer_kept_leave_a_line_and_no_file(working_fleet)
         assert tar.getnames() == [kept]
 
 
-def test_results_come_in_the_order_of_the_submits(working_fleet):
+def test_order_submitted_returns_results_in_the_order_of_submission(working_fleet):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     late, = submit(fleet, group, {"kind": "spin", "params": {"seconds": 0, "delay": 600}})
-    submit(fleet, make(fleet), hashes(1, 1100))  # whole steps without a member
+    submit(fleet, create_group(fleet), hashes(1, 1100))  # so that whole steps of the scan find no member
     others = submit(fleet, group, hashes(1, 100))
     eventually(lambda: [line["id"] for line in results(fleet, group, params={"order": "submitted"})] == others)
     with fleet.call("GET", f"/groups/{group}/results?order=submitted&follow=1", stream=True) as answer:
@@ -197,7 +196,7 @@ def test_results_come_in_the_order_of_the_submits(working_fleet):
 
 def test_a_download_whose_gateway_dies_is_an_error_and_can_be_continued(working_fleet):
     fleet = working_fleet
-    group, dying = make(fleet), fleet.start_gateway()
+    group, dying = create_group(fleet), fleet.start_gateway()
     jobs = submit(fleet, group, hashes(1, 50), {"kind": "spin", "params": {"seconds": 0, "delay": 600}}, hashes(51, 99))
     close(fleet, group)
     params = {"order": "submitted", "follow": 1}
@@ -212,9 +211,9 @@ def test_a_download_whose_gateway_dies_is_an_error_and_can_be_continued(working_
 
 
 def test_a_tar_whose_gateway_dies_between_two_files_is_an_error(working_fleet):
-    """What has come by then would pass as a whole tar."""
+    """The bytes received so far would pass as a complete tar."""
     fleet = working_fleet
-    group, dying = make(fleet), fleet.start_gateway()
+    group, dying = create_group(fleet), fleet.start_gateway()
     job, = submit(fleet, group, hashes(1, 1))
     with fleet.call("GET", f"/groups/{group}/results?follow=1", dying, headers={"Accept": "application/x-tar"},
                     stream=True) as answer:
@@ -225,15 +224,15 @@ def test_a_tar_whose_gateway_dies_between_two_files_is_an_error(working_fleet):
             list(pieces)
 
 
-def test_results_come_as_a_tar(working_fleet):
-    """Small ones from the records, and one from a blob."""
+def test_results_are_returned_as_a_tar(working_fleet):
+    """The small results come from the records, the product from a blob."""
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     product = {"kind": "matrix", "input": {"A": {"random": {"rows": 100, "cols": 3, "seed": 1}},
                                            "B": {"random": {"rows": 3, "cols": 100, "seed": 2}}}}
     ids = submit(fleet, group, hashes(1, 70), BAD_IMAGE, product)
     close(fleet, group)
-    ended(fleet, group)
+    wait_ended(fleet, group)
     answer = fleet.call("GET", f"/groups/{group}/results", headers={"Accept": "application/x-tar"})
     with tarfile.open(fileobj=io.BytesIO(answer.content)) as tar:
         files = {member.name: tar.extractfile(member).read() for member in tar}
@@ -242,13 +241,13 @@ def test_results_come_as_a_tar(working_fleet):
     assert files[ids[71]] == fleet.result(ids[71], headers={"Accept": "application/x-npy"}).content
 
 
-def test_other_results_are_base64(working_fleet, tmp_path):
+def test_binary_results_are_base64_in_json_lines(working_fleet, tmp_path):
     fleet = working_fleet
-    group = make(fleet)
+    group = create_group(fleet)
     spun, = submit(fleet, group, {"kind": "spin", "params": {"seconds": 0}})
     picture = fleet.submit("image", PNG, group=group)
     close(fleet, group)
-    ended(fleet, group)
+    wait_ended(fleet, group)
     found = {line["id"]: line for line in results(fleet, group)}
     assert "result" in found[spun]
     assert base64.b64decode(found[picture]["base64"]) == fleet.result(picture).content
@@ -257,10 +256,10 @@ def test_other_results_are_base64(working_fleet, tmp_path):
 PNG = base64.b64decode("iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNgAAAAAgABSK+kcQAAAABJRU5ErkJggg==")
 
 
-def test_a_group_that_is_not_there_has_no_results(renewed_fleet):
+def test_results_of_an_unknown_group_return_404(renewed_fleet):
     fleet = renewed_fleet
     refused(fleet.call("GET", "/groups/none/results"), 404, "not-found")
     refused(fleet.call("GET", "/groups/019b0000-0000-7000-8000-000000000000/results"), 404, "not-found")
-    group = make(fleet)
+    group = create_group(fleet)
     assert results(fleet, group) == []
     refused(fleet.call("GET", f"/groups/{group}/results?follow=2"), 400, "bad-parameter", "follow")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /groups, GET /groups/ID/states, GET /jobs/ID/states: what a page needs to show groups and tiles, over HTTP."""
+"""GET /groups, GET /groups/ID/states and GET /jobs/ID/states, which the web page uses to show groups and tiles."""
 import uuid
 
 import pytest
@@ -7,7 +7,7 @@ import pytest
 from harness import eventually, refused
 
 
-def make(fleet, name):
+def create_group(fleet, name):
     return fleet.call("POST", "/groups", params={"name": name}).json()["id"]
 
 
@@ -28,40 +28,40 @@ def pages(fleet, limit):
             return found
 
 
-def test_groups__are_listed_in_pages_as_each_is_by_its_id(renewed_fleet):
+def test_groups__are_listed_in_pages_newest_first_with_their_full_records(renewed_fleet):
     fleet = renewed_fleet
     assert read(fleet, "/groups") == {"groups": [], "next": None}
-    made = [make(fleet, f'"{number}" <b>') for number in range(150)]
-    fleet.submit("hash", b"x", iterations=1, group=made[3])
+    created = [create_group(fleet, f'"{number}" <b>') for number in range(150)]
+    fleet.submit("hash", b"x", iterations=1, group=created[3])
     listed = pages(fleet, 1000)
-    assert sorted(group["id"] for group in listed) == sorted(made)
+    assert sorted(group["id"] for group in listed) == sorted(created)
     assert [group["created"] for group in listed] == sorted((group["created"] for group in listed), reverse=True)
     assert pages(fleet, 7) == pages(fleet, 101) == listed
     assert len(read(fleet, "/groups")["groups"]) == 100
-    assert next(group for group in listed if group["id"] == made[3]) == read(fleet, f"/groups/{made[3]}")
+    assert next(group for group in listed if group["id"] == created[3]) == read(fleet, f"/groups/{created[3]}")
 
 
-def test_states__are_letters_in_the_order_of_the_submits(renewed_fleet):
+def test_states__have_one_letter_per_job_in_the_order_of_submission(renewed_fleet):
     fleet = renewed_fleet
-    group = make(fleet, "letters")
+    group = create_group(fleet, "letters")
     empty = {"id": group, "state": "open", "states": "", "left_out": 0}
     assert read(fleet, f"/groups/{group}/states") == empty
-    cancelled, waits = (fleet.submit("hash", b"x", iterations=1, group=group) for _ in range(2))
-    runs = fleet.submit("spin", seconds=60, group=group)
-    fails = fleet.submit("spin", seconds=60, timeout=1, attempts=1, group=group)
+    cancelled, waiting = (fleet.submit("hash", b"x", iterations=1, group=group) for _ in range(2))
+    running = fleet.submit("spin", seconds=60, group=group)
+    failing = fleet.submit("spin", seconds=60, timeout=1, attempts=1, group=group)
     fleet.call("DELETE", f"/jobs/{cancelled}")
     fleet.start_worker(MILLRACE_KINDS="spin", MILLRACE_SLOTS=2)
     eventually(lambda: read(fleet, f"/groups/{group}/states")["states"] == "xpif")
     ids = read(fleet, f"/groups/{group}/states", ids="1:3")
-    assert ids == {**empty, "states": "xpif", "ids": [waits, runs]}
-    assert read(fleet, f"/groups/{group}/states", ids="3:90")["ids"] == [fails]
+    assert ids == {**empty, "states": "xpif", "ids": [waiting, running]}
+    assert read(fleet, f"/groups/{group}/states", ids="3:90")["ids"] == [failing]
     assert read(fleet, f"/groups/{group}/states", ids="4:90")["ids"] == []
 
 
-def test_states__of_a_large_group_come_in_one_answer(renewed_fleet):
-    """Its jobs are written into the store as workers leave them."""
+def test_states__of_a_large_group_fit_in_one_response(renewed_fleet):
+    """The test writes the group's jobs directly into the store, in the form in which workers leave them."""
     fleet, store = renewed_fleet, renewed_fleet.servers.store()
-    group, count = make(fleet, "large"), 110_000
+    group, count = create_group(fleet, "large"), 110_000
     ids = [f"01900000-0000-7000-8000-{number:012x}" for number in range(count)]
     with store.pipeline(transaction=False) as pipe:
         for number, job in enumerate(ids[:-5000]):
@@ -76,7 +76,7 @@ def test_states__of_a_large_group_come_in_one_answer(renewed_fleet):
     assert letters[:9] == "-------f-" and letters.endswith("-" + "p" * 5000)
 
 
-def test_states__of_a_product_in_tiles(renewed_fleet):
+def test_states__of_a_tiled_product_list_its_tiles(renewed_fleet):
     fleet = renewed_fleet
     fleet.start_worker()
     operands = {name: {"random": {"rows": rows, "cols": cols, "seed": 1}}
@@ -105,5 +105,5 @@ def test_states__of_a_product_in_tiles(renewed_fleet):
     *((f"/{what}/{uuid.UUID(int=0)}/states?ids={ids}", 400, "bad-parameter", "ids")
       for what in ("groups", "jobs") for ids in ("", "1", ":", "1:", "2:2", "3:1", "-1:3", "0:1001", "0:1x")),
 ])
-def test_what_cannot_be_meant__is_refused(standing_fleet, path, status, code, word):
+def test_invalid_parameter_or_id__is_refused(standing_fleet, path, status, code, word):
     refused(standing_fleet.call("GET", path), status, code, word)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""GET /history: the past hours of a fleet, the same at every gateway, each job counted once."""
+"""GET /history: a fleet's past hours. Every gateway returns the same history, and each job counts once."""
 import datetime
 import time
 
@@ -13,14 +13,14 @@ COUNTS = ("accepted", "completed", "failed")
 STEPS = {1: 10, 2: 60, 6: 60, 7: 240, 24: 240}
 
 
-# ---- what is written down -------------------------------------------------------------------
+# ---- the script history_append --------------------------------------------------------------
 
 def entries(store, step=10):
     return [fields[b"fleet"].decode() for _, fields in store.r.xrange(f"history:{step}")]
 
 
 def make_due(store):
-    """As if the last interval had ended: its entries move one interval back."""
+    """Moves all entries one interval back, as if the last interval had ended."""
     for step in (10, 60):
         key = f"history:{step}"
         (at, fields), = store.r.xrevrange(key, count=1)
@@ -31,15 +31,15 @@ def make_due(store):
         store.r.xadd(key, fields, id=f"{int(at.split(b'-')[0]) - step * 1000}-0")
 
 
-def test_entry__is_written_once_whoever_calls(store):
+def test_entry__is_written_once_per_interval_however_many_calls_there_are(store):
     store.call("beat", "w1", '{"slots":4,"busy":3}', "")
     store.call("beat", "w2", '{"slots":2,"busy":0}', "")
     store.call("beat", "odd", "no report", "")
     make_pending(store), store.finish(store.leased(make_pending(store))), store.leased(make_pending(store))
     before = store.now() // 10_000
     for _ in range(5):
-        word, wait, _ = store.call("history_append")
-        assert word == "ok" and 0 < wait <= 10_000
+        status, wait, _ = store.call("history_append")
+        assert status == "ok" and 0 < wait <= 10_000
     if store.now() // 10_000 == before:
         assert entries(store) == entries(store, 60) == [f"2 6 3;{KIND} 1 1 0 3 1 0"]
     make_due(store)
@@ -48,7 +48,7 @@ def test_entry__is_written_once_whoever_calls(store):
     store.call("leave", "odd")
 
 
-def test_failed_job_that_is_retried__did_fail(store):
+def test_failed_job__still_counts_as_failed_after_a_retry(store):
     job = make_pending(store)
     store.fail(store.leased(job), "permanent")
     assert store.call("retry", job.id)[0] == "ok"
@@ -73,7 +73,7 @@ def test_clock_that_was_set_back__does_not_stop_the_history(store):
     assert entries(store) == ["0 0 0"]
 
 
-# ---- the call ---------------------------------------------------------------------------------
+# ---- GET /history -----------------------------------------------------------------------------
 
 def read(fleet, gateway=None, **params):
     answer = fleet.call("GET", "/history", gateway, params=params)
@@ -88,7 +88,8 @@ def read(fleet, gateway=None, **params):
 
 
 def write(fleet, texts):
-    """The last one at the end of the last interval of any length; returns that (ms). The gateway may add its own."""
+    """Writes one entry per minute; None leaves a gap. The last entry falls on the latest boundary that all interval
+    lengths share, and that time (ms) is returned. The gateway may add entries of its own."""
     end = int(time.time() * 1000) // 240_000 * 240_000
     with fleet.servers.store().pipeline() as pipe:
         pipe.delete("history:60")
@@ -103,7 +104,7 @@ def seconds(text):
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
-def test_intervals__have_means_and_differences(renewed_fleet):
+def test_intervals__have_means_of_gauges_and_differences_of_counters(renewed_fleet):
     end = write(renewed_fleet, [
         "1 2 0;hash 5 0 0 100 50 1", "1 2 1;hash 4 1 0 100 50 1", "1 2 2;hash 3 2 0 110 55 1;spin 1 0 0 1 0 0", None,
         "3 6 4;hash 2 4 0 120 60 2;spin 0 0 1 1 0 0", "3 6 4;hash 2 4 0 120 62 3;spin 0 0 0 1 1 0"])
@@ -128,26 +129,27 @@ def test_day__has_intervals_of_four_minutes(renewed_fleet):
     assert past["series"]["kinds"]["hash"]["accepted"][at - 2:at] == [None, 33]
 
 
-def test_store_that_lost_its_last_second__counts_no_job_less_than_none(renewed_fleet):
+def test_counters_that_went_backwards__give_no_negative_count(renewed_fleet):
+    """This happens when Redis loses its last second of writes."""
     end = write(renewed_fleet, ["0 0 0;hash 0 0 0 9 9 0", "0 0 0;hash 0 0 0 8 8 0"])
     past = read(renewed_fleet, hours=6)
     assert past["series"]["kinds"]["hash"]["accepted"][round((end / 1000 - seconds(past["from"])) / 60) - 1] == 0
 
 
-def test_history__is_the_same_at_every_gateway_and_outlives_them(renewed_fleet):
+def test_history__is_the_same_at_every_gateway_and_survives_their_restart(renewed_fleet):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2)
     other = fleet.start_gateway()
 
-    def interval_ends():
-        """One is over, and the next has just begun."""
+    def wait_for_next_interval():
+        """Returns just after the next interval has begun."""
         before = fleet.servers.store().xlen("history:10")
         eventually(lambda: fleet.servers.store().xlen("history:10") > before, deadline=15)
 
-    interval_ends()
+    wait_for_next_interval()
     for _ in range(20):
         fleet.wait_end(fleet.submit_hash(b"x", gateway=other))
-    interval_ends()
+    wait_for_next_interval()
 
     def hashes(gateway):
         past = read(fleet, gateway)
@@ -159,10 +161,10 @@ def test_history__is_the_same_at_every_gateway_and_outlives_them(renewed_fleet):
     other.kill9()
     other.start()
     other.wait_ready()
-    interval_ends()
+    wait_for_next_interval()
     assert hashes(other)[1] == hashes(fleet.gateways[0])[1] == 20
 
 
 @pytest.mark.parametrize("query", ["hours=0", "hours=25", "hours=x", "hours=", "days=1", "hours=1&hours=2"])
-def test_what_is_no_number_of_hours__is_refused(standing_fleet, query):
+def test_invalid_hours__return_400(standing_fleet, query):
     refused(standing_fleet.call("GET", f"/history?{query}"), 400, "bad-parameter", query.split("=", maxsplit=1)[0])

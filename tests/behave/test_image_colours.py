@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the samples of an image mean, and that they mean the same in the result: types, profiles, gamma, 1 bit."""
+"""A result shows the same colours as its input, whatever the sample type, ICC profile, gamma or bit depth."""
 
 import io
 import struct
@@ -13,12 +13,12 @@ from test_image import FORMATS, array, chunk, distance, draw, image, refusal, sa
 
 RAMP = numpy.arange(256).reshape(16, 16)
 SHORT, LONG = 3, 4
-WHOLE, SIGNED, FLOAT = 1, 2, 3  # SampleFormat
+UNSIGNED, SIGNED, FLOAT = 1, 2, 3  # SampleFormat
 SRGB = ImageCms.createProfile("sRGB")
 
 
-def tiff(samples, bits=None, format=WHOLE, photometric=1, extra=None):
-    """A TIFF file of one strip, with samples of any type."""
+def tiff(samples, bits=None, format=UNSIGNED, photometric=1, extra=None):
+    """Returns a TIFF file of one strip, with samples of any type."""
     height, width, count = (*samples.shape, 1)[:3]
     pixels = samples.tobytes()
     entries = [(256, SHORT, width), (257, SHORT, height), (258, SHORT, bits or samples.itemsize * 8), (259, SHORT, 1),
@@ -37,8 +37,8 @@ def tiff(samples, bits=None, format=WHOLE, photometric=1, extra=None):
     return head + struct.pack("<H", len(entries)) + directory + bytes(4) + tail
 
 
-def shown(picture):
-    """As a viewer shows it: by its profile, or its gamma."""
+def as_displayed(picture):
+    """Returns the picture in sRGB as a viewer displays it, using its profile or its gamma."""
     profile, gamma = picture.info.get("icc_profile"), picture.info.get("gamma")
     if gamma and not profile and abs(gamma - 0.45455) > 0.01:
         light = (array(picture.convert("RGB")) / 255) ** (1 / gamma)
@@ -50,50 +50,50 @@ def shown(picture):
 
 
 def levels(picture):
-    """Gray of 8 bits, whatever the depth."""
+    """Returns the gray values, scaled to 8 bits."""
     values = array(picture)
     return values // 257 if picture.mode.startswith("I") else values
 
 
-# ---- types of samples -------------------------------------------------------
+# ---- sample types -----------------------------------------------------------
 
 @pytest.mark.parametrize("samples, format", [
     ((RAMP / 255).astype("<f4"), FLOAT), (RAMP.astype("<f4"), FLOAT),
-    ((RAMP * 0x1010101).astype("<u4"), WHOLE), ((RAMP * 257).astype("<u4"), WHOLE),
+    ((RAMP * 0x1010101).astype("<u4"), UNSIGNED), ((RAMP * 257).astype("<u4"), UNSIGNED),
     ((RAMP * 257).astype("<i4"), SIGNED),
-    (RAMP.astype("<i2"), SIGNED), (RAMP.astype("<u4"), WHOLE)],
+    (RAMP.astype("<i2"), SIGNED), (RAMP.astype("<u4"), UNSIGNED)],
     ids=["float", "float to 255", "32 bits", "16 in 32 bits", "16 in signed 32", "8 in signed 16", "8 in 32"])
-def test_samples_of_any_type_become_what_they_mean(image, samples, format):
+def test_samples_of_any_type_are_scaled_to_the_output_range(image, samples, format):
     assert numpy.abs(levels(image(tiff(samples, format=format), "convert:png")) - RAMP).max() <= 1
 
 
 @pytest.mark.parametrize("ops", ["convert:webp", "convert:jpeg", "gray", "sharpen:0.1", "rotate:1,crop:1x1+9+9"])
-def test_floats_in_any_chain(image, ops):
+def test_float_samples_work_with_any_operation(image, ops):
     samples = numpy.full((16, 16), 0.5, "<f4")
     out = image(tiff(samples, format=FLOAT), ops)
     assert abs(levels(out if out.mode.startswith("I") else out.convert("L"))[0, 0] - 127) <= 2
 
 
-def test_a_negative_of_floats_becomes_a_positive(image):
+def test_float_samples_with_white_as_zero_are_inverted(image):
     for ops in ("convert:png", "flip:h,flip:h"):
         out = image(tiff((1 - RAMP / 255).astype("<f4"), format=FLOAT, photometric=0), ops)
         assert numpy.abs(levels(out) - RAMP).max() <= 1
 
 
-def test_floats_in_colour(image):
+def test_float_rgb_samples_keep_their_colours(image):
     colours = numpy.stack([RAMP, RAMP[::-1], 0 * RAMP + 128], axis=2)
     out = image(tiff((colours / 255).astype("<f4"), format=FLOAT, photometric=2), "convert:png")
     assert numpy.abs(array(out) - colours).max() <= 1
 
 
-def test_lights_brighter_than_white_are_white(image):
+def test_samples_brighter_than_white_are_clipped(image):
     samples = (RAMP / 255).astype("<f4")
     samples[0, 0] = 3.5
     out = levels(image(tiff(samples, format=FLOAT), "convert:png"))
     assert out[0, 0] == 255 and numpy.abs(out - RAMP).ravel()[1:].max() <= 1
 
 
-@pytest.mark.parametrize("type, format", [("<f4", FLOAT), ("<i4", SIGNED), ("<u4", WHOLE), ("<i2", SIGNED)])
+@pytest.mark.parametrize("type, format", [("<f4", FLOAT), ("<i4", SIGNED), ("<u4", UNSIGNED), ("<i2", SIGNED)])
 def test_a_tiff_keeps_the_type_of_its_samples(image, type, format):
     samples = (RAMP * 100 - (0 if type == "<u4" else 900)).astype(type)
     out = image(tiff(samples, format=format), "flip:h,crop:8x8+0+0")
@@ -105,14 +105,14 @@ def test_a_tiff_keeps_the_type_of_its_samples(image, type, format):
     ((RAMP - 99).astype("<i2"), 16, SIGNED, "short samples from -99 to 156"),
     ((RAMP / 255).astype("<f2"), 16, FLOAT, "floating-point samples of 16 bits"),
     ((RAMP / 255).astype("<f8"), 64, FLOAT, "floating-point samples of 64 bits"),
-    (RAMP.astype("<u2"), 12, WHOLE, "samples of 12 bits")], ids=["float", "signed", "half", "double", "12"])
-def test_what_nobody_can_tell_is_refused_by_name(refusal, samples, bits, format, words):
-    told = refusal(tiff(samples, bits, format), "convert:png")
-    assert told.startswith("bad-body: ") and words in told
+    (RAMP.astype("<u2"), 12, UNSIGNED, "samples of 12 bits")], ids=["float", "signed", "half", "double", "12"])
+def test_an_ambiguous_range_or_unsupported_sample_type_is_named_in_the_error(refusal, samples, bits, format, words):
+    error = refusal(tiff(samples, bits, format), "convert:png")
+    assert error.startswith("bad-body: ") and words in error
 
 
 @pytest.mark.parametrize("type", ["u1", "<u2"])
-def test_samples_multiplied_by_their_transparency(image, type):
+def test_premultiplied_alpha_is_converted(image, type):
     white = numpy.iinfo(type).max
     samples = numpy.full((16, 16, 4), (white // 2, 0, white // 4, white // 2)).astype(type)
     out = image(tiff(samples, photometric=2, extra=1), "flip:h")
@@ -123,7 +123,7 @@ def test_samples_multiplied_by_their_transparency(image, type):
 
 @pytest.mark.parametrize("source", ["PNG", "TIFF"])
 @pytest.mark.parametrize("target", ["PNG", "TIFF"])
-def test_1_bit_stays_1_bit_until_there_is_gray(image, source, target):
+def test_a_1_bit_image_stays_1_bit_unless_an_operation_produces_gray(image, source, target):
     before = draw(97, 51).convert("1")
     want = before.transpose(Image.ROTATE_270).transpose(Image.FLIP_TOP_BOTTOM).crop((5, 9, 36, 90))
     out = image(save(before, source), f"rotate:90,flip:v,gray,crop:31x81+5+9,convert:{target.lower()}")
@@ -133,14 +133,14 @@ def test_1_bit_stays_1_bit_until_there_is_gray(image, source, target):
 
 # ---- profiles ---------------------------------------------------------------
 
-def press():
-    """A CMYK profile of 16 colours, those of pale inks: all of them lie within sRGB."""
+def cmyk_profile():
+    """Returns a CMYK profile with a table of 16 pale colours, all within the sRGB gamut."""
     def lab(light, a, b):
         return bytes([round(light * 2.55), a + 128, b + 128])
 
     inks = [(95, 0, 0), (85, 0, 50), (60, 40, 0), (60, 35, 35),
             (65, -15, -25), (60, -30, 20), (45, 10, -25), (40, 0, 0)]
-    table = b"".join(lab(*ink) + lab(12, 0, 0) for ink in inks)  # black changes the fastest, then yellow
+    table = b"".join(lab(*ink) + lab(12, 0, 0) for ink in inks)  # black varies fastest, then yellow
     ramp = bytes(range(256))
     same = struct.pack(">9i", 65536, 0, 0, 0, 65536, 0, 0, 0, 65536)
     lut = b"mft1\0\0\0\0\4\3\2\0" + same + 4 * ramp + table + 3 * ramp
@@ -157,11 +157,11 @@ def press():
 
 
 @pytest.mark.parametrize("format", ["TIFF", "JPEG"])
-def test_cmyk_becomes_rgb_by_its_own_profile(image, format):
+def test_cmyk_is_converted_to_rgb_with_the_embedded_profile(image, format):
     before = Image.new("CMYK", (64, 64), (0, 0, 0, 0))
     for x, inks in enumerate([(0, 255, 255, 0), (255, 0, 0, 0), (0, 0, 255, 0)]):
         before.paste(inks, (16 * x, 0, 16 * x + 16, 64))
-    profile = press()
+    profile = cmyk_profile()
     want = ImageCms.profileToProfile(before, ImageCms.ImageCmsProfile(io.BytesIO(profile)), SRGB, outputMode="RGB")
     for ops in ("flip:h,flip:h,convert:png", "gray,convert:png"):
         out = image(save(before, format, icc_profile=profile), ops)
@@ -172,18 +172,18 @@ def test_cmyk_becomes_rgb_by_its_own_profile(image, format):
 
 
 def swapped():
-    """A profile with the primaries of sRGB, red and blue exchanged."""
+    """Returns a profile with the primaries of sRGB, but red and blue exchanged."""
     profile = ImageCms.ImageCmsProfile(SRGB).tobytes()
     return profile.replace(b"rXYZ", b"?", 1).replace(b"bXYZ", b"rXYZ", 1).replace(b"?", b"bXYZ", 1)
 
 
 @pytest.mark.parametrize("format", FORMATS)
-def test_a_profile_stays_with_its_pixels(image, format):
+def test_the_profile_is_kept_in_every_format(image, format):
     body = save(Image.new("RGB", (64, 64), (200, 40, 90)), format, icc_profile=swapped())
     for ops in ("rotate:90,blur:2", *(f"convert:{target.lower()}" for target in FORMATS if format == "TIFF")):
         out = image(body, ops)
         assert out.info["icc_profile"] == swapped(), ops
-        assert numpy.abs(numpy.subtract(shown(out).getpixel((9, 9)), (90, 40, 200))).max() <= 4, ops
+        assert numpy.abs(numpy.subtract(as_displayed(out).getpixel((9, 9)), (90, 40, 200))).max() <= 4, ops
 
 
 def test_a_png_keeps_a_profile_that_is_longer_than_a_block_of_libvips(image):
@@ -194,7 +194,7 @@ def test_a_png_keeps_a_profile_that_is_longer_than_a_block_of_libvips(image):
     assert [round(value) for value in out.info["dpi"]] == [204, 98]
 
 
-def test_gray_is_made_by_the_profile(image):
+def test_gray_uses_the_profile(image):
     blue = Image.new("RGB", (64, 64), (255, 0, 0))
     out = image(save(blue, "PNG", icc_profile=swapped()), "gray")
     want = image(save(Image.new("RGB", (64, 64), (0, 0, 255)), "PNG"), "gray")
@@ -213,11 +213,11 @@ def png(gamma, colour_type, sample, *chunks):
 
 @pytest.mark.parametrize("colour_type, gamma, sample, want",
                          [(0, 100000, 128, 188), (2, 55000, 128, 146), (6, 250000, 200, 244)])
-def test_the_gamma_of_a_png_is_heeded(image, colour_type, gamma, sample, want):
+def test_the_gamma_of_a_png_is_applied(image, colour_type, gamma, sample, want):
     body = png(gamma, colour_type, sample)
     for ops in ("flip:h", "gray", "scale:2,convert:jpeg", "convert:webp", "convert:tiff"):
         out = image(body, ops)
-        seen = shown(out.convert("RGB") if out.mode == "RGBA" else out).getpixel((3, 3))
+        seen = as_displayed(out.convert("RGB") if out.mode == "RGBA" else out).getpixel((3, 3))
         assert numpy.abs(numpy.subtract(seen, want)).max() <= 5, (ops, seen)
 
 
@@ -227,5 +227,5 @@ def test_a_gamma_like_that_of_srgb_needs_no_profile(image):
         assert "icc_profile" not in out.info and out.getpixel((3, 3)) == (128, 128, 128)
 
 
-def test_colours_survive_a_chain(image):
+def test_pixels_with_a_profile_are_unchanged_by_a_double_flip(image):
     assert distance(image(save(draw(), "PNG", icc_profile=swapped()), "flip:h,flip:h"), draw()) == 0

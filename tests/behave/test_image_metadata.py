@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an image file says beside its pixels: kept byte for byte, unless it shows or describes the image as it was."""
+"""Image metadata is kept byte for byte, unless it contains or describes the image as it was before the operations."""
 
 import base64
 import io
@@ -16,26 +16,27 @@ BYTE, TEXT, SHORT, LONG, RATIO, ANY = 1, 2, 3, 4, 5, 7
 SIZES = {TEXT: 1, SHORT: 2, LONG: 4, RATIO: 8, ANY: 1, BYTE: 1}
 WIDTH, HEIGHT, MAKE, ORIENTATION, X_DPI, Y_DPI, UNIT, EXIF = 256, 257, 271, 274, 282, 283, 296, 34665
 MAKER_NOTE, PIXEL_WIDTH, PIXEL_HEIGHT, LENS = 37500, 40962, 40963, 42036
-OLD = save(draw(160, 120, noise=90), "JPEG", quality=60)  # a picture of what nobody may see any more
-SECRET = OLD[-900:-400]
+PREVIEW = save(draw(160, 120, noise=90), "JPEG", quality=60)  # an embedded preview, which must not leak
+SECRET = PREVIEW[-900:-400]
 
 
 def directory(at, tags, order, next=0):
-    """A directory that lies at this offset, with its values behind it. tags: {id: (type, bytes)}, in order."""
+    """Returns a TIFF directory for the offset `at`, followed by its values. tags: {id: (type, bytes)}, in order."""
     values, entries = b"", b""
-    behind = at + 2 + 12 * len(tags) + 4
+    values_at = at + 2 + 12 * len(tags) + 4
     for tag, (type, value) in tags.items():
         entries += struct.pack(order + "HHI", tag, type, len(value) // SIZES[type])
         if len(value) > 4:
-            entries += struct.pack(order + "I", behind + len(values))
+            entries += struct.pack(order + "I", values_at + len(values))
             values += value + bytes(len(value) & 1)
         else:
             entries += value.ljust(4, b"\0")
     return struct.pack(order + "H", len(tags)) + entries + struct.pack(order + "I", next) + values
 
 
-def exif(order="<", maker=b"Maker's own \0\1\2\3", thumbnail=OLD, comment=b"words", places=(513, 514)):
-    """What a camera writes: sizes, a lens, notes in no known format, and a thumbnail. places: the tags for that."""
+def exif(order="<", maker=b"Maker's own \0\1\2\3", thumbnail=PREVIEW, comment=b"words", places=(513, 514)):
+    """Returns EXIF as a camera writes it: sizes, a lens, maker notes in an unknown format, and a thumbnail. places: the
+    tags for the thumbnail's offset and length."""
     def short(value):
         return SHORT, struct.pack(order + "H", value)
 
@@ -57,7 +58,7 @@ def exif(order="<", maker=b"Maker's own \0\1\2\3", thumbnail=OLD, comment=b"word
 
 
 def tags(picture):
-    """Those of EXIF, with the inner directory's."""
+    """Returns the EXIF tags, including those of the EXIF subdirectory."""
     found = picture.getexif()
     return {**found, **found.get_ifd(EXIF)}
 
@@ -68,65 +69,66 @@ def xmp(more=""):
             '</x:xmpmeta>').encode()
 
 
-def hidden():
-    """Files of 96 x 64 pixels with the old picture in one place each."""
-    text = base64.b64encode(OLD).decode()
+def files_with_preview():
+    """Returns files of 96 x 64 pixels, each with PREVIEW embedded in a different place."""
+    text = base64.b64encode(PREVIEW).decode()
     lines = "&#xA;".join(text[i:i + 76] for i in range(0, len(text), 76))
-    block = b"8BIM\x04\x0c\0\0" + struct.pack(">I", len(OLD) + 28) + bytes(28) + OLD + bytes(len(OLD) & 1)
+    block = b"8BIM\x04\x0c\0\0" + struct.pack(">I", len(PREVIEW) + 28) + bytes(28) + PREVIEW + bytes(len(PREVIEW) & 1)
     texts = PngImagePlugin.PngInfo()
     texts.add_text("Preview", text)
     packed = PngImagePlugin.PngInfo()
-    packed.add_text("Raw profile type exif", "\nexif\n  %d\n%s\n" % (len(OLD), OLD.hex()), zip=True)
+    packed.add_text("Raw profile type exif", "\nexif\n  %d\n%s\n" % (len(PREVIEW), PREVIEW.hex()), zip=True)
     packed_xmp, drawing = PngImagePlugin.PngInfo(), PngImagePlugin.PngInfo()
     packed_xmp.add_itxt("XML:com.adobe.xmp", xmp(f"<a>{text}</a>").decode(), zip=True)
     drawing.add_text("mxfile", "%3Cmxfile%3E" + "%0A".join(text[i:i + 40] for i in range(0, len(text), 40)))
     png = save(draw(), "PNG")
     return {
         "thumbnail": jpeg_with((0xe1, b"Exif\0\0" + exif())), "big-endian": jpeg_with((0xe1, b"Exif\0\0" + exif(">"))),
-        "maker note": jpeg_with((0xe1, b"Exif\0\0" + exif(maker=b"Preview\0" + OLD + b"more", thumbnail=b""))),
+        "maker note": jpeg_with((0xe1, b"Exif\0\0" + exif(maker=b"Preview\0" + PREVIEW + b"more", thumbnail=b""))),
         "pixels": jpeg_with((0xe1, b"Exif\0\0" + exif(thumbnail=SECRET, places=(273, 279)))),
         "heat": jpeg_with((0xe1, b"FLIR\0\1\0\0" + SECRET)),
-        "long": jpeg_with((0xe3, OLD[:300].ljust(65000, b"\1")), (0xe4, SECRET)),
+        "long": jpeg_with((0xe3, PREVIEW[:300].ljust(65000, b"\1")), (0xe4, SECRET)),
         "packed XMP": save(draw(), "PNG", pnginfo=packed_xmp), "drawing": save(draw(), "PNG", pnginfo=drawing),
         "EXIF's comment": jpeg_with((0xe1, b"Exif\0\0" + exif(comment=text.encode(), thumbnail=b""))),
-        "JFXX": jpeg_with((0xe0, b"JFXX\0\x10" + OLD)), "Photoshop": jpeg_with((0xed, b"Photoshop 3.0\0" + block)),
+        "JFXX": jpeg_with((0xe0, b"JFXX\0\x10" + PREVIEW)), "Photoshop": jpeg_with((0xed, b"Photoshop 3.0\0" + block)),
         "XMP": jpeg_with((0xe1, b"http://ns.adobe.com/xap/1.0/\0" + xmp(f'<g xmpGImg:image="{lines}"/>'))),
         "more XMP": jpeg_with((0xe1, b"http://ns.adobe.com/xmp/extension/\0" + bytes(40) + text.encode())),
-        "signature": jpeg_with((0xeb, b"JP\0\1\0\0\0\1" + OLD)), "comment": jpeg_with((0xfe, text.encode())),
-        "unknown": jpeg_with((0xe7, b"Own\0" + OLD)), "behind": save(draw(), "JPEG") + OLD,
+        "signature": jpeg_with((0xeb, b"JP\0\1\0\0\0\1" + PREVIEW)), "comment": jpeg_with((0xfe, text.encode())),
+        "unknown": jpeg_with((0xe7, b"Own\0" + PREVIEW)), "behind": save(draw(), "JPEG") + PREVIEW,
         "text": save(draw(), "PNG", pnginfo=texts), "packed text": save(draw(), "PNG", pnginfo=packed),
-        "eXIf": save(draw(), "PNG", exif=exif()), "chunk": png[:33] + chunk(b"prVw", OLD) + png[33:],
+        "eXIf": save(draw(), "PNG", exif=exif()), "chunk": png[:33] + chunk(b"prVw", PREVIEW) + png[33:],
         "WebP": save(draw(), "WEBP", exif=exif(), xmp=xmp(f"<GImage:Data>{text}</GImage:Data>")),
-        "TIFF": save(draw(), "TIFF", tiffinfo={37724: OLD, 50000: OLD, 34377: block, 700: xmp(f"<a>{text}</a>")}),
+        "TIFF": save(draw(), "TIFF", tiffinfo={37724: PREVIEW, 50000: PREVIEW, 34377: block,
+                                               700: xmp(f"<a>{text}</a>")}),
     }
 
 
-HIDDEN = hidden()
+WITH_PREVIEW = files_with_preview()
 
 
-def shows_the_old(file):
-    """Whether it has some bytes of the old picture, as they are or as text. Base64 has three ways to write them."""
+def has_preview(file):
+    """True if the file contains bytes of PREVIEW: raw, in hex, or in any of the three alignments of Base64."""
     return any(part in file for part in (SECRET[:20], SECRET[:30].hex().encode(), b"Raw profile", b"adobe.xmp\0\1",
                                          *(base64.b64encode(SECRET[start:start + 30]) for start in range(60))))
 
 
-@pytest.mark.parametrize("place", HIDDEN)
-def test_nothing_is_left_of_the_old_picture(tmp_path, place):
-    assert shows_the_old(HIDDEN[place])
+@pytest.mark.parametrize("place", WITH_PREVIEW)
+def test_an_embedded_preview_is_removed_wherever_it_is(tmp_path, place):
+    assert has_preview(WITH_PREVIEW[place])
     for ops in ("crop:40x40+0+0", "blur:9,convert:tiff"):
-        assert not shows_the_old(run(tmp_path, HIDDEN[place], ops)), ops
+        assert not has_preview(run(tmp_path, WITH_PREVIEW[place], ops)), ops
 
 
 @pytest.mark.parametrize("ops", ["rotate:90", "flip:v", "rotate:1", "scale:0.5", "crop:40x40+0+0,convert:webp",
                                  "blur:9,convert:png"])
-def test_no_thumbnail_stays_that_shows_the_image_as_it_was(tmp_path, ops):
-    assert not shows_the_old(run(tmp_path, HIDDEN["thumbnail"], ops))
+def test_any_change_of_the_pixels_removes_the_thumbnail(tmp_path, ops):
+    assert not has_preview(run(tmp_path, WITH_PREVIEW["thumbnail"], ops))
 
 
 @pytest.mark.parametrize("order, ops, size", [
     (">", "rotate:90", (64, 96)), ("<", "scale:0.5", (48, 32)), ("<", "convert:webp", (96, 64)),
     (">", "crop:40x40+0+0,convert:png", (40, 40)), (">", "scale:2,convert:tiff", (192, 128))])
-def test_what_a_camera_wrote_is_kept_and_true(image, order, ops, size):
+def test_camera_exif_is_kept_and_its_sizes_are_updated(image, order, ops, size):
     out = image(jpeg_with((0xe1, b"Exif\0\0" + exif(order))), ops)
     found = tags(out)
     assert (found[PIXEL_WIDTH], found[PIXEL_HEIGHT]) == out.size == size
@@ -134,22 +136,22 @@ def test_what_a_camera_wrote_is_kept_and_true(image, order, ops, size):
     assert found.get(ORIENTATION, 1) == 1 and found[X_DPI] == 300
 
 
-def test_maker_notes_stay_where_they_were(tmp_path):
-    """Their offsets count from the start of EXIF."""
+def test_maker_notes_keep_their_offset(tmp_path):
+    """Offsets inside maker notes count from the start of EXIF."""
     before = exif(thumbnail=b"")
     out = run(tmp_path, jpeg_with((0xe1, b"Exif\0\0" + before)), "scale:0.5")
     after = out[out.index(b"Exif\0\0") + 6:]
     assert after.index(b"Maker's own") == before.index(b"Maker's own")
 
 
-def test_an_image_that_is_only_written_anew_keeps_all(tmp_path):
+def test_reencoding_keeps_exif_unchanged(tmp_path):
     before = exif()
     for params in ({}, {"quality": 50}, {"ops": "convert:png"}, {"ops": "convert:webp"}):
         assert before in run(tmp_path, jpeg_with((0xe1, b"Exif\0\0" + before)), **params)
 
 
 @pytest.mark.parametrize("format", FORMATS)
-def test_xmp_goes_along_and_is_true(tmp_path, format):
+def test_xmp_is_kept_and_its_sizes_and_orientation_are_updated(tmp_path, format):
     body = jpeg_with((0xe1, b"http://ns.adobe.com/xap/1.0/\0" + xmp())) if format == "JPEG" else \
         save(draw(), format, tiffinfo={700: xmp()}) if format == "TIFF" else \
         save(draw(), format, xmp=xmp()) if format == "WEBP" else None
@@ -162,15 +164,15 @@ def test_xmp_goes_along_and_is_true(tmp_path, format):
     assert b"Tree" not in run(tmp_path, body, "scale:2", strip=1)
 
 
-def test_areas_with_names_go_with_what_they_show(tmp_path):
-    areas = '<mwg-rs:Regions rdf:parseType="Resource"><a mwg-rs:Name="Jane"/></mwg-rs:Regions>'
-    body = jpeg_with((0xe1, b"http://ns.adobe.com/xap/1.0/\0" + xmp(areas)))
-    for ops, is_there in (("scale:0.5", True), ("crop:40x40+0+0", False), ("rotate:90", False)):
+def test_named_regions_are_removed_by_crop_and_rotate(tmp_path):
+    regions = '<mwg-rs:Regions rdf:parseType="Resource"><a mwg-rs:Name="Jane"/></mwg-rs:Regions>'
+    body = jpeg_with((0xe1, b"http://ns.adobe.com/xap/1.0/\0" + xmp(regions)))
+    for ops, is_kept in (("scale:0.5", True), ("crop:40x40+0+0", False), ("rotate:90", False)):
         out = run(tmp_path, body, ops)
-        assert b"Tree" in out and (b"Jane" in out) == is_there, ops
+        assert b"Tree" in out and (b"Jane" in out) == is_kept, ops
 
 
-def test_texts_of_png_and_tags_of_tiff(image):
+def test_png_texts_and_tiff_tags_are_kept(image):
     texts = PngImagePlugin.PngInfo()
     texts.add_text("Title", "A tree")
     texts.add_itxt("Author", "Jürgen", "de", "Autor")
@@ -185,7 +187,7 @@ def test_texts_of_png_and_tags_of_tiff(image):
 
 
 @pytest.mark.parametrize("source, target", [("JPEG", "JPEG"), ("JPEG", "WEBP"), ("PNG", "TIFF"), ("TIFF", "PNG")])
-def test_the_resolution_goes_along(image, source, target):
+def test_the_resolution_is_kept_and_rotates_with_the_image(image, source, target):
     def dpi(picture):
         found = picture.getexif()
         return picture.info.get("dpi") or (found[X_DPI], found[Y_DPI])
@@ -196,8 +198,8 @@ def test_the_resolution_goes_along(image, source, target):
         assert numpy.allclose([float(value) for value in dpi(out)], want, atol=0.6), ops
 
 
-def wide(tags):
-    """A BigTIFF of one black pixel, with this directory of EXIF."""
+def big_tiff(tags):
+    """Returns a BigTIFF of one black pixel with these EXIF tags."""
     first = [(256, SHORT, 1), (257, SHORT, 1), (258, SHORT, 8), (259, SHORT, 1), (262, SHORT, 1), (273, LONG, 8),
              (277, SHORT, 1), (278, SHORT, 1), (279, LONG, 1), (EXIF, 18, 16 + 8 + 10 * 20 + 8)]
 
@@ -207,12 +209,12 @@ def wide(tags):
     return b"II+\0\x08\0\0\0" + struct.pack("<Q", 16) + entries(first) + entries(tags)
 
 
-def test_exif_of_a_tiff_with_wide_offsets(image):
+def test_the_exif_of_a_bigtiff_is_kept(image):
     for target in ("tiff", "png"):
-        assert tags(image(wide([(34855, SHORT, 400)]), f"convert:{target}"))[34855] == 400  # the speed of the film
+        assert tags(image(big_tiff([(34855, SHORT, 400)]), f"convert:{target}"))[34855] == 400  # the ISO speed
 
 
-def test_a_map_is_at_its_place_or_at_none(image):
+def test_geotiff_tags_are_removed_when_the_geometry_changes(image):
     scale, corner = (0.5, 0.5, 0.0), (0.0, 0.0, 0.0, 4000.0, 9000.0, 0.0)
     body = save(draw(), "TIFF", tiffinfo={33550: scale, 33922: corner, 33432: "free"})
     for ops in ("sharpen", "crop:9x9+50+5", "scale:0.5"):
@@ -221,23 +223,23 @@ def test_a_map_is_at_its_place_or_at_none(image):
         assert found.get(33550) == (scale if ops == "sharpen" else None), ops
 
 
-def crowds():
-    """Files whose metadata has the same small thing as often as there is room for it."""
+def files_with_huge_metadata():
+    """Returns files whose metadata repeats one small item as often as fits."""
     places = struct.pack("<I", 8) * 500_000
     strips = b"II*\0\x08\0\0\0" + directory(8, {MAKE: (TEXT, bytes(4_000_000))}, "<", 4_000_026)
     strips += directory(len(strips), {273: (LONG, places), 279: (LONG, struct.pack("<I", 3_999_000) * 500_000)}, "<")
     png = save(draw(), "PNG")
     return {
         "segments": jpeg_with(*[(0xe0, b"")] * 2_000_000),
-        "chunks": png[:33] + chunk(b"prVw", OLD[:99]) * 70_000 + png[33:],
+        "chunks": png[:33] + chunk(b"prVw", PREVIEW[:99]) * 70_000 + png[33:],
         "numbers": save(draw(), "WEBP", xmp=b'tiff:ImageWidth="10"' * 400_000),
         "areas": save(draw(), "WEBP", xmp=b"<MP:RegionInfo</MP:RegionInfo>" * 250_000),
         "blocks": save(draw(), "TIFF", tiffinfo={34377: b"8BIM\x04\x0c\0\0\0\0\0\0" * 650_000}),
         "strips": save(draw(), "WEBP", exif=strips)}
 
 
-@pytest.mark.skipif(IS_SANITIZED, reason="their memmem looks at all that it may read, for each call")
-def test_time_grows_no_faster_than_metadata(tmp_path):
-    for name, body in crowds().items():
+@pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer's memmem checks the whole buffer on each call")
+def test_cpu_time_is_linear_in_the_size_of_the_metadata(tmp_path):
+    for name, body in files_with_huge_metadata().items():
         run(tmp_path, body, "crop:9x9+0+0")
         assert run.cpu < 10, name

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every kind with every source of input, on both sides of each size at which an input takes another path.
+"""Every kind with every source of input, on both sides of each size at which the input takes another code path.
 
-The table is KINDS x (DIRECT and RESULTS, each with its sizes). One test is one source at one size, with a job for
-each row of KINDS. Expected values come from hashlib, NumPy, Pillow or the input itself.
-"""
+The table is KINDS x (DIRECT and RESULTS, each with its sizes). One test is one source at one size, with a job for each
+row of KINDS. Expected values come from hashlib, NumPy, Pillow or the input itself."""
 
 import base64
 import dataclasses
@@ -28,15 +27,15 @@ KEY = {"Authorization": "Bearer secret"}
 RAW = "application/octet-stream"
 RECORD_MAX = 8192  # a larger result is a blob
 INLINE_MAX = 64 << 10  # not the default, so that code which ignores the setting fails
-LINE_MAX = INLINE_MAX // 3 * 4 + (64 << 10)  # of a line of POST /jobs
+LINE_MAX = INLINE_MAX // 3 * 4 + (64 << 10)  # the longest line of POST /jobs
 HASH_MAX = 16 << 20
 FIELD_MAX = 64  # a larger result has a Redis key of its own
-BUNDLED_MAX = 15872  # a larger body travels in no bundle
+BUNDLED_MAX = 15872  # a job with a larger body is not bundled
 DEFAULT_INLINE_MAX = 256 << 10  # also: the thread pool parses a larger document
 JOIN_STEP = 1 << 20  # a gateway joins this much at a time
 LARGE = JOIN_STEP + 1
 PIXELS = Image.frombytes("L", (3, 2), bytes(range(10, 70, 10)))
-PNG_MIN = 100  # bytes of PIXELS as a file with padding, at least
+PNG_MIN = 100  # the smallest size of PIXELS as a padded PNG
 EXTRA = b"a file that was uploaded before\n"
 
 
@@ -45,7 +44,8 @@ EXTRA = b"a file that was uploaded before\n"
 
 @functools.cache
 def data_of(size):
-    """Random bytes. If there is room they are the padding of a PNG, before its pixels: so every kind can read them."""
+    """Returns `size` random bytes. From PNG_MIN on they are wrapped in a PNG as padding, so every kind can read
+    them."""
     noise = random.Random(size).randbytes
     if size < PNG_MIN:
         return noise(size)
@@ -57,7 +57,7 @@ def data_of(size):
 
 
 def operands(data):
-    """A row and a column whose float64 cells take as many bytes as data, rounded up. Their product is exact."""
+    """Returns a row and a column of float64 with as many bytes as data, rounded up. Their product is exact."""
     side = max(1, -(-len(data) // 16))
     cells = numpy.frombuffer(data[-2 * side:].ljust(2 * side, b"\1"), numpy.uint8).astype(numpy.float64)
     return cells[:side].reshape(1, side), cells[side:].reshape(side, 1)
@@ -85,8 +85,8 @@ class Error(typing.NamedTuple):
 
 
 @dataclasses.dataclass
-class Problem:
-    """Equals an Error whose detail has these words."""
+class Expected:
+    """Compares equal to an Error whose detail contains these words."""
     when: str
     code: str
     words: str
@@ -96,19 +96,19 @@ class Problem:
 
 
 def post(fleet, kind, params, **request):
-    """The id of the job, or the Error."""
+    """Submits a job. Returns its id, or an Error."""
     answer = fleet.call("POST", f"/jobs/{kind}", params=params, headers=KEY | request.pop("headers", {}), **request)
-    said = answer.json()
-    return said["id"] if answer.status_code == 202 else Error("refused", said["code"], said["detail"])
+    reply = answer.json()
+    return reply["id"] if answer.status_code == 202 else Error("refused", reply["code"], reply["detail"])
 
 
 def post_line(fleet, kind, params, **members):
-    said = fleet.call("POST", "/jobs", headers=KEY, json={"kind": kind, "params": params, **members}).json()
-    return said.get("id") or Error("refused", said["error"]["code"], said["error"]["detail"])
+    reply = fleet.call("POST", "/jobs", headers=KEY, json={"kind": kind, "params": params, **members}).json()
+    return reply.get("id") or Error("refused", reply["error"]["code"], reply["error"]["detail"])
 
 
 def outcome(fleet, job, read):
-    """What read makes of the result, or the Error."""
+    """Waits for the job. Returns read(result), or an Error."""
     if isinstance(job, Error):
         return job
     record = fleet.wait_end(job)
@@ -160,7 +160,7 @@ def blob_operands(fleet, data):
 
 
 def raw_operands(source):
-    """The source with the cells of both operands as its bytes, and their shapes as parameters."""
+    """Wraps a source so that it sends the raw cells of both operands, and their shapes as parameters."""
     def prepare(fleet, data):
         a, b = operands(data)
         submit = source(fleet, a.tobytes() + b.tobytes())
@@ -187,7 +187,7 @@ def one_result(fleet, data, **options):
 
 
 def many_results(fleet, data, **options):
-    """Of a large input, the middle one is a blob and the others are in records."""
+    """Splits data into three results. For large data the middle one is a blob and the others are in records."""
     edge = min(len(data) // 3, RECORD_MAX)
     return copies(fleet, [data[:edge], data[edge:len(data) - edge], data[len(data) - edge:]], **options)
 
@@ -200,12 +200,12 @@ def a_group(fleet, data, **options):
 
 @functools.cache
 def empty_results(fleet):
-    """999 of them."""
+    """Returns ids that stand for 999 empty results."""
     return [group_of(fleet, [b""] * 37)] * 27
 
 
 def results_1000(fleet, data, **options):
-    """The most that Redis joins itself."""
+    """1000 results are the most that Redis joins itself."""
     return empty_results(fleet) + copies(fleet, [data], **options)
 
 
@@ -244,20 +244,20 @@ RESULTS = {
 
 class Kind(typing.NamedTuple):
     kind: str
-    params: dict  # {program} and {extra} stand for the ids of what the fixture has uploaded
-    expect: typing.Callable  # (name of the source, data) -> what read returns, or a Problem
+    params: dict  # {program} and {extra} stand for the ids in the fixture `uploads`
+    expect: typing.Callable  # (name of the source, data) -> what read returns, or an Expected error
     read: typing.Callable = summary
-    sources: dict = {}  # in place of those of DIRECT
+    sources: dict = {}  # overrides the sources of DIRECT
     size_max: int = HASH_MAX + 1  # larger inputs are left out, to save time
 
 
 def no_results(kind, code):
-    return Problem("refused", code, f"kind {kind} cannot take results as their input")
+    return Expected("refused", code, f"kind {kind} cannot take results as their input")
 
 
 def rejected(source, code, detail):
-    """An input is checked at the submit, but results only when they are there."""
-    return Problem("failed" if source in RESULTS else "refused", code, detail)
+    """A direct input is checked at the submit. Results are checked once they exist, so the job fails instead."""
+    return Expected("failed" if source in RESULTS else "refused", code, detail)
 
 
 def expect_hash(source, data):
@@ -270,13 +270,13 @@ def expect_image(source, data):
     if not data:
         return rejected(source, "bad-body", "the body is empty")
     if len(data) < PNG_MIN:
-        return Problem("failed", "bad-body", "not an image")
+        return Expected("failed", "bad-body", "not an image")
     return numpy.asarray(PIXELS.transpose(Image.ROTATE_180)).tolist()
 
 
 def expect_product(source, data):
     if source in RESULTS:
-        return no_results("matrix", "bad-parameter")  # the released code: m, k and n are missing
+        return no_results("matrix", "bad-parameter")  # released behaviour: m, k and n are missing
     a, b = operands(data)
     if source == "line" and len(json.dumps({"A": a.tolist(), "B": b.tolist()})) > LINE_MAX:
         return LONG_LINE
@@ -285,13 +285,13 @@ def expect_product(source, data):
 
 def expect_raw_product(source, data):
     if source == "form":
-        return Problem("refused", "bad-body", "'input'")
+        return Expected("refused", "bad-body", "'input'")
     if source == "blob":
-        return Problem("refused", "bad-body", "kind matrix take no blob")
+        return Expected("refused", "bad-body", "kind matrix take no blob")
     if source == "line" and len(data) * 4 // 3 > LINE_MAX:
         return LONG_LINE
     if source in DIRECT and len(data) > INLINE_MAX:
-        return Problem("refused", "too-large", f"at most {INLINE_MAX}")
+        return Expected("refused", "too-large", f"at most {INLINE_MAX}")
     return expect_product(source, data)
 
 
@@ -299,15 +299,15 @@ def expect_spin(source, data):
     if source in RESULTS:
         return no_results("spin", "bad-body")
     if source == "blob":
-        return Problem("refused", "bad-body", "kind spin take no blob")
+        return Expected("refused", "bad-body", "kind spin take no blob")
     if data or source == "form":
-        return Problem("refused", "bad-body", "kind spin take no body")
+        return Expected("refused", "bad-body", "kind spin take no body")
     return {"seconds", "iterations"}
 
 
 def expect_no_input(source, data):
     if data or source in RESULTS:
-        return Problem("refused", "bad-body", "the command hello takes no input")
+        return Expected("refused", "bad-body", "the command hello takes no input")
     return summary(b"hello\n")
 
 
@@ -315,7 +315,7 @@ def read_product(result):
     return numpy.load(io.BytesIO(result)).tolist()
 
 
-LONG_LINE = Problem("refused", "too-large", "upload a large input with PUT /blobs")
+LONG_LINE = Expected("refused", "too-large", "upload a large input with PUT /blobs")
 SCRIPT = b"""echo sent; if [ -d "$1" ]; then cat "$1"/*; else cat "$1"; fi\n"""  # a form arrives as a folder
 KINDS = {
     "hash": Kind("hash", {"iterations": 1}, expect_hash, bytes),
@@ -390,7 +390,7 @@ def test_the_table_has_every_kind():
 
 
 @pytest.mark.parametrize(("source", "size"), cases(DIRECT))
-def test_an_input_of_the_client(fleet, uploads, source, size):
+def test_every_kind_with_input_from_the_client(fleet, uploads, source, size):
     data, jobs = data_of(size), {}
     usual = DIRECT[source].prepare(fleet, data)
     for name, row in rows_for(size).items():
@@ -400,8 +400,8 @@ def test_an_input_of_the_client(fleet, uploads, source, size):
 
 
 @pytest.mark.parametrize(("source", "size"), cases(RESULTS))
-def test_results_as_input(fleet, uploads, source, size):
-    """First for jobs that have to wait for the results, then for jobs that are submitted when these are there."""
+def test_every_kind_with_results_as_input(fleet, uploads, source, size):
+    """First with jobs that must wait for the results, then with jobs that are submitted when the results exist."""
     data = data_of(size)
     gate = fleet.submit("spin", seconds=0, delay=3600)
     others = ",".join(RESULTS[source].prepare(fleet, data, after=gate, after_any=1))
@@ -416,41 +416,41 @@ def test_results_as_input(fleet, uploads, source, size):
 
 
 @pytest.mark.parametrize("side", [31, 32, 93, 94])
-def test_a_product_as_input_on_standard_input(fleet, side):
-    """Its size is known in advance: up to 8 KiB it comes from a bundle, and from a page above the inline limit on
-    the executor writes it into a blob."""
+def test_a_product_can_be_the_standard_input_of_a_program(fleet, side):
+    """A product's size is known in advance. Up to 8 KiB it is computed in a bundle. If it exceeds the inline limit by a
+    page or more, the executor writes it into a blob."""
     column = numpy.arange(side, dtype=numpy.float64).reshape(side, 1)
     product = fleet.submit_matrix(column, column.T)
     job = post(fleet, "run", {"arg": "cat", "result_of": product})
     assert outcome(fleet, job, read_product) == (column @ column.T).tolist()
 
 
-def test_a_product_in_tiles_is_no_input(fleet):
+def test_a_tiled_product_cannot_be_an_input(fleet):
     product = post(fleet, "matrix", {"tile_m": 1, "tile_n": 1}, json={"A": [[1], [2]], "B": [[3]]})
     job = post(fleet, "run", {"arg": "cat", "result_of": product})
-    assert outcome(fleet, job, bytes) == Problem("failed", "after-failed", f"{product}, which has its result in tiles")
+    assert outcome(fleet, job, bytes) == Expected("failed", "after-failed", f"{product}, which has its result in tiles")
 
 
 @pytest.mark.parametrize("source", DIRECT)
 @pytest.mark.parametrize("size", [1, INLINE_MAX + 1])
-def test_results_and_an_input_of_the_client_do_not_go_together(fleet, uploads, source, size):
+def test_result_of_cannot_be_combined_with_a_direct_input(fleet, uploads, source, size):
     params = params_of(KINDS["run with a program"], uploads) | {"result_of": fleet.submit_hash(b"x")}
     job = DIRECT[source].prepare(fleet, data_of(size))("run", params)
-    assert job == Problem("refused", "bad-body", "with result_of the job has its input")
+    assert job == Expected("refused", "bad-body", "with result_of the job has its input")
 
 
-def test_results_need_a_file_name_and_a_blob_of_their_own(fleet, uploads):
+def test_result_of_uses_the_file_name_input_and_one_of_the_16_blobs(fleet, uploads):
     def submit(names):
         files = [f"{uploads['extra']}/{name}" for name in names]
         return post(fleet, "run", {"arg": ["sh", "-c", "cat {in}/*"], "result_of": first, "blob": files})
     first, = one_result(fleet, data_of(RECORD_MAX + 1))
-    assert submit(["input"]) == Problem("refused", "bad-parameter", "two input files are called 'input'")
-    assert submit(range(16)) == Problem("refused", "bad-parameter", "at most 16 blobs")
+    assert submit(["input"]) == Expected("refused", "bad-parameter", "two input files are called 'input'")
+    assert submit(range(16)) == Expected("refused", "bad-parameter", "at most 16 blobs")
     assert outcome(fleet, submit(range(15)), summary) == summary(EXTRA * 15 + data_of(RECORD_MAX + 1))
 
 
 def publish(fleet, queue, **headers):
-    """A job that copies its input, as a foreign producer sends it."""
+    """Publishes a job that copies its input, as a foreign producer would. Returns its id."""
     job = str(uuid.uuid4())
     headers["params"] = json.dumps({"env": "sh", "arg": ["cat"]})
     with fleet.servers.amqp() as connection:
@@ -470,4 +470,4 @@ def test_a_worker_reads_a_result_as_a_gateway_of_0_2_0_passes_it(fleet):
 def test_unreadable_references_fail_only_their_own_job(fleet):
     first, = one_result(fleet, data_of(RECORD_MAX + 1))
     job = publish(fleet, "millrace.due", input="[", after=first, result_of=first)
-    assert outcome(fleet, job, bytes) == Problem("failed", "undecodable", "the header input is no JSON")
+    assert outcome(fleet, job, bytes) == Expected("failed", "undecodable", "the header input is no JSON")

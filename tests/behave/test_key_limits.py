@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The limits of a key, over two gateways."""
+"""A key's limits (rate, waiting jobs, bytes), which two gateways enforce together."""
 
 import hashlib
 import http.client
@@ -18,13 +18,13 @@ from harness import eventually, refused
 from people import Caller, KeyFile, sign_in, start_fleet
 from python_client import PACKAGE, millrace
 
-LIMITS = {  # each test has an owner of its own
+LIMITS = {  # each test has its own sender
     "rate": "rate=3/min", "race": "waiting=5", "again": "waiting=1", "many": "waiting=300", "deep": "waiting=1201",
     "timed": "waiting=1", "uploads": "bytes=1M", "results": "bytes=100", "stuck": "waiting=1", "page": "rate=2/s",
     "bulk": "rate=5/s:waiting=120", "map": "rate=15/s:waiting=4:bytes=600", "pipe": "rate=1/s",
     "away": "rate=9/s:waiting=9", "arrays": "bytes=12M", "lost": "waiting=20"}
-WAITS = "/jobs/spin?seconds=0&delay=3000"
-WAITING = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
+DELAYED_PATH = "/jobs/spin?seconds=0&delay=3000"
+DELAYED_JOB = {"kind": "spin", "params": {"seconds": 0, "delay": 3000}}
 SMALL = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}"}
 
 
@@ -42,13 +42,13 @@ def is_over(answer, limit):
 
 
 def at_once(caller, count, *call):
-    """The answers of both gateways, the good ones first."""
+    """Sends `count` concurrent requests, spread over both gateways. Returns the responses, successful ones first."""
     with ThreadPoolExecutor(count) as pool:
         answers = pool.map(lambda n: caller(*call, gateway=caller.fleet.gateways[n % 2]), range(count))
         return sorted(answers, key=lambda answer: answer.status_code)
 
 
-def lines(caller, job, **more):
+def submit_batch(caller, job, **more):
     return [json.loads(line) for line in caller("POST", "/jobs", data=json.dumps(job), **more).text.splitlines()]
 
 
@@ -60,7 +60,7 @@ def accepted(fleet):
     return Caller(fleet, "adam")("GET", "/stats").json()["jobs"]["accepted"]
 
 
-def test_the_rate_holds_over_both_gateways(fleet):
+def test_the_rate_limit_holds_across_gateways(fleet):
     ann = Caller(fleet, "rate")
     answers = at_once(ann, 12, "GET", "/jobs")
     assert sorted(answer.headers["RateLimit"].split(";")[1] for answer in answers if answer.ok) == ["r=0", "r=1", "r=2"]
@@ -71,53 +71,54 @@ def test_the_rate_holds_over_both_gateways(fleet):
     assert ann("GET", "/healthz").ok and "RateLimit" not in Caller(fleet, "adam")("GET", "/jobs").headers
 
 
-def test_no_more_jobs_wait_than_may(fleet):
+def test_the_waiting_limit_holds_for_concurrent_submits(fleet):
     ann = Caller(fleet, "race")
-    answers = at_once(ann, 20, "POST", WAITS)
+    answers = at_once(ann, 20, "POST", DELAYED_PATH)
     assert all(answer.ok for answer in answers[:5]) and all(is_over(answer, "waiting") for answer in answers[5:])
     assert is_over(ann("PUT", "/enqueue?iterations=1", data=b"small"), "waiting")
     ann("DELETE", answers[0].headers["Location"])
     running = ann.made("POST", "/jobs/spin?seconds=60")
-    eventually(lambda: ann("POST", WAITS).ok, what="a job that runs does not wait")
+    eventually(lambda: ann("POST", DELAYED_PATH).ok, what="a running job no longer counts as waiting")
     assert ann("DELETE", f"/jobs/{running}").status_code == 202
 
 
-def test_a_repeated_job_is_found_and_a_refused_one_takes_no_room(fleet):
+def test_a_repeat_is_answered_at_the_limit_and_a_refused_job_uses_no_quota(fleet):
     ann, key = Caller(fleet, "again"), {"Idempotency-Key": "monday"}
     reused, group = ann.job(query="reuse=1"), ann.made("POST", "/groups")
     ann("POST", f"/groups/{group}/close")
-    refused(ann("POST", f"{WAITS}&group={group}"), 409, "wrong-state")
-    job = ann.made("POST", WAITS, headers=key)
-    assert is_over(ann("POST", WAITS, headers={"Idempotency-Key": "tuesday"}), "waiting")
+    refused(ann("POST", f"{DELAYED_PATH}&group={group}"), 409, "wrong-state")
+    job = ann.made("POST", DELAYED_PATH, headers=key)
+    assert is_over(ann("POST", DELAYED_PATH, headers={"Idempotency-Key": "tuesday"}), "waiting")
     assert is_over(ann("PUT", "/enqueue?iterations=2&reuse=1", data=b"x"), "waiting")
-    assert ann.made("POST", WAITS, headers=key, gateway=fleet.gateways[1]) == job and ann.job(query="reuse=1") == reused
+    assert ann.made("POST", DELAYED_PATH, headers=key, gateway=fleet.gateways[1]) == job and \
+        ann.job(query="reuse=1") == reused
 
 
-def test_an_array_is_taken_up_to_the_limit(fleet):
+def test_an_array_is_accepted_up_to_the_limit(fleet):
     ann, array, key = Caller(fleet, "many"), {**SMALL, "array": "1-2000"}, {"Idempotency-Key": "array"}
-    fleet.workers[0].sigstop()  # gateways go on sending bundles
+    fleet.workers[0].sigstop()  # gateways keep publishing bundles
     try:
-        first = lines(ann, array, headers=key)
-        assert lines(ann, array, headers=key, gateway=fleet.gateways[1]) == first
+        first = submit_batch(ann, array, headers=key)
+        assert submit_batch(ann, array, headers=key, gateway=fleet.gateways[1]) == first
     finally:
         fleet.workers[0].sigcont()
     assert ["id" in line for line in first] == [True] * 300 + [False] * 1700
     assert {(line["error"]["status"], line["error"]["retry_after"]) for line in first[300:]} == {(429, 1)}
     assert len(fleet.events("refused", by="many")) == 2
-    eventually(lambda: not fleet.servers.store().keys("quota:*:many"), what="nothing is left of jobs that have run")
+    eventually(lambda: not fleet.servers.store().keys("quota:*:many"), what="the quota keys are gone")
 
 
-def test_room_is_found_behind_many_jobs_that_stay(fleet):
+def test_a_finished_job_frees_its_quota_among_many_waiting_jobs(fleet):
     ann = Caller(fleet, "deep")
-    assert all("id" in line for line in lines(ann, {**WAITING, "array": "1-1200"}))
+    assert all("id" in line for line in submit_batch(ann, {**DELAYED_JOB, "array": "1-1200"}))
     ann.job()
-    eventually(lambda: ann("POST", WAITS).ok)
-    assert is_over(ann("POST", WAITS), "waiting")
+    eventually(lambda: ann("POST", DELAYED_PATH).ok)
+    assert is_over(ann("POST", DELAYED_PATH), "waiting")
 
 
-def test_a_schedule_makes_no_job_over_the_limit_or_without_a_key(fleet):
+def test_a_schedule_submits_no_job_over_the_limit_or_without_a_valid_key(fleet):
     ann, store = Caller(fleet, "timed"), fleet.servers.store()
-    schedule = ann.made("POST", "/schedules", json={"cron": "0 0 1 1 *", "job": WAITING})
+    schedule = ann.made("POST", "/schedules", json={"cron": "0 0 1 1 *", "job": DELAYED_JOB})
     ann.made("POST", f"/schedules/{schedule}/run")
     assert is_over(ann("POST", f"/schedules/{schedule}/run"), "waiting")
     for sender, note in ("timed", "jobs of this key wait"), ("late", "no key"), ("removed", "no key"):
@@ -151,20 +152,20 @@ def test_uploads_programs_and_inputs_count_as_bytes(fleet):
 def test_results_count_until_they_are_deleted(fleet):
     ann, store = Caller(fleet, "results"), fleet.servers.store()
     ann.job()
-    for make_room in (lambda job: ann("DELETE", f"/jobs/{job}/result"),
-                      lambda _: ann("POST", "/jobs/forget?label=last"),
-                      lambda job: (store.delete(f"job:{job}"), store.zadd("quota:kept:results", {job: 1}))):  # expired
+    for free_quota in (lambda job: ann("DELETE", f"/jobs/{job}/result"),
+                       lambda _: ann("POST", "/jobs/forget?label=last"),
+                       lambda job: (store.delete(f"job:{job}"), store.zadd("quota:kept:results", {job: 1}))):  # expired
         job = ann.job(query="label=last")
-        refused(ann("POST", WAITS), 429, "over-limit", "128 of 100")
-        make_room(job)
+        refused(ann("POST", DELAYED_PATH), 429, "over-limit", "128 of 100")
+        free_quota(job)
     ann.job()
 
 
-# ---- clients: without any patience ------------------------------------------------------------------
+# ---- clients wait for a limit, even with patience 0 -------------------------------------------------
 
 
 @pytest.mark.parametrize("way", ["array", "file", "python"])
-def test_many_jobs_get_through_once_and_in_order(fleet, way):
+def test_every_job_of_a_batch_is_accepted_once_and_in_order(fleet, way):
     before, refusals = accepted(fleet), len(fleet.events("refused", by="bulk"))
     jobs = [{**SMALL, "input": str(n)} for n in range(1, 301)]
     if way == "python":
@@ -181,7 +182,7 @@ def test_many_jobs_get_through_once_and_in_order(fleet, way):
         assert result.json()["value"] == hashlib.sha512(str(n).encode()).hexdigest()
 
 
-def test_map_gets_through_all_three_limits(fleet, tmp_path):
+def test_map_completes_under_all_three_limits(fleet, tmp_path):
     (tmp_path / "in").mkdir()
     for n in range(12):
         (tmp_path / "in" / str(n)).write_text(f"{n:0100}")
@@ -191,7 +192,7 @@ def test_map_gets_through_all_three_limits(fleet, tmp_path):
     eventually(lambda: not fleet.servers.store().keys("quota:*:map"), what="map has deleted its results")
 
 
-def test_what_comes_from_a_pipe_is_sent_again(fleet):
+def test_input_from_a_pipe_is_sent_again_after_a_429(fleet):
     data = os.urandom(200_000)
 
     def submit(_):
@@ -203,16 +204,17 @@ def test_what_comes_from_a_pipe_is_sent_again(fleet):
         assert hashlib.sha512(data).hexdigest() in str(python.job(waited.stdout.decode().strip()).result())
 
 
-def test_a_client_that_waits_says_why_and_can_be_interrupted(fleet):
+def test_a_waiting_client_prints_the_reason_and_can_be_interrupted(fleet):
     with client(fleet, "stuck").start("submit", "spin", "seconds=0", "delay=3000", "--array", "1-3") as process:
         eventually(lambda: len(fleet.events("refused", by="stuck")) > 1)
         process.send_signal(signal.SIGINT)
-        ids, said = process.communicate()
-    assert "jobs of this key wait" in said and len(ids.split()) == 1 and process.returncode == cli.INTERRUPTED
+        ids, stderr = process.communicate()
+    assert "jobs of this key wait" in stderr and len(ids.split()) == 1 and process.returncode == cli.INTERRUPTED
 
 
-def test_the_executor_deletes_old_arrays_to_make_room(fleet, tmp_path):
-    """In a process of its own: this one would send all modules of the tests along, and they count too."""
+def test_the_python_executor_deletes_old_arrays_to_free_quota(fleet, tmp_path):
+    """The script has its own process. From this one, the executor would also upload all test modules, and they would
+    count against the quota."""
     script = f"""if True:
         import millrace, numpy
         with millrace.Executor(url="{fleet.gateways[0].url}", key="key-of-arrays") as executor:
@@ -224,7 +226,7 @@ def test_the_executor_deletes_old_arrays_to_make_room(fleet, tmp_path):
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
-def test_the_page_waits_for_the_rate(fleet, tmp_path):
+def test_the_page_recovers_from_the_rate_limit(fleet, tmp_path):
     ann = Caller(fleet, "page")
     job_page = f"{fleet.gateways[0].url}/#/jobs/{ann.job()}"
     with Browser(tmp_path) as browser:
@@ -240,12 +242,12 @@ def test_the_page_waits_for_the_rate(fleet, tmp_path):
         assert browser.console and all("429" in line for line in browser.console)
 
 
-def test_after_a_loss_of_redis_small_jobs_have_their_owner_and_limits_hold(fleet):
+def test_after_redis_is_emptied_bundled_jobs_keep_their_sender_and_limits_hold(fleet):
     ann = Caller(fleet, "lost")
     fleet.workers[0].sigstop()
     try:
-        jobs = [line["id"] for line in lines(ann, {**SMALL, "array": "1-20"})]
-        for gateway in fleet.gateways:  # they would say again what they have accepted
+        jobs = [line["id"] for line in submit_batch(ann, {**SMALL, "array": "1-20"})]
+        for gateway in fleet.gateways:  # running gateways would restore the records of their jobs
             gateway.kill9()
         fleet.servers.store().flushall()
     finally:
@@ -253,17 +255,17 @@ def test_after_a_loss_of_redis_small_jobs_have_their_owner_and_limits_hold(fleet
     fleet.gateways[0].start()
     fleet.gateways[0].wait_ready()
     eventually(lambda: all(ann("GET", f"/jobs/{job}/result").status_code == 200 for job in jobs))
-    assert sum("id" in line for line in lines(ann, {**WAITING, "array": "1-30"})) == 20
+    assert sum("id" in line for line in submit_batch(ann, {**DELAYED_JOB, "array": "1-30"})) == 20
 
 
-def test_a_gateway_ends_while_requests_wait_for_redis(fleet):
+def test_a_stopping_gateway_answers_requests_that_wait_for_redis(fleet):
     gateway = fleet.start_gateway()
     clients = [http.client.HTTPConnection(gateway.url.removeprefix("http://"), timeout=70) for _ in range(3)]
     fleet.servers.redis.sigstop()
     try:
         for each in clients:
-            each.request("POST", WAITS, headers={"Authorization": "Bearer key-of-away"})
-        assert fleet.call("GET", "/healthz", gateway).ok  # so it has accepted the three that came before
+            each.request("POST", DELAYED_PATH, headers={"Authorization": "Bearer key-of-away"})
+        assert fleet.call("GET", "/healthz", gateway).ok  # so the three earlier connections were accepted
         gateway.sigterm()
         assert [each.getresponse().status for each in clients] == [503] * 3 and gateway.wait(20) == 0
     finally:

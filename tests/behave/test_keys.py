@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The file of keys: it is read again when it changes, and the log says who did what."""
+"""The key file is reloaded when it changes, and the log records which key did what."""
 
 import datetime
 import hashlib
@@ -28,34 +28,34 @@ def call(fleet, name, method="GET", path="/stats", **more):
     return fleet.call(method, path, headers={"Authorization": f"Bearer key-of-{name}"}, **more)
 
 
-def read_again(fleet, keys, *lines):
+def reload_keys(fleet, keys, *lines):
     count = len(fleet.events("keys-read"))
     keys.write(*lines)
-    eventually(lambda: len(fleet.events("keys-read")) > count, what="the keys are read again")
+    eventually(lambda: len(fleet.events("keys-read")) > count, what="the key file is reloaded")
 
 
-def test_a_new_file_counts_without_a_restart(fleet, keys):
+def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):
     cookie = {"Cookie": call(fleet, "ann", "POST", "/session").headers["Set-Cookie"].split(";")[0]}
     assert fleet.call("GET", "/stats", headers=cookie).status_code == 200
-    read_again(fleet, keys, keys.line("bob", "read"), keys.line("adam", "submit", "weight=3"))
+    reload_keys(fleet, keys, keys.line("bob", "read"), keys.line("adam", "submit", "weight=3"))
     refused(call(fleet, "ann"), 401, "no-key")
     refused(fleet.call("GET", "/stats", headers=cookie), 401, "no-key")
     assert call(fleet, "bob").status_code == 200
     refused(call(fleet, "adam", path="/workers"), 403, "not-allowed", "submit")
 
 
-def test_long_calls_end_with_their_key(fleet, keys):
+def test_streams_and_batches_end_when_their_key_is_revoked(fleet, keys):
     group = call(fleet, "ann", "POST", "/groups").json()["id"]
     job = call(fleet, "ann", "POST", f"/jobs/spin?seconds=0&group={group}").json()["id"]
     paths = f"/jobs/{job}/output", f"/groups/{group}/results"
-    stays = call(fleet, "adam", path=f"{paths[1]}?follow=1", stream=True)
+    admin_stream = call(fleet, "adam", path=f"{paths[1]}?follow=1", stream=True)
     line = b'{"kind":"spin","params":{"seconds":0}}\n'
 
     def lines():
         yield line
         eventually(lambda: len(fleet.events("job-accepted")) == 2, what="the first line is accepted")
         streams = [call(fleet, "ann", path=f"{path}?follow=1", stream=True) for path in paths]
-        read_again(fleet, keys, keys.line("adam"))
+        reload_keys(fleet, keys, keys.line("adam"))
         for stream in streams:
             with pytest.raises(requests.exceptions.ChunkedEncodingError):
                 list(stream.iter_content())
@@ -64,32 +64,32 @@ def test_long_calls_end_with_their_key(fleet, keys):
     first, second = call(fleet, "ann", "POST", "/jobs", data=lines()).text.splitlines()[:2]
     assert '"id"' in first and "no-key" in second
     call(fleet, "adam", "DELETE", f"/groups/{group}")
-    assert job in stays.text
+    assert job in admin_stream.text
 
 
 def test_a_broken_file_keeps_the_old_keys(fleet, keys):
     keys.write(keys.line("bob", "boss"))
-    event = eventually(lambda: fleet.events("keys-refused"), what="the log says so")[0]
+    event = eventually(lambda: fleet.events("keys-refused"), what="the event keys-refused")[0]
     assert "line 1: there is no role 'boss'" in event["reason"] and call(fleet, "ann").status_code == 200
     keys.path.unlink()
-    eventually(lambda: len(fleet.events("keys-refused")) == 2, what="the log says so")
+    eventually(lambda: len(fleet.events("keys-refused")) == 2, what="the event keys-refused")
     assert call(fleet, "ann").status_code == 200
-    read_again(fleet, keys, keys.line("bob"))
+    reload_keys(fleet, keys, keys.line("bob"))
     refused(call(fleet, "ann"), 401, "no-key")
 
 
 def test_the_last_key_can_be_revoked(fleet, keys):
-    read_again(fleet, keys, "# " + keys.line("ann", "submit"))
+    reload_keys(fleet, keys, "# " + keys.line("ann", "submit"))
     refused(call(fleet, "ann"), 401, "no-key")
     refused(fleet.call("GET", "/stats"), 401, "no-key")
-    read_again(fleet, keys, keys.line("ann", "submit"))
+    reload_keys(fleet, keys, keys.line("ann", "submit"))
     assert call(fleet, "ann").status_code == 200
 
 
-def test_rights_after_the_output_of_sha256sum_hold(fleet, keys):
+def test_roles_and_options_apply_after_pasted_sha256sum_output(fleet, keys):
     digest = {name: hashlib.sha256(f"key-of-{name}".encode()).hexdigest() for name in ("ann", "bob", "old", "adam")}
-    read_again(fleet, keys, f"ann:{digest['ann']}  -:submit", f"{digest['bob']}  bob:submit",
-               f"old:{digest['old']}  -:admin:expires=2020-01-01", f"adam:{digest['adam']}  -")
+    reload_keys(fleet, keys, f"ann:{digest['ann']}  -:submit", f"{digest['bob']}  bob:submit",
+                f"old:{digest['old']}  -:admin:expires=2020-01-01", f"adam:{digest['adam']}  -")
     for name in "ann", "bob":
         refused(call(fleet, name, path="/audit"), 403, "not-allowed", "submit")
     refused(call(fleet, "old"), 401, "no-key", "expired")
@@ -100,14 +100,14 @@ def test_a_key_expires(fleet, keys):
     today = datetime.datetime.now(datetime.timezone.utc).date()
     yesterday, tomorrow = (today + datetime.timedelta(days=days) for days in (-1, 1))
     cookie = {"Cookie": call(fleet, "ann", "POST", "/session").headers["Set-Cookie"].split(";")[0]}
-    read_again(fleet, keys, keys.line("ann", "submit", f"expires={yesterday}"),
-               keys.line("adam", "admin", f"expires={tomorrow}"))
+    reload_keys(fleet, keys, keys.line("ann", "submit", f"expires={yesterday}"),
+                keys.line("adam", "admin", f"expires={tomorrow}"))
     refused(call(fleet, "ann"), 401, "no-key", "expired")
     refused(fleet.call("GET", "/stats", headers=cookie), 401, "no-key")
     assert call(fleet, "adam").status_code == 200
 
 
-def test_the_log_says_who_did_what(fleet):
+def test_the_log_names_the_key_of_each_action_but_never_its_secret(fleet):
     job = call(fleet, "ann", "POST", "/jobs/spin?seconds=0").json()["id"]
     steps = [("DELETE", f"/jobs/{job}", "job-cancelled", {"job_id": job}),
              ("POST", "/kinds/image/pause", "kind-paused", {"kind": "image"}),
@@ -128,12 +128,12 @@ def test_the_log_says_who_did_what(fleet):
         assert "key-of" not in text and hashlib.sha256(b"key-of-ann").hexdigest() not in text
 
 
-def test_the_log_has_schedules_and_looks_at_what_is_of_others(fleet):
+def test_the_log_records_schedule_changes_and_access_to_other_senders_schedules(fleet):
     body = {"cron": "0 0 1 1 *", "job": {"kind": "spin", "params": {"seconds": 0}}}
     path = call(fleet, "adam", "POST", "/schedules", json=body).headers["Location"]
     refused(call(fleet, "ann", "DELETE", path), 404, "not-found")
     assert [(line["by"], line["error"]) for line in fleet.events("refused")] == [("ann", "not-found")]
-    for method, below in ("POST", "/pause"), ("GET", ""), ("POST", "/resume"), ("DELETE", ""):
-        call(fleet, "adam", method, path + below)
-    acts = [line["act"] for line in fleet.events("schedule-changed", by="adam")]
-    assert acts == ["make", "pause", "resume", "delete"]
+    for method, suffix in ("POST", "/pause"), ("GET", ""), ("POST", "/resume"), ("DELETE", ""):
+        call(fleet, "adam", method, path + suffix)
+    actions = [line["act"] for line in fleet.events("schedule-changed", by="adam")]
+    assert actions == ["make", "pause", "resume", "delete"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Options that every job takes, whatever its kind: so far a label, by which jobs are found."""
+"""Labels: an option of jobs of every kind, by which jobs can be listed."""
 
 import json
 import uuid
@@ -29,7 +29,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     return fleet
 
 
-def test_a_label_finds_its_jobs(fleet):
+def test_jobs_can_be_listed_by_label(fleet):
     night, other = "Nachtlauf 7 %", "Nachtlauf"
     jobs = [fleet.submit("hash", b"x", iterations=1, label=night), fleet.submit("spin", seconds=0, label=night)]
     fleet.submit("spin", seconds=0, label=other)
@@ -41,7 +41,7 @@ def test_a_label_finds_its_jobs(fleet):
     assert jobs[0] in client.out("ls", "--label", night) and night in client.out("status", jobs[0])
 
 
-def test_a_command_keeps_its_parameter_of_that_name(fleet):
+def test_a_commands_own_parameter_named_label_wins_over_the_option(fleet):
     both = fleet.wait_end(fleet.submit("command", command="print", label="abc", **{"job.label": "mine"}))
     assert both["label"] == "mine" and fleet.result(both["id"]).text == "abc\n"
     alone = fleet.wait_end(fleet.submit("command", command="print", label="abc"))
@@ -50,7 +50,7 @@ def test_a_command_keeps_its_parameter_of_that_name(fleet):
     assert plain["label"] == "abc" and fleet.result(plain["id"]).text == "X"
 
 
-def test_what_is_no_label_is_refused(fleet):
+def test_an_invalid_or_repeated_label_is_refused(fleet):
     for label in "", "x" * 129, "a%0Ab", "a%1B[1mb":
         refused(fleet.call("PUT", f"/enqueue?iterations=1&label={label}", data=b"x"), 400, "bad-parameter", "label")
     for pair in "label=b", "job.label=b":
@@ -58,7 +58,7 @@ def test_what_is_no_label_is_refused(fleet):
     refused(fleet.call("PUT", "/enqueue?iterations=1&job.colour=a", data=b"x"), 400, "bad-parameter", "job.colour")
 
 
-def test_a_repeated_request_has_the_same_label(fleet):
+def test_an_idempotent_repeat_must_have_the_same_label(fleet):
     def submit(label):
         return fleet.call("PUT", "/enqueue", params={"iterations": 1, "label": label}, data=b"x",
                           headers={"Idempotency-Key": "labelled"})
@@ -69,18 +69,18 @@ def test_a_repeated_request_has_the_same_label(fleet):
 
 
 def test_a_label_survives_the_loss_of_the_record(fleet):
-    """It is a header of the message, so a foreign producer can write one, too; what is no label there is none."""
+    """The label is a message header, so a foreign producer can set one too. An invalid one is ignored."""
     fleet.workers[0].stop()
-    job, foreign, odd = fleet.submit("spin", seconds=0), str(uuid.uuid4()), str(uuid.uuid4())
+    job, foreign, invalid = fleet.submit("spin", seconds=0), str(uuid.uuid4()), str(uuid.uuid4())
     ours = fleet.submit("spin", seconds=0, label="ours")
     with fleet.servers.amqp() as connection:
         channel = connection.channel()
         assert [channel.basic_get("millrace.spin")[1].headers.get("label") for _ in range(2)] == [None, "ours"]
-    for each, label in (foreign, "from afar"), (odd, "x" * 500):
+    for each, label in (foreign, "from afar"), (invalid, "x" * 500):
         publish(fleet.servers, message_id=each, headers={"params": '{"iterations":1}', "label": label})
     fleet.servers.store().flushall()
     fleet.workers[0].start()
-    for each, label in (ours, "ours"), (foreign, "from afar"), (odd, None), (job, None):
+    for each, label in (ours, "ours"), (foreign, "from afar"), (invalid, None), (job, None):
         record = eventually(lambda each=each: (r := fleet.job(each)) and r["state"] == "completed" and r, deadline=30)
         assert record.get("label") == label
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Matrices beyond a message when something goes wrong: a wrong number, a full disk, a gateway that starts again."""
+"""Matrices too large for a message, under faults: a wrong element, a full disk, a gateway restart."""
 import io
 import os
 
@@ -14,13 +14,13 @@ from timing import release, start_holding_worker
 
 @pytest.fixture
 def servers(standing_servers):
-    """Empty for each test, but with the queues that the one before had made."""
+    """Emptied for each test. The queues that earlier tests declared remain."""
     standing_servers.empty()
     return standing_servers
 
 
 @pytest.mark.parametrize("side", [8, 90])
-def test_a_product_with_one_wrong_number_is_not_a_result(make_fleet, servers, side):
+def test_a_product_with_one_wrong_element_fails_verification_and_is_retried(make_fleet, servers, side):
     """The executor of this test flips one element of the first product that it computes."""
     fleet = make_fleet(servers, MILLRACE_INLINE_MAX=INLINE_MAX)
     fleet.start_gateway()
@@ -29,7 +29,7 @@ def test_a_product_with_one_wrong_number_is_not_a_result(make_fleet, servers, si
     a = operand(1, side, side, "f8", "C")
     job = submit(fleet, npy(a), npy(a), deadline=3600)  # not in a bundle, whose jobs are never in progress
     fleet.wait_state(job, "in-progress")
-    assert fleet.call("POST", "/kinds/matrix/pause").ok  # or the job is retrying for one second only
+    assert fleet.call("POST", "/kinds/matrix/pause").ok  # otherwise the state retrying lasts only one second
     release(worker)
     retrying = fleet.wait_state(job, "retrying")
     assert retrying["error"]["code"] == "not-verified" and retrying["attempt"] == 1
@@ -38,12 +38,12 @@ def test_a_product_with_one_wrong_number_is_not_a_result(make_fleet, servers, si
     assert record["attempt"] == 2
     assert_is_product(result(fleet, job), a, a)
     eventually(lambda: "millrace_unverified_products_total 1" in fleet.call("GET", "/metrics").text,
-               what="the worker's next beat")
+               what="the worker's next heartbeat")
 
 
-@pytest.mark.parametrize("cut", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])
-def test_a_full_disk_under_a_product_is_tried_again(make_fleet, servers, small_disk, cut):
-    """And its worker goes on with jobs that need no disk."""
+@pytest.mark.parametrize("tiling", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])
+def test_a_product_is_retried_if_the_disk_is_full(make_fleet, servers, small_disk, tiling):
+    """Meanwhile the worker still runs jobs that need no disk."""
     fleet = make_fleet(servers, MILLRACE_INLINE_MAX=INLINE_MAX, MILLRACE_ATTEMPTS_MAX=10)
     fleet.blob_dir = os.path.join(small_disk, "blobs")
     fleet.start_gateway()
@@ -51,14 +51,14 @@ def test_a_full_disk_under_a_product_is_tried_again(make_fleet, servers, small_d
     executors = worker.executors()
     ballast = os.path.join(small_disk, "ballast")
     with open(ballast, "wb") as file:
-        file.write(b"x" * 2_900_000)  # room for two tiles of half a MB, not for the product
+        file.write(b"x" * 2_900_000)  # leaves space for two tiles of 0.5 MB, but not for the product
     a, b = philox(500, 300, 1), philox(300, 500, 2)
-    job = submit_json(fleet, random_operand(500, 300, 1), random_operand(300, 500, 2), **cut)
+    job = submit_json(fleet, random_operand(500, 300, 1), random_operand(300, 500, 2), **tiling)
     retrying = eventually(lambda: fleet.call("GET", "/jobs", params={"state": "retrying"}).json()["jobs"])
     assert retrying[0]["error"]["code"] == "disk-full" and "no room" in retrying[0]["error"]["detail"]
-    assert (retrying[0]["id"] == job) == (not cut)
+    assert (retrying[0]["id"] == job) == (not tiling)
     completed(fleet, submit_json(fleet, [[2]], [[3]]))
-    eventually(lambda: os.listdir(os.path.join(fleet.blob_dir, "tmp")) == [], what="nothing left of it")
+    eventually(lambda: os.listdir(os.path.join(fleet.blob_dir, "tmp")) == [], what="the partial result is removed")
     os.unlink(ballast)
     completed(fleet, job)
     assert_is_product(result(fleet, job), a, b)

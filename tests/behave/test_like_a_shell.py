@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A sent program gives the result of the same line in a local shell (shell_lines.py), in both sandboxes. Where it
+"""A sent program gives the same result as the same line in a local shell (shell_lines.py), in both sandboxes. Where it
 cannot, the error names the cause."""
 
 import hashlib
@@ -20,7 +20,7 @@ from shell_lines import INPUT, LINES, POOLS, Link
 ENVIRONMENTS = {"plain": {"interpreter": PYTHON},
                 "lib": {"interpreter": PYTHON, "environment": {"PYTHONPATH": "lib"}},
                 "science": {"interpreter": PYTHON, "modules": ["pandas", "sklearn.cluster", "sklearn.ensemble"]}}
-# Landlock as in Linux 6.1, where the most is left to the executor.
+# Landlock is limited to the features of Linux 6.1, which leaves the most work to the executor.
 SANDBOXES = {"namespaces": [], "landlock": lacking("namespaces,scopes")}
 # A slot keeps one warm interpreter, so the lines of an environment run together.
 ROWS = [pytest.param(name, marks=[pytest.mark.part("long")] if LINES[name].is_long else [])
@@ -68,7 +68,7 @@ def send(fleet, files):
 
 
 def run_locally(line, home):
-    """Its result once all of its processes have ended: they inherit a pipe, which cat reads to its end."""
+    """Returns the line's result once all its processes have ended. They inherit a pipe, which cat reads until EOF."""
     work, source, target = home / "work", home / "input", home / "result"
     for folder in work, home / "tmp":
         folder.mkdir()
@@ -107,7 +107,7 @@ def test_a_job_does_not_see_what_an_earlier_one_did_to_its_files(fleet):
 
 
 def test_hard_links_are_copied_once(fleet):
-    """Else a small archive could make the guard write terabytes."""
+    """Otherwise a small archive could make the guard write terabytes."""
     archive = io.BytesIO(pack({"a": "one\n", "other": "two\n"}))
     with tarfile.open(fileobj=archive, mode="a") as tar:
         for name in "b", "deep/c":
@@ -120,12 +120,12 @@ def test_hard_links_are_copied_once(fleet):
         assert output(fleet, "sh", "-c", line, program=program).text == "one\nmore\n3\n1\n"
 
 
-def test_files_without_a_time_get_the_same_one(fleet):
+def test_files_without_a_modification_time_all_get_the_same_one(fleet):
     program = send(fleet, {f"{number}.c": "x" * 100_000 for number in range(100)})
     assert output(fleet, "sh", "-c", r"find . -type f -printf '%T@\n' | sort -u | wc -l", **program).text == "1\n"
 
 
-def test_make_rebuilds_what_is_stale_at_home(fleet, tmp_path):
+def test_make_rebuilds_the_same_targets_as_on_the_clients_machine(fleet, tmp_path):
     files = {"Makefile": "all: fresh stale\n%: %.in\n\tcp $< $@\n", "fresh.in": "rebuilt\n", "fresh": "kept\n",
              "stale": "old\n", "stale.in": "new\n"}
     for order, (name, text) in enumerate(files.items()):
@@ -134,11 +134,11 @@ def test_make_rebuilds_what_is_stale_at_home(fleet, tmp_path):
     packed = subprocess.run([os.path.join(BUILD, "pack-probe"), "."], cwd=tmp_path, capture_output=True, check=True)
     program = fleet.call("PUT", "/programs", data=packed.stdout, headers=KEY).json()["id"]
     line = "sh", "-c", "make -s && cat fresh stale"
-    at_home = subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
-    assert output(fleet, *line, program=program).text == at_home == "kept\nnew\n"
+    local = subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+    assert output(fleet, *line, program=program).text == local == "kept\nnew\n"
 
 
-def test_an_unrelated_name_leaves_the_interpreter_warm(fleet):
+def test_a_file_that_shadows_no_module_keeps_the_interpreter_warm(fleet):
     files = {"job.py": "import sys; print('ctypes' in sys.modules)", "own/__init__.py": "", "own/json.py": ""}
     assert output(fleet, "python3", "job.py", **send(fleet, files)).text == "True\n"
 
@@ -146,21 +146,21 @@ def test_an_unrelated_name_leaves_the_interpreter_warm(fleet):
 # ---- processes that outlive the program -------------------------------------------------------
 
 
-def said(fleet, job):
+def job_output(fleet, job):
     return fleet.call("GET", f"/jobs/{job}/output").text
 
 
 @pytest.mark.parametrize("line", ["sleep 600 &", "tail -f /dev/null > /dev/null &", "yes > /dev/null &"])
-def test_a_leftover_that_cannot_add_to_the_result_is_not_waited_for(fleet, line):
+def test_a_background_process_that_cannot_add_to_the_result_is_not_waited_for(fleet, line):
     job = submit(fleet, "sh", "-c", f"{line} echo done").json()["id"]
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
-    assert "idle" not in said(fleet, job)
+    assert "idle" not in job_output(fleet, job)
 
 
-def test_an_idle_leftover_is_killed_and_named(fleet):
+def test_an_idle_background_process_is_killed_and_named_in_the_output(fleet):
     job = submit(fleet, "sh", "-c", "tail -f /dev/null & echo done > {out}").json()["id"]
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
-    eventually(lambda: "killed 'tail', which was idle" in said(fleet, job))
+    eventually(lambda: "killed 'tail', which was idle" in job_output(fleet, job))
 
 
 def test_a_program_that_fails_does_not_wait_for_its_writers(fleet):
@@ -168,18 +168,18 @@ def test_a_program_that_fails_does_not_wait_for_its_writers(fleet):
 
 
 @pytest.mark.part("long")
-def test_a_writer_that_never_ends_meets_the_time_limit(fleet):
+def test_a_writer_that_never_ends_causes_a_timeout(fleet):
     record = failed(fleet, "timeout", arguments=["sh", "-c", "exec > {out}; tail -f /dev/null & echo part"], attempts=1,
                     timeout=max(8, seconds_to_start()))
-    eventually(lambda: "'tail' is still running" in said(fleet, record["id"]))
+    eventually(lambda: "'tail' is still running" in job_output(fleet, record["id"]))
 
 
-def test_a_state_is_whole_when_the_job_goes_on(fleet):
+def test_background_writes_to_the_state_folder_finish_before_the_job_resumes(fleet):
     line = 'cd $MILLRACE_STATE; if [ -e a ]; then cat a; else : > a; echo whole > >(sleep 1; cat >> a); exit 85; fi'
     assert output(fleet, "bash", "-c", line).text == "whole\n"
 
 
-# ---- what cannot run -----------------------------------------------------------------------------
+# ---- programs that cannot run --------------------------------------------------------------------
 
 TRUE = pathlib.Path("/usr/bin/true").read_bytes()
 UNSTARTABLE = {
@@ -210,7 +210,7 @@ def test_the_cause_is_named_when_a_program_cannot_start(fleet, name):
     ("import socket; socket.socket()", '"network": true'),
     ("import pty; pty.openpty()", "no terminal"),
     ("open('/etc/fstab')", '"folders"')], ids=["forkserver", "manager", "socket", "terminal", "etc"])
-def test_the_remedy_is_named_when_a_program_meets_the_sandbox(fleet, code, remedy):
+def test_the_remedy_is_named_when_the_sandbox_blocks_a_program(fleet, code, remedy):
     failed(fleet, "command-failed", remedy, arguments=["python3", "-c", code])
 
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lines of test_like_a_shell.py for which the worker must look into its job's processes, on one that is not root,
-as in a pod."""
+"""Runs some lines of test_like_a_shell.py on a worker that is not root, as in a pod. They are the lines for which the
+worker must inspect its job's processes."""
 
 import os
 import shutil
@@ -12,7 +12,7 @@ from test_like_a_shell import SANDBOXES, no_workers  # noqa: F401 (a fixture)
 
 from lacking import LANDLOCK
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="it changes the user")
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch to another user")
 NOBODY = 65534
 
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs whose message is lost: how the store tells them from others and ends them, and a gateway that does so."""
+"""Jobs whose message is lost: how the store's script finds and then republishes or fails them, and the same in a
+fleet."""
 
 import json
 import time
@@ -14,139 +15,140 @@ MINUTE = 60_000
 
 
 def age(store, job, ms, running=False):
-    """It has been pending, or running, for so long."""
+    """Makes it seem that the job has been pending, or running, for `ms`."""
     store.r.zadd(f"ix:{KIND}", {job.id: (RUNNING if running else 0) + store.now() - ms})
 
 
-def look(store, since=0, until=0):
+def find_suspects(store, since=0, until=0):
     return json.loads(store.call("lost", "look", KIND, since, until)[1])
 
 
-def end(store, *jobs, marks=None):
-    """Ids of those that are published again, and of those that have failed."""
-    marks = marks or look(store)["jobs"]
+def declare_lost(store, *jobs, marks=None):
+    """Treats the jobs' messages as lost. Returns the ids of the republished jobs and of the failed jobs."""
+    marks = marks or find_suspects(store)["jobs"]
     pairs = [part for job in jobs for part in (job.id, marks[job.id])]
     answer = json.loads(store.call("lost", "end", DAY, *pairs)[1])
     return list(answer["again"]), list(answer["failed"])
 
 
-def vanished(store, job):
-    """A worker has claimed it, and died long ago."""
+def orphan(store, job):
+    """Makes it seem that a worker claimed the job and died long ago."""
     lease = store.leased(job)
     store.r.hset(f"job:{job.id}", "lease", store.now() - 2 * MINUTE)
     age(store, job, 3 * MINUTE, running=True)
     return lease
 
 
-# ---- which jobs ------------------------------------------------------------------
+# ---- finding the jobs ------------------------------------------------------------
 
 
-def test_lost__looks_at_jobs_that_should_have_a_message(store):
+def test_lost__suspects_only_old_jobs_that_should_have_a_message(store):
     old, young, held, leased, gone, retrying = (make_pending(store) for _ in range(6))
     for job in (old, held):
         age(store, job, MINUTE)
     store.r.zadd("outbox", {held.id: 1})
     store.leased(leased)
     age(store, leased, 3 * MINUTE, running=True)
-    vanished(store, gone)
+    orphan(store, gone)
     store.fail(store.leased(retrying))
-    first = look(store)["jobs"]
+    first = find_suspects(store)["jobs"]
     assert set(first) == {old.id, gone.id} and young
-    assert look(store)["jobs"] == first
+    assert find_suspects(store)["jobs"] == first
     store.leased(gone, "w2")
-    assert set(look(store)["jobs"]) == {old.id}
+    assert set(find_suspects(store)["jobs"]) == {old.id}
 
 
-@pytest.mark.parametrize(("queues", "told"), [
+@pytest.mark.parametrize(("queues", "expected"), [
     ({KIND: {"consumers": 2, "quiet_ms": 5000}}, (2, True)),
     ({KIND: {"consumers": 2, "quiet_ms": 500}}, (2, False)),
     ({"other": {"consumers": 1, "quiet_ms": 0}}, (0, True)),
     (None, (-1, False)),
 ])
-def test_lost__asks_workers_for_messages_of_this_kind(store, queues, told):
+def test_lost__reads_consumers_and_idle_time_of_the_kind_from_heartbeats(store, queues, expected):
     beat = json.dumps({"id": "w1", **({"queues": queues} if queues else {})})
     store.call("beat", "w1", beat, "")
-    now = int(store.r.zscore("workers", "w1"))  # the time of the beat
-    answer = look(store, now - 2000, now - 1000)
-    assert (answer["consumers"], answer["is_quiet"]) == told
-    late = look(store, now - 2000, now + 1000)
-    assert not late["is_quiet"] or KIND not in queues, "it has said nothing since"
+    now = int(store.r.zscore("workers", "w1"))  # the time of the heartbeat
+    answer = find_suspects(store, now - 2000, now - 1000)
+    assert (answer["consumers"], answer["is_quiet"]) == expected
+    late = find_suspects(store, now - 2000, now + 1000)
+    assert not late["is_quiet"] or KIND not in queues, "the worker has sent no heartbeat since"
 
 
-# ---- how they end ------------------------------------------------------------------
+# ---- republishing or failing them --------------------------------------------------
 
 
-def test_lost__fails_what_had_its_input_in_the_message(store):
+def test_lost__fails_a_job_whose_input_was_in_the_message(store):
     job, other = make_pending(store, idem="key", digest="d"), make_pending(store)
     age(store, job, MINUTE)
     age(store, other, MINUTE)
-    assert end(store, job) == ([], [job.id])
+    assert declare_lost(store, job) == ([], [job.id])
     record = store.record(job)
     assert (record["state"], record["code"], record["input"]) == ("failed", "message-lost", "0")
     assert "submit the job again" in record["detail"] and store.state(other) == "pending"
-    assert store.claim(job) == "terminal", "should the message be somewhere all the same"
+    assert store.claim(job) == "terminal", "a message that turns up later must not run"
 
 
-def test_lost__publishes_again_what_has_its_input_in_blobs(store):
+def test_lost__republishes_a_job_whose_input_is_in_blobs(store):
     job = Job(store, refs='{"blobs":["b-1"]}')
     assert store.call("create", job.id, KIND, job.created, 0, 3, "", "", "", job.refs, "", b"packed") == "ok"
     store.accept(job)
     age(store, job, MINUTE)
-    marks = look(store)["jobs"]
-    assert end(store, job) == ([job.id], [])
+    marks = find_suspects(store)["jobs"]
+    assert declare_lost(store, job) == ([job.id], [])
     _, until, *items = store.call("outbox_take", 10)
     assert items == [job.id, "packed"]
     store.call("outbox_done", job.id, until)
-    assert end(store, job, marks=marks) == ([], []), "another gateway is late"
+    assert declare_lost(store, job, marks=marks) == ([], []), "a second gateway's late call changes nothing"
     store.finish(store.leased(job))
     assert "message" not in store.record(job)
 
 
-def test_lost__leaves_alone_what_has_moved(store):
+def test_lost__ignores_a_job_that_has_changed_since_the_check(store):
     job = make_pending(store)
     age(store, job, MINUTE)
-    marks = look(store)["jobs"]
+    marks = find_suspects(store)["jobs"]
     lease = store.leased(job)
-    assert end(store, job, marks=marks) == ([], [])
+    assert declare_lost(store, job, marks=marks) == ([], [])
     assert store.finish(lease) == "ok"
 
 
-def test_lost__ends_a_job_in_its_group(store):
+def test_lost__counts_the_failure_in_the_jobs_group(store):
     name = store.make_set()
     job = make_pending(store, group=name)
     age(store, job, MINUTE)
-    assert end(store, job) == ([], [job.id])
+    assert declare_lost(store, job) == ([], [job.id])
     assert store.view(name)["failed"] == 1
 
 
-def test_lost__brings_a_product_in_tiles_back_by_its_kept_input(store, group):
+def test_lost__republishes_a_tiled_product_from_its_stored_input(store, group):
     group.split()
-    members = group.relay()
+    tiles = group.relay()
     age(store, group.parent, 2 * MINUTE, running=True)
-    age(store, members[0], MINUTE)
-    vanished(store, members[1])
-    again, failed = end(store, group.parent, members[0], members[1])
-    assert set(again) == {group.parent.id, members[0].id, members[1].id} and not failed
+    age(store, tiles[0], MINUTE)
+    orphan(store, tiles[1])
+    again, failed = declare_lost(store, group.parent, tiles[0], tiles[1])
+    assert set(again) == {group.parent.id, tiles[0].id, tiles[1].id} and not failed
     assert set(group.relay()) == {0, 1}
-    for job in members.values():
+    for job in tiles.values():
         finish_member(store, job)
     assert group.state() == "completed"
 
 
-def test_lost__cancels_a_tile_that_nobody_waits_for(store, group):
+def test_lost__cancels_a_tile_of_a_cancelled_product(store, group):
     group.split()
-    members = group.relay()
-    age(store, members[0], MINUTE)
+    tiles = group.relay()
+    age(store, tiles[0], MINUTE)
     store.cancel(group.parent)
-    assert end(store, members[0]) == ([], []) and store.state(members[0]) == "cancelled"
+    assert declare_lost(store, tiles[0]) == ([], []) and store.state(tiles[0]) == "cancelled"
 
 
 # ---- a fleet -------------------------------------------------------------------------
 
 
-def test_lost__jobs_end_in_a_fleet_and_others_are_left_alone(standing_servers, renewed_fleet):
-    """Messages are purged: small inputs are gone with them, a large one is still there. A worker serves one of the two
-    kinds. Another job runs, and the message of one is with a program that says nothing."""
+def test_lost__a_fleet_ends_purged_jobs_and_leaves_others_alone(standing_servers, renewed_fleet):
+    """The queues are purged: small inputs are lost with their messages, a large one survives as a blob. The worker
+    serves only one of the two purged kinds. Two jobs must be left alone: one is running, and the other's message is
+    held by a consumer that sends no heartbeats."""
     fleet, redis = renewed_fleet, standing_servers.store()
     small, large = fleet.submit_hash(b"x"), fleet.submit_hash(b"x" * 300_000)
     unserved, held = fleet.submit_matrix([[1]], [[1]]), fleet.submit("spin", seconds=0)

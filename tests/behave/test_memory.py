@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs that take too much memory are ended by their worker, which lives on."""
+"""A worker kills jobs that use too much memory, and keeps running itself."""
 
 import json
 import subprocess
@@ -8,7 +8,7 @@ import pytest
 from harness import eventually
 
 MIB = 1 << 20
-TAKE = """
+ALLOCATE = """
 import os, sys, time
 def take(mib): return bytearray(b"x") * (mib << 20)
 mine = take(int(sys.argv[1]))
@@ -20,15 +20,15 @@ for _ in range(3):
 for _ in range(3): os.wait()
 print("done")
 """
-# A container's view: the group's own files at the top.
-PLACE = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgroup && exec "$@"')
+# Mounts a folder at /sys/fs/cgroup, where a container sees the files of its own cgroup.
+WITH_CGROUP = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgroup && exec "$@"')
 
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     path = tmp_path_factory.mktemp("commands") / "commands.json"
     path.write_text(json.dumps({
-        "family": {"argv": ["/usr/bin/python3", "-c", TAKE, "{mine}", "{theirs}", "{seconds}"], "input": "none",
+        "family": {"argv": ["/usr/bin/python3", "-c", ALLOCATE, "{mine}", "{theirs}", "{seconds}"], "input": "none",
                    "parameters": {name: {"pattern": "[0-9]+"} for name in ("mine", "theirs", "seconds")}}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=path, MILLRACE_MEMORY_MAX=120 * MIB)
     fleet.start_gateway()
@@ -40,29 +40,29 @@ def test_memory__all_processes_of_a_program_count_together(fleet):
     job = fleet.submit("command", command="family", attempts=1, mine=1, theirs=60, seconds=100)
     error = fleet.wait_end(job)["error"]
     assert error["code"] == "out-of-memory" and "all its processes together; it may take 120 MiB" in error["detail"]
-    taken = int(error["detail"].split(" MiB")[0].split()[-1])
-    assert 120 <= taken <= 250, error
+    used = int(error["detail"].split(" MiB")[0].split()[-1])
+    assert 120 <= used <= 250, error
     job = fleet.submit("command", command="family", attempts=1, mine=60, theirs=1, seconds=1)
-    assert fleet.wait_end(job)["state"] == "completed", "what they share counts once"
+    assert fleet.wait_end(job)["state"] == "completed", "shared memory counts once"
     worker.stop()
 
 
-def test_memory__the_largest_job_ends_before_its_container(fleet, tmp_path):
-    group = tmp_path / "group"
-    group.mkdir()
+def test_memory__the_largest_job_is_killed_before_the_container_runs_out(fleet, tmp_path):
+    cgroup = tmp_path / "group"
+    cgroup.mkdir()
     files = {"memory.max": 800 * MIB, "memory.current": 795 * MIB,
              "memory.stat": f"anon 1\nactive_file {50 * MIB}\ninactive_file {30 * MIB}\nslab_reclaimable {20 * MIB}\n"}
     for name, text in files.items():
-        (group / name).write_text(f"{text}\n")
-    within = (*PLACE, group)
+        (cgroup / name).write_text(f"{text}\n")
+    within = (*WITH_CGROUP, cgroup)
     if subprocess.run([*within, "true"], capture_output=True, check=False).returncode:
-        pytest.skip("no namespace of mounts may be made here")
+        pytest.skip("this machine does not allow a new mount namespace")
     worker = fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=2, within=[str(word) for word in within])
     small, large = (fleet.submit("command", command="family", attempts=1, mine=mib, theirs=1, seconds=100)
                     for mib in (2, 60))
     for job in (small, large):
         fleet.wait_state(job, "in-progress")
-    (group / "memory.stat").write_text("anon 1\nactive_file 0\ninactive_file 0\n")
+    (cgroup / "memory.stat").write_text("anon 1\nactive_file 0\ninactive_file 0\n")
     error = fleet.wait_end(large)["error"]
     assert error["code"] == "out-of-memory" and "the container of its worker has 800 MiB" in error["detail"]
     assert fleet.job(small)["state"] == "in-progress" and worker.is_alive()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Names and labels come from anybody. They stay text in the job log, on a terminal and in JSON."""
+"""File names and labels are untrusted. They stay plain text in the job log, on a terminal and in JSON."""
 
 import csv
 import json
@@ -10,7 +10,7 @@ import pytest
 
 from harness import BUILD, patience
 
-STEERING = "\x1b\x7f\x85\x9b\u2028\u202e\u2066"
+CONTROL_CHARS = "\x1b\x7f\x85\x9b\u2028\u202e\u2066"
 
 
 @pytest.fixture(name="millrace", scope="module")
@@ -22,7 +22,7 @@ def _millrace(standing_fleet):
         done = subprocess.run([os.path.join(BUILD, "millrace"), "--url", standing_fleet.gateways[0].url, *words],
                               env=env, capture_output=True, timeout=90 * patience(), check=False)
         assert done.returncode == status, done.stderr
-        assert not set(STEERING) & set((done.stdout + done.stderr).decode()), done
+        assert not set(CONTROL_CHARS) & set((done.stdout + done.stderr).decode()), done
         return done.stdout.decode()
     return call
 
@@ -44,17 +44,17 @@ def test_no_name_in_the_job_log_is_a_formula_or_opens_a_quote(millrace, tmp_path
     assert sorted(cells) == sorted([*("./" + name for name in guarded), *plain, "a???????=1"])
 
 
-def test_names_of_files_do_not_steer_a_terminal(millrace, tmp_path):
-    name = f"a{STEERING}b"
+def test_file_names_cannot_send_control_characters_to_a_terminal(millrace, tmp_path):
+    name = f"a{CONTROL_CHARS}b"
     files = make_files(tmp_path / "files", [name])
-    words = ["map", "--ops", "flip:h", files]  # it is no image, and fails
-    assert "a????" in millrace(*words, tmp_path / f"plan{STEERING}", "--dry-run")
+    words = ["map", "--ops", "flip:h", files]  # the file is not an image, so the job fails
+    assert "a????" in millrace(*words, tmp_path / f"plan{CONTROL_CHARS}", "--dry-run")
     assert json.loads(millrace(*words, tmp_path / "plan", "--dry-run", "--json"))["name"] == name
-    assert "failed: a????" in millrace(*words, tmp_path / f"text{STEERING}", status=1)
+    assert "failed: a????" in millrace(*words, tmp_path / f"text{CONTROL_CHARS}", status=1)
     assert json.loads(millrace(*words, tmp_path / "json", "--json", status=1))["failures"][0]["name"] == name
 
 
-def test_a_label_does_not_steer_a_terminal(millrace):
+def test_a_label_cannot_send_control_characters_to_a_terminal(millrace):
     label = "a\x9b2J\u202eb"
     job = millrace("submit", "spin", "seconds=0", f"label={label}").strip()
     assert "a??2J???b" in millrace("status", job)
