@@ -1,4 +1,4 @@
-# Programs that the system tests drive.
+# Helper programs and libraries for the tests in this folder.
 add_executable(broker_driver broker_driver.c)
 target_link_libraries(broker_driver broker)
 add_executable(blob_driver blob_driver.c)
@@ -6,18 +6,18 @@ target_link_libraries(blob_driver blob)
 add_library(hanging_dns SHARED hanging_dns.c)
 set_target_properties(hanging_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
-# An executor whose first product is wrong: its check has to find it.
+# An executor that corrupts its first product, which verification must detect.
 set(executor ${CMAKE_SOURCE_DIR}/worker/executor)
 add_executable(millrace-exec-flip flip.c ${executor}/main.c)
 target_compile_definitions(millrace-exec-flip PRIVATE MILLRACE_FLIP)
 target_link_libraries(millrace-exec-flip PRIVATE executor kind_runs_flip)
 
-# The product with one more kind, `sample`, and its program, in a folder of their own: what knows the number of kinds is
-# compiled once more.
+# A gateway, worker and executor with one more kind, `sample`, built into a folder of their own. The sources that depend
+# on the number of kinds are compiled again.
 function(sources_of target out)
     get_target_property(files ${target} SOURCES)
     get_target_property(folder ${target} SOURCE_DIR)
-    list(TRANSFORM files PREPEND ${folder}/ REGEX "^[^$]") # objects of another target are named by it
+    list(TRANSFORM files PREPEND ${folder}/ REGEX "^[^$]") # skips generator expressions, which are not paths
     set(${out} ${files} PARENT_SCOPE)
 endfunction()
 
@@ -39,6 +39,6 @@ endforeach()
 set_target_properties(sample-api PROPERTIES OUTPUT_NAME millrace-api)
 set_target_properties(sample-worker PROPERTIES OUTPUT_NAME millrace-worker)
 
-# Kind image with one file, in the jail or not.
+# Runs the kind image on one file, inside or outside the sandbox.
 add_executable(image_driver image_driver.c)
 target_link_libraries(image_driver executor kind_image)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hanging_dns.c - for LD_PRELOAD: the name server of example.com never answers. */
+/* hanging_dns.c - an LD_PRELOAD library that makes getaddrinfo hang for names that contain example.com. */
 #include <dlfcn.h>
 #include <netdb.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 
 typedef int getaddrinfo_fn(const char *, const char *, const struct addrinfo *, struct addrinfo **);
 
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the header's names are reserved ones */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): netdb.h uses reserved names */
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **out)
 {
     while (name && strstr(name, "example.com"))
