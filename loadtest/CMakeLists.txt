@@ -1,6 +1,5 @@
-# The benchmarks' own programs: floors (what the parts give when nothing stands
-# between) and load generators. Built with the product's flags, linked to none
-# of the product's code.
+# The benchmarks' programs: floors (the least work that a task needs with the same libraries and servers) and load
+# generators. They are built with the product's flags, but link none of its code except where noted.
 add_library(loadtest_tool STATIC tool.c client.c)
 target_link_libraries(loadtest_tool PUBLIC m)
 
@@ -29,8 +28,7 @@ target_link_libraries(load_submit PRIVATE loadtest_tool)
 add_executable(load_latency load_latency.c)
 target_link_libraries(load_latency PRIVATE loadtest_tool)
 
-# Large bodies. common/numtext is the one thing of the product in here: the face
-# of to_chars, whose speed is the floor.
+# Large bodies. They link common/numtext, a wrapper of to_chars, because the speed of to_chars is the floor.
 add_library(loadtest_large STATIC text.c bare.c from_chars.cc ${CMAKE_SOURCE_DIR}/common/numtext.cc)
 target_link_libraries(loadtest_large PUBLIC loadtest_tool)
 
@@ -42,10 +40,10 @@ endforeach()
 add_executable(floor_product floor_product.c)
 target_link_libraries(floor_product PRIVATE loadtest_large PkgConfig::openblas)
 
-# What the executor's check takes: measured on the executor's own code.
+# Measures the check of a matrix product, with the executor's own code.
 add_executable(cost_verify cost_verify.c)
 target_link_libraries(cost_verify PRIVATE loadtest_tool kind_runs PkgConfig::openblas)
 
-# The same for its chains of digests.
+# Measures the SHA-512 chains, with the executor's own code.
 add_executable(cost_chains cost_chains.c)
 target_link_libraries(cost_chains PRIVATE loadtest_tool kind_runs)

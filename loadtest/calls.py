@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""calls.py fleet|pool CALLS: seconds for so many calls of a function of 10 ms, by a fleet or by a local process pool.
+"""Prints the seconds that a number of Python calls take. The fleet is the one at MILLRACE_URL.
 
-The fleet is that of MILLRACE_URL. The pool has two processes.
-
-calls.py jobs JOBS: the same for so many jobs that import NumPy and do nothing.
+calls.py fleet COUNT   calls a function of 10 ms on the fleet
+calls.py pool COUNT    calls the same function in a local pool of two processes
+calls.py jobs COUNT    runs jobs on the fleet that only import NumPy
 """
 
 import concurrent.futures
@@ -20,7 +20,7 @@ PROCESSES = 2
 
 
 def compute(number: int) -> int:
-    """Keeps a core busy for as long, whatever else runs on it."""
+    """Uses CALL_SECONDS of CPU time, regardless of other load on the core."""
     end = time.thread_time() + CALL_SECONDS
     while time.thread_time() < end:
         pass
@@ -40,7 +40,7 @@ def main(side: str, calls: int) -> None:
         return
     pool = millrace.Executor() if side == "fleet" else concurrent.futures.ProcessPoolExecutor(PROCESSES)
     with pool:
-        list(pool.map(compute, range(PROCESSES)))  # both have started
+        list(pool.map(compute, range(PROCESSES)))  # warm up both processes
         began = time.monotonic()
         assert list(pool.map(compute, range(calls))) == list(range(calls))
         print(time.monotonic() - began)

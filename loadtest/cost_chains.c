@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cost_chains.c - the executor's own chains of SHA-512 (kinds/hash/run/chains.h), with no fleet around them.
+/* cost_chains.c - times the executor's SHA-512 chains (kinds/hash/run/chains.h) without a fleet.
  *
- * Usage: cost_chains TURNS. In turns of some milliseconds: one chain, sixteen, and the floor of sixteen: as many
- * additions of vectors as they have instructions that compute, none of which waits for another. Prints one JSON line
- * with the medians, in ns for an iteration of a chain. The floor is 0 on a CPU without AVX-512.
+ * Usage: cost_chains TURNS. Each turn takes a few milliseconds and times one chain, sixteen chains, and the floor for
+ * sixteen: one independent vector addition for each of their arithmetic instructions. Prints one JSON line with the
+ * medians, in ns per iteration of a chain. The floor is 0 on a CPU without AVX-512.
  */
 #include <stdio.h>
 
@@ -11,7 +11,7 @@
 #include "loadtest/tool.h"
 
 #define TURNS_MAX 100000
-#define ITERATIONS 10000 /* of a turn */
+#define ITERATIONS 10000 /* per turn */
 
 static int64_t chains_us(int count)
 {

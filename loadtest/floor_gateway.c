@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* floor_gateway.c - the gateway of the bare fleet: the way of a tiny job through the same libraries and servers, and
- * nothing else. It reads no body, checks nothing, and ends at the first trouble.
+/* floor_gateway.c - the gateway of the bare fleet: it passes a tiny job through the same libraries and servers as the
+ * product, and does nothing else. It parses no body, checks nothing, and exits at the first error.
  *
  *   bundles:  POST -> publish, with others -> confirm -> accept -> 202
  *   alone:    POST -> create -> publish -> confirm -> accept -> 202
@@ -18,109 +18,109 @@
 #include "loadtest/records.h"
 #include "loadtest/tool.h"
 
-#define BUNDLE_MAX 64 /* a job of each connection of the load */
-#define PATIENCE_MS 3
-#define RUNS 3 /* of libmicrohttpd, from an answer to the reading of the next request */
+#define BUNDLE_MAX 64 /* one job for each connection of the load generator */
+#define LINGER_MS 3
+#define RUNS 3 /* calls of MHD_run between a response and reading the next request */
 
-struct call {
-    struct call *next;
-    char         id[CLIENT_ID_BYTES];
-    int          status; /* 0: it waits */
-    bool         is_whole, is_patient;
-    char         answer[256];
+struct request {
+    struct request *next;
+    char            id[CLIENT_ID_BYTES];
+    int             status; /* 0 until the response is ready */
+    bool            is_started, is_slow_poll;
+    char            body[256];
 };
 
-struct trip { /* of some calls to a server */
-    struct trip     *next;
+struct batch { /* requests that go to the broker or to Redis together */
+    struct batch    *next;
     enum record_step step;
-    int              replies; /* that Redis owes it */
-    uint64_t         tag;     /* of its message */
+    int              replies; /* still expected from Redis */
+    uint64_t         tag;     /* the delivery tag of its message */
     size_t           count;
-    struct call     *calls[BUNDLE_MAX];
+    struct request  *requests[BUNDLE_MAX];
     struct bare_job  jobs[BUNDLE_MAX];
 };
 
-struct line {
-    struct trip *first, **end;
+struct fifo {
+    struct batch *first, **end;
 };
 
 static struct {
     amqp_connection_state_t broker;
     redisContext           *store;
     bool                    is_alone;
-    struct call            *waiting, **waiting_end;
-    size_t                  waiting_count, expected; /* as many as there were at the last answer */
-    struct line             unconfirmed, asked;
-    uint64_t                published, made;
-    int                     runs; /* that are due */
-} gw = {.waiting_end = &gw.waiting, .unconfirmed.end = &gw.unconfirmed.first, .asked.end = &gw.asked.first};
+    struct request         *waiting, **waiting_end;
+    size_t                  waiting_count, expected; /* expected: the requests in flight at the last response */
+    struct fifo             unconfirmed, in_store;
+    uint64_t                published, id_count;
+    int                     runs; /* calls of MHD_run that are still due */
+} gw = {.waiting_end = &gw.waiting, .unconfirmed.end = &gw.unconfirmed.first, .in_store.end = &gw.in_store.first};
 
-static void line_add(struct line *l, struct trip *t)
+static void fifo_push(struct fifo *f, struct batch *b)
 {
-    t->next = NULL;
-    *l->end = t;
-    l->end = &t->next;
+    b->next = NULL;
+    *f->end = b;
+    f->end = &b->next;
 }
 
-static struct trip *line_take(struct line *l)
+static struct batch *fifo_pop(struct fifo *f)
 {
-    struct trip *t = l->first;
+    struct batch *b = f->first;
 
-    l->first = t->next;
-    if (!l->first)
-        l->end = &l->first;
-    return t;
+    f->first = b->next;
+    if (!f->first)
+        f->end = &f->first;
+    return b;
 }
 
-static struct trip *trip_new(void)
+static struct batch *batch_new(void)
 {
-    struct trip *t = malloc(sizeof *t);
+    struct batch *b = malloc(sizeof *b);
 
-    if (t)
-        t->count = 0;
+    if (b)
+        b->count = 0;
     else
         tool_die("out of memory");
-    return t;
+    return b;
 }
 
-static struct trip *trip_with(struct trip *t, struct call *c)
+static struct batch *batch_add(struct batch *b, struct request *r)
 {
-    t->jobs[t->count] = (struct bare_job){0};
-    memcpy(t->jobs[t->count].id, c->id, CLIENT_ID_BYTES);
-    t->calls[t->count++] = c;
-    return t;
+    b->jobs[b->count] = (struct bare_job){0};
+    memcpy(b->jobs[b->count].id, r->id, CLIENT_ID_BYTES);
+    b->requests[b->count++] = r;
+    return b;
 }
 
 /* ---- the servers ---------------------------------------------------------------- */
 
-static void ask(struct trip *t, enum record_step step)
+static void send_to_store(struct batch *b, enum record_step step)
 {
-    t->step = step;
-    t->replies = records_ask(gw.store, step, t->jobs, t->count);
-    line_add(&gw.asked, t);
+    b->step = step;
+    b->replies = records_append(gw.store, step, b->jobs, b->count);
+    fifo_push(&gw.in_store, b);
 }
 
-static void publish(struct trip *t)
+static void publish(struct batch *b)
 {
-    t->tag = ++gw.published;
-    line_add(&gw.unconfirmed, t);
-    link_publish(gw.broker, BARE_QUEUE, (amqp_bytes_t){t->count * sizeof *t->jobs, t->jobs});
+    b->tag = ++gw.published;
+    fifo_push(&gw.unconfirmed, b);
+    link_publish(gw.broker, BARE_QUEUE, (amqp_bytes_t){b->count * sizeof *b->jobs, b->jobs});
 }
 
 static void send_bundle(bool is_late)
 {
-    struct trip *t;
+    struct batch *b;
 
-    if (!gw.waiting || gw.unconfirmed.first || gw.asked.first || (gw.waiting_count < gw.expected && !is_late))
+    if (!gw.waiting || gw.unconfirmed.first || gw.in_store.first || (gw.waiting_count < gw.expected && !is_late))
         return;
-    for (t = trip_new(); gw.waiting && t->count < BUNDLE_MAX; gw.waiting = gw.waiting->next, gw.waiting_count--)
-        trip_with(t, gw.waiting);
+    for (b = batch_new(); gw.waiting && b->count < BUNDLE_MAX; gw.waiting = gw.waiting->next, gw.waiting_count--)
+        batch_add(b, gw.waiting);
     if (!gw.waiting)
         gw.waiting_end = &gw.waiting;
-    publish(t);
+    publish(b);
 }
 
-static void take_confirms(void)
+static void read_confirms(void)
 {
     amqp_frame_t frame;
 
@@ -129,118 +129,118 @@ static void take_confirms(void)
             tool_die("the broker did not confirm");
         while (gw.unconfirmed.first &&
                gw.unconfirmed.first->tag <= ((amqp_basic_ack_t *)frame.payload.method.decoded)->delivery_tag)
-            ask(line_take(&gw.unconfirmed), RECORD_ACCEPT);
+            send_to_store(fifo_pop(&gw.unconfirmed), RECORD_ACCEPT);
     } while (link_has_more(gw.broker));
 }
 
-static void answer(struct call *c, enum record_step step, const redisReply *reply)
+static void set_response(struct request *r, enum record_step step, const redisReply *reply)
 {
     if (step == RECORD_ACCEPT)
-        snprintf(c->answer, sizeof c->answer,
+        snprintf(r->body, sizeof r->body,
                  "{\"id\":\"%s\",\"kind\":\"matrix\",\"state\":\"pending\",\"links\":{\"self\":\"/jobs/%s\",\"result\":"
                  "\"/jobs/%s/result\"}}\n",
-                 c->id, c->id, c->id);
+                 r->id, r->id, r->id);
     else if (step == RECORD_COUNT)
-        snprintf(c->answer, sizeof c->answer, "{\"jobs\":{\"completed\":%lld}}\n", reply->integer);
+        snprintf(r->body, sizeof r->body, "{\"jobs\":{\"completed\":%lld}}\n", reply->integer);
     else
-        snprintf(c->answer, sizeof c->answer, "%s", client_matrix_result);
-    c->status = step == RECORD_ACCEPT ? MHD_HTTP_ACCEPTED : MHD_HTTP_OK;
+        snprintf(r->body, sizeof r->body, "%s", client_matrix_result);
+    r->status = step == RECORD_ACCEPT ? MHD_HTTP_ACCEPTED : MHD_HTTP_OK;
     gw.runs = RUNS;
 }
 
-static void go_on(struct trip *t, const redisReply *last)
+static void advance(struct batch *b, const redisReply *last)
 {
-    if (t->step == RECORD_CREATE) {
-        publish(t);
+    if (b->step == RECORD_CREATE) {
+        publish(b);
     } else if (last->type == REDIS_REPLY_NIL) {
-        if (t->calls[0]->is_patient)
+        if (b->requests[0]->is_slow_poll)
             nanosleep(&(struct timespec){.tv_nsec = 5000000}, NULL);
-        ask(t, RECORD_READ);
+        send_to_store(b, RECORD_READ);
     } else {
-        gw.expected = t->count + gw.waiting_count;
-        for (size_t i = 0; i < t->count; i++)
-            answer(t->calls[i], t->step, last);
-        free(t);
+        gw.expected = b->count + gw.waiting_count;
+        for (size_t i = 0; i < b->count; i++)
+            set_response(b->requests[i], b->step, last);
+        free(b);
     }
 }
 
-static void take_replies(void)
+static void read_replies(void)
 {
     void *reply;
 
     if (redisBufferRead(gw.store) != REDIS_OK)
         tool_die("Redis: %s", gw.store->errstr);
-    while (gw.asked.first && redisGetReplyFromReader(gw.store, &reply) == REDIS_OK && reply) {
+    while (gw.in_store.first && redisGetReplyFromReader(gw.store, &reply) == REDIS_OK && reply) {
         if (((redisReply *)reply)->type == REDIS_REPLY_ERROR)
             tool_die("Redis: %s", ((redisReply *)reply)->str);
-        if (--gw.asked.first->replies == 0)
-            go_on(line_take(&gw.asked), reply);
+        if (--gw.in_store.first->replies == 0)
+            advance(fifo_pop(&gw.in_store), reply);
         freeReplyObject(reply);
     }
 }
 
-/* ---- the clients ----------------------------------------------------------------- */
+/* ---- HTTP ------------------------------------------------------------------------ */
 
-static void begin(struct call *c, const char *path)
+static void start_request(struct request *r, const char *path)
 {
-    c->is_whole = true;
+    r->is_started = true;
     if (!strcmp(path, "/stats")) {
-        ask(trip_with(trip_new(), c), RECORD_COUNT);
+        send_to_store(batch_add(batch_new(), r), RECORD_COUNT);
     } else if (!strncmp(path, "/jobs/", 6)) {
-        snprintf(c->id, sizeof c->id, "%s", path + 6);
-        c->is_patient = !strstr(path, "/result"); /* for the last of many */
-        ask(trip_with(trip_new(), c), RECORD_READ);
+        snprintf(r->id, sizeof r->id, "%s", path + 6);
+        r->is_slow_poll = !strstr(path, "/result"); /* waits for the last of many jobs, so it polls Redis every 5 ms */
+        send_to_store(batch_add(batch_new(), r), RECORD_READ);
     } else {
-        snprintf(c->id, sizeof c->id, "00000000-0000-7000-8000-%012llx",
-                 (unsigned long long)gw.made++ & 0xffffffffffff);
+        snprintf(r->id, sizeof r->id, "00000000-0000-7000-8000-%012llx",
+                 (unsigned long long)gw.id_count++ & 0xffffffffffff);
         if (gw.is_alone) {
-            ask(trip_with(trip_new(), c), RECORD_CREATE);
+            send_to_store(batch_add(batch_new(), r), RECORD_CREATE);
             return;
         }
-        *gw.waiting_end = c;
-        gw.waiting_end = &c->next;
+        *gw.waiting_end = r;
+        gw.waiting_end = &r->next;
         gw.waiting_count++;
     }
 }
 
-/* A call that waits is asked again in each run. */
+/* libmicrohttpd calls this again in each run for a request that has no response yet. */
 static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, const char *path, const char *method,
                                  const char *version, const char *bytes, size_t *len, void **state)
 {
-    struct call         *c = *state;
+    struct request      *r = *state;
     struct MHD_Response *response;
     enum MHD_Result      result;
 
     (void)ctx, (void)method, (void)version, (void)bytes;
-    if (!c)
-        return (*state = calloc(1, sizeof *c)) ? MHD_YES : MHD_NO;
-    if (!*len && !c->is_whole)
-        begin(c, path);
+    if (!r)
+        return (*state = calloc(1, sizeof *r)) ? MHD_YES : MHD_NO;
+    if (!*len && !r->is_started)
+        start_request(r, path);
     *len = 0;
-    if (!c->status)
+    if (!r->status)
         return MHD_YES;
-    response = MHD_create_response_from_buffer(strlen(c->answer), c->answer, MHD_RESPMEM_MUST_COPY);
+    response = MHD_create_response_from_buffer(strlen(r->body), r->body, MHD_RESPMEM_MUST_COPY);
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/json");
-    result = MHD_queue_response(connection, (unsigned)c->status, response);
+    result = MHD_queue_response(connection, (unsigned)r->status, response);
     MHD_destroy_response(response);
-    free(c);
+    free(r);
     return result;
 }
 
 static _Noreturn void serve(struct MHD_Daemon *daemon, int store_fd)
 {
-    struct pollfd heard[] = {{MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN, 0},
-                             {amqp_get_sockfd(gw.broker), POLLIN, 0},
-                             {store_fd, POLLIN, 0}};
+    struct pollfd fds[] = {{MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN, 0},
+                           {amqp_get_sockfd(gw.broker), POLLIN, 0},
+                           {store_fd, POLLIN, 0}};
 
     for (;;) {
-        bool is_late = !poll(heard, 3, gw.runs ? 0 : gw.waiting ? PATIENCE_MS : -1) && !gw.runs;
+        bool is_late = !poll(fds, 3, gw.runs ? 0 : gw.waiting ? LINGER_MS : -1) && !gw.runs;
 
-        if (heard[1].revents)
-            take_confirms();
-        if (heard[2].revents)
-            take_replies();
-        if (heard[0].revents || gw.runs)
+        if (fds[1].revents)
+            read_confirms();
+        if (fds[2].revents)
+            read_replies();
+        if (fds[0].revents || gw.runs)
             MHD_run(daemon);
         gw.runs -= gw.runs > 0;
         send_bundle(is_late);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* floor_worker.c - the worker of the bare fleet (floor_gateway.c). Its executor sends back what it gets.
+/* floor_worker.c - the worker of the bare fleet (floor_gateway.c). Its executor only echoes a byte.
  *
- *   all messages that are there -> [claim] -> to the executor and back, each -> finish -> ack
+ *   read the delivered messages -> [claim] -> one round trip to the executor per message -> finish -> ack
  *
  * Usage: floor_worker AMQP_URL REDIS_SOCKET bundles|alone. Prints how many consumers it has; runs until it is killed.
  */
@@ -14,8 +14,8 @@
 #include "loadtest/records.h"
 #include "loadtest/tool.h"
 
-#define BUNDLE_HANDS 3 /* consumers with prefetch 1, as a worker of two slots has them */
-#define ALONE_HANDS 14
+#define BUNDLE_CONSUMERS 3 /* each with prefetch 1; as many as a worker with two slots has */
+#define ALONE_CONSUMERS 14
 #define JOBS_MAX 64
 
 struct message {
@@ -28,7 +28,7 @@ struct message {
 static int start_executor(void)
 {
     int  pair[2];
-    char word;
+    char byte;
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET, 0, pair))
         tool_die("no socket for the executor");
@@ -37,16 +37,16 @@ static int start_executor(void)
         return pair[0];
     }
     close(pair[0]);
-    while (read(pair[1], &word, 1) == 1 && write(pair[1], &word, 1) == 1)
+    while (read(pair[1], &byte, 1) == 1 && write(pair[1], &byte, 1) == 1)
         continue;
     _exit(0);
 }
 
 static void compute(int executor)
 {
-    char word = 0;
+    char byte = 0;
 
-    if (write(executor, &word, 1) != 1 || read(executor, &word, 1) != 1)
+    if (write(executor, &byte, 1) != 1 || read(executor, &byte, 1) != 1)
         tool_die("the executor has ended");
 }
 
@@ -56,7 +56,7 @@ static void read_message(amqp_connection_state_t broker, struct message *m)
     amqp_frame_t frame;
 
     if (!link_read(broker, &frame) || frame.payload.method.id != AMQP_BASIC_DELIVER_METHOD)
-        tool_die("a consumer got something else than a delivery");
+        tool_die("a consumer got something other than a delivery");
     m->channel = frame.channel;
     m->tag = ((amqp_basic_deliver_t *)frame.payload.method.decoded)->delivery_tag;
     while (frame.frame_type != AMQP_FRAME_BODY)
@@ -68,31 +68,31 @@ static void read_message(amqp_connection_state_t broker, struct message *m)
     memcpy(m->jobs, frame.payload.body_fragment.bytes, frame.payload.body_fragment.len);
 }
 
-/* One round trip for all. */
+/* Runs the step for all messages in one round trip to Redis. */
 static void record(redisContext *store, enum record_step step, const struct message *messages, int count)
 {
     int   replies = 0;
     void *reply;
 
     for (int i = 0; i < count; i++)
-        replies += records_ask(store, step, messages[i].jobs, messages[i].count);
+        replies += records_append(store, step, messages[i].jobs, messages[i].count);
     for (; replies > 0; replies--) {
         if (redisGetReply(store, &reply) != REDIS_OK || ((redisReply *)reply)->type == REDIS_REPLY_ERROR)
-            tool_die("Redis did not take a record");
+            tool_die("a Redis command failed");
         freeReplyObject(reply);
     }
 }
 
 static _Noreturn void work(amqp_connection_state_t broker, redisContext *store, int executor, bool is_alone)
 {
-    static struct message messages[ALONE_HANDS];
+    static struct message messages[ALONE_CONSUMERS];
 
     for (;;) {
         int count = 0;
 
         do
             read_message(broker, &messages[count++]);
-        while (count < ALONE_HANDS && link_has_more(broker));
+        while (count < ALONE_CONSUMERS && link_has_more(broker));
         if (is_alone)
             record(store, RECORD_CLAIM, messages, count);
         for (int i = 0; i < count; i++)
@@ -108,15 +108,15 @@ int main(int argc, char **argv)
 {
     amqp_connection_state_t broker;
     bool                    is_alone = argc == 4 && !strcmp(argv[3], "alone");
-    int                     executor, hands = is_alone ? ALONE_HANDS : BUNDLE_HANDS;
+    int                     executor, consumers = is_alone ? ALONE_CONSUMERS : BUNDLE_CONSUMERS;
 
     if (argc != 4)
         tool_die("usage: floor_worker AMQP_URL REDIS_SOCKET bundles|alone");
     executor = start_executor();
     broker = link_open(argv[1]);
-    for (int hand = 0; hand < hands; hand++)
-        link_consume(broker, (amqp_channel_t)(LINK_CHANNEL + hand), BARE_QUEUE);
-    printf("%d\n", hands);
+    for (int i = 0; i < consumers; i++)
+        link_consume(broker, (amqp_channel_t)(LINK_CHANNEL + i), BARE_QUEUE);
+    printf("%d\n", consumers);
     fflush(stdout);
     work(broker, records_open(argv[2]), executor, is_alone);
 }

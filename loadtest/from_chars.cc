@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// from_chars.cc - see the header.
+// from_chars.cc - makes std::from_chars callable from C.
 #include "loadtest/from_chars.h"
 
 #include <charconv>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* listener.c - see the header. */
+/* listener.c - starts libmicrohttpd for the floors. */
 #include "loadtest/listener.h"
 
 #include <netinet/in.h>
@@ -7,7 +7,7 @@
 
 #include "loadtest/tool.h"
 
-#define CONNECTION_BYTES 32768 /* as the gateway gives to each connection */
+#define CONNECTION_BYTES 32768 /* per connection, as in the gateway */
 
 struct MHD_Daemon *listener_start(MHD_AccessHandlerCallback on_access, void *ctx)
 {

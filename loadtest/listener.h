@@ -5,7 +5,7 @@
 
 #include <microhttpd.h>
 
-/* On a free port of loopback, which it prints; the caller polls and runs it. A failure ends the program. */
+/* Listens on a free loopback port and prints the port. The caller polls and runs the daemon. Exits on failure. */
 struct MHD_Daemon *listener_start(MHD_AccessHandlerCallback on_access, void *ctx);
 
 #endif

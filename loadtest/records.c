@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* records.c - see the header. */
+/* records.c - a table of the Redis commands for each step of a job in the bare fleet. */
 #include "loadtest/records.h"
 
 #include <stdio.h>
@@ -13,8 +13,8 @@
 #define OWNER "host-12345-1798235019617-0"
 #define DAY "86400000"
 
-/* A word that ends in a colon gets the id of the job. IDS stands for the ids of all, SCORED for them with their scores,
- * COUNT for their number. */
+/* An argument that ends in a colon gets the job's id appended. IDS expands to the ids of all jobs, SCORED to their
+ * scores and ids, COUNT to their number, and RESULT to a dummy result. */
 static const struct command {
     enum record_step step;
     enum { FOR_EACH, FOR_ALL } scope;
@@ -86,7 +86,7 @@ static void append(redisContext *c, const struct command *command, const struct 
     redisAppendCommandArgv(c, n, words, NULL);
 }
 
-int records_ask(redisContext *c, enum record_step step, const struct bare_job *jobs, size_t count)
+int records_append(redisContext *c, enum record_step step, const struct bare_job *jobs, size_t count)
 {
     int replies = 0;
 

@@ -1,6 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- wrk -s wrk.lua URL -- matrix|hash: one and the same submit, again and again;
--- at the end one JSON line.
+-- wrk -s wrk.lua URL -- matrix|hash: repeats one submit request, and prints one JSON line at the end.
 
 local requests = {
   matrix = function()

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""100,000 tiny jobs from one `millrace submit --array`: until each has its id, and until each is completed.
+"""Submits 100,000 tiny jobs with one `millrace submit --array`, and times until all have ids and all are completed.
 
-Then the same with the gateway killed and started again half way.
+Then repeats that with the gateway killed and restarted half way.
 """
 
 import contextlib
@@ -59,7 +59,7 @@ def _jobs(rig: Rig) -> dict[str, int]:
 
 
 def _kill_gateway(rig: Rig) -> None:
-    """In the middle of the client's next call."""
+    """Kills and restarts the gateway in the middle of the client's next request."""
     before = _jobs(rig)["accepted"]
     wait_for(lambda: _jobs(rig)["accepted"] > before + WARM_JOBS, DONE_SECONDS, "more jobs accepted")
     rig.gateway.kill()
@@ -67,10 +67,10 @@ def _kill_gateway(rig: Rig) -> None:
 
 
 def submit(rig: Rig, count: int, *more: str, kill_after: int = 0) -> float:
-    """Every job gets its id. kill_after: so many ids, the gateway is killed. Returns the client's peak of MB."""
-    line = [built("millrace"), "submit", "hash", "iterations=1", "--array", f"1-{count}", "-f", "-", *more]
+    """Submits the jobs and returns the client's peak RSS in MB. Kills the gateway after `kill_after` ids, unless 0."""
+    command = [built("millrace"), "submit", "hash", "iterations=1", "--array", f"1-{count}", "-f", "-", *more]
     ids, peak_mb = set(), 0.0
-    with subprocess.Popen(line, env={**clean_environment(), "MILLRACE_URL": f"http://127.0.0.1:{rig.port}"},
+    with subprocess.Popen(command, env={**clean_environment(), "MILLRACE_URL": f"http://127.0.0.1:{rig.port}"},
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as client:
         assert client.stdin and client.stdout
         client.stdin.write(b"{index}")
@@ -78,7 +78,7 @@ def submit(rig: Rig, count: int, *more: str, kill_after: int = 0) -> float:
         for job in client.stdout:
             ids.add(job)
             if len(ids) % 5000 == 1:
-                with contextlib.suppress(OSError, KeyError):  # it may have ended
+                with contextlib.suppress(OSError, KeyError):  # the client may have exited
                     peak_mb = measure.memory_mb(client.pid)["peak_rss_mb"]
             if len(ids) == kill_after:
                 _kill_gateway(rig)

@@ -12,12 +12,12 @@ from rig import Failed, Rig
 
 
 @contextlib.contextmanager
-def fleet(rig: Rig, way: str = "bundles", has_worker: bool = True) -> Iterator[tuple[int, measure.CpuMeter]]:
-    """Its port, and a meter with the roles of the product's. way: bundles, or alone."""
+def fleet(rig: Rig, mode: str = "bundles", has_worker: bool = True) -> Iterator[tuple[int, measure.CpuMeter]]:
+    """Yields the gateway's port and a CPU meter with the product's roles. `mode` is "bundles" or "alone"."""
     url = urllib.parse.urlsplit(rig.redis_url)
     if url.scheme != "unix":
         raise Failed("the bare fleet needs Redis on a socket: give TMPDIR a shorter path")
-    servers = rig.amqp_url, urllib.parse.unquote(url.path), way
+    servers = rig.amqp_url, urllib.parse.unquote(url.path), mode
     roles = {role: spent for role, spent in rig.cpu_roles().items() if role in ("broker", "redis")}
     with contextlib.ExitStack() as programs:
         programs.callback(_clear, rig)
@@ -31,7 +31,7 @@ def fleet(rig: Rig, way: str = "bundles", has_worker: bool = True) -> Iterator[t
 
 
 def _clear(rig: Rig) -> None:
-    """What it has left would burden the product's next round."""
+    """Removes the bare fleet's messages and records, which would slow down the product's next round."""
     drive.run("floor_broker", "--mode", "purge", "--url", rig.amqp_url, "floor.jobs")
     with socket.create_connection(("127.0.0.1", rig.redis_port), timeout=30) as store:
         store.sendall(b"SELECT 1\r\nFLUSHDB SYNC\r\nQUIT\r\n")

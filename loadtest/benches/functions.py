@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Python functions by millrace.Executor: short calls through two slots, in turns with a local pool of two processes."""
+"""Times short Python calls by millrace.Executor on two slots, alternating with a local pool of two processes."""
 
 import hashlib
 import json
@@ -26,7 +26,7 @@ def run(report: Report, options: Options) -> None:
         with open(keys, "w", encoding="utf-8") as file:
             file.write(f"bench:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
         rig.start_gateway(environments_file=environments, program_key_file=keys)
-        # spin: the rig waits for executors, and those of `run` start with its first job
+        # spin is included because the rig waits for an executor, and those of `run` start only with the first job.
         rig.start_worker(slots=2, environments_file=environments, kinds="run,spin")
         meter = measure.CpuMeter(rig.cpu_roles())
         for _ in range(options.rounds):
@@ -41,7 +41,7 @@ def run(report: Report, options: Options) -> None:
             report.measured("job", cpu_ms=sum(used.values()), **{f"{role}_ms": ms for role, ms in used.items()})
     report.bounded("cpu_ms_of_a_job_with_numpy", report.median("job", "cpu_ms"), at_most=20)
     report.paired_ratio("fleet_to_pool", "fleet", "pool", "seconds", at_most=1.3)
-    report.paired_ratio("cpu_of_fleet_to_pool", "fleet", "pool", "cpu_seconds", at_most=1.3)  # also on a busy machine
+    report.paired_ratio("cpu_of_fleet_to_pool", "fleet", "pool", "cpu_seconds", at_most=1.3)  # valid on a busy machine
 
 
 def _cpu_of_children() -> float:

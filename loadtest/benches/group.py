@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A group of 1,000,000 tiny jobs (quick: 30,000) against groups of 1,000.
+"""Compares a group of 1,000,000 tiny jobs (quick: 30,000) with groups of 1,000.
 
-Each is submitted by `millrace submit --array`, computed and downloaded in both orders: CPU of gateway and Redis for
-each job. Then single calls are timed, in turns. Memory is compared with that for a third of the jobs: a gateway
-keeps its changes of the last 5 s, so it grows for that long.
+Each group is submitted by `millrace submit --array`, computed, and downloaded in both orders, which gives the CPU time
+of the gateway and Redis per job. Then single requests are timed, alternating between the groups. Memory is compared
+with a group of a third of the size, because a gateway keeps its changes of the last 5 s and so grows for that long.
 """
 
 import contextlib
@@ -20,7 +20,7 @@ from report import Report
 from rig import Failed, Rig
 
 JOBS, JOBS_QUICK, FEW = 1_000_000, 30_000, 1000
-SMALL_GROUPS = 20  # together, as CPU time is counted in steps of 10 ms
+SMALL_GROUPS = 20  # measured together, because CPU time is counted in steps of 10 ms
 CALLS = {"view": ("GET", "/groups/{}"), "ends": ("GET", "/groups/{}/ends"), "close": ("POST", "/groups/{}/close"),
          "list_failed": ("GET", "/jobs?group={}&state=failed"), "retry": ("POST", "/jobs/retry?group={}&state=failed")}
 CALL_REPEATS = 21
@@ -53,7 +53,7 @@ def _gateway_mb(rig: Rig) -> float:
 
 
 def _measure(report: Report, series: str, rig: Rig, count: int, jobs: int) -> str:
-    """Of so many groups; returns one of them."""
+    """Measures `count` groups of `jobs` jobs each, and returns the id of one."""
     fields: dict[str, float] = {"jobs": jobs}
 
     @contextlib.contextmanager
@@ -75,7 +75,7 @@ def _measure(report: Report, series: str, rig: Rig, count: int, jobs: int) -> st
 
 
 def _fill(rig: Rig, jobs: int) -> tuple[str, float]:
-    """A group that has ended, and the client's peak of MB."""
+    """Runs a new group to its end. Returns its id and the client's peak RSS in MB."""
     group = json.loads(rig.call("POST", "/groups")[1])["id"]
     peak_mb = array.submit(rig, jobs, "--group", group)
     rig.call("POST", f"/groups/{group}/close")

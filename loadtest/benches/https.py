@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A gateway with TLS beside one without, on the same servers, in turns: tiny jobs over kept connections, calls
-with a connection each, and a large file."""
+"""Compares gateways with and without TLS on the same servers: tiny jobs over keep-alive connections, requests with a
+new connection each, and a large download."""
 
 import os
 import subprocess
@@ -47,9 +47,9 @@ def run(report: Report, options: Options) -> None:
                     report.median("file_http", "mb_per_second"))
 
 
-def _curl(authority: str, *words: str) -> tuple[float, str]:
-    """How long it took, and what it printed."""
+def _curl(authority: str, *arguments: str) -> tuple[float, str]:
+    """Runs curl. Returns its duration in seconds and its output."""
     start = time.monotonic()
-    ended = subprocess.run(["curl", "-sS", "--fail", "--cacert", authority, *words], check=True, capture_output=True,
-                           text=True)
-    return time.monotonic() - start, ended.stdout
+    process = subprocess.run(["curl", "-sS", "--fail", "--cacert", authority, *arguments], check=True,
+                             capture_output=True, text=True)
+    return time.monotonic() - start, process.stdout

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A long queue: what lists and the audit cost, and what other clients notice of the audit.
+"""Measures lists and the audit with a long queue, and how much the audit slows down other clients.
 
-Small requests run beside the audit, and for as long without it. Submits are measured in turns with a second fleet,
-whose queue is short. No worker runs, so each job has a message of its own.
+Small requests run during the audit, and equally long without it. Submits alternate with a second fleet whose queue is
+short. No worker runs, so each job has its own message.
 """
 
 import json
@@ -17,12 +17,12 @@ from rig import Failed, Rig
 JOBS = 1_000_000
 JOBS_QUICK = 50_000
 FEW = 10_000
-SUBMIT_P99 = 1.2  # with all queued, to that with few
+SUBMIT_P99 = 1.2  # bound on the ratio of p99 with the long queue to p99 with the short one
 LISTS = ("", "state=pending", "state=in-progress", "state=retrying", "state=completed", "state=failed",
          "state=cancelled", "kind=hash", "state=failed&kind=matrix")
 LIST_MS = 10
 AUDIT_US = 5  # Redis' CPU for each job
-P99 = 1.5  # of small requests beside the audit, to those without it
+P99 = 1.5  # bound on the ratio of small requests' p99 during the audit to their p99 without it
 FILL_SECONDS = 1200
 SETTLE_SECONDS = 5
 
@@ -35,7 +35,7 @@ def run(report: Report, options: Any) -> None:
             report.measured("fill", **drive.run("load_submit", rig.port, jobs, drive.CONNECTIONS, "nowait",
                                                 seconds=FILL_SECONDS))
             _lists(report, rig, options)
-            with drive.Beside(rig.port):  # a broker that has just taken so many messages stands still for seconds
+            with drive.Beside(rig.port):  # the broker stalls for seconds after receiving so many messages
                 time.sleep(SETTLE_SECONDS)
             for _ in range(options.rounds):
                 _audit(report, rig, jobs)

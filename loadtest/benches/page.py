@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page in a headless Chromium: how soon it is there, and what it costs the gateway while it stays open.
+"""Measures how soon the page appears in a headless Chromium, and the gateway's CPU use while the page stays open.
 
-A hundred pages are that browser and 99 clients that read the same stream and repeat each of its requests. The large
-fleet has 100,000 real jobs; its 500 workers are copies of what one real worker has written into Redis."""
+A hundred pages are simulated by that browser and 99 clients that read the same stream and repeat its requests. The
+large fleet has 100,000 real jobs; its 500 workers are copies of one real worker's entry in Redis."""
 
 import contextlib
 import json
@@ -27,7 +27,7 @@ PAINT_MS, SHOWN_MS = 300, 1000
 CORE_SHARES = {1: 0.01, 100: 0.1}  # by open pages
 JOBS, WORKERS = 100_000, 500
 PAINTED = "performance.getEntriesByName('first-contentful-paint')[0]?.startTime"
-VIEWS = {"overview": "healthy", "running": "slots busy", "jobs": "the newest first"}  # and what says that it is there
+VIEWS = {"overview": "healthy", "running": "slots busy", "jobs": "the newest first"}  # text that each view shows
 
 
 def run(report: Report, options: Options) -> None:
@@ -75,7 +75,7 @@ def _open(rig: Rig, browser: Browser, view: str) -> float:
 
 def _measure(report: Report, options: Options, rig: Rig, browser: Browser,
              case: tuple[str, str, int]) -> tuple[float, float]:
-    """case: fleet, view, open pages. Returns the ms until it was shown, and the gateway's share of a core."""
+    """case: fleet, view, open pages. Returns the ms until the view was shown, and the gateway's share of a core."""
     fleet, view, pages = case
     shown = _open(rig, browser, view)
     browser.sees("Workers\n" + ("1" if fleet == "small" else str(WORKERS)), "nav")  # the stream has begun
@@ -86,16 +86,16 @@ def _measure(report: Report, options: Options, rig: Rig, browser: Browser,
             reader.sendall(f"GET {stream} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
         meter = measure.CpuMeter(rig.cpu_roles())
         start, began = meter.start(), time.monotonic()
-        while time.monotonic() - began < 10 * options.rounds + 1:  # the overview asks each 10 and 30 s
-            _pass_a_second(rig, browser, readers)
+        while time.monotonic() - began < 10 * options.rounds + 1:  # the overview polls every 10 and 30 s
+            _simulate_second(rig, browser, readers)
         shares = {role: seconds / (time.monotonic() - began) for role, seconds in meter.since(start).items()}
     report.measured(f"{fleet}_{view}_{pages}", shown_ms=shown, gateway_share=shares["gateway"],
                     redis_share=shares["redis"])
     return shown, shares["gateway"]
 
 
-def _pass_a_second(rig: Rig, browser: Browser, readers: list[socket.socket]) -> None:
-    """With a new job, as a page asks for less while none moves."""
+def _simulate_second(rig: Rig, browser: Browser, readers: list[socket.socket]) -> None:
+    """Simulates the other pages for a second. Submits a job, because a page makes fewer requests on an idle fleet."""
     end = time.monotonic() + 1
     rig.submit("PUT", "/enqueue?iterations=1", b"x")
     for path in _take_paths(browser) * len(readers):
@@ -106,7 +106,7 @@ def _pass_a_second(rig: Rig, browser: Browser, readers: list[socket.socket]) -> 
 
 
 def _take_paths(browser: Browser) -> list[str]:
-    """What it has asked for since the last call."""
+    """The paths that the browser has requested since the last call."""
     browser.run("0")
     urls, browser.requests = browser.requests, []
     return ["/" + url.split("/", 3)[3] for url in urls if url.startswith("http:")]

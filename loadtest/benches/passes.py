@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sixteen long hashes that wait for one slot, in turns with one alone: iterations a second, submit to completed.
+"""Compares sixteen long hashes in one slot with a single hash, in iterations per second from submit to completion.
 
-Told beside: the same two without a fleet, and what the vector units of this CPU allow at most (cost_chains.c).
+Also reports both without a fleet, and the most that this CPU's vector units allow (cost_chains.c).
 """
 
 import json
@@ -13,14 +13,14 @@ from report import Report
 from rig import Failed, Rig
 
 CHAINS = 16
-ROUNDS = 16_000_000
+ITERATIONS = 16_000_000
 INPUT = "millrace"  # as in floor_hash.c
-TIMES = 5
+SPEEDUP = 5
 BARE_TURNS = 100
 
 
 def run(report: Report, options: Any) -> None:
-    digest = drive.run("floor_hash", "transform", ROUNDS)["value"]
+    digest = drive.run("floor_hash", "transform", ITERATIONS)["value"]
     with Rig(options.queue_types(("quorum",))[0]) as rig:
         rig.start_gateway()
         rig.start_worker(1)
@@ -28,7 +28,7 @@ def run(report: Report, options: Any) -> None:
             report.measured("alone", **_chains(rig, 1, digest))
             report.measured("together", **_chains(rig, CHAINS, digest))
             report.measured("bare", **drive.run("cost_chains", BARE_TURNS))
-    report.paired_ratio("iterations_per_second", "together", "alone", "per_second", at_least=TIMES)
+    report.paired_ratio("iterations_per_second", "together", "alone", "per_second", at_least=SPEEDUP)
     one, wide, additions = (report.median("bare", f"{name}_ns") for name in ("one", "wide", "additions"))
     report.fact("bare_one_ns_to_wide", one, wide)
     report.fact("bare_one_ns_to_additions", one, additions)
@@ -37,9 +37,9 @@ def run(report: Report, options: Any) -> None:
 
 def _chains(rig: Rig, count: int, digest: str) -> dict[str, float]:
     start = time.monotonic()
-    for job in [rig.submit("PUT", f"/enqueue?iterations={ROUNDS}", INPUT) for _ in range(count)]:
+    for job in [rig.submit("PUT", f"/enqueue?iterations={ITERATIONS}", INPUT) for _ in range(count)]:
         rig.wait_completed(job)
         if json.loads(rig.call("GET", f"/jobs/{job}/result")[1])["value"] != digest:
             raise Failed(f"the digest of job {job} is not that of libcrypto")
     seconds = time.monotonic() - start
-    return {"seconds": seconds, "per_second": count * ROUNDS / seconds}
+    return {"seconds": seconds, "per_second": count * ITERATIONS / seconds}

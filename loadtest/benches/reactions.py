@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How soon the programs react to a fault, a signal or a timer, beside the time that is configured for it.
+"""Measures how soon the programs react to a fault, a signal or a timer, compared with the configured time.
 
 The tests check that these reactions happen, and in which order. They do not check how soon, because that depends on
 the machine. Each function here stages one event and returns the seconds until its effect.
@@ -95,12 +95,12 @@ def accepts_by(rig: Rig) -> str | None:
 
 
 def waiting_job(rig: Rig, size: int = 1) -> str:
-    """No worker here takes hashes."""
+    """Submits a job that stays pending, because no worker here runs hashes."""
     return rig.submit("PUT", "/enqueue?iterations=1", b"x" * size)
 
 
 def open_stream(rig: Rig, path: str) -> http.client.HTTPResponse:
-    """An answer of which only the head has been read."""
+    """Returns a response of which only the headers have been read."""
     connection = http.client.HTTPConnection("127.0.0.1", rig.port, timeout=60)
     connection.request("GET", path, headers={"Connection": "close"})
     answer = connection.getresponse()
@@ -130,9 +130,9 @@ def start_client(urls: list[str], *words: str) -> subprocess.Popen[str]:
 def client_seconds(urls: list[str], status: int, *words: str) -> float:
     start = time.monotonic()
     with start_client(urls, *words) as client:
-        complaint = client.communicate(timeout=60)[1]
+        stderr_text = client.communicate(timeout=60)[1]
     if client.returncode != status:
-        raise Failed(f"millrace {words[0]} ended with status {client.returncode}, not {status}: {complaint}")
+        raise Failed(f"millrace {words[0]} ended with status {client.returncode}, not {status}: {stderr_text}")
     return time.monotonic() - start
 
 
@@ -154,7 +154,7 @@ def submit_to_unconfirmed_queue(rig: Rig) -> float:
 
 
 def probe_with_frozen_broker(rig: Rig) -> float:
-    """The slowest one, while submits fill the socket to the broker."""
+    """The slowest /healthz while submits fill the socket to the broker."""
     with frozen(rig.broker), ThreadPoolExecutor(40) as pool:
         submits = [pool.submit(waiting_job, rig, 200_000) for _ in range(40)]
         slowest = slowest_probe(rig)
@@ -206,7 +206,7 @@ def reads_beside_late_replica(rig: Rig) -> float:
 
 
 def restart_by_run_up(rig: Rig) -> float:
-    """From kill -9 of the gateway of ./run up until it has a successor."""
+    """From kill -9 of the gateway of ./run up until a new gateway runs."""
     data, log = os.path.join(rig.path, f"up-{free_port()}"), os.path.join(rig.path, f"up-{free_port()}.log")
     words = [sys.executable, os.path.join(REPOSITORY, "tools", "fleet"), "up", "--data", data, "--port", "0"]
     supervisor = Process(Program("fleet", words, {**clean_environment(), "MILLRACE_BUILD": BUILD}, log))
@@ -256,7 +256,7 @@ def cancel_of_tiles(rig: Rig) -> float:
 
 
 def line_of_output(rig: Rig) -> float:
-    """From the moment at which a command prints it until a client that follows the output has it."""
+    """From a command printing a line until a client that follows the output receives it."""
     fifo = os.path.join(rig.path, "fifo")
     os.mkfifo(fifo)
     job = rig.submit("POST", f"/jobs/command?command=steps&fifo={fifo}", b"")
@@ -281,7 +281,7 @@ def end_of_a_group(rig: Rig) -> float:
 # -- connections -----------------------------------------------------------------------------------
 
 def probe_beside_stalled_readers(rig: Rig) -> float:
-    """The slowest one, while four clients read nothing of a result of 64 MB."""
+    """The slowest /healthz while four clients read nothing of a result of 64 MB."""
     job = random_product(rig, 2828, 2)
     rig.wait_completed(job)
     with contextlib.ExitStack() as readers:
@@ -374,7 +374,7 @@ def map_sigterm(rig: Rig) -> float:
         return timed(client.communicate)
 
 
-# Each with the seconds that a setting or a constant allows for it; 0: no timer is involved.
+# Each reaction with the seconds that a setting or a constant allows for it; 0: no timer is involved.
 REACTIONS: tuple[tuple[Callable[[Rig], float], float], ...] = (
     (submit_with_frozen_broker, CONFIRM_SECONDS),
     (submit_to_unconfirmed_queue, 0),

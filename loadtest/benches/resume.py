@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What killed workers cost.
+"""Measures how much work is lost when workers are killed.
 
 hash   a chain of 60 s (quick: 12) whose worker is killed after five sixths of it, while another one idles
 files  `millrace map` over 2,000 files (quick: 500) on two workers, one of which is killed and replaced every 10 s
@@ -20,7 +20,7 @@ PROBE_ITERATIONS = 10_000_000
 FILES, FILES_QUICK = 2000, 500
 FILE_SECONDS = 0.045
 KILL_SECONDS = 10
-PATIENCE_SECONDS = 600
+TIMEOUT_SECONDS = 600
 
 
 def run(report: Report, options: Any) -> None:
@@ -35,7 +35,7 @@ def run(report: Report, options: Any) -> None:
 
 
 def _start_worker(rig: Rig) -> None:
-    """One job at a time, on any CPU: sixteen in a pass would be done before the second kill."""
+    """Starts a worker that runs one job at a time. With sixteen in a pass, all would finish before the second kill."""
     rig.start_worker(1, pass_jobs=1)
 
 
@@ -63,8 +63,8 @@ def _hash(report: Report, rig: Rig, seconds: int, per_second: float) -> None:
     time.sleep(0.5)  # progress comes with a checkpoint; the kill comes half way to the next one
     killed = time.monotonic() - start
     _kill_oldest(rig)
-    if not rig.wait_completed(job, PATIENCE_SECONDS).get("resumed_from"):
-        raise Failed("the chain did not go on from a checkpoint")
+    if not rig.wait_completed(job, TIMEOUT_SECONDS).get("resumed_from"):
+        raise Failed("the chain did not resume from a checkpoint")
     done = time.monotonic() - start
     report.measured("hash", killed_seconds=killed, done_seconds=done)
     report.bounded("hash_done_seconds", done, at_most=undisturbed + LOST_SECONDS, floor=undisturbed)
@@ -75,12 +75,12 @@ def _files(report: Report, rig: Rig, count: int, iterations: int) -> None:
     dataset.mkdir()
     for number in range(count):
         (dataset / f"{number}.txt").write_text(str(number))
-    line = [built("millrace"), "map", "--url", f"http://127.0.0.1:{rig.port}", "--kind", "hash",
-            "--param", f"iterations={iterations}", dataset, output]
+    command = [built("millrace"), "map", "--url", f"http://127.0.0.1:{rig.port}", "--kind", "hash",
+               "--param", f"iterations={iterations}", dataset, output]
     start, kills = time.monotonic(), 0
-    with subprocess.Popen(line, env=clean_environment(), stdout=subprocess.DEVNULL) as client:
+    with subprocess.Popen(command, env=clean_environment(), stdout=subprocess.DEVNULL) as client:
         try:
-            while client.returncode is None and kills * KILL_SECONDS < PATIENCE_SECONDS:
+            while client.returncode is None and kills * KILL_SECONDS < TIMEOUT_SECONDS:
                 try:
                     client.wait(KILL_SECONDS)
                 except subprocess.TimeoutExpired:
@@ -97,7 +97,7 @@ def _files(report: Report, rig: Rig, count: int, iterations: int) -> None:
 
 
 def _runs(rig: Rig) -> int:
-    """How often a worker began a job of the newest group."""
+    """The total number of attempts of the newest group's jobs."""
     group = json.loads(rig.call("GET", "/groups")[1])["groups"][0]["id"]
     runs, after = 0, 0
     while (page := json.loads(rig.call("GET", f"/groups/{group}/ends?limit=1000&after={after}")[1]))["ends"]:

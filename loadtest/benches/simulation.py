@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pods of hpa/simulate against real workers.
+"""Compares the number of pods in hpa/simulate with the number of real workers.
 
 Locust sends a burst to a fleet of `./run up --workers 0..4`, whose scaler follows the formula of the HPA. The jobs,
 with the durations that they had, then go through the simulator.
@@ -103,7 +103,7 @@ def ended_jobs(url: str) -> Iterator[tuple[float, float]]:
 
 
 def like_run_up() -> Settings:
-    """One node with room for all workers, and a scaler that sees the queue without delay."""
+    """One node with capacity for all workers, and a scaler that sees the queue without delay."""
     scale = Scale(f"millrace.{KIND}", value=1, max=MAX_WORKERS, polling=SCALE_SECONDS, cooldown=STABILISE_SECONDS,
                   up=Rules(0, (Policy("Pods", MAX_WORKERS, SCALE_SECONDS),), tolerance=0.0),
                   down=Rules(STABILISE_SECONDS, (Policy("Percent", 100, SCALE_SECONDS),), tolerance=0.0))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How well GET /jobs/ID/why foretells the start of a job: a backlog of mixed kinds, asked about while it runs."""
+"""Measures how well GET /jobs/ID/why predicts a job's start, by querying a backlog of mixed kinds while it runs."""
 
 import datetime
 import json
@@ -11,19 +11,19 @@ from report import Report
 from rig import QUEUE_TYPES, Rig
 
 SLOTS, NEAR, FAR_SHARE = 4, 0.3, 0.5
-KNOWN = 40  # runs of each kind before the first question: the fleet knows its jobs by then
+WARM_UP_JOBS = 40  # runs of each kind before the first query, so that the fleet knows typical durations
 JOBS, AT_ONCE, LEFT = 300, 8, 30
 
 
-def submit(rig: Rig, dice: random.Random, kind: str) -> str:
-    seconds = dice.uniform(0.05, 0.35)
+def submit(rig: Rig, rng: random.Random, kind: str) -> str:
+    seconds = rng.uniform(0.05, 0.35)
     if kind == "spin":
         return rig.submit("POST", f"/jobs/spin?seconds={seconds:.3f}", b"")
     return rig.submit("PUT", f"/enqueue?iterations={int(seconds * 1_000_000)}", b"x")
 
 
-def ask(rig: Rig, job: str) -> tuple[float, float] | None:
-    """Now, and in how many seconds it should start, by the middle of what is said."""
+def forecast(rig: Rig, job: str) -> tuple[float, float] | None:
+    """Returns the current time and the middle of the forecast range in seconds, or None if no job is ahead."""
     why = json.loads(rig.call("GET", f"/jobs/{job}/why")[1])
     if why["reason"] != "queued" or not why["ahead"]:
         return None
@@ -31,28 +31,28 @@ def ask(rig: Rig, job: str) -> tuple[float, float] | None:
     return time.time(), (starts_in["from"] + starts_in["to"]) / 2
 
 
-def share_near(rig: Rig, dice: random.Random) -> float:
-    """Of the answers: those within 30 % of the truth."""
-    for job in [submit(rig, dice, kind) for kind in ("spin", "hash") * KNOWN]:
+def share_near(rig: Rig, rng: random.Random) -> float:
+    """The share of forecasts that are within 30 % of the actual wait."""
+    for job in [submit(rig, rng, kind) for kind in ("spin", "hash") * WARM_UP_JOBS]:
         rig.wait_completed(job, 300)
-    jobs = [submit(rig, dice, dice.choice(["spin", "hash", "hash"])) for _ in range(JOBS)]
+    jobs = [submit(rig, rng, rng.choice(["spin", "hash", "hash"])) for _ in range(JOBS)]
     answers = []
     while len(waiting := [job for job in jobs if rig.record(job)["state"] == "pending"]) > LEFT:
-        answers += [(job, said) for job in dice.sample(waiting, AT_ONCE) if (said := ask(rig, job))]
+        answers += [(job, answer) for job in rng.sample(waiting, AT_ONCE) if (answer := forecast(rig, job))]
         time.sleep(1)
     near = 0
-    for job, (asked, foretold) in answers:
+    for job, (asked, predicted) in answers:
         started = datetime.datetime.fromisoformat(rig.wait_completed(job, 300)["started"].replace("Z", "+00:00"))
-        true = started.timestamp() - asked
-        near += abs(foretold - true) <= NEAR * true
+        actual = started.timestamp() - asked
+        near += abs(predicted - actual) <= NEAR * actual
     return near / len(answers)
 
 
 def run(report: Report, options: Options) -> None:
-    dice = random.Random(1)
+    rng = random.Random(1)
     with Rig(QUEUE_TYPES[0]) as rig:
         rig.start_gateway()
         rig.start_worker(slots=SLOTS)
         for _ in range(options.rounds):
-            report.measured("forecast", far=1 - share_near(rig, dice))
+            report.measured("forecast", far=1 - share_near(rig, rng))
         report.bounded("far", report.median("forecast", "far"), at_most=FAR_SHARE)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""BullMQ on a Redis of the same configuration as Millrace's, behind the same faces as rig.Rig.
+"""Runs BullMQ with the interface of rig.Rig, on a Redis that is configured like Millrace's.
 
-It needs no RabbitMQ; the one that every rig has stays idle. npm brings it, as peers/bullmq/package-lock.json says.
+BullMQ needs no RabbitMQ, so the rig's broker stays idle. npm installs the versions in peers/bullmq/package-lock.json.
 """
 
 import os

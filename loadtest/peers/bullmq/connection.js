@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Where Redis is, as the benchmark says it. */
+/** The address of Redis, which the benchmark passes in FLEET_REDIS_URL. */
 import process from "node:process";
 
 const url = new URL(process.env.FLEET_REDIS_URL);

@@ -9,7 +9,7 @@ import { Queue, QueueEvents } from "bullmq";
 import { connection, QUEUE } from "./connection.js";
 
 const queue = new Queue(QUEUE, { connection }),
-    ends = new QueueEvents(QUEUE, { connection });
+    events = new QueueEvents(QUEUE, { connection });
 
 const routes = {
     "POST /matrix_multiplication": async (request) => accept("multiply", multiply(JSON.parse(await body(request)))),
@@ -38,11 +38,11 @@ async function accept(name, data) {
     return [202, { id: job.id, state: "pending" }];
 }
 
-/** The record of a job, or its result, and the end if somebody waits for it. */
-async function look(id, wantsResult, wait) {
+/** Returns a job's record or result. With `wait`, it first waits up to that many seconds for the job to end. */
+async function readJob(id, wantsResult, wait) {
     const job = await queue.getJob(id);
     if (!job) return [404, {}];
-    if (wait && !job.finishedOn) await job.waitUntilFinished(ends, wait * 1000).catch(() => {});
+    if (wait && !job.finishedOn) await job.waitUntilFinished(events, wait * 1000).catch(() => {});
     const now = wait ? await queue.getJob(id) : job,
         isDone = now.returnvalue !== null && now.returnvalue !== undefined;
     if (wantsResult) return isDone ? [200, now.returnvalue] : [409, {}];
@@ -54,7 +54,7 @@ async function answer(request) {
         route = routes[`${request.method} ${url.pathname}`],
         [, id, result] = url.pathname.match(/^\/jobs\/([^/]+)(\/result)?$/) ?? [];
     if (route) return route(request, url);
-    return id ? look(id, Boolean(result), Number(url.searchParams.get("wait") ?? 0)) : [404, {}];
+    return id ? readJob(id, Boolean(result), Number(url.searchParams.get("wait") ?? 0)) : [404, {}];
 }
 
 createServer((request, response) => {

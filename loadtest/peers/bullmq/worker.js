@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The peer's worker: a process for each slot. It computes one job at a time, and has others on their way meanwhile. */
+/** The peer's worker: a process for each slot. Each computes one job at a time and prefetches others. */
 import cluster from "node:cluster";
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
@@ -20,8 +20,8 @@ const kinds = {
     },
 };
 
-/** Starts a process for each slot; says when all take jobs. */
-async function lead() {
+/** Starts a process for each slot; writes the ready file when all are consuming. */
+async function supervise() {
     const slots = Number(process.env.FLEET_SLOTS);
     await Promise.all(Array.from({ length: slots }, () => new Promise((ready) => cluster.fork().once("message", ready))));
     writeFileSync(process.env.FLEET_READY_FILE, "");
@@ -33,4 +33,4 @@ async function work() {
     process.send("ready");
 }
 
-await (cluster.isPrimary ? lead() : work());
+await (cluster.isPrimary ? supervise() : work());
