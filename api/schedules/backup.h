@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* backup.h - the gateway's copy of all schedules, which it writes back when Redis may have lost data. */
+/* backup.h - the gateway's copy of all schedules, which it restores when Redis may have lost data. */
 #ifndef MILLRACE_SCHEDULES_BACKUP_H
 #define MILLRACE_SCHEDULES_BACKUP_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cron.c - see the header. */
+/* cron.c - parses an expression into a bit mask per field, and searches local time for the next match. */
 #include "api/schedules/cron.h"
 
 #include <ctype.h>
@@ -9,7 +9,7 @@
 #include <time.h>
 
 #define BLANKS " \t\r\n"
-#define YEARS_MAX 12       /* a 29th of February may be eight years away */
+#define YEARS_MAX 12       /* 29 February may be eight years away */
 #define CHANGE_MAX_S 10800 /* clocks are put back by three hours at most */
 #define NAME_LETTERS_MIN 3
 #define ALL_HOURS ((UINT64_C(1) << 24) - 1)
@@ -24,10 +24,10 @@ enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, FIELD_COUNT };
 static const struct field {
     const char        *name;
     int                least, most;
-    int                cycle; /* the number of different values: weekday 7 is Sunday again */
-    bool               wraps; /* a range may pass the end, as 22-2, nov-feb and fri-mon do */
-    const char *const *names; /* of the values from least on; NULL */
-    const char        *longer_step;
+    int                cycle; /* distinct values: weekday 7 is Sunday again */
+    bool               wraps; /* a range may wrap, as in 22-2 or fri-mon */
+    const char *const *names; /* starting at least; may be NULL */
+    const char        *long_step_hint;
 } fields[FIELD_COUNT] = {
     [MINUTE] = {"minute", 0, 59, 60, false, NULL,
                 "every 2 hours is '0 */2 * * *'; every 90 minutes is two schedules, '0 */3 * * *' and '30 1/3 * * *'"},
@@ -44,15 +44,12 @@ static const struct {
     {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"},
 };
 
-/* ---- reading ------------------------------------------------------------------------- */
-
-/* One part of a field's list. */
 struct range {
     int  first, last;
     long step;
 };
 
-/* A number, or a name of the field, whole or cut short; *at moves behind it. -1: it is neither. */
+/* Reads a number or a name, which may be abbreviated, and advances *at. Returns -1 if it is invalid. */
 static int read_value(const struct field *f, const char **at)
 {
     size_t letters = 0;
@@ -73,10 +70,10 @@ static int read_value(const struct field *f, const char **at)
     return value >= f->least && value <= f->most ? (int)value : -1;
 }
 
-/* Quartz and Kubernetes take a question mark for a star. */
+/* Quartz and Kubernetes accept a question mark for a star. */
 static bool is_star(char c) { return c == '*' || c == '?'; }
 
-/* A star, N or N-M, each with or without /STEP. *at moves behind it. */
+/* Reads a star, N or N-M, with an optional /STEP, and advances *at. */
 static bool read_range(const struct field *f, const char **at, struct range *out)
 {
     *out = (struct range){f->least, f->most, 1};
@@ -117,16 +114,16 @@ static uint64_t bits_of(const struct field *f, const struct range *r)
     return bits;
 }
 
-/* A step beyond its range leaves the first value alone, which is the interval that was asked for only if the step is
- * the field's whole cycle. */
+/* A step larger than its range selects only the first value. That gives the intended interval only if the step equals
+ * the field's cycle. */
 static enum err check_step(const struct field *f, const struct range *r, struct fault *why)
 {
     if (r->step > f->cycle)
-        return fault_set(why, ERR_PARAM, "cron has the step %ld in its %s, which starts anew after %d: %s", r->step,
-                         f->name, f->cycle, f->longer_step);
+        return fault_set(why, ERR_PARAM, "cron has the step %ld in its %s, which restarts after %d: %s", r->step,
+                         f->name, f->cycle, f->long_step_hint);
     if (r->step > length_of(f, r) && r->step != f->cycle)
         return fault_set(why, ERR_PARAM,
-                         "cron has the step %ld in the range %d-%d of its %s, which leaves only %d: write %d, "
+                         "cron has the step %ld in the range %d-%d of its %s, which matches only %d: write %d, "
                          "or a wider range",
                          r->step, r->first, r->last, f->name, r->first, r->first);
     return ERR_OK;
@@ -151,7 +148,7 @@ static enum err read_field(const struct field *f, const char *text, bool checks_
         if (*at != ',')
             break;
     }
-    return fault_set(why, ERR_PARAM, "cron has '%.*s' as its %s: it takes %d to %d, such as *, */2, 1-5 or 1,3",
+    return fault_set(why, ERR_PARAM, "cron has '%.*s' as its %s: use %d to %d, such as *, */2, 1-5 or 1,3",
                      len < 60 ? len : 60, text, f->name, f->least, f->most);
 }
 
@@ -167,8 +164,7 @@ static const char *long_form(const char *text)
     return text;
 }
 
-/* Where each field begins. */
-static enum err split(const char *text, const char *starts[FIELD_COUNT], struct fault *why)
+static enum err split_fields(const char *text, const char *starts[FIELD_COUNT], struct fault *why)
 {
     const char *at = long_form(skip_blanks(text));
     size_t      count = 0;
@@ -178,7 +174,7 @@ static enum err split(const char *text, const char *starts[FIELD_COUNT], struct 
     for (; *at && count < FIELD_COUNT; at = skip_blanks(at + strcspn(at, BLANKS)))
         starts[count++] = at;
     if (count < FIELD_COUNT)
-        return fault_set(why, ERR_PARAM, "cron is '%.60s'; it takes minute, hour, day, month and weekday: 0 6 * * 1-5",
+        return fault_set(why, ERR_PARAM, "cron is '%.60s'; it needs minute, hour, day, month and weekday: 0 6 * * 1-5",
                          text);
     if (*at)
         return fault_set(why, ERR_PARAM, "cron has more than five fields: '%.60s'; leave out seconds, year and command",
@@ -186,7 +182,7 @@ static enum err split(const char *text, const char *starts[FIELD_COUNT], struct 
     return ERR_OK;
 }
 
-/* Whether the minutes are written as an interval, such as 0-59/10, and not as times of the day, such as 0,30. */
+/* Whether the minutes are written as an interval (0-59/10) rather than as fixed times (0,30). */
 static bool is_interval(const char *minutes, uint64_t bits)
 {
     return (bits & (bits - 1)) != 0 && strcspn(minutes, "*?/-") < strcspn(minutes, BLANKS);
@@ -196,7 +192,7 @@ static enum err read_expression(const char *text, bool checks_steps, struct cron
 {
     uint64_t *const bits[FIELD_COUNT] = {&out->minutes, &out->hours, &out->days, &out->months, &out->weekdays};
     const char     *starts[FIELD_COUNT] = {"", "", "", "", ""};
-    enum err        e = split(text, starts, why);
+    enum err        e = split_fields(text, starts, why);
 
     for (size_t i = 0; i < FIELD_COUNT && !e; i++)
         e = read_field(&fields[i], starts[i], checks_steps, bits[i], why);
@@ -220,18 +216,16 @@ enum err cron_check(const char *text, struct fault *why)
     return read_expression(text, true, &unused, why);
 }
 
-/* ---- when ------------------------------------------------------------------------------ */
-
 static bool has(uint64_t bits, int value) { return bits >> value & 1; }
 
-static bool fits_day(const struct cron *c, const struct tm *t)
+static bool matches_day(const struct cron *c, const struct tm *t)
 {
     bool day = has(c->days, t->tm_mday), weekday = has(c->weekdays, t->tm_wday);
 
     return has(c->months, t->tm_mon + 1) && (c->any_day || c->any_weekday ? day && weekday : day || weekday);
 }
 
-static struct tm clock_at(int64_t local_s)
+static struct tm broken_down(int64_t local_s)
 {
     time_t    time = local_s;
     struct tm t;
@@ -240,22 +234,22 @@ static struct tm clock_at(int64_t local_s)
     return t;
 }
 
-static bool fits(const struct cron *c, int64_t local_s)
+static bool matches(const struct cron *c, int64_t local_s)
 {
-    struct tm t = clock_at(local_s);
+    struct tm t = broken_down(local_s);
 
-    return fits_day(c, &t) && has(c->hours, t.tm_hour) && has(c->minutes, t.tm_min);
+    return matches_day(c, &t) && has(c->hours, t.tm_hour) && has(c->minutes, t.tm_min);
 }
 
-/* The first minute from local_s on that fits, as clocks show it; -1: there is none. */
+/* Returns the first matching minute at or after local_s, in local time, or -1. */
 static int64_t next_local(const struct cron *c, int64_t local_s)
 {
     int64_t until = local_s + YEARS_MAX * INT64_C(366) * 86400;
 
     while (local_s < until) {
-        struct tm t = clock_at(local_s);
+        struct tm t = broken_down(local_s);
 
-        if (!fits_day(c, &t))
+        if (!matches_day(c, &t))
             local_s += 86400 - (t.tm_hour * 3600 + t.tm_min * 60);
         else if (!has(c->hours, t.tm_hour))
             local_s += 3600 - t.tm_min * 60;
@@ -270,14 +264,13 @@ static int64_t next_local(const struct cron *c, int64_t local_s)
 int64_t cron_next(const struct cron *c, const struct zone *z, int64_t after_s)
 {
     int64_t minute = after_s - after_s % 60 + 60, local = next_local(c, zone_to_local(z, after_s) / 60 * 60 + 60);
-    int64_t next = local < 0 ? -1 : zone_to_utc(z, local);
+    int64_t next;
 
-    while (local >= 0 && next <= after_s) { /* clocks have been put back: it has come before */
+    while (local >= 0 && zone_to_utc(z, local) <= after_s) /* a repeated time was due at its first occurrence */
         local = next_local(c, local + 60);
-        next = local < 0 ? -1 : zone_to_utc(z, local);
-    }
+    next = local < 0 ? -1 : zone_to_utc(z, local);
     for (int64_t t = minute; c->is_interval && t < after_s + CHANGE_MAX_S && (next < 0 || t < next); t += 60)
-        if (fits(c, zone_to_local(z, t)))
+        if (matches(c, zone_to_local(z, t)))
             return t;
     return next;
 }

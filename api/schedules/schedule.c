@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schedule.c - see the header. */
+/* schedule.c - checks a schedule's document, applies its policies, and prints it. */
 #include "api/schedules/schedule.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/reply/record_json.h"
 #include "api/schedules/cron.h"
 #include "api/submit/batch_parser.h"
-#include "common/clock.h"
 #include "common/verbatim.h"
 
-#define LATE_MS 60000 /* gateways were away, not merely slow */
+#define LATE_MS 60000 /* a due time that is this old counts as missed */
 #define NAME_BYTES 200
 
-/* What becomes of times at which no gateway was there. */
+/* The policy for due times at which no gateway was running. */
 enum missed { MISSED_ONCE, MISSED_SKIP, MISSED_ALL };
 static const char *const missed_names[] = {[MISSED_ONCE] = "once", [MISSED_SKIP] = "skip", [MISSED_ALL] = "all"};
 
@@ -22,11 +22,9 @@ struct schedule {
     struct cron          cron;
     struct zone         *zone; /* owned */
     enum missed          missed;
-    bool                 is_single;
-    struct batch_parser *orders; /* owned: what the last schedule_order points into; NULL */
+    bool                 skips_overlap;
+    struct batch_parser *parser; /* owned, or NULL; the last job spec points into it */
 };
-
-/* ---- the document ---------------------------------------------------------------------- */
 
 static const char *text_of(const json_t *document, const char *name, const char *fallback)
 {
@@ -50,14 +48,14 @@ static enum err check_members(const json_t *document, struct fault *why)
             i++;
         if (i == count && strcmp(name, "job") != 0)
             return fault_set(why, ERR_PARAM,
-                             "a schedule has no member '%.60s', but cron, job, zone, name, overlap and missed", name);
+                             "a schedule has no member '%.60s'; use cron, job, zone, name, overlap or missed", name);
         if (verbatim_typeof(value) != (i < count ? JSON_STRING : JSON_OBJECT))
-            return fault_set(why, ERR_JSON, "%s is to be %s", name, i < count ? "a text" : "an object");
+            return fault_set(why, ERR_JSON, "%s must be %s", name, i < count ? "a string" : "an object");
     }
     if (!json_object_get(document, "cron") || !json_object_get(document, "job"))
-        return fault_set(why, ERR_PARAM, "a schedule has \"cron\", when, and \"job\", what: as a line of POST /jobs");
+        return fault_set(why, ERR_PARAM, "a schedule needs \"cron\" and \"job\", which is a line of POST /jobs");
     if (json_object_get(json_object_get(document, "job"), "array"))
-        return fault_set(why, ERR_PARAM, "a schedule makes one job at a time: it takes no array");
+        return fault_set(why, ERR_PARAM, "a schedule submits one job at a time; remove array");
     return ERR_OK;
 }
 
@@ -72,7 +70,7 @@ static enum err read_policies(struct schedule *s, struct fault *why)
         i++;
     if (i == count)
         return fault_set(why, ERR_PARAM, "missed is once, skip or all, not '%.60s'", missed);
-    s->is_single = strcmp(overlap, "skip") == 0;
+    s->skips_overlap = strcmp(overlap, "skip") == 0;
     s->missed = (enum missed)i;
     return ERR_OK;
 }
@@ -83,7 +81,7 @@ static enum err read_document(struct schedule *s, struct fault *why)
     enum err    e = check_members(s->document, why);
 
     if (!e && strlen(name) > NAME_BYTES)
-        e = fault_set(why, ERR_PARAM, "name has %zu bytes; at most %d are taken", strlen(name), NAME_BYTES);
+        e = fault_set(why, ERR_PARAM, "name has %zu bytes; the limit is %d", strlen(name), NAME_BYTES);
     if (!e)
         e = read_policies(s, why);
     if (!e)
@@ -91,7 +89,7 @@ static enum err read_document(struct schedule *s, struct fault *why)
     return e ? e : zone_find(text_of(s->document, "zone", "UTC"), &s->zone, why);
 }
 
-enum err schedule_read(const char *text, size_t len, struct schedule **out, struct fault *why)
+enum err schedule_parse(const char *text, size_t len, struct schedule **out, struct fault *why)
 {
     struct schedule *s = xcalloc(1, sizeof *s);
     json_error_t     error;
@@ -101,7 +99,7 @@ enum err schedule_read(const char *text, size_t len, struct schedule **out, stru
     if (json_is_object(s->document))
         e = read_document(s, why);
     else
-        e = fault_set(why, ERR_JSON, "the body is no JSON object: %.120s",
+        e = fault_set(why, ERR_JSON, "the body is not a JSON object: %.120s",
                       s->document ? "it is another value" : error.text);
     if (e)
         schedule_free(s);
@@ -116,12 +114,12 @@ void schedule_free(struct schedule *s)
         return;
     json_decref(s->document);
     zone_free(s->zone);
-    batch_parser_free(s->orders);
+    batch_parser_free(s->parser);
     free(s);
 }
 
-/* What release 0.2.0 accepted, and ran at other times than its author meant. */
-static enum err check_spelling(const json_t *document, struct fault *why)
+/* Rejects what release 0.2.0 accepted but ran at unintended times. */
+static enum err check_misleading(const json_t *document, struct fault *why)
 {
     enum err e = cron_check(text_of(document, "cron", ""), why);
 
@@ -130,32 +128,30 @@ static enum err check_spelling(const json_t *document, struct fault *why)
 
 enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why)
 {
-    enum err e = check_spelling(s->document, why);
+    enum err e = check_misleading(s->document, why);
 
     if (!e && schedule_next(s, now_ms) < 0)
-        e = fault_set(why, ERR_PARAM, "there is no such day: the schedule would never be due");
+        e = fault_set(why, ERR_PARAM, "cron matches no date, so the schedule would never be due");
     return e;
 }
 
 void schedule_put_text(const struct schedule *s, struct buf *out) { verbatim_put(s->document, out); }
 
-enum err schedule_order(struct schedule *s, struct job_spec *out, struct fault *why)
+enum err schedule_job(struct schedule *s, struct job_spec *out, struct fault *why)
 {
     struct buf text = {0};
     enum err   e;
 
     verbatim_put(json_object_get(s->document, "job"), &text);
-    batch_parser_free(s->orders);
-    s->orders = batch_parser_new(text.len);
-    batch_parser_feed(s->orders, text.data, text.len);
-    batch_parser_end(s->orders);
+    batch_parser_free(s->parser);
+    s->parser = batch_parser_new(text.len);
+    batch_parser_feed(s->parser, text.data, text.len);
+    batch_parser_end(s->parser);
     buf_free(&text);
-    e = batch_parser_next(s->orders, out, why);
+    e = batch_parser_next(s->parser, out, why);
     out->key = out->group = "";
     return e;
 }
-
-/* ---- when ------------------------------------------------------------------------------- */
 
 int64_t schedule_next(const struct schedule *s, int64_t after_ms)
 {
@@ -164,31 +160,26 @@ int64_t schedule_next(const struct schedule *s, int64_t after_ms)
     return next < 0 ? -1 : next * 1000;
 }
 
-bool schedule_is_single(const struct schedule *s) { return s->is_single; }
+bool schedule_skips_overlap(const struct schedule *s) { return s->skips_overlap; }
 
-bool schedule_is_on(const struct schedule *s, int64_t due_ms, int64_t now_ms, int64_t *next_ms)
+bool schedule_should_run(const struct schedule *s, int64_t due_ms, int64_t now_ms, int64_t *next_ms)
 {
     *next_ms = schedule_next(s, s->missed == MISSED_ALL || now_ms < due_ms ? due_ms : now_ms);
     return s->missed != MISSED_SKIP || now_ms - due_ms < LATE_MS;
 }
 
-/* ---- for clients --------------------------------------------------------------------------- */
-
 const char *schedule_field(const json_t *fields, const char *name) { return text_of(fields, name, ""); }
+
+enum err schedule_load(const json_t *fields, struct schedule **out, struct fault *why)
+{
+    const char *text = schedule_field(fields, "text");
+
+    return schedule_parse(text, strlen(text), out, why);
+}
 
 static int64_t number_of(const json_t *fields, const char *name)
 {
     return strtoll(text_of(fields, name, "0"), NULL, 10);
-}
-
-static void put_time(struct buf *out, const char *name, int64_t ms)
-{
-    char text[WALL_TEXT_BYTES];
-
-    if (ms <= 0)
-        return;
-    wall_format(ms, text);
-    buf_printf(out, ",\"%s\":\"%s\"", name, text);
 }
 
 static void put_text(struct buf *out, const char *name, const char *text)
@@ -204,6 +195,7 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
     const char  *text = text_of(fields, "text", "{}"), *name;
     json_t      *document = verbatim_load(text, strlen(text), NULL), *value;
     bool         is_paused = json_object_get(fields, "paused");
+    int64_t      due_ms = number_of(fields, "due");
     struct fault why;
 
     buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
@@ -212,14 +204,14 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
         buf_printf(out, ",\"%s\":", name);
         verbatim_put(value, out);
     }
-    if (check_spelling(document, &why))
+    if (check_misleading(document, &why))
         put_text(out, "warning", why.detail);
     json_decref(document);
     put_text(out, "sender", text_of(fields, "sender", ""));
-    put_time(out, "created", number_of(fields, "created"));
-    put_time(out, "next", is_paused ? 0 : number_of(fields, "due"));
+    json_put_time(out, "created", number_of(fields, "created"));
+    json_put_time(out, "next", is_paused || due_ms < 0 ? 0 : due_ms);
     buf_printf(out, ",\"runs\":%lld", (long long)number_of(fields, "runs"));
-    put_time(out, "last_at", number_of(fields, "ran"));
+    json_put_time(out, "last_at", number_of(fields, "ran"));
     put_text(out, "last_job", text_of(fields, "job", ""));
     put_text(out, "note", text_of(fields, "note", ""));
     buf_printf(out, ",\"links\":{\"self\":\"%s/schedules/%s\"}}", prefix, id);

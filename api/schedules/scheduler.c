@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* scheduler.c - makes the jobs of schedules, when they are due and on request ("run now").
+/* scheduler.c - submits the jobs of schedules, when they are due and on request ("run now").
  *
- * Redis has the schedules in the order in which they are due. Any gateway takes what is due, for a while, and submits
- * the job with an Idempotency-Key that names the schedule and the time. So whatever becomes of the gateway, each time
- * has one job.
+ * Any gateway may reserve a due schedule. The job's Idempotency-Key names the schedule and the due time, so each due
+ * time gets one job even if that gateway dies.
  *
- * Both ways are one turn: begin (only with overlap=skip) -> submit in the owner's name -> done.
- */
+ * A turn is one attempt to submit: begin (only with overlap=skip) -> submit as the schedule's sender -> done. */
 #include "api/schedules/scheduler.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,21 +27,18 @@
 
 struct scheduler {
     struct gateway *gw;
-    struct ticker ticker;
+    struct ticker   ticker;
 };
 
-/* ---- making the job ---------------------------------------------------------------------- */
-
-/* One attempt to make a job of a schedule. */
 struct turn {
     struct gateway  *gw;
     struct request  *request; /* of "run now"; NULL: the schedule was due */
     char             id[JOB_ID_BYTES];
     char             key[IDEMPOTENCY_BYTES]; /* of the job; the same when the turn is repeated */
     char            *sender;                 /* owned */
-    struct schedule *schedule;               /* owned until the submit; NULL: this version cannot read it */
+    struct schedule *schedule;               /* owned until the submit; NULL if it cannot be parsed */
     int64_t          due_ms, next_ms;        /* without a request */
-    struct outcome   accepted;               /* with a request, until the store has noted the job */
+    struct outcome   accepted;               /* with a request: the response, until the job is recorded */
     char             job[JOB_ID_BYTES], kind[KIND_BYTES];
 };
 
@@ -55,15 +49,13 @@ static void turn_free(struct turn *t)
     free(t);
 }
 
-/* note: why there is no job. */
+/* note: why there is no job, or "". */
 static void end_due(struct turn *t, const char *job, const char *note)
 {
-    char due[MS_BYTES], next[MS_BYTES];
+    char due[MS_BYTES], next[MS_BYTES] = "inf";
 
     snprintf(due, sizeof due, "%lld", (long long)t->due_ms);
-    if (t->next_ms < 0)
-        snprintf(next, sizeof next, "inf");
-    else
+    if (t->next_ms >= 0)
         snprintf(next, sizeof next, "%lld", (long long)t->next_ms);
     log_event(EVENT_SCHEDULE_DUE, LOG_TEXT("schedule", t->id), LOG_TEXT("job_id", job), LOG_TEXT("reason", note));
     store_schedule(t->gw->store, (const char *const[]){"done", t->id, due, next, job, note, t->key, NULL}, NULL, NULL);
@@ -71,7 +63,7 @@ static void end_due(struct turn *t, const char *job, const char *note)
 }
 
 /* The job is accepted, whatever the store answers. */
-static void on_noted(void *ctx, const struct store_reply *reply)
+static void on_recorded(void *ctx, const struct store_reply *reply)
 {
     struct turn *t = ctx;
 
@@ -98,7 +90,7 @@ static void end_requested(struct turn *t, const struct outcome *outcome)
     t->accepted.kind = t->kind;
     log_event(EVENT_SCHEDULE_CHANGED, LOG_TEXT("schedule", t->id), LOG_TEXT("act", "run"), LOG_TEXT("job_id", t->job),
               LOG_BY(t->request));
-    store_schedule(t->gw->store, done, on_noted, t);
+    store_schedule(t->gw->store, done, on_recorded, t);
 }
 
 static void on_outcome(void *ctx, const struct outcome *outcome)
@@ -110,7 +102,7 @@ static void on_outcome(void *ctx, const struct outcome *outcome)
         return;
     }
     if (err_class(outcome->err) == ERR_CLASS_TRANSIENT || outcome->err == ERR_UNKNOWN_OUTCOME)
-        t->next_ms = t->due_ms; /* it is taken again soon, with the same key */
+        t->next_ms = t->due_ms; /* it is due again, with the same key */
     end_due(t, outcome->err ? "" : outcome->id, outcome->err ? outcome->detail : "");
 }
 
@@ -122,15 +114,15 @@ static void turn_fail(struct turn *t, const struct fault *why)
 static void submit_turn(struct turn *t)
 {
     struct schedule *s = t->schedule;
-    struct job_spec  order;
+    struct job_spec  job;
     struct fault     why;
 
     t->schedule = NULL; /* the turn may end before submit_for returns */
-    if (schedule_order(s, &order, &why)) {
+    if (schedule_job(s, &job, &why)) {
         turn_fail(t, &why);
     } else {
-        order.key = t->key;
-        submit_for(t->gw, t->request, t->sender, &order, on_outcome, t);
+        job.key = t->key;
+        submit_for(t->gw, t->request, t->sender, &job, on_outcome, t);
     }
     schedule_free(s);
 }
@@ -145,8 +137,7 @@ static void refuse_request(struct request *r, const struct store_reply *reply)
                   reply->record->id);
         request_fail_why(r, &why);
     } else if (reply->answer == STORE_HELD) {
-        request_fail(r, ERR_WRONG_STATE,
-                     "the schedule has overlap=skip, and another job of it is being submitted; wait for that job");
+        request_fail(r, ERR_WRONG_STATE, "the schedule has overlap=skip, and a job is being submitted; wait for it");
     } else if (reply->answer == STORE_GONE) {
         answer_no_schedule(r, request_segment(r));
     } else {
@@ -166,38 +157,36 @@ static void on_begun(void *ctx, const struct store_reply *reply)
     } else if (reply->answer == STORE_EXISTS) {
         end_due(t, "", "the job before had not ended");
     } else {
-        turn_free(t); /* the time stays due: the submit of another turn may yet fail */
+        turn_free(t); /* it stays due, as the other turn's submit may still fail */
     }
 }
 
 static void turn_begin(struct turn *t)
 {
-    if (schedule_is_single(t->schedule))
+    if (schedule_skips_overlap(t->schedule))
         store_schedule(t->gw->store, (const char *const[]){"begin", t->id, t->key, NULL}, on_begun, t);
     else
         submit_turn(t);
 }
 
-/* Owned by the caller. why is set if it has no schedule. */
+/* Sets why if the schedule cannot be parsed. */
 static struct turn *turn_new(struct gateway *gw, const struct store_item *item, struct fault *why)
 {
     json_t      *fields = json_loadb(item->data, item->len, 0, NULL);
-    const char  *text = schedule_field(fields, "text");
     struct turn *t = xcalloc(1, sizeof *t);
 
     t->gw = gw;
     snprintf(t->id, sizeof t->id, "%s", item->id);
     t->sender = xstrdup(schedule_field(fields, "sender"));
     t->due_ms = t->next_ms = strtoll(schedule_field(fields, "due"), NULL, 10);
-    if (schedule_read(text, strlen(text), &t->schedule, why))
+    if (schedule_load(fields, &t->schedule, why))
         t->schedule = NULL;
     json_decref(fields);
     return t;
 }
 
-/* ---- on request ---------------------------------------------------------------------------- */
-
-/* A job's key is one of its sender's. So the key of anybody else must not find a job that the owner has sent. */
+/* The job's Idempotency-Key is in the namespace of the schedule's sender. Another caller's key is hashed, so that it
+ * cannot match one of that sender's jobs. */
 static enum err choose_key(struct turn *t, struct fault *why)
 {
     const char *caller = request_caller(t->request)->name ? request_caller(t->request)->name : "";
@@ -226,8 +215,6 @@ void scheduler_run(struct request *r, const struct store_item *item)
         turn_begin(t);
 }
 
-/* ---- when it is due ------------------------------------------------------------------------ */
-
 static void run_due(struct gateway *gw, const struct store_item *item)
 {
     struct fault why;
@@ -235,40 +222,40 @@ static void run_due(struct gateway *gw, const struct store_item *item)
 
     snprintf(t->key, sizeof t->key, "schedule:%s:%lld", t->id, (long long)t->due_ms);
     if (!t->schedule)
-        turn_fail(t, &why); /* a newer gateway has made it */
-    else if (!schedule_is_on(t->schedule, t->due_ms, wall_ms(), &t->next_ms))
+        turn_fail(t, &why); /* created by a newer gateway */
+    else if (!schedule_should_run(t->schedule, t->due_ms, wall_ms(), &t->next_ms))
         end_due(t, "", "no gateway was there");
     else
         turn_begin(t);
 }
 
-static void on_taken(void *ctx, const struct store_reply *reply)
+static void on_reserved(void *ctx, const struct store_reply *reply)
 {
-    struct scheduler *all = ctx;
+    struct scheduler *s = ctx;
 
-    ticker_done(&all->ticker);
-    for (size_t i = 0; reply->answer == STORE_OK && !all->ticker.is_closed && i < reply->item_count; i++)
-        run_due(all->gw, &reply->items[i]);
+    ticker_done(&s->ticker);
+    for (size_t i = 0; reply->answer == STORE_OK && !s->ticker.is_closed && i < reply->item_count; i++)
+        run_due(s->gw, &reply->items[i]);
 }
 
 static void on_timer(void *ctx)
 {
-    struct scheduler *all = ctx;
+    struct scheduler *s = ctx;
 
-    if (all->gw->is_stopping || !store_is_up(all->gw->store))
+    if (s->gw->is_stopping || !store_is_up(s->gw->store))
         return;
-    backup_update(all->gw->backup);
-    all->ticker.is_busy = true;
-    store_schedule(all->gw->store, (const char *const[]){"take", BATCH, NULL}, on_taken, all);
+    backup_update(s->gw->backup);
+    s->ticker.is_busy = true;
+    store_schedule(s->gw->store, (const char *const[]){"take", BATCH, NULL}, on_reserved, s);
 }
 
 void scheduler_start(struct gateway *gw)
 {
-    struct scheduler *all = gw->scheduler = xcalloc(1, sizeof *all);
+    struct scheduler *s = gw->scheduler = xcalloc(1, sizeof *s);
 
-    all->gw = gw;
-    ticker_init(&all->ticker, gw->loop, all);
-    ticker_every(&all->ticker, PERIOD_MS, PERIOD_MS, on_timer);
+    s->gw = gw;
+    ticker_init(&s->ticker, gw->loop, s);
+    ticker_every(&s->ticker, PERIOD_MS, PERIOD_MS, on_timer);
 }
 
 void scheduler_stop(struct gateway *gw) { ticker_close(&gw->scheduler->ticker); }

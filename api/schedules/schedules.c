@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schedules.c - the calls about schedules: jobs that are made again and again. scheduler.c makes them. */
+/* schedules.c - creates, lists, pauses, resumes and deletes schedules. scheduler.c submits their jobs. */
 #include "api/schedules/schedules.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,8 +21,6 @@
 #define BODY_MAX_BYTES (1 << 20)
 #define MS_BYTES 24
 
-/* ---- answers -------------------------------------------------------------------------- */
-
 static void put_item(const struct request *r, const struct store_item *item, struct buf *out)
 {
     json_t *fields = json_loadb(item->data, item->len, 0, NULL);
@@ -32,23 +29,23 @@ static void put_item(const struct request *r, const struct store_item *item, str
     json_decref(fields);
 }
 
-/* False: it has been answered, as there is no schedule. */
+/* Answers the request and returns false unless the reply is OK. */
 static bool check_reply(struct request *r, const struct store_reply *reply)
 {
     if (reply->answer == STORE_GONE)
         answer_no_schedule(r, request_segment(r));
     else if (reply->answer == STORE_MISMATCH)
-        request_fail(r, ERR_KEY_REUSED, "the first request with this key had another schedule");
+        request_fail(r, ERR_KEY_REUSED, "this Idempotency-Key was used for another schedule");
     else if (reply->answer == STORE_FULL)
         request_fail(r, ERR_SCHEDULE_LIMIT,
-                     "the fleet has 1,000 schedules or 8 MiB of them, and no reserve beyond that is left for this "
-                     "key. Delete a schedule, or upload large inputs with PUT /blobs");
+                     "the fleet has 1,000 schedules or 8 MiB of them, and this key has used up its reserve. "
+                     "Delete a schedule, or upload large inputs with PUT /blobs");
     else if (reply->answer != STORE_OK)
         answer_store_trouble(r, reply->answer);
     return reply->answer == STORE_OK;
 }
 
-/* For the audit trail: what the call has done to the schedule, if anything. */
+/* Logs the change for the audit trail, if the route makes one. */
 static void log_change(const struct request *r, const char *id)
 {
     static const struct {
@@ -80,7 +77,7 @@ static void on_schedule(void *ctx, const struct store_reply *reply)
         answer_schedule(ctx, 200, reply);
 }
 
-/* What a client is told was changed is in this gateway's copy already. */
+/* A change enters this gateway's backup before the client gets its response. */
 static void note_change(struct request *r, const struct store_reply *reply, bool is_deleted)
 {
     if (reply->answer == STORE_OK)
@@ -103,11 +100,11 @@ static void on_deleted(void *ctx, const struct store_reply *reply)
 
 /* ---- POST /schedules ---------------------------------------------------------------------- */
 
-/* read -> find a repeated request -> check its job -> count its bytes for the key -> make */
+/* parse -> look for a repeated request -> dry run of the job -> reserve quota -> create */
 struct post {
     struct buf       body;
     struct schedule *schedule; /* owned */
-    struct buf       text;     /* of the schedule, as it is stored */
+    struct buf       text;     /* the document as it is stored */
     char            *needs;    /* owned: what its job refers to */
     char             id[JOB_ID_BYTES], key[IDEMPOTENCY_BYTES];
 };
@@ -135,7 +132,7 @@ static void post_body(struct request *r, const char *bytes, size_t len)
         buf_append(&p->body, bytes, len);
 }
 
-static void answer_made(struct request *r, const struct store_reply *reply)
+static void answer_created(struct request *r, const struct store_reply *reply)
 {
     char path[64];
 
@@ -147,30 +144,30 @@ static void answer_made(struct request *r, const struct store_reply *reply)
     answer_schedule(r, 201, reply);
 }
 
-static void on_made(void *ctx, const struct store_reply *reply)
+static void on_created(void *ctx, const struct store_reply *reply)
 {
     struct request    *r = ctx;
     const struct post *p = request_state(r);
 
     if (reply->answer == STORE_OK ? strcmp(reply->items->id, p->id) != 0 : reply->answer != STORE_DOWN)
         quota_release(request_gateway(r), request_caller(r), p->id);
-    answer_made(r, reply);
+    answer_created(r, reply);
 }
 
-static void on_room(void *ctx, const struct denial *no)
+static void on_quota(void *ctx, const struct denial *denial)
 {
     struct request    *r = ctx;
     const struct post *p = request_state(r);
     char               due[MS_BYTES];
 
-    if (no) {
-        quota_refuse(r, no);
+    if (denial) {
+        quota_refuse(r, denial);
         return;
     }
     snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, wall_ms()));
     store_schedule(request_gateway(r)->store,
                    (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
-                   on_made, r);
+                   on_created, r);
 }
 
 static void on_checked(void *ctx, const struct outcome *outcome)
@@ -184,30 +181,30 @@ static void on_checked(void *ctx, const struct outcome *outcome)
     }
     p->needs = xstrdup(outcome->needs);
     access_new_id(r, p->id);
-    quota_admit_upload(r, p->id, (int64_t)p->text.len, on_room, r);
+    quota_admit_upload(r, p->id, (int64_t)p->text.len, on_quota, r);
 }
 
 static void check_new(struct request *r)
 {
     const struct post *p = request_state(r);
-    struct job_spec    order;
+    struct job_spec    job;
     struct fault       why;
 
-    if (schedule_check(p->schedule, wall_ms(), &why) || schedule_order(p->schedule, &order, &why)) {
+    if (schedule_check(p->schedule, wall_ms(), &why) || schedule_job(p->schedule, &job, &why)) {
         request_fail_why(r, &why);
     } else {
-        order.is_check = true;
-        submit_spec(r, &order, on_checked, r);
+        job.is_check = true;
+        submit_spec(r, &job, on_checked, r);
     }
 }
 
-/* A repeated request gets its schedule even if the checks would refuse a new one by now. */
+/* A repeated request gets its schedule even if the checks would now reject it. */
 static void on_found(void *ctx, const struct store_reply *reply)
 {
     if (reply->answer == STORE_GONE)
         check_new(ctx);
     else
-        answer_made(ctx, reply);
+        answer_created(ctx, reply);
 }
 
 static enum err read_post(struct request *r, struct post *p, struct fault *why)
@@ -218,11 +215,11 @@ static enum err read_post(struct request *r, struct post *p, struct fault *why)
     if (!e)
         e = submit_copy_header(r, "Idempotency-Key", p->key, sizeof p->key, why);
     if (!e)
-        e = schedule_read(p->body.data, p->body.len, &p->schedule, why);
+        e = schedule_parse(p->body.data, p->body.len, &p->schedule, why);
     if (e)
         return e;
     schedule_put_text(p->schedule, &p->text);
-    return check_size(p->text.len, why); /* UTF-16 may have grown */
+    return check_size(p->text.len, why); /* a UTF-16 body may have grown */
 }
 
 static void post_end(struct request *r)
@@ -250,12 +247,12 @@ static void post_gone(struct request *r)
     free(p);
 }
 
-/* ---- the others ------------------------------------------------------------------------------ */
+/* ---- other routes ---------------------------------------------------------------------- */
 
 static void on_listed(void *ctx, const struct store_reply *reply)
 {
     struct buf  body = {0};
-    const char *before = "";
+    const char *separator = "";
 
     if (!check_reply(ctx, reply))
         return;
@@ -263,9 +260,9 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     for (size_t i = 0; i < reply->item_count; i++) {
         if (!access_has_id(request_caller(ctx), reply->items[i].id))
             continue;
-        buf_text(&body, before);
+        buf_text(&body, separator);
         put_item(ctx, &reply->items[i], &body);
-        before = ",\n";
+        separator = ",\n";
     }
     buf_text(&body, "]}\n");
     request_answer(ctx, 200, "application/json", &body);
@@ -281,8 +278,8 @@ static void list_end(struct request *r)
         store_schedule(request_gateway(r)->store, (const char *const[]){"list", NULL}, on_listed, r);
 }
 
-/* Asks the store to do this with the schedule in the path. */
-static void ask(struct request *r, const char *verb, store_fn *fn)
+/* Runs a verb of schedule.lua on the schedule in the path. */
+static void call_store(struct request *r, const char *verb, store_fn *fn)
 {
     const char  *id = request_segment(r);
     struct fault why;
@@ -295,53 +292,39 @@ static void ask(struct request *r, const char *verb, store_fn *fn)
         store_schedule(request_gateway(r)->store, (const char *const[]){verb, id, NULL}, fn, r);
 }
 
-static void get_end(struct request *r) { ask(r, "get", on_schedule); }
-static void pause_end(struct request *r) { ask(r, "pause", on_changed); }
-static void delete_end(struct request *r) { ask(r, "forget", on_deleted); }
-
-/* The schedule of a reply, and its fields; NULL after an answer. */
-static struct schedule *read_reply(struct request *r, const struct store_reply *reply, json_t **fields)
-{
-    struct schedule *s = NULL;
-    const char      *text;
-    struct fault     why;
-
-    if (!check_reply(r, reply))
-        return NULL;
-    *fields = json_loadb(reply->items->data, reply->items->len, 0, NULL);
-    text = schedule_field(*fields, "text");
-    if (schedule_read(text, strlen(text), &s, &why)) {
-        request_fail_why(r, &why);
-        json_decref(*fields);
-    }
-    return s;
-}
-
-static void on_paused(void *ctx, const struct store_reply *reply)
+static void resume(void *ctx, const struct store_reply *reply)
 {
     struct request  *r = ctx;
+    struct schedule *s = NULL;
     json_t          *fields;
-    struct schedule *s = read_reply(r, reply, &fields);
+    struct fault     why;
     char             due[MS_BYTES];
 
-    if (!s)
+    if (!check_reply(r, reply))
         return;
-    snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
-    store_schedule(request_gateway(r)->store, (const char *const[]){"resume", request_segment(r), due, NULL},
-                   on_changed, r);
+    fields = json_loadb(reply->items->data, reply->items->len, 0, NULL);
+    if (schedule_load(fields, &s, &why)) {
+        request_fail_why(r, &why);
+    } else {
+        snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
+        store_schedule(request_gateway(r)->store, (const char *const[]){"resume", request_segment(r), due, NULL},
+                       on_changed, r);
+    }
     json_decref(fields);
     schedule_free(s);
 }
 
-static void resume_end(struct request *r) { ask(r, "get", on_paused); }
-
-static void on_wanted(void *ctx, const struct store_reply *reply)
+static void run_now(void *ctx, const struct store_reply *reply)
 {
     if (check_reply(ctx, reply))
         scheduler_run(ctx, reply->items);
 }
 
-static void run_end(struct request *r) { ask(r, "get", on_wanted); }
+static void get_end(struct request *r) { call_store(r, "get", on_schedule); }
+static void pause_end(struct request *r) { call_store(r, "pause", on_changed); }
+static void resume_end(struct request *r) { call_store(r, "get", resume); }
+static void run_end(struct request *r) { call_store(r, "get", run_now); }
+static void delete_end(struct request *r) { call_store(r, "forget", on_deleted); }
 
 const struct handler schedule_post_handler = {post_start, post_body, post_end, post_gone};
 const struct handler schedule_list_handler = {NULL, NULL, list_end, NULL};

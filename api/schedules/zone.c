@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* zone.c - see the header. */
+/* zone.c - time zones through GLib, which is loaded on the first use of a zone other than UTC. */
 #include "api/schedules/zone.h"
 
 #include <glib.h>
 #include <limits.h>
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,16 +14,16 @@
 #include "common/library.h"
 
 struct zone {
-    GTimeZone *of; /* NULL: UTC */
+    GTimeZone *tz; /* NULL: UTC */
 };
 
-/* Its functions, less the prefix g_time_zone_. */
+/* GLib's functions, without the prefix g_time_zone_. */
 static struct functions {
     GTimeZone *(*new_identifier)(const char *name);
-    void (*unref)(GTimeZone *of);
-    gint (*find_interval)(GTimeZone *of, GTimeType type, gint64 time);
-    gint (*adjust_time)(GTimeZone *of, GTimeType type, gint64 *time);
-    gint32 (*get_offset)(GTimeZone *of, gint interval);
+    void (*unref)(GTimeZone *tz);
+    gint (*find_interval)(GTimeZone *tz, GTimeType type, gint64 time);
+    gint (*adjust_time)(GTimeZone *tz, GTimeType type, gint64 *time);
+    gint32 (*get_offset)(GTimeZone *tz, gint interval);
 } glib;
 
 #define FUNCTION(name)                                                                                                 \
@@ -44,18 +43,18 @@ static enum err load(struct fault *why)
 
 enum err zone_find(const char *name, struct zone **out, struct fault *why)
 {
-    GTimeZone *of = NULL;
-    enum err   e = strcmp(name, "UTC") == 0 ? ERR_OK : load(why);
+    struct zone z = {NULL};
 
-    if (!e && strcmp(name, "UTC") != 0) {
-        of = *name && *name != ':' && *name != '/' && !strstr(name, "..") ? glib.new_identifier(name) : NULL;
-        if (!of)
-            e = fault_set(why, ERR_PARAM, "there is no time zone '%.60s'; one is Europe/Berlin", name);
+    if (strcmp(name, "UTC") != 0) {
+        enum err e = load(why);
+
+        if (e)
+            return e;
+        z.tz = *name && *name != ':' && *name != '/' && !strstr(name, "..") ? glib.new_identifier(name) : NULL;
+        if (!z.tz)
+            return fault_set(why, ERR_PARAM, "there is no time zone '%.60s'; use a name like Europe/Berlin", name);
     }
-    if (e)
-        return e;
-    *out = xcalloc(1, sizeof **out);
-    (*out)->of = of;
+    *out = xmemdup(&z, sizeof z);
     return ERR_OK;
 }
 
@@ -73,19 +72,19 @@ enum err zone_check(const char *name, struct fault *why)
     if (strcmp(name, "UTC") == 0 || strcmp(name, "Z") == 0 || *name == '+' || *name == '-' || is_in_database(name))
         return ERR_OK;
     return fault_set(why, ERR_PARAM,
-                     "there is no time zone '%.60s'; one is Europe/Berlin, and two hours ahead of UTC is +02:00", name);
+                     "there is no time zone '%.60s'; use a name like Europe/Berlin, or an offset like +02:00", name);
 }
 
 void zone_free(struct zone *z)
 {
-    if (z && z->of)
-        glib.unref(z->of);
+    if (z && z->tz)
+        glib.unref(z->tz);
     free(z);
 }
 
 int64_t zone_to_local(const struct zone *z, int64_t utc_s)
 {
-    return z->of ? utc_s + glib.get_offset(z->of, glib.find_interval(z->of, G_TIME_TYPE_UNIVERSAL, utc_s)) : utc_s;
+    return z->tz ? utc_s + glib.get_offset(z->tz, glib.find_interval(z->tz, G_TIME_TYPE_UNIVERSAL, utc_s)) : utc_s;
 }
 
 int64_t zone_to_utc(const struct zone *z, int64_t local_s)
@@ -94,12 +93,12 @@ int64_t zone_to_utc(const struct zone *z, int64_t local_s)
     gint    interval;
     int64_t utc, before;
 
-    if (!z->of)
+    if (!z->tz)
         return local_s;
-    interval = glib.adjust_time(z->of, G_TIME_TYPE_STANDARD, &time);
-    utc = time - glib.get_offset(z->of, interval);
+    interval = glib.adjust_time(z->tz, G_TIME_TYPE_STANDARD, &time);
+    utc = time - glib.get_offset(z->tz, interval);
     if (interval == 0)
         return utc;
-    before = time - glib.get_offset(z->of, interval - 1);
-    return glib.find_interval(z->of, G_TIME_TYPE_UNIVERSAL, before) == interval - 1 ? before : utc;
+    before = time - glib.get_offset(z->tz, interval - 1);
+    return glib.find_interval(z->tz, G_TIME_TYPE_UNIVERSAL, before) == interval - 1 ? before : utc;
 }

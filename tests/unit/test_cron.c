@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_cron.c - schedules, also across the days on which clocks are changed. */
+/* test_cron.c - cron expressions and time zones, including daylight saving changes. */
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +18,7 @@ static int64_t seconds(const char *text)
     return ms / 1000;
 }
 
-/* What is due behind this time: each of expected, which ends with NULL, without its seconds. */
+/* Checks the successive due times after `after`. expected: UTC without seconds; ends with NULL. */
 static void check_due(const char *cron, const char *zone_name, const char *after, const char *const expected[])
 {
     struct cron  c;
@@ -41,7 +41,7 @@ static void check_due(const char *cron, const char *zone_name, const char *after
 
 #define DUE(cron, zone, after, ...) check_due(cron, zone, after, (const char *const[]){__VA_ARGS__, NULL})
 
-static void a_schedule__is_due_when_its_fields_fit(void **state)
+static void schedule__is_due_when_its_fields_match(void **state)
 {
     (void)state;
     DUE("0 6 * * 1-5", "UTC", "2026-12-24T06:00:00.000Z", "2026-12-25T06:00", "2026-12-28T06:00");
@@ -50,7 +50,7 @@ static void a_schedule__is_due_when_its_fields_fit(void **state)
     DUE("5,35 0 1 jan,JUL *", "UTC", "2026-12-24T00:00:00.000Z", "2027-01-01T00:05", "2027-01-01T00:35",
         "2027-07-01T00:05");
     DUE("0 0 13 * fri", "UTC", "2026-12-24T00:00:00.000Z", "2026-12-25T00:00", "2027-01-01T00:00", "2027-01-08T00:00",
-        "2027-01-13T00:00"); /* either of them, as cron has it */
+        "2027-01-13T00:00"); /* day or weekday, as in cron */
     DUE("0 0 29 2 *", "UTC", "2096-03-01T00:00:00.000Z", "2104-02-29T00:00");
     DUE("0 0 * * 7", "UTC", "2026-12-24T00:00:00.000Z", "2026-12-27T00:00");
     DUE("@weekly", "UTC", "2026-12-24T00:00:59.999Z", "2026-12-27T00:00");
@@ -58,7 +58,7 @@ static void a_schedule__is_due_when_its_fields_fit(void **state)
         "2026-12-24T01:10");
 }
 
-static void a_schedule__is_read_on_the_clocks_of_its_zone(void **state)
+static void schedule__uses_the_local_time_of_its_zone(void **state)
 {
     (void)state;
     DUE("0 6 * * *", "Europe/Berlin", "2026-06-01T00:00:00.000Z", "2026-06-01T04:00");
@@ -67,7 +67,7 @@ static void a_schedule__is_read_on_the_clocks_of_its_zone(void **state)
 }
 
 /* In Berlin 2:00 is followed by 3:00 on 2026-03-29 at 1:00 UTC, and in Dublin likewise. */
-static void what_clocks_leave_out__is_due_right_behind_it(void **state)
+static void skipped_time__is_due_at_the_end_of_the_gap(void **state)
 {
     (void)state;
     DUE("30 2 * * *", "Europe/Berlin", "2026-03-28T12:00:00.000Z", "2026-03-29T01:00", "2026-03-30T00:30");
@@ -77,7 +77,7 @@ static void what_clocks_leave_out__is_due_right_behind_it(void **state)
 }
 
 /* In Berlin 3:00 is followed by 2:00 on 2026-10-25 at 1:00 UTC. */
-static void what_clocks_show_twice__is_due_once_unless_it_is_due_every_hour(void **state)
+static void repeated_time__is_due_once_unless_hourly(void **state)
 {
     (void)state;
     DUE("30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00.000Z", "2026-10-25T00:30", "2026-10-26T01:30");
@@ -88,7 +88,7 @@ static void what_clocks_show_twice__is_due_once_unless_it_is_due_every_hour(void
         "2026-10-25T01:30", "2026-10-25T02:00");
 }
 
-static void an_interval__goes_on_in_the_repeated_hour(void **state)
+static void interval__continues_in_the_repeated_hour(void **state)
 {
     (void)state;
     DUE("*/10 1-6 * * *", "Europe/Berlin", "2026-10-25T00:40:00.000Z", "2026-10-25T00:50", "2026-10-25T01:00",
@@ -136,7 +136,7 @@ static void other_spellings__mean_the_same(void **state)
     }
 }
 
-static void a_refusal__says_what_to_write(void **state)
+static void error__suggests_a_valid_expression(void **state)
 {
     static const char *const cases[][2] = {
         {"*/90 * * * *", "'0 */3 * * *' and '30 1/3 * * *'"},
@@ -165,20 +165,20 @@ static void a_refusal__says_what_to_write(void **state)
     DUE("30 1/3 * * *", "UTC", "2026-12-24T20:00:00.000Z", "2026-12-24T22:30", "2026-12-25T01:30");
 }
 
-static void a_posix_rule__is_no_zone_for_a_new_schedule(void **state)
+static void posix_rule__is_rejected_for_a_new_schedule(void **state)
 {
     static const char *const refused[] = {"UTC+2", "GMT+2", "UTC-5", "UTC+5:30", "utc2", "CET-1CEST,M3.5.0,M10.5.0/3"};
-    static const char *const taken[] = {"UTC", "Z", "+02:00", "-0530", "Europe/Berlin", "Etc/GMT+2"};
+    static const char *const accepted[] = {"UTC", "Z", "+02:00", "-0530", "Europe/Berlin", "Etc/GMT+2"};
 
     (void)state;
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
         assert_int_equal(zone_check(refused[i], NULL), ERR_PARAM);
-    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++)
-        assert_int_equal(zone_check(taken[i], NULL), ERR_OK);
+    for (size_t i = 0; i < sizeof accepted / sizeof *accepted; i++)
+        assert_int_equal(zone_check(accepted[i], NULL), ERR_OK);
     DUE("0 6 * * *", "+02:00", "2026-06-01T00:00:00.000Z", "2026-06-01T04:00");
 }
 
-static void what_only_a_stored_schedule_may_have__is_due_as_in_0_2_0(void **state)
+static void stored_misleading_schedule__is_due_as_in_0_2_0(void **state)
 {
     (void)state;
     DUE("*/90 * * * *", "UTC", "2026-12-24T00:00:00.000Z", "2026-12-24T01:00", "2026-12-24T02:00");
@@ -186,7 +186,7 @@ static void what_only_a_stored_schedule_may_have__is_due_as_in_0_2_0(void **stat
     DUE("0 6 * * *", "UTC+2", "2026-06-01T00:00:00.000Z", "2026-06-01T08:00");
 }
 
-static void what_never_comes__is_never_due(void **state)
+static void impossible_date__is_never_due(void **state)
 {
     struct cron  c;
     struct zone *z;
@@ -199,7 +199,7 @@ static void what_never_comes__is_never_due(void **state)
     zone_free(z);
 }
 
-static void what_is_no_schedule__is_refused(void **state)
+static void invalid_cron_or_zone__is_rejected(void **state)
 {
     static const char *const texts[] = {"",           "* * * *",    "* * * * * *", "60 * * * *",  "* 24 * * *",
                                         "* * 0 * *",  "* * * 13 *", "* * * * 8",   "5-1 * * * *", "*/0 * * * *",
@@ -220,17 +220,17 @@ static void what_is_no_schedule__is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_schedule__is_due_when_its_fields_fit),
-        cmocka_unit_test(a_schedule__is_read_on_the_clocks_of_its_zone),
-        cmocka_unit_test(what_clocks_leave_out__is_due_right_behind_it),
-        cmocka_unit_test(what_clocks_show_twice__is_due_once_unless_it_is_due_every_hour),
-        cmocka_unit_test(an_interval__goes_on_in_the_repeated_hour),
+        cmocka_unit_test(schedule__is_due_when_its_fields_match),
+        cmocka_unit_test(schedule__uses_the_local_time_of_its_zone),
+        cmocka_unit_test(skipped_time__is_due_at_the_end_of_the_gap),
+        cmocka_unit_test(repeated_time__is_due_once_unless_hourly),
+        cmocka_unit_test(interval__continues_in_the_repeated_hour),
         cmocka_unit_test(other_spellings__mean_the_same),
-        cmocka_unit_test(a_refusal__says_what_to_write),
-        cmocka_unit_test(a_posix_rule__is_no_zone_for_a_new_schedule),
-        cmocka_unit_test(what_only_a_stored_schedule_may_have__is_due_as_in_0_2_0),
-        cmocka_unit_test(what_never_comes__is_never_due),
-        cmocka_unit_test(what_is_no_schedule__is_refused),
+        cmocka_unit_test(error__suggests_a_valid_expression),
+        cmocka_unit_test(posix_rule__is_rejected_for_a_new_schedule),
+        cmocka_unit_test(stored_misleading_schedule__is_due_as_in_0_2_0),
+        cmocka_unit_test(impossible_date__is_never_due),
+        cmocka_unit_test(invalid_cron_or_zone__is_rejected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
