@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* group_list.c - GET /groups?limit=&after=: the groups of all clients, or the own ones, the newest first. */
+/* group_list.c - GET /groups: a page of the groups that the caller may see, newest first. */
 #include "api/groups/group_list.h"
 
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "api/reply/errors.h"
 #include "api/reply/group_json.h"
 
-#define CHUNK 100 /* groups that one call of the store looks at: a millisecond of Redis' time */
+#define CHUNK 100 /* groups per store call: about 1 ms of Redis' time */
 
 struct group_page {
     struct request *request;
@@ -20,7 +20,7 @@ struct group_page {
     struct buf      body; /* owned */
 };
 
-static void ask(struct group_page *p);
+static void read_chunk(struct group_page *p);
 
 static void page_free(struct group_page *p)
 {
@@ -46,8 +46,8 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     }
     p->after = reply->position;
     snprintf(p->after_id, sizeof p->after_id, "%s", reply->last_id);
-    if (reply->has_more && p->limit > 0) { /* some had expired, or the page has several parts */
-        ask(p);
+    if (reply->has_more && p->limit > 0) { /* groups were skipped, or limit exceeds CHUNK */
+        read_chunk(p);
         return;
     }
     buf_text(&p->body, "],\"next\":");
@@ -57,7 +57,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     page_free(p);
 }
 
-static void ask(struct group_page *p)
+static void read_chunk(struct group_page *p)
 {
     store_group_list(request_gateway(p->request)->store, p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id,
                      on_listed, p);
@@ -67,20 +67,16 @@ static void group_list_end(struct request *r)
 {
     struct group_page *p = xcalloc(1, sizeof *p);
     struct fault       why;
-    enum err           e = query_only(r, &why);
 
     p->request = r;
-    if (!e)
-        e = query_number(r, "limit", &p->limit, &why);
-    if (!e)
-        e = query_cursor(r, &p->after, p->after_id, &why);
-    if (e) {
+    if (query_only(r, &why) || query_number(r, "limit", &p->limit, &why) ||
+        query_cursor(r, &p->after, p->after_id, &why)) {
         request_fail_why(r, &why);
         page_free(p);
         return;
     }
     buf_text(&p->body, "{\"groups\":[");
-    ask(p);
+    read_chunk(p);
 }
 
 const struct handler group_list_handler = {NULL, NULL, group_list_end, NULL};

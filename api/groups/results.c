@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* results.c - GET /groups/ID/results: what the jobs of a group gave, one after the other in the order in which they
- * ended or were submitted, as lines of JSON or as a tar.
+/* results.c - streams the results of a group's jobs as JSON lines or a tar, in the order of their ends or submits.
  *
- *   ends of the group, PAGE at a time -> record and result of each -> entries -> client
+ *   ids of ended jobs, PAGE at a time -> record and result of each -> entries -> client
  *
- * Held are the entries of a page: their small results, and of large ones the way to their blobs. The next page is asked
- * for when these were sent.
- *
- * What is missing is named: a job whose record has expired has a line, and so has a group that has lost jobs. In a tar
- * such a line is a file ID.missing.
- */
+ * Only one page of entries is in memory, with their small results; blobs are read while they are sent. An expired job
+ * gets a line, and so does a group that has lost jobs. In a tar such a line is the file ID.missing. */
 #include "api/groups/results.h"
 
 #include <search.h>
@@ -25,62 +20,59 @@
 #include "common/base64.h"
 #include "common/clock.h"
 #include "common/ticker.h"
-#include "kinds/kind.h"
 
 #define PAGE 32
-#define ENDS_MAX 1000000        /* as in set.lua */
-#define AGAIN_MS 250            /* between two looks whether more jobs have ended */
-#define BASE64_BYTES (48 << 10) /* read for a piece of text; a multiple of 3 */
+#define ENDS_MAX 1000000        /* as in common/store/lua/lib/groups.lua */
+#define POLL_MS 250             /* with follow=1 */
+#define BASE64_BYTES (48 << 10) /* per read; a multiple of 3 */
 #define TAR_BYTES 512           /* of a block */
 
 #define EXPIRED                                                                                                        \
     "the record and the result of this job are no longer kept: they were deleted, or are older than "                  \
     "MILLRACE_RETENTION_SECONDS. Submit it again; follow=1 gives each result as soon as it is there"
 #define INCOMPLETE                                                                                                     \
-    "this group may have had more jobs, of which nothing is known any more: Redis lost its data, or they expired "     \
-    "long ago. Compare the ids with those that you submitted, and submit the others again"
+    "this group may have had more jobs: Redis lost its data, or they expired long ago. "                               \
+    "Compare the ids with those that you submitted, and submit the others again"
 #define UNREADABLE                                                                                                     \
     "the job has completed, but its result is lost or this gateway cannot read it. Try again, or submit it again"
 
-/* What comes of one end. */
-struct part {
+/* One line, or one file of the tar. */
+struct page_entry {
     struct results         *results;
     char                    id[JOB_ID_BYTES];
-    struct buf              head;   /* of a line: up to the result, or all of it */
+    struct buf              head;   /* the JSON line up to the result */
     struct pieces          *pieces; /* owned; NULL: there is no result */
     const struct rendering *form;
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
-    const char             *detail; /* why it has no result, if it turns out so; NULL: the client knows why */
+    const char             *detail; /* reported if there is no result; NULL if the client knows why */
 };
 
 struct results {
-    struct request *request; /* NULL: the client has gone */
-    struct gateway *gw;
-    char            id[JOB_ID_BYTES];
-    struct ticker ticker;
-    int             holders; /* the request, its answer, and what was asked of the store; the timer is closed last */
-    bool            is_tar, is_following;
-    bool            is_ordered; /* by their submits; then cursor stands for after */
-    char            cursor[STORE_CURSOR_BYTES];
-    int64_t         after; /* the end up to which all was asked for */
-    struct part     page[PAGE];
-    int             count, asked, at; /* of the page: entries, those without an answer, the one that is sent */
-    bool            has_repeats;      /* some job has more than one end */
-    bool            is_continued;     /* it began after a job */
-    int64_t         ended, lines;     /* jobs that had ended when it began; results that were asked for */
-    bool            is_last;          /* there are no more ends */
-    bool            is_checked;       /* and the store was asked whether that is all */
-    bool            is_over;          /* and all was made */
-    bool            is_broken;
-    void           *told;   /* id and last end of jobs that may have several ends: a tree of search.h */
-    void           *stream; /* of the entry that is sent; NULL: it has not begun */
-    uint64_t        read, size;
-    struct buf      out;
-    size_t          sent;
+    struct request   *request; /* NULL: the client has gone */
+    struct gateway   *gw;
+    char              id[JOB_ID_BYTES];
+    struct ticker     ticker;
+    int               refs; /* the request, its response, store calls and the poll timer */
+    bool              is_tar, is_following;
+    bool              is_ordered; /* by submit time; then cursor is used, not after */
+    char              cursor[STORE_CURSOR_BYTES];
+    int64_t           after; /* position of the last end that was read */
+    struct page_entry page[PAGE];
+    int               count, pending, current; /* entries; store calls or timer; the entry being sent */
+    bool              has_repeats;             /* some job has more than one end */
+    bool              is_continued;            /* the request has after=ID */
+    int64_t           ended, lines;            /* jobs that had ended at the start; results requested */
+    bool              is_last;                 /* no page follows */
+    bool              is_checked;              /* the store was asked whether jobs are missing */
+    bool              is_finished;             /* the whole response was produced */
+    bool              is_broken;
+    void             *seen;   /* tsearch tree: "ID END_TIME" of jobs that may have several ends */
+    void             *stream; /* of the current entry; NULL before it begins */
+    uint64_t          read, size;
+    struct buf        out;
+    size_t            sent;
 };
-
-/* ---- life ----------------------------------------------------------------------------- */
 
 static void free_page(struct results *s)
 {
@@ -89,30 +81,38 @@ static void free_page(struct results *s)
         pieces_free(s->page[i].pieces);
     }
     memset(s->page, 0, sizeof s->page);
-    s->count = s->at = 0;
+    s->count = s->current = 0;
 }
 
-static void let_go(struct results *s)
+static void unref(struct results *s)
 {
-    if (--s->holders)
+    if (--s->refs)
         return;
     if (s->stream)
-        s->page[s->at].form->close(s->stream);
+        s->page[s->current].form->close(s->stream);
     free_page(s);
-    tdestroy(s->told, free);
+    tdestroy(s->seen, free);
     buf_free(&s->out);
     ticker_close(&s->ticker);
 }
 
-/* ---- asking ---------------------------------------------------------------------------- */
+/* ---- reading from the store --------------------------------------------------------------------------- */
 
-static void wake(struct results *s)
+/* Brackets a store call or the poll timer. The response continues when none is pending. */
+static void wait_begin(struct results *s)
 {
-    if (s->request)
-        request_go_on(s->request);
+    s->pending++;
+    s->refs++;
 }
 
-/* The form of a result in a tar: one whose size is known before it is made, and bytes rather than text. */
+static void wait_end(struct results *s)
+{
+    if (!--s->pending && s->request)
+        request_go_on(s->request);
+    unref(s);
+}
+
+/* For a tar, prefers a form that is not JSON and whose size is known in advance. */
 static const struct rendering *choose_form(const struct kind_spec *kind, bool is_tar)
 {
     const struct rendering *form = kind->renderings;
@@ -123,7 +123,7 @@ static const struct rendering *choose_form(const struct kind_spec *kind, bool is
     return form;
 }
 
-static void put_head(struct part *e, const struct record *record)
+static void put_head(struct page_entry *e, const struct record *record)
 {
     const char *label = record->options[JOB_OPTION_label];
 
@@ -142,7 +142,7 @@ static void put_head(struct part *e, const struct record *record)
 
 static int compare(const void *a, const void *b) { return strcmp(a, b); }
 
-/* Remembers this end of a job. Returns whether it was known. */
+/* Remembers this end of a job. Returns whether it was seen before. */
 static bool is_repeat(struct results *s, const char *id, int64_t finished_ms)
 {
     struct buf end = {0};
@@ -151,29 +151,29 @@ static bool is_repeat(struct results *s, const char *id, int64_t finished_ms)
 
     buf_printf(&end, "%s %lld", id, (long long)finished_ms);
     text = buf_detach(&end);
-    found = tsearch(text, &s->told, compare);
+    found = tsearch(text, &s->seen, compare);
     if (*found == text)
         return false;
     free(text);
     return true;
 }
 
-/* A job that ran again has more than one end, and each would give its latest result: that is sent once. */
-static bool was_told(struct results *s, const struct record *record)
+/* A job that ran again has several ends, which all lead to its latest result. That result is sent once. */
+static bool was_sent(struct results *s, const struct record *record)
 {
     if (s->is_ordered || (record->attempt < 2 && record->queued_ms == record->created_ms))
         return false;
     return is_repeat(s, record->id, record->finished_ms);
 }
 
-static void put_missing(struct part *e, const char *state, const char *detail)
+static void put_missing(struct page_entry *e, const char *state, const char *detail)
 {
     buf_printf(&e->head, "{\"id\":\"%s\",\"state\":\"%s\"", e->id, state);
     e->detail = detail;
     e->finished_ms = wall_ms();
 }
 
-static void put_ended(struct part *e, const struct store_reply *reply)
+static void put_ended(struct page_entry *e, const struct store_reply *reply)
 {
     const struct record *record = reply->record;
     int                  kind = kind_find(record->kind);
@@ -183,7 +183,7 @@ static void put_ended(struct part *e, const struct store_reply *reply)
     if (record->state != JOB_COMPLETED)
         return;
     e->detail = record->removed_ms ? NULL : UNREADABLE;
-    if (kind < 0) /* of a newer version */
+    if (kind < 0) /* a kind of a newer version */
         return;
     e->pieces = result_pieces(e->results->gw, reply);
     e->form = choose_form(kinds[kind], e->results->is_tar);
@@ -192,59 +192,50 @@ static void put_ended(struct part *e, const struct store_reply *reply)
 
 static void on_result(void *ctx, const struct store_reply *reply)
 {
-    struct part    *e = ctx;
-    struct results *s = e->results;
+    struct page_entry *e = ctx;
+    struct results    *s = e->results;
 
     if (reply->answer == STORE_GONE) {
         if (s->is_ordered || !s->has_repeats || !is_repeat(s, e->id, 0))
             put_missing(e, "expired", EXPIRED);
     } else if (reply->answer != STORE_OK) {
         s->is_broken = true;
-    } else if (job_state_is_terminal(reply->record->state) && !was_told(s, reply->record)) { /* else it ends again */
+    } else if (job_state_is_terminal(reply->record->state) && !was_sent(s, reply->record)) { /* a retry ends later */
         put_ended(e, reply);
     }
-    if (!--s->asked)
-        wake(s);
-    let_go(s);
+    wait_end(s);
 }
 
-static void ask_page(struct results *s);
+static void request_page(struct results *s);
 
-static void on_time(void *ctx)
+static void on_poll(void *ctx)
 {
-    struct results *s = ctx;
-
-    ask_page(s);
-    let_go(s);
+    request_page(ctx);
+    wait_end(ctx);
 }
 
-static void ask_result(struct results *s, const char *id)
+static void request_result(struct results *s, const char *id)
 {
-    struct part *e = &s->page[s->count++];
+    struct page_entry *e = &s->page[s->count++];
 
-    *e = (struct part){.results = s};
+    *e = (struct page_entry){.results = s};
     snprintf(e->id, sizeof e->id, "%s", id);
     s->lines++;
-    s->asked++;
-    s->holders++;
+    wait_begin(s);
     store_result(s->gw->store, e->id, false, on_result, e);
 }
 
-/* The store has said which jobs come next. must_wait: none for now. */
+/* must_wait: no further job has ended yet. */
 static void end_page(struct results *s, const struct store_reply *reply, bool must_wait)
 {
-    s->asked--;
     if (reply->answer != STORE_OK || (must_wait && s->gw->is_stopping) ||
         (s->request && request_has_lost_key(s->request))) {
         s->is_broken = true;
     } else if (must_wait && s->request) {
-        s->asked = 1;
-        s->holders++;
-        ticker_after(&s->ticker, AGAIN_MS, on_time);
+        wait_begin(s);
+        ticker_after(&s->ticker, POLL_MS, on_poll);
     }
-    if (!s->asked)
-        wake(s);
-    let_go(s);
+    wait_end(s);
 }
 
 static void on_ends(void *ctx, const struct store_reply *reply)
@@ -256,7 +247,7 @@ static void on_ends(void *ctx, const struct store_reply *reply)
     if (reply->record_count)
         s->after = reply->position;
     for (size_t i = 0; i < reply->record_count; i++)
-        ask_result(s, reply->records[i].id);
+        request_result(s, reply->records[i].id);
     end_page(s, reply, !reply->record_count && !s->is_last);
 }
 
@@ -269,14 +260,13 @@ static void on_ordered(void *ctx, const struct store_reply *reply)
         snprintf(s->cursor, sizeof s->cursor, "%s", (const char *)reply->items->data);
     }
     for (size_t i = 1; i < reply->item_count; i++)
-        ask_result(s, reply->items[i].id);
+        request_result(s, reply->items[i].id);
     end_page(s, reply, reply->item_count == 1 && !strcmp(reply->items->id, "wait"));
 }
 
-static void ask_page(struct results *s)
+static void request_page(struct results *s)
 {
-    s->asked = 1;
-    s->holders++;
+    wait_begin(s);
     if (s->is_ordered)
         store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
     else
@@ -288,13 +278,13 @@ static int64_t count_ended(const struct store_group *group)
     return group->jobs[JOB_COMPLETED] + group->jobs[JOB_FAILED] + group->jobs[JOB_CANCELLED];
 }
 
-/* A group remembers only so many ends (set.lua); the order of the submits has all jobs that have an end or a record. */
+/* A group keeps at most ENDS_MAX ends. The order by submit time has every job that still has an end or a record. */
 static bool has_lost_ends(const struct store_group *group)
 {
     return group->ends >= ENDS_MAX || group->ends < count_ended(group);
 }
 
-static bool has_left_out(const struct results *s, const struct store_group *group)
+static bool has_missing_jobs(const struct results *s, const struct store_group *group)
 {
     return group->is_incomplete ||
            (has_lost_ends(group) && !s->is_continued && s->lines < (s->is_following ? count_ended(group) : s->ended));
@@ -304,32 +294,31 @@ static void on_checked(void *ctx, const struct store_reply *reply)
 {
     struct results *s = ctx;
 
-    if (reply->answer == STORE_OK && has_left_out(s, reply->group)) {
+    if (reply->answer == STORE_OK && has_missing_jobs(s, reply->group)) {
         memcpy(s->page->id, s->id, JOB_ID_BYTES);
         put_missing(&s->page[s->count++], "incomplete", INCOMPLETE);
     }
     end_page(s, reply, false);
 }
 
-/* After the last job: the group may have been lost while the answer was sent. */
-static void ask_whether_whole(struct results *s)
+/* After the last job: Redis may have lost the group while the response was sent. */
+static void check_for_missing_jobs(struct results *s)
 {
     s->is_checked = true;
-    s->asked = 1;
-    s->holders++;
+    wait_begin(s);
     store_group_get(s->gw->store, s->id, false, on_checked, s);
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
 
-static void put_octal(char *field, size_t room, uint64_t value)
+static void put_octal(char *field, size_t size, uint64_t value)
 {
-    for (size_t i = room - 1; i-- > 0; value /= 8)
+    for (size_t i = size - 1; i-- > 0; value /= 8)
         field[i] = (char)('0' + value % 8);
 }
 
-/* The header of POSIX ustar. A size that its digits cannot say is written in binary, as GNU tar and others do. */
-static void put_tar_head(struct buf *out, const char *name, uint64_t size, int64_t time_s)
+/* Writes a POSIX ustar header. A size of 8 GiB or more is written in binary, as GNU tar does. */
+static void put_tar_header(struct buf *out, const char *name, uint64_t size, int64_t time_s)
 {
     char    *head = buf_reserve(out, TAR_BYTES);
     unsigned sum = 0;
@@ -363,10 +352,10 @@ static void put_zeros(struct buf *out, size_t len)
     out->len += len;
 }
 
-static bool is_json(const struct part *e) { return !strcmp(e->type, "application/json"); }
+static bool is_json(const struct page_entry *e) { return !strcmp(e->type, "application/json"); }
 
-/* The line of an entry without a result. */
-static void put_bare_line(struct buf *out, const struct part *e)
+/* Writes the line of an entry that has no result. */
+static void put_bare_line(struct buf *out, const struct page_entry *e)
 {
     buf_append(out, e->head.data, e->head.len);
     if (e->detail)
@@ -374,20 +363,20 @@ static void put_bare_line(struct buf *out, const struct part *e)
     buf_text(out, "}\n");
 }
 
-static void put_missing_file(struct buf *out, const struct part *e)
+static void put_missing_file(struct buf *out, const struct page_entry *e)
 {
     struct buf line = {0};
     char       name[JOB_ID_BYTES + sizeof ".missing"];
 
     snprintf(name, sizeof name, "%s.missing", e->id);
     put_bare_line(&line, e);
-    put_tar_head(out, name, line.len, e->finished_ms / 1000);
+    put_tar_header(out, name, line.len, e->finished_ms / 1000);
     buf_append(out, line.data, line.len);
     put_zeros(out, -line.len % TAR_BYTES);
     buf_free(&line);
 }
 
-static void begin_entry(struct results *s, struct part *e)
+static void begin_entry(struct results *s, struct page_entry *e)
 {
     struct fault why;
 
@@ -395,7 +384,7 @@ static void begin_entry(struct results *s, struct part *e)
     if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
         s->stream = NULL;
     if (s->stream && s->is_tar) {
-        put_tar_head(&s->out, e->id, s->size, e->finished_ms / 1000);
+        put_tar_header(&s->out, e->id, s->size, e->finished_ms / 1000);
     } else if (s->stream) {
         buf_append(&s->out, e->head.data, e->head.len);
         buf_text(&s->out, is_json(e) ? ",\"result\":" : ",\"base64\":\"");
@@ -406,7 +395,7 @@ static void begin_entry(struct results *s, struct part *e)
     }
 }
 
-static void end_entry(struct results *s, struct part *e)
+static void end_entry(struct results *s, struct page_entry *e)
 {
     if (s->stream) {
         e->form->close(s->stream);
@@ -416,18 +405,18 @@ static void end_entry(struct results *s, struct part *e)
         else
             buf_text(&s->out, is_json(e) ? "}\n" : "\"}\n");
     }
-    s->at++;
+    s->current++;
 }
 
-/* The next bytes of the entry's result; 0: that was all, -1: it broke off. */
-static int64_t read_on(struct results *s, const struct part *e)
+/* Appends the next bytes of the entry's result. Returns their count, 0 at the end, or -1 on an error. */
+static int64_t read_result(struct results *s, const struct page_entry *e)
 {
     char         bytes[BASE64_BYTES];
     size_t       len = 0;
     int64_t      got = 1;
     struct fault why;
 
-    while (len < sizeof bytes && got > 0) { /* base64 is made of whole groups of three */
+    while (len < sizeof bytes && got > 0) { /* base64 needs multiples of 3 bytes */
         got = e->form->read(s->stream, s->read, bytes + len, sizeof bytes - len, &why);
         len += got > 0 ? (size_t)got : 0;
         s->read += got > 0 ? (uint64_t)got : 0;
@@ -439,34 +428,34 @@ static int64_t read_on(struct results *s, const struct part *e)
         return (int64_t)len;
     }
     for (char *end = bytes; !s->is_tar && (end = memchr(end, '\n', len - (size_t)(end - bytes)));)
-        *end = ' '; /* a line end between its tokens */
+        *end = ' '; /* whitespace between JSON tokens */
     buf_append(&s->out, bytes, len);
     return (int64_t)len;
 }
 
-/* ---- the answer ------------------------------------------------------------------------------- */
+/* ---- the response ------------------------------------------------------------------------------ */
 
 static void end_answer(struct results *s)
 {
-    if (s->is_tar && !s->is_over)
+    if (s->is_tar && !s->is_finished)
         put_zeros(&s->out, (size_t)2 * TAR_BYTES);
-    s->is_over = true;
+    s->is_finished = true;
 }
 
-/* Fills out; false: there is nothing for now, or no more. */
-static bool go_on(struct results *s)
+/* Appends to s->out. Returns false if the response must wait, or has ended. */
+static bool produce(struct results *s)
 {
-    struct part *e = &s->page[s->at];
-    int64_t      got;
+    struct page_entry *e = &s->page[s->current];
+    int64_t            got;
 
-    if (s->asked || s->is_broken)
+    if (s->pending || s->is_broken)
         return false;
-    if (s->at == s->count) {
+    if (s->current == s->count) {
         free_page(s);
         if (!s->is_last)
-            ask_page(s);
+            request_page(s);
         else if (!s->is_checked)
-            ask_whether_whole(s);
+            check_for_missing_jobs(s);
         else
             end_answer(s);
         return false;
@@ -477,40 +466,40 @@ static bool go_on(struct results *s)
             end_entry(s, e);
         return true;
     }
-    got = read_on(s, e);
+    got = read_result(s, e);
     s->is_broken = got < 0 || (s->is_tar && !got && s->read != s->size);
     if (!got)
         end_entry(s, e);
     return !s->is_broken;
 }
 
-static int64_t read_out(void *ctx, uint64_t offset, char *out, size_t len)
+static int64_t source_read(void *ctx, uint64_t offset, char *out, size_t len)
 {
     struct results *s = ctx;
 
     (void)offset;
     if (s->sent == s->out.len) {
         s->sent = s->out.len = 0;
-        while (s->out.len < len && go_on(s))
+        while (s->out.len < len && produce(s))
             ;
     }
     if (!s->out.len)
-        return s->is_broken ? -1 : s->is_over ? 0 : HTTP_SOURCE_IDLE;
+        return s->is_broken ? -1 : s->is_finished ? 0 : HTTP_SOURCE_IDLE;
     len = len < s->out.len - s->sent ? len : s->out.len - s->sent;
     memcpy(out, s->out.data + s->sent, len);
     s->sent += len;
     return (int64_t)len;
 }
 
-static void close_out(void *ctx) { let_go(ctx); }
+static void source_close(void *ctx) { unref(ctx); }
 
-/* ---- the call ------------------------------------------------------------------------------------ */
+/* ---- the handler --------------------------------------------------------------------------------- */
 
 static void on_group(void *ctx, const struct store_reply *reply)
 {
     struct request    *r = ctx;
     struct results    *s = request_state(r);
-    struct http_source source = {s, read_out, close_out};
+    struct http_source source = {s, source_read, source_close};
 
     if (reply->answer == STORE_GONE) {
         answer_no_group(r, s->id);
@@ -518,7 +507,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
         request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired long ago");
     } else if (reply->answer != STORE_OK) {
         answer_store_trouble(r, reply->answer);
-    } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* it has not found that job yet */
+    } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* still searching for that job */
         store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
     } else {
         if (!s->is_continued) {
@@ -526,7 +515,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
             s->has_repeats = reply->group->ends > s->ended;
             s->is_ordered = s->is_ordered || has_lost_ends(reply->group);
         }
-        s->holders++;
+        s->refs++;
         request_answer_stream(r, 200, s->is_tar ? "application/x-tar" : "application/x-ndjson", -1, &source);
     }
 }
@@ -537,7 +526,7 @@ static void results_start(struct request *r)
 
     s->request = r;
     s->gw = request_gateway(r);
-    s->holders = 1;
+    s->refs = 1;
     ticker_init(&s->ticker, s->gw->loop, s);
     request_set_state(r, s);
 }
@@ -564,11 +553,7 @@ static void results_end(struct request *r)
 
     if (!e && !query_id(request_segment(r), s->id))
         e = fault_set(&why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
-    if (!e)
-        e = query_number(r, "follow", &follow, &why);
-    if (!e)
-        e = read_order(r, s, &why);
-    if (e) {
+    if (e || query_number(r, "follow", &follow, &why) || read_order(r, s, &why)) {
         request_fail_why(r, &why);
         return;
     }
@@ -588,9 +573,9 @@ static void results_gone(struct request *r)
     s->request = NULL;
     if (ticker_is_scheduled(&s->ticker)) {
         ticker_cancel(&s->ticker);
-        let_go(s);
+        unref(s);
     }
-    let_go(s);
+    unref(s);
 }
 
 const struct handler group_results_handler = {results_start, NULL, results_end, results_gone};

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* states.c - GET /groups/ID/states, GET /jobs/ID/states: the state of each job of a group, or of each tile of a
- * product, as one letter.
+/* states.c - the state of each job of a group, or of each tile of a product, as one letter.
  *
- * Those of a group are read in parts, so that nobody waits long for Redis: first the jobs that are live, then those
- * that have ended. A job that ends meanwhile comes in both; what was read last is right. */
+ * A group is read in chunks, so that Redis is never blocked for long: first its live jobs, then its ended ones. A job
+ * that ends meanwhile appears twice, and the later reading counts. */
 #include "api/groups/states.h"
 
 #include <stdlib.h>
@@ -14,30 +13,24 @@
 #include "api/reply/errors.h"
 #include "api/reply/group_json.h"
 
-#define CELLS_MAX 100000 /* of one group; 6 MB while they are sorted */
-#define CHUNK 1000       /* jobs that one call of the store looks at: a millisecond of Redis' time */
+#define CELLS_MAX 100000 /* per group; 6 MB while they are sorted */
+#define CHUNK 1000       /* jobs per store call: about 1 ms of Redis' time */
 
 struct cell {
-    char     id[STORE_CELL_BYTES - 1]; /* behind the time of the submit, so that the order is that of the submits */
+    char     id[STORE_CELL_BYTES - 1]; /* submit time, then id: the sort key */
     char     letter;
-    uint32_t number; /* in the order in which they were read */
+    uint32_t number; /* in the order of reading */
 };
 
 struct states {
     struct request    *request;
     enum store_members part;
-    int64_t            from, to; /* ids that are wanted */
+    int64_t            from, to; /* the range of jobs whose ids are returned */
     struct cell       *cells;    /* owned */
-    size_t             count, room;
+    size_t             count, capacity;
 };
 
-static void states_free(struct states *s)
-{
-    free(s->cells);
-    free(s);
-}
-
-/* Of one job what was read last comes first. */
+/* Of two cells of the same job, the later reading sorts first. */
 static int compare_cells(const void *a, const void *b)
 {
     const struct cell *one = a, *other = b;
@@ -46,7 +39,7 @@ static int compare_cells(const void *a, const void *b)
     return order ? order : one->number < other->number ? 1 : -1;
 }
 
-static void sort_cells(struct states *s)
+static void sort_unique(struct states *s)
 {
     size_t kept = 0;
 
@@ -60,9 +53,9 @@ static void sort_cells(struct states *s)
 
 static void add_cells(struct states *s, const char *data, size_t count)
 {
-    if (s->count + count > s->room) {
-        s->room = 2 * (s->count + count);
-        s->cells = xrealloc(s->cells, s->room * sizeof *s->cells);
+    if (s->count + count > s->capacity) {
+        s->capacity = 2 * (s->count + count);
+        s->cells = xrealloc(s->cells, s->capacity * sizeof *s->cells);
     }
     for (size_t i = 0; i < count; i++, data += STORE_CELL_BYTES) {
         struct cell *c = &s->cells[s->count];
@@ -79,7 +72,7 @@ static void answer_group_states(struct states *s, const struct store_group *grou
     char      *letters;
     int64_t    left_out;
 
-    sort_cells(s);
+    sort_unique(s);
     left_out = group->accepted - (int64_t)s->count;
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"states\":\"", request_segment(s->request),
                group_state_name(group));
@@ -96,7 +89,7 @@ static void answer_group_states(struct states *s, const struct store_group *grou
     request_answer(s->request, 200, "application/json", &body);
 }
 
-static void on_part(void *ctx, const struct store_reply *reply)
+static void on_chunk(void *ctx, const struct store_reply *reply)
 {
     struct states  *s = ctx;
     struct request *r = s->request;
@@ -107,7 +100,7 @@ static void on_part(void *ctx, const struct store_reply *reply)
         if (s->count < CELLS_MAX && (*reply->last_id || s->part == STORE_LIVE)) {
             s->part = *reply->last_id ? s->part : STORE_ENDS;
             store_group_states(store, request_segment(r), s->part, *reply->last_id ? reply->last_id : "0", CHUNK,
-                               on_part, s);
+                               on_chunk, s);
             return;
         }
         answer_group_states(s, reply->group);
@@ -116,40 +109,23 @@ static void on_part(void *ctx, const struct store_reply *reply)
     } else {
         answer_store_trouble(r, reply->answer);
     }
-    states_free(s);
-}
-
-/* The window of ids that is asked for, if the call has no other parameter. */
-static enum err read_query(struct request *r, int64_t *from, int64_t *to, struct fault *why)
-{
-    enum err e = query_only(r, why);
-
-    return e ? e : query_range(r, "ids", from, to, why);
+    free(s->cells);
+    free(s);
 }
 
 static void group_states_end(struct request *r)
 {
-    const char    *id = request_segment(r);
-    struct states *s;
-    int64_t        from, to;
-    struct fault   why;
+    const char   *id = request_segment(r);
+    struct states s = {.request = r, .part = STORE_LIVE};
+    struct fault  why;
 
-    if (!job_id_is_valid(id)) {
+    if (!job_id_is_valid(id))
         request_fail(r, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
-        return;
-    }
-    if (read_query(r, &from, &to, &why)) {
+    else if (query_only(r, &why) || query_range(r, "ids", &s.from, &s.to, &why))
         request_fail_why(r, &why);
-        return;
-    }
-    s = xcalloc(1, sizeof *s);
-    *s = (struct states){.request = r, .part = STORE_LIVE, .from = from, .to = to};
-    store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_part, s);
+    else
+        store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_chunk, xmemdup(&s, sizeof s));
 }
-
-const struct handler group_states_handler = {NULL, NULL, group_states_end, NULL};
-
-/* ---- tiles ------------------------------------------------------------------------- */
 
 static void put_grid(const struct record *record, struct buf *out)
 {
@@ -190,10 +166,11 @@ static void job_states_end(struct request *r)
 
     if (!id)
         return;
-    if (read_query(r, &from, &to, &why))
+    if (query_only(r, &why) || query_range(r, "ids", &from, &to, &why))
         request_fail_why(r, &why);
     else
         store_tile_states(request_gateway(r)->store, id, from, to, on_tiles, r);
 }
 
+const struct handler group_states_handler = {NULL, NULL, group_states_end, NULL};
 const struct handler job_states_handler = {NULL, NULL, job_states_end, NULL};

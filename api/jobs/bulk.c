@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.c - POST /jobs/retry, DELETE /jobs, POST /jobs/forget: the same done with all jobs that a filter takes.
+/* bulk.c - bulk operations: retry, cancel or delete all jobs that match a filter.
  *
- * It is a long work of the store (common/store/lua/repair/tasks.lua), whose steps the call makes itself. When its client
- * leaves, the gateway dies, or it takes longer than an answer may, any gateway goes on with it; GET /acts/ID tells how
- * far it is.
- */
+ * An operation is a background task of the store (common/store/lua/repair/tasks.lua), whose steps the request runs
+ * itself. If the client leaves, the gateway dies or `wait` passes, any gateway continues it; GET /acts/ID has the
+ * progress. */
 #include "api/jobs/bulk.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "api/auth/access.h"
@@ -22,19 +21,18 @@
 #include "common/log.h"
 #include "common/ticker.h"
 
-#define WORK_BYTES (4 + JOB_ID_BYTES)
+#define TASK_PREFIX "act:"
 
-struct acting {
+struct bulk {
     struct request *request;
     struct gateway *gw;
     const char     *verb;
-    char            work[WORK_BYTES];   /* "act:" and its id */
-    struct buf      filter;             /* owned, with a NUL */
-    int64_t         until_ms, asked_ms; /* mono: when the answer is due */
-    struct ticker ticker;
+    char            id[JOB_ID_BYTES];
+    char            task[sizeof TASK_PREFIX + JOB_ID_BYTES];
+    struct buf      filter;            /* owned, with a NUL */
+    int64_t         until_ms, step_ms; /* monotonic: when the response is due; when the last step was sent */
+    struct ticker   ticker;
 };
-
-/* ---- answers ------------------------------------------------------------------------- */
 
 static void answer_act(struct request *r, const char *id, const struct store_bulk *act, int status)
 {
@@ -47,90 +45,70 @@ static void answer_act(struct request *r, const char *id, const struct store_bul
     request_answer(r, status, "application/json", &body);
 }
 
-static void end(struct acting *a)
+/* Answers the request, and frees the operation. */
+static void on_progress(void *ctx, const struct store_reply *reply)
 {
-    a->gw->submits--;
-    buf_free(&a->filter);
-    ticker_close(&a->ticker);
-}
-
-static void on_told(void *ctx, const struct store_reply *reply)
-{
-    struct acting *a = ctx;
+    struct bulk *b = ctx;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(a->request, reply->answer);
+        answer_store_trouble(b->request, reply->answer);
     } else {
         if (!reply->act->is_dry)
-            log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", a->verb), LOG_TEXT("filter", a->filter.data),
-                      LOG_INT("jobs", reply->act->jobs), LOG_INT("refused", reply->act->refused), LOG_BY(a->request));
-        if (strcmp(a->verb, "retry") == 0)
-            relay_kick(a->gw->relay);
-        answer_act(a->request, a->work + 4, reply->act, reply->act->has_ended ? 200 : 202);
+            log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter.data),
+                      LOG_INT("jobs", reply->act->jobs), LOG_INT("refused", reply->act->refused), LOG_BY(b->request));
+        if (strcmp(b->verb, "retry") == 0)
+            relay_kick(b->gw->relay);
+        answer_act(b->request, b->id, reply->act, reply->act->has_ended ? 200 : 202);
     }
-    end(a);
+    b->gw->submits--;
+    buf_free(&b->filter);
+    ticker_close(&b->ticker);
 }
 
-/* ---- steps ------------------------------------------------------------------------------- */
-
-static void on_time(void *ctx);
+static void run_step(void *ctx);
 
 static void on_step(void *ctx, const struct store_reply *reply)
 {
-    struct acting *a = ctx;
+    struct bulk *b = ctx;
 
-    if (reply->answer == STORE_OK && reply->has_more && !a->gw->is_stopping && !request_has_left(a->request) &&
-        mono_ms() < a->until_ms)
-        ticker_after(&a->ticker, tasks_pause_ms(a->asked_ms), on_time);
+    if (reply->answer == STORE_OK && reply->has_more && !b->gw->is_stopping && !request_has_left(b->request) &&
+        mono_ms() < b->until_ms)
+        ticker_after(&b->ticker, tasks_pause_ms(b->step_ms), run_step);
     else
-        store_bulk_get(a->gw->store, a->work + 4, on_told, a);
+        store_bulk_get(b->gw->store, b->id, on_progress, b);
 }
 
-static void on_time(void *ctx)
+static void run_step(void *ctx)
 {
-    struct acting *a = ctx;
+    struct bulk *b = ctx;
 
-    a->asked_ms = mono_ms();
-    store_task_step(a->gw->store, a->work, on_step, a);
+    b->step_ms = mono_ms();
+    store_task_step(b->gw->store, b->task, on_step, b);
 }
 
 static void on_begun(void *ctx, const struct store_reply *reply)
 {
-    struct acting *a = ctx;
+    struct bulk *b = ctx;
 
-    if (reply->answer == STORE_OK && mono_ms() < a->until_ms) {
-        on_time(a);
-        return;
-    }
-    if (reply->answer == STORE_OK) {
-        store_bulk_get(a->gw->store, a->work + 4, on_told, a);
-        return;
-    }
-    answer_store_trouble(a->request, reply->answer);
-    end(a);
+    if (reply->answer != STORE_OK)
+        on_progress(b, reply);
+    else if (mono_ms() < b->until_ms)
+        run_step(b);
+    else
+        store_bulk_get(b->gw->store, b->id, on_progress, b);
 }
 
-/* ---- the calls ------------------------------------------------------------------------------ */
-
-/* Nothing is done with everything by accident: there is a condition, and it can be met. states: that the verb takes. */
-static enum err read_call(struct request *r, const char *states, struct buf *filter, int64_t *is_dry, int64_t *wait_s,
-                          struct fault *why)
+/* Requires a condition, so that no request hits all jobs by accident. states: those that the verb applies to. */
+static enum err read_filter(struct request *r, const char *states, struct buf *filter, struct fault *why)
 {
     const char *state = request_query(r, "state");
     int         count;
-    enum err    e = query_only(r, why);
+    enum err    e = filter_read(r, false, filter, &count, why);
 
-    if (!e)
-        e = query_number(r, "dry_run", is_dry, why);
-    if (!e)
-        e = query_duration(r, "wait", UNIT_SECONDS, wait_s, why);
-    if (!e)
-        e = filter_read(r, false, filter, &count, why);
-    buf_append(filter, "", 1);
     if (!e && !count)
-        e = fault_set(why, ERR_PARAM, "this would be all jobs: name a condition, such as state, kind or group");
+        e = fault_set(why, ERR_PARAM, "this would affect all jobs; add a condition, such as state, kind or group");
     if (!e && state && !strstr(states, state))
-        e = fault_set(why, ERR_PARAM, "state is '%.40s'; this can be done with jobs that are %s", state, states);
+        e = fault_set(why, ERR_PARAM, "state is '%.40s'; this applies only to jobs that are %s", state, states);
     return e;
 }
 
@@ -138,31 +116,30 @@ static void begin(struct request *r, const char *verb, const char *states)
 {
     struct gateway *gw = request_gateway(r);
     struct buf      filter = {0};
-    struct acting  *a;
+    struct bulk    *b;
     struct fault    why;
     int64_t         is_dry, wait_s;
 
-    if (read_call(r, states, &filter, &is_dry, &wait_s, &why)) {
+    if (query_only(r, &why) || query_number(r, "dry_run", &is_dry, &why) ||
+        query_duration(r, "wait", UNIT_SECONDS, &wait_s, &why) || read_filter(r, states, &filter, &why)) {
         buf_free(&filter);
         request_fail_why(r, &why);
         return;
     }
-    a = xcalloc(1, sizeof *a);
-    *a = (struct acting){.request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = mono_ms() + wait_s * 1000};
-    memcpy(a->work, "act:", 4);
-    access_new_id(r, a->work + 4);
-    ticker_init(&a->ticker, gw->loop, a);
+    b = xmalloc(sizeof *b);
+    *b = (struct bulk){.request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = mono_ms() + wait_s * 1000};
+    access_new_id(r, b->id);
+    snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
+    ticker_init(&b->ticker, gw->loop, b);
     gw->submits++;
-    store_bulk_begin(gw->store, a->work + 4, verb, filter.data, is_dry == 1, on_begun, a);
+    store_bulk_begin(gw->store, b->id, verb, filter.data, is_dry == 1, on_begun, b);
 }
 
 static void retry_end(struct request *r) { begin(r, "retry", "failed"); }
-
 static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }
-
 static void forget_end(struct request *r) { begin(r, "forget", "completed, failed or cancelled"); }
 
-static void on_got(void *ctx, const struct store_reply *reply)
+static void on_found(void *ctx, const struct store_reply *reply)
 {
     struct request *r = ctx;
 
@@ -181,7 +158,7 @@ static void act_get_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_bulk_get(request_gateway(r)->store, request_segment(r), on_got, r);
+        store_bulk_get(request_gateway(r)->store, request_segment(r), on_found, r);
 }
 
 const struct handler jobs_retry_handler = {NULL, NULL, retry_end, NULL};

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* counts.c - GET /jobs/counts?kind=&..: how many jobs fit a filter, by state and by error code.
- *
- * One call of the store counts a bounded number of jobs, the newest first; the gateway adds up. */
+/* counts.c - counts the jobs that match a filter, by state and error code. Each store call counts a bounded number of
+ * jobs, newest first; the gateway adds them up. */
 #include "api/jobs/counts.h"
 
 #include <stdlib.h>
@@ -12,13 +11,13 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 
-#define COUNTING_MS 2000 /* then the answer has what was counted so far: a store may hold millions */
+#define COUNTING_MS 2000 /* then partial counts are returned: there may be millions of jobs */
 
 struct counting {
     struct request *request;
     struct buf      filter;         /* owned: JSON, with a NUL */
     json_t         *states, *codes; /* owned: name -> jobs */
-    int64_t         until_ms;       /* mono */
+    int64_t         until_ms;       /* monotonic */
 };
 
 static void counting_free(struct counting *c)
@@ -89,7 +88,6 @@ static void counts_end(struct request *r)
         counting_free(c);
         return;
     }
-    buf_append(&c->filter, "", 1);
     for (int state = JOB_PENDING; state < JOB_STATE_COUNT; state++)
         json_object_set_new(c->states, job_state_name(state), json_integer(0));
     store_counts(request_gateway(r)->store, c->filter.data, 0, "", on_counted, c);

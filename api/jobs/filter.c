@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* filter.c - a row for each condition: how its value is checked, and passed on. */
+/* filter.c - a table of conditions, each with a function that checks its value and writes it as JSON. */
 #include "api/jobs/filter.h"
 
 #include <string.h>
@@ -17,7 +17,7 @@ static enum err put_state(const char *name, struct buf *out, struct fault *why)
     if (state != JOB_STATE_COUNT && state != JOB_UNCONFIRMED)
         return ERR_OK;
     return fault_set(why, ERR_PARAM,
-                     "state is '%.40s'; it takes pending, in-progress, retrying, completed, failed or cancelled", name);
+                     "state is '%.40s'; use pending, in-progress, retrying, completed, failed or cancelled", name);
 }
 
 static enum err put_kind(const char *name, struct buf *out, struct fault *why)
@@ -57,7 +57,7 @@ static enum err put_time(const char *text, struct buf *out, struct fault *why)
     int64_t wall = wall_parse(text);
 
     buf_printf(out, "%lld", (long long)wall);
-    return wall < 0 ? fault_set(why, ERR_PARAM, "'%.60s' is no time; write " WALL_WANTED, text) : ERR_OK;
+    return wall < 0 ? fault_set(why, ERR_PARAM, "'%.60s' is not a time; write " WALL_WANTED, text) : ERR_OK;
 }
 
 static const struct {
@@ -68,15 +68,15 @@ static const struct {
     {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time},
 };
 
-/* Who sees no jobs but his own has this condition without naming it. */
-static enum err put_only(struct request *r, struct buf *out, bool is_first, struct fault *why)
+/* Adds the implicit condition for a key that sees only its own jobs. */
+static enum err put_own_sender(struct request *r, struct buf *out, bool is_first, struct fault *why)
 {
     const char *only = access_only(request_caller(r)), *given = request_query(r, "sender");
 
     if (!only || (given && !strcmp(given, only)))
         return ERR_OK;
     if (given && *given)
-        return fault_set(why, ERR_NOT_ALLOWED, "this key sees no jobs but those of '%.60s'", only);
+        return fault_set(why, ERR_NOT_ALLOWED, "this key sees only the jobs of '%.60s'", only);
     buf_text(out, is_first ? "{\"sender\":" : ",\"sender\":");
     buf_json(out, only);
     return ERR_OK;
@@ -99,7 +99,7 @@ enum err filter_read(struct request *r, bool may_be_empty, struct buf *out, int 
         e = conditions[i].put(value, out, why);
     }
     if (!e)
-        e = put_only(r, out, !*count, why);
-    buf_text(out, out->len > start ? "}" : "{}");
+        e = put_own_sender(r, out, !*count, why);
+    buf_printf(out, "%s}", out->len > start ? "" : "{");
     return e;
 }

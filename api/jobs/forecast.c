@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* forecast.c - see the header. */
+/* forecast.c - drains the queues at constant rates, which are recomputed whenever a queue becomes empty. */
 #include "api/jobs/forecast.h"
 
-#define TURN_S 0.1 /* that a kind has a slot for, if its jobs are shorter */
+#define TURN_S 0.1 /* the turn of a kind whose jobs are shorter */
 #define LEAST_S 1e-6
 
-/* How long a slot is at a kind before it turns to the next one. */
+/* Returns the seconds that a slot serves a kind before it turns to the next. */
 static double turn_of(const struct forecast *f, int kind)
 {
     return f->seconds[kind] > TURN_S ? f->seconds[kind] : TURN_S;
 }
 
-/* Jobs of each kind that start in a second, while there are some of all that have any now. */
+/* Computes the jobs of each kind that start per second, until the next queue is empty. */
 static void find_rates(const struct forecast *f, double rates[KIND_COUNT])
 {
     for (int k = 0; k < KIND_COUNT; k++)
@@ -31,7 +31,7 @@ double forecast_start(struct forecast *f, int kind)
 {
     double at = 0, rates[KIND_COUNT];
 
-    f->jobs[kind] += 0.5; /* the first one starts half a run from now, on the average */
+    f->jobs[kind] += 0.5; /* on average, the first job starts half a run from now */
     for (int round = 0; round <= KIND_COUNT; round++) {
         double step = -1;
 

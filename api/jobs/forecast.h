@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* forecast.h - when a job should start, from what the fleet has measured.
+/* forecast.h - estimates when a job will start. Pure arithmetic.
  *
- * Pure arithmetic. Jobs are taken for a fluid that runs out of the queues: each slot serves the kinds that wait in
- * turn, a job or CONSUME_TURN_MS each (worker/inbox/consume_pick.h), so that a kind gets more of it when another has
- * run dry.
- */
+ * The queues are modelled as a fluid. Each slot serves the waiting kinds in turn, for one job or CONSUME_TURN_MS each
+ * (worker/inbox/consume_pick.h), so a kind gets a larger share once another queue is empty. */
 #ifndef MILLRACE_FORECAST_H
 #define MILLRACE_FORECAST_H
 
@@ -14,20 +12,20 @@
 
 #define FORECAST_CLASSES 64
 
-/* Slots that take the same kinds. */
+/* Slots that accept the same kinds. */
 struct slots {
     int  count;
     bool takes[KIND_COUNT];
 };
 
 struct forecast {
-    double       jobs[KIND_COUNT];    /* that wait and will start before this one, or beside it */
-    double       seconds[KIND_COUNT]; /* mean length of a run; 0: not known */
+    double       jobs[KIND_COUNT];    /* waiting jobs that compete with this one */
+    double       seconds[KIND_COUNT]; /* mean run time; 0: unknown */
     struct slots classes[FORECAST_CLASSES];
     int          class_count;
 };
 
-/* Seconds until a job of this kind starts that has jobs[kind] of them ahead; -1: nobody can tell. f is used up. */
+/* Returns the seconds until a job with jobs[kind] ahead of it starts, or -1 if no slot accepts it. Modifies f. */
 double forecast_start(struct forecast *f, int kind);
 
 #endif

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* list.h - GET /jobs?state=&kind=&..&limit=&after=: records, the newest first. */
+/* list.h - the handler of GET /jobs. */
 #ifndef MILLRACE_JOBS_LIST_H
 #define MILLRACE_JOBS_LIST_H
-
-#include "api/http/http.h"
 
 extern const struct handler job_list_handler;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pause.c - POST /kinds/KIND/pause and /resume: whether jobs of a kind begin to run. */
+/* pause.c - POST /kinds/KIND/pause and /resume. No job of a paused kind starts. */
 #include "api/jobs/pause.h"
 
 #include "api/auth/caller.h"
@@ -30,7 +30,7 @@ static void on_paused(void *ctx, const struct store_reply *reply)
     request_answer(r, 200, "application/json", &body);
 }
 
-static void set(struct request *r, bool is_paused)
+static void set_paused(struct request *r, bool is_paused)
 {
     const char  *kind = request_segment(r);
     struct fault why;
@@ -44,9 +44,8 @@ static void set(struct request *r, bool is_paused)
     request_fail_why(r, &why);
 }
 
-static void pause_end(struct request *r) { set(r, true); }
-
-static void resume_end(struct request *r) { set(r, false); }
+static void pause_end(struct request *r) { set_paused(r, true); }
+static void resume_end(struct request *r) { set_paused(r, false); }
 
 const struct handler kind_pause_handler = {NULL, NULL, pause_end, NULL};
 const struct handler kind_resume_handler = {NULL, NULL, resume_end, NULL};

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* why.c - GET /jobs/ID/why: one sentence on what a job waits for, or how it ended, and the data behind it.
- *
- * Each reason is a function that knows whether it is the one; the first that says so is answered. */
+/* why.c - explains in one sentence, with supporting data, what a job waits for or how it ended. Each reason is a
+ * function that writes the explanation if the reason applies; the first such reason is returned. */
 #include "api/jobs/why.h"
 
-#include <jansson.h>
 #include <math.h>
 #include <string.h>
 
@@ -13,37 +11,22 @@
 #include "api/jobs/forecast.h"
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
-#include "common/clock.h"
+#include "api/reply/record_json.h"
 
-#define SPREAD_LEAST 0.15 /* of a forecast, to either side; that of a few jobs is wider */
-#define SPREAD_FEW 0.5
+#define SPREAD_LEAST 0.15 /* relative error of a forecast, in each direction */
+#define SPREAD_FEW 0.5    /* added when few jobs are ahead */
 
 struct question {
     const struct record *job;
-    const json_t        *fleet; /* of why.lua */
-    struct buf          *says;  /* the sentence, without its full stop */
-    struct buf          *more;  /* further members of the answer, each with a comma in front */
+    const json_t        *fleet;    /* from why.lua */
+    struct buf          *sentence; /* without its full stop */
+    struct buf          *more;     /* further JSON members, each with a leading comma */
 };
 
 static int64_t number(const json_t *object, const char *name)
 {
     return json_integer_value(json_object_get(object, name));
 }
-
-static const json_t *kind_of(const struct question *q)
-{
-    return json_object_get(json_object_get(q->fleet, "kinds"), q->job->kind);
-}
-
-static void put_time(struct question *q, const char *name, int64_t wall)
-{
-    char text[WALL_TEXT_BYTES];
-
-    wall_format(wall, text);
-    buf_printf(q->more, ",\"%s\":\"%s\"", name, text);
-}
-
-/* ---- reasons ----------------------------------------------------------------------------- */
 
 static bool has_ended(struct question *q)
 {
@@ -52,10 +35,10 @@ static bool has_ended(struct question *q)
     if (!job_state_is_terminal(job->state))
         return false;
     if (job->state == JOB_FAILED)
-        buf_printf(q->says, "It failed: %s", *job->error_detail ? job->error_detail : job->error_code);
+        buf_printf(q->sentence, "It failed: %s", *job->error_detail ? job->error_detail : job->error_code);
     else
-        buf_printf(q->says, job->state == JOB_COMPLETED ? "It has completed" : "It was cancelled");
-    put_time(q, "since", job->finished_ms);
+        buf_printf(q->sentence, job->state == JOB_COMPLETED ? "It has completed" : "It was cancelled");
+    json_put_time(q->more, "since", job->finished_ms);
     return true;
 }
 
@@ -65,7 +48,8 @@ static bool has_tiles(struct question *q)
 
     if (!job->members_total)
         return false;
-    buf_printf(q->says, "%lld of its %lld tiles are done", (long long)job->members_done, (long long)job->members_total);
+    buf_printf(q->sentence, "%lld of its %lld tiles are done", (long long)job->members_done,
+               (long long)job->members_total);
     buf_printf(q->more, ",\"tiles\":{\"total\":%lld,\"done\":%lld}", (long long)job->members_total,
                (long long)job->members_done);
     return true;
@@ -75,8 +59,8 @@ static bool is_running(struct question *q)
 {
     if (q->job->state != JOB_IN_PROGRESS)
         return false;
-    buf_printf(q->says, "It runs on %s", q->job->worker);
-    put_time(q, "since", q->job->started_ms);
+    buf_printf(q->sentence, "It runs on %s", q->job->worker);
+    json_put_time(q->more, "since", q->job->started_ms);
     return true;
 }
 
@@ -87,9 +71,9 @@ static bool comes_after(struct question *q)
 
     if (q->job->state != JOB_PENDING || !*ids)
         return false;
-    buf_printf(q->says, "It waits for the end of %.*s", JOB_ID_BYTES - 1, ids);
+    buf_printf(q->sentence, "It waits for the end of %.*s", JOB_ID_BYTES - 1, ids);
     if (others)
-        buf_printf(q->says, " and %zu other%s", others, others == 1 ? "" : "s");
+        buf_printf(q->sentence, " and %zu other%s", others, others == 1 ? "" : "s");
     buf_text(q->more, ",\"after\":");
     buf_json(q->more, ids);
     return true;
@@ -99,19 +83,19 @@ static bool is_delayed(struct question *q)
 {
     if (q->job->state != JOB_PENDING || q->job->queued_ms <= number(q->fleet, "now"))
         return false;
-    buf_text(q->says, "It may not start yet, as whoever sent it wished");
-    put_time(q, "until", q->job->queued_ms);
+    buf_text(q->sentence, "It was submitted with a later start time");
+    json_put_time(q->more, "until", q->job->queued_ms);
     return true;
 }
 
 static bool is_paused(struct question *q)
 {
-    int64_t since = number(kind_of(q), "paused");
+    int64_t since = number(json_object_get(json_object_get(q->fleet, "kinds"), q->job->kind), "paused");
 
     if (!since)
         return false;
-    buf_printf(q->says, "The kind %s is paused: it starts some time after somebody resumes that", q->job->kind);
-    put_time(q, "since", since);
+    buf_printf(q->sentence, "The kind %s is paused. Resume it with `millrace resume %s`", q->job->kind, q->job->kind);
+    json_put_time(q->more, "since", since);
     return true;
 }
 
@@ -121,21 +105,21 @@ static bool is_backing_off(struct question *q)
 
     if (job->state != JOB_RETRYING || job->next_attempt_ms <= number(q->fleet, "now"))
         return false;
-    buf_printf(q->says, "Its last run ended with %s, and it runs again later", job->error_code);
-    put_time(q, "until", job->next_attempt_ms);
+    buf_printf(q->sentence, "Its last run ended with %s, and it runs again later", job->error_code);
+    json_put_time(q->more, "until", job->next_attempt_ms);
     return true;
 }
 
-static bool is_held(struct question *q)
+static bool is_in_outbox(struct question *q)
 {
     if (!number(q->fleet, "is_held"))
         return false;
-    buf_text(q->says, "It is kept in Redis until RabbitMQ takes it");
+    buf_text(q->sentence, "It is kept in Redis until RabbitMQ takes it");
     return true;
 }
 
-/* Adds the slots of a worker to those that take the same kinds; returns whether it takes this one. */
-static bool add_worker(struct forecast *f, const json_t *worker, int kind)
+/* Adds a worker's slots to the class with the same kinds. Returns whether the worker accepts this kind. */
+static bool add_slots(struct forecast *f, const json_t *worker, int kind)
 {
     struct slots  found = {.count = (int)number(worker, "slots")};
     const json_t *name;
@@ -157,35 +141,39 @@ static bool add_worker(struct forecast *f, const json_t *worker, int kind)
         f->classes[at].count += found.count;
     else if (at < FORECAST_CLASSES)
         f->classes[f->class_count++] = found;
-    return found.takes[kind];
+    return kind >= 0 && found.takes[kind];
 }
 
-/* Slots that take the kind; *idle: of those, without a job. */
-static int count_slots(const struct question *q, int kind, struct forecast *f, int *idle)
+/* The slots that accept the job's kind. */
+struct supply {
+    int64_t slots, idle;
+    int64_t overdue; /* their jobs have run far longer than a forecast assumes */
+};
+
+static struct supply count_slots(const struct question *q, struct forecast *f)
 {
+    struct supply sum = {0};
     const json_t *worker;
     size_t        i;
-    int           slots = 0;
 
-    *idle = 0;
     json_array_foreach(json_object_get(q->fleet, "workers"), i, worker)
     {
-        if (!add_worker(f, worker, kind))
+        const char *id = json_string_value(json_object_get(worker, "id"));
+
+        if (!add_slots(f, worker, kind_find(q->job->kind)))
             continue;
-        slots += (int)number(worker, "slots");
-        *idle += (int)(number(worker, "slots") - number(worker, "busy"));
+        sum.slots += number(worker, "slots");
+        sum.idle += number(worker, "slots") - number(worker, "busy");
+        sum.overdue += number(json_object_get(q->fleet, "overdue"), id);
     }
-    return slots;
+    return sum;
 }
 
 static bool has_no_worker(struct question *q)
 {
-    struct forecast f = {0};
-    int             idle;
-
-    if (count_slots(q, kind_find(q->job->kind), &f, &idle))
+    if (count_slots(q, &(struct forecast){0}).slots)
         return false;
-    buf_printf(q->says, "No worker takes jobs of the kind %s now", q->job->kind);
+    buf_printf(q->sentence, "No worker takes jobs of the kind %s now", q->job->kind);
     return true;
 }
 
@@ -197,7 +185,7 @@ static bool is_too_large(struct question *q)
     if (!capacity_is_too_large(json_object_get(q->fleet, "workers"), kind_find(job->kind),
                                job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory], &why))
         return false;
-    buf_printf(q->says, "No worker can run it now: %s", why.detail);
+    buf_printf(q->sentence, "No worker can run it now: %s", why.detail);
     return true;
 }
 
@@ -207,7 +195,7 @@ static bool is_limited(struct question *q)
 
     if (!taken || taken + job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0) <= limit)
         return false;
-    buf_printf(q->says, "The jobs of %s may have %lld slot%s at a time, and have %lld now",
+    buf_printf(q->sentence, "The jobs of %s may have %lld slot%s at a time, and have %lld now",
                q->job->options[JOB_OPTION_sender], (long long)limit, limit == 1 ? "" : "s", (long long)taken);
     buf_printf(q->more, ",\"slots\":%lld", (long long)limit);
     return true;
@@ -225,90 +213,73 @@ static void read_queues(const struct question *q, int kind, struct forecast *f)
     f->jobs[kind] = (double)number(q->fleet, "ahead");
 }
 
-/* Slots that take the kind, and whose jobs have run far longer than a forecast assumes. */
-static int64_t count_overdue(const struct question *q, int kind)
-{
-    struct forecast unused = {0};
-    const json_t   *worker;
-    size_t          i;
-    int64_t         count = 0;
-
-    json_array_foreach(json_object_get(q->fleet, "workers"), i, worker)
-    {
-        if (add_worker(&unused, worker, kind))
-            count += number(json_object_get(q->fleet, "overdue"), json_string_value(json_object_get(worker, "id")));
-    }
-    return count;
-}
-
 static void put_range(struct question *q, double seconds)
 {
     double spread = SPREAD_LEAST + SPREAD_FEW / sqrt((double)number(q->fleet, "ahead") + 1);
     double from = seconds * (1 - spread), to = seconds * (1 + spread);
 
     if (to < 1)
-        buf_text(q->says, "It should start within a second");
+        buf_text(q->sentence, "It should start within a second");
     else if (to < 120)
-        buf_printf(q->says, "It should start in %.0f to %.0f seconds", floor(from), ceil(to));
+        buf_printf(q->sentence, "It should start in %.0f to %.0f seconds", floor(from), ceil(to));
     else
-        buf_printf(q->says, "It should start in %.0f to %.0f minutes", floor(from / 60), ceil(to / 60));
+        buf_printf(q->sentence, "It should start in %.0f to %.0f minutes", floor(from / 60), ceil(to / 60));
     buf_printf(q->more, ",\"starts_in\":{\"from\":%.3f,\"to\":%.3f}", from, to);
 }
 
-/* The last reason: it is in its queue. */
+/* The last reason, which always applies. */
 static bool is_queued(struct question *q)
 {
     struct forecast f = {0};
     int64_t         ahead = number(q->fleet, "ahead");
-    int             kind = kind_find(q->job->kind), idle, slots = count_slots(q, kind, &f, &idle);
+    int             kind = kind_find(q->job->kind);
+    struct supply   supply = count_slots(q, &f);
     int64_t         taken = job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0);
     double          seconds;
 
     if (q->job->options[JOB_OPTION_priority])
-        buf_printf(q->says, "Its priority is %s. ", q->job->options[JOB_OPTION_priority]);
+        buf_printf(q->sentence, "Its priority is %s. ", q->job->options[JOB_OPTION_priority]);
     if (taken > 1)
-        buf_printf(q->says, "It takes %lld slots of one worker at the same time. ", (long long)taken);
+        buf_printf(q->sentence, "It takes %lld slots of one worker at the same time. ", (long long)taken);
     if (ahead)
-        buf_printf(q->says, "%lld %s job%s ahead of it. ", (long long)ahead, q->job->kind,
+        buf_printf(q->sentence, "%lld %s job%s ahead of it. ", (long long)ahead, q->job->kind,
                    ahead == 1 ? " is" : "s are");
-    buf_printf(q->more, ",\"ahead\":%lld,\"slots\":%d", (long long)ahead, slots);
+    buf_printf(q->more, ",\"ahead\":%lld,\"slots\":%lld", (long long)ahead, (long long)supply.slots);
     read_queues(q, kind, &f);
-    seconds = idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
-    if (idle <= ahead && 2 * count_overdue(q, kind) > slots)
-        buf_text(q->says, "When it starts is not known: the jobs that run now take longer than expected");
+    seconds = supply.idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
+    if (supply.idle <= ahead && 2 * supply.overdue > supply.slots)
+        buf_text(q->sentence, "When it starts is not known: the jobs that run now take longer than expected");
     else if (seconds >= 0)
         put_range(q, seconds);
     else
-        buf_text(q->says, "How long they take is not known yet");
+        buf_text(q->sentence, "The run time of this kind is not known yet");
     return true;
 }
 
 static const struct {
     const char *name;
-    bool (*is_it)(struct question *q);
+    bool (*applies)(struct question *q);
 } reasons[] = {
     {"ended", has_ended},         {"tiles", has_tiles},        {"running", is_running},      {"after", comes_after},
-    {"delayed", is_delayed},      {"paused", is_paused},       {"retrying", is_backing_off}, {"outbox", is_held},
+    {"delayed", is_delayed},      {"paused", is_paused},       {"retrying", is_backing_off}, {"outbox", is_in_outbox},
     {"no-worker", has_no_worker}, {"too-large", is_too_large}, {"limited", is_limited},      {"queued", is_queued},
 };
 
-/* ---- the call ------------------------------------------------------------------------------- */
-
-static void answer(struct request *r, const struct record *job, const json_t *fleet)
+static void answer_reason(struct request *r, const struct record *job, const json_t *fleet)
 {
-    struct buf      says = {0}, more = {0}, body = {0};
-    struct question q = {job, fleet, &says, &more};
+    struct buf      sentence = {0}, more = {0}, body = {0};
+    struct question q = {job, fleet, &sentence, &more};
     size_t          i = 0;
 
-    while (!reasons[i].is_it(&q))
+    while (!reasons[i].applies(&q))
         i++;
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"reason\":\"%s\",\"says\":", job->id,
                job_state_name(job->state), reasons[i].name);
-    buf_text(&says, ".");
-    buf_json_bytes(&body, says.data, says.len);
+    buf_text(&sentence, ".");
+    buf_json_bytes(&body, sentence.data, sentence.len);
     buf_append(&body, more.data, more.len);
     buf_text(&body, "}\n");
-    buf_free(&says);
+    buf_free(&sentence);
     buf_free(&more);
     request_answer(r, 200, "application/json", &body);
 }
@@ -323,22 +294,18 @@ static void on_found(void *ctx, const struct store_reply *reply)
         return;
     }
     fleet = json_loadb(reply->data, reply->data_len, 0, NULL);
-    answer(r, reply->record, fleet);
+    answer_reason(r, reply->record, fleet);
     json_decref(fleet);
 }
 
 static void why_end(struct request *r)
 {
-    const char  *id;
     struct fault why;
 
-    if (query_only(r, &why)) {
+    if (query_only(r, &why))
         request_fail_why(r, &why);
-        return;
-    }
-    id = request_job_id(r);
-    if (id)
-        store_why(request_gateway(r)->store, id, on_found, r);
+    else if (request_job_id(r))
+        store_why(request_gateway(r)->store, request_segment(r), on_found, r);
 }
 
 const struct handler why_handler = {NULL, NULL, why_end, NULL};

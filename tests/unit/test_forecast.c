@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_forecast.c - queues that slots share, worked out by hand. */
+/* test_forecast.c - start forecasts for queues that share slots. The comments derive the expected values. */
 #include "api/jobs/forecast.h"
 #include "tests/unit/check.h"
 
@@ -28,16 +28,17 @@ static void forecast__one_kind_alone_has_all_slots(void **state)
     assert_near(forecast_start(&f, A), 1); /* half a run */
 }
 
-static void forecast__kinds_take_turns_until_one_has_run_dry(void **state)
+static void forecast__kinds_take_turns_until_a_queue_is_empty(void **state)
 {
     struct forecast f = fleet(3, 10, 4);
 
     (void)state;
-    /* A job of either kind in 3 s of each slot: 4 s until B has none. Then A has 6.5 left, 1.5 of them each second. */
+    /* Each slot runs one job of each kind in 3 s, so B is empty after 4 s. Then A has 6.5 jobs left, at 1.5 per
+     * second. */
     assert_near(forecast_start(&f, A), 4 + 6.5 / 1.5);
 }
 
-static void forecast__short_jobs_have_a_turn_of_their_own(void **state)
+static void forecast__short_jobs_share_one_turn(void **state)
 {
     struct forecast f = fleet(1, 99.5, 1000);
 
@@ -62,8 +63,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(forecast__one_kind_alone_has_all_slots),
-        cmocka_unit_test(forecast__kinds_take_turns_until_one_has_run_dry),
-        cmocka_unit_test(forecast__short_jobs_have_a_turn_of_their_own),
+        cmocka_unit_test(forecast__kinds_take_turns_until_a_queue_is_empty),
+        cmocka_unit_test(forecast__short_jobs_share_one_turn),
         cmocka_unit_test(forecast__slots_that_do_not_take_the_kind_do_not_count),
     };
 
