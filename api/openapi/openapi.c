@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* openapi.c - GET /openapi.json: every call as the tables have it that serve it. What is said here and nowhere else is
- * what OpenAPI wants for its form. */
+/* openapi.c - builds the OpenAPI 3.1 document from the tables of routes, kinds, options and errors. */
 #include "api/openapi/openapi.h"
 
 #include <ctype.h>
@@ -16,10 +15,10 @@
 
 #define PATH_BYTES 64
 
-/* A call that submits has a path for each kind: it is described as if it were a route of its own. */
+/* One operation of the document. A submitting route has one for each kind. */
 struct call {
     const struct route     *route;
-    const struct kind_spec *kind; /* NULL: it submits nothing */
+    const struct kind_spec *kind; /* NULL unless the route submits a job */
 };
 
 /* ---- parameters ------------------------------------------------------------------ */
@@ -52,6 +51,11 @@ static json_t *number_of(const struct param *p, double value)
     return p->type == PARAM_INT ? json_integer((json_int_t)value) : json_real(value);
 }
 
+static json_t *describe_text(json_int_t least, json_int_t most)
+{
+    return json_pack("{s:s, s:I, s:I}", "type", "string", "minLength", least, "maxLength", most);
+}
+
 static json_t *describe_param(const struct param *p)
 {
     json_t *schema;
@@ -63,8 +67,7 @@ static json_t *describe_param(const struct param *p)
         return json_pack("{s:s, s:{s:s, s:I}}", "type", "object", "additionalProperties", "type", "string", "maxLength",
                          (json_int_t)p->max);
     if (p->type == PARAM_TEXT)
-        return json_pack("{s:s, s:I, s:I}", "type", "string", "minLength", (json_int_t)p->min, "maxLength",
-                         (json_int_t)p->max);
+        return describe_text((json_int_t)p->min, (json_int_t)p->max);
     schema = json_pack("{s:s, s:o, s:o}", "type", p->type == PARAM_INT ? "integer" : "number", "minimum",
                        number_of(p, p->min), "maximum", number_of(p, p->max));
     if (!isnan(p->fallback))
@@ -72,23 +75,23 @@ static json_t *describe_param(const struct param *p)
     return schema;
 }
 
-/* What is required may come with the body where a reader finds it there; a route that takes no other body than such has
- * no parameter for it. */
+/* If the kind reads a document, that may hold the required parameters. A route that accepts only documents does not
+ * list them. */
 static void add_kind_params(json_t *all, const struct call *call)
 {
-    bool                is_read = call->kind->intakes->schemas; /* a document that has parameters, too */
+    bool                has_document = call->kind->intakes->schemas;
     const struct param *p;
 
     for (int i = 0; (p = kind_param(call->kind, i)); i++) {
         char help[160];
 
-        if (p->is_required && is_read && call->route->media)
+        if (p->is_required && has_document && call->route->media)
             continue;
         snprintf(help, sizeof help, "%c%s%s%s.%s", toupper((unsigned char)*p->help), p->help + 1,
                  *p->unit ? ", in " : "", p->unit,
-                 p->is_required && is_read ? " Only with a body of raw numbers." : "");
-        json_array_append_new(all,
-                              new_parameter("query", p->name, help, p->is_required && !is_read, describe_param(p)));
+                 p->is_required && has_document ? " Only with a body of raw numbers." : "");
+        json_array_append_new(
+            all, new_parameter("query", p->name, help, p->is_required && !has_document, describe_param(p)));
     }
 }
 
@@ -112,11 +115,10 @@ static json_t *describe_option(const struct job_option_row *row)
     if (row->is_number)
         return json_pack("{s:s, s:I, s:I}", "type", "integer", "minimum", (json_int_t)row->least, "maximum",
                          (json_int_t)row->most);
-    return json_pack("{s:s, s:I, s:I}", "type", "string", "minLength", (json_int_t)row->least, "maxLength",
-                     (json_int_t)row->most);
+    return describe_text(row->least, row->most);
 }
 
-/* What every job takes, and those that run programs. */
+/* Adds the options of all jobs, and the resource options if the kind runs programs. */
 static void add_options(json_t *all, const struct kind_spec *kind)
 {
     for (int i = 0; i < JOB_OPTION_COUNT; i++) {
@@ -144,8 +146,8 @@ static json_t *describe_params(const struct call *call)
 
 /* ---- bodies ------------------------------------------------------------------------ */
 
-/* Adds a form to the content of a body; schema: taken. A second one of the same media type is an alternative. */
-static void add_form(json_t *content, const char *media, json_t *schema)
+/* Adds a media type to content; schema is taken. A second schema of the same media type becomes an alternative. */
+static void add_content(json_t *content, const char *media, json_t *schema)
 {
     json_t *form = json_object_get(content, media), *first = json_object_get(form, "schema");
 
@@ -159,10 +161,9 @@ static void add_form(json_t *content, const char *media, json_t *schema)
 
 static void add_typed(json_t *content, const char *media, const struct schema *schemas)
 {
-    add_form(content, media, schemas ? openapi_ref("schemas", schemas->name) : json_object());
+    add_content(content, media, schemas ? openapi_ref("schemas", schemas->name) : json_object());
 }
 
-/* Every form of every kind's result. */
 static json_t *describe_results(void)
 {
     json_t *content = json_object();
@@ -189,7 +190,7 @@ static json_t *describe_line(const char *type)
     return schema;
 }
 
-/* type: as of an answer. */
+/* type: as in struct call_answer. */
 static json_t *describe_content(const char *type)
 {
     json_t *content;
@@ -198,15 +199,15 @@ static json_t *describe_content(const char *type)
         return describe_results();
     content = json_object();
     if (!strncmp(type, CALL_LINES, strlen(CALL_LINES)))
-        add_form(content, "application/x-ndjson", describe_line(type + strlen(CALL_LINES)));
+        add_content(content, "application/x-ndjson", describe_line(type + strlen(CALL_LINES)));
     else if (strchr(type, '/'))
-        add_form(content, type, json_object());
+        add_content(content, type, json_object());
     else
-        add_form(content, "application/json", openapi_type(type));
+        add_content(content, "application/json", openapi_type(type));
     return content;
 }
 
-/* What a kind reads; what has no reader is raw bytes of any type. */
+/* The media types that a kind parses, and raw bytes unless the route has a default type. */
 static json_t *describe_input(const struct call *call)
 {
     json_t              *content = json_object();
@@ -229,15 +230,15 @@ static json_t *describe_body(const struct call *call)
                      describe_content(call->route->body));
 }
 
-/* ---- answers ------------------------------------------------------------------------- */
+/* ---- responses ----------------------------------------------------------------------- */
 
-static const char *meaning_of(int status)
+static const char *status_text(int status)
 {
     static const struct {
         int         status;
         const char *meaning;
-    } all[] = {{200, "Done."}, {201, "Made. `Location` has its path."}, {202, "Accepted."},
-               {204, "Done."}, {206, "The part that `Range` names."},   {304, "The client has it already."}};
+    } all[] = {{200, "Done."}, {201, "Created. `Location` has its path."}, {202, "Accepted."},
+               {204, "Done."}, {206, "The part that `Range` names."},      {304, "Not modified."}};
 
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (all[i].status == status)
@@ -251,7 +252,7 @@ static json_t *new_problem(void)
                      openapi_ref("schemas", "Problem"), "examples");
 }
 
-/* Adds the errors to the answers of their statuses: the sentence of each, and its code as an example. */
+/* Adds each error to the response of its status, with its sentence and an example. */
 static void add_errors(json_t *answers, const enum err *errors)
 {
     for (; errors && *errors; errors++) {
@@ -273,20 +274,20 @@ static void add_errors(json_t *answers, const enum err *errors)
     }
 }
 
-static json_t *describe_answers(const struct call *call)
+static json_t *describe_responses(const struct call *call)
 {
     static const enum err any_call[] = {ERR_FOREIGN_ORIGIN, ERR_OK},
                           with_key[] = {ERR_KEY, ERR_NOT_ALLOWED, ERR_LIMIT, ERR_FOREIGN_HOST, ERR_OK};
     json_t *answers = json_object(), *other = new_problem();
 
     for (const struct call_answer *a = call->route->answers; a && a->status; a++) {
-        json_t *answer = json_pack("{s:s}", "description", meaning_of(a->status));
+        json_t *answer = json_pack("{s:s}", "description", status_text(a->status));
         char    status[8];
 
         snprintf(status, sizeof status, "%d", a->status);
         if (a->type)
             json_object_set_new(answer, "content", describe_content(a->type));
-        if (json_object_get(answers, status)) /* another form of the same */
+        if (json_object_get(answers, status)) /* another media type */
             json_object_update(json_object_get(json_object_get(answers, status), "content"),
                                json_object_get(answer, "content"));
         else
@@ -302,10 +303,10 @@ static json_t *describe_answers(const struct call *call)
     return answers;
 }
 
-/* ---- calls ------------------------------------------------------------------------------ */
+/* ---- operations ------------------------------------------------------------------------- */
 
-/* The name by which generated clients call it: get_jobs_id_result. */
-static json_t *name_call(const char *method, const char *path)
+/* Returns the name that generated clients use, such as get_jobs_id_result. */
+static json_t *operation_id(const char *method, const char *path)
 {
     char   name[PATH_BYTES + 8];
     size_t len = (size_t)snprintf(name, sizeof name, "%s%s", method, path), kept = 0;
@@ -320,11 +321,10 @@ static json_t *name_call(const char *method, const char *path)
 
 static void add_call(json_t *paths, const struct call *call, const char *path)
 {
-    json_t *operation = json_pack("{s:o, s:s, s:o, s:o}", "operationId", name_call(call->route->method, path),
+    json_t *operation = json_pack("{s:o, s:s, s:o, s:o}", "operationId", operation_id(call->route->method, path),
                                   "summary", call->route->help ? call->route->help : "", "parameters",
-                                  describe_params(call), "responses", describe_answers(call));
+                                  describe_params(call), "responses", describe_responses(call));
     json_t *body = describe_body(call);
-    json_t *there = json_object_get(paths, path);
     char    method[8] = "";
 
     for (size_t i = 0; i < sizeof method - 1 && call->route->method[i]; i++)
@@ -336,36 +336,32 @@ static void add_call(json_t *paths, const struct call *call, const char *path)
         json_object_set_new(operation, "requestBody", body);
     if (call->route->access == ACCESS_OPEN)
         json_object_set_new(operation, "security", json_array());
-    if (!there) {
-        there = json_object();
-        json_object_set_new(paths, path, there);
-    }
-    json_object_set_new(there, method, operation);
+    if (!json_object_get(paths, path))
+        json_object_set_new(paths, path, json_object());
+    json_object_set_new(json_object_get(paths, path), method, operation);
 }
 
-/* POST /jobs/KIND is a path for each kind, any other route is one. */
+/* The star of a submitting route becomes the name of each kind; any other star becomes {id}. */
 static void add_route(json_t *paths, const struct route *route)
 {
     const char *star = strchr(route->path, '*');
+    bool        submits = route->handler == &submit_handler;
     char        path[PATH_BYTES];
 
-    for (int i = 0; i < KIND_COUNT && route->handler == &submit_handler; i++) {
-        if (route->kind && strcmp(route->kind, kinds[i]->name) != 0)
+    for (int i = 0; i < (submits ? KIND_COUNT : 1); i++) {
+        const char *segment = submits ? kinds[i]->name : "{id}";
+
+        if (submits && route->kind && strcmp(route->kind, segment) != 0)
             continue;
-        snprintf(path, sizeof path, "%.*s%s", star ? (int)(star - route->path) : PATH_BYTES, route->path,
-                 star ? kinds[i]->name : "");
-        add_call(paths, &(struct call){route, kinds[i]}, path);
+        snprintf(path, sizeof path, "%.*s%s%s", (int)strcspn(route->path, "*"), route->path, star ? segment : "",
+                 star ? star + 1 : "");
+        add_call(paths, &(struct call){route, submits ? kinds[i] : NULL}, path);
     }
-    if (route->handler == &submit_handler)
-        return;
-    snprintf(path, sizeof path, "%.*s%s%s", star ? (int)(star - route->path) : PATH_BYTES, route->path,
-             star ? "{id}" : "", star ? star + 1 : "");
-    add_call(paths, &(struct call){route, NULL}, path);
 }
 
 /* ---- the document ------------------------------------------------------------------------- */
 
-/* An answer for each code. */
+/* An example response for each error code. */
 static json_t *describe_errors(void)
 {
     json_t *all = json_object();
@@ -397,16 +393,7 @@ static json_t *describe_gateway(const struct gateway *gw)
                      "scheme", "bearer");
 }
 
-/* All but `servers`. It takes some milliseconds, and stays the same. */
-static char *print_description(const struct gateway *gw)
-{
-    json_t *document = describe_gateway(gw);
-    char   *text = json_dumps(document, JSON_COMPACT | JSON_PRESERVE_ORDER);
-
-    json_decref(document);
-    return text;
-}
-
+/* Building the document takes milliseconds, so it is cached. Only `servers` depends on the request. */
 static void openapi_end(struct request *r)
 {
     struct gateway *gw = request_gateway(r);
@@ -417,8 +404,12 @@ static void openapi_end(struct request *r)
         request_fail_why(r, &why);
         return;
     }
-    if (!gw->description)
-        gw->description = print_description(gw);
+    if (!gw->description) {
+        json_t *document = describe_gateway(gw);
+
+        gw->description = json_dumps(document, JSON_COMPACT | JSON_PRESERVE_ORDER);
+        json_decref(document);
+    }
     buf_append(&body, gw->description, strlen(gw->description) - 1); /* without its closing brace */
     buf_printf(&body, ",\"servers\":[{\"url\":\"%s\"}]}\n", *request_prefix(r) ? request_prefix(r) : "/");
     request_answer(r, 200, "application/json", &body);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* openapi_type.c - types (common/schema.h) as JSON Schema. */
+/* openapi_type.c - translates the types and schemas of common/schema.h into JSON Schema. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +19,7 @@ static const struct {
     {"number", "{\"type\":\"number\"}"},
     {"flag", "{\"type\":\"boolean\"}"},
     {"file", "{\"contentMediaType\":\"application/octet-stream\"}"},
-    /* of parameters alone */
+    /* only for parameters */
     {"count", "{\"type\":\"integer\",\"minimum\":1}"},
     {"seconds", "{\"type\":\"number\",\"minimum\":0}"},
     {"range", "{\"type\":\"string\",\"pattern\":\"^[0-9]+:[0-9]+$\"}"},
@@ -31,8 +31,6 @@ json_t *openapi_ref(const char *part, const char *name)
 {
     return json_pack("{s:s+++}", "$ref", "#/components/", part, "/", name);
 }
-
-/* ---- types ------------------------------------------------------------------- */
 
 static json_t *read_type(const char **at);
 
@@ -48,7 +46,7 @@ static json_t *read_name(const char **at)
     for (size_t i = 0; i < sizeof basics / sizeof *basics; i++)
         if (!strcmp(basics[i].name, name))
             return json_loads(basics[i].schema, 0, NULL);
-    return json_null(); /* a test would find it */
+    return json_null(); /* an unknown type: test_openapi.py fails */
 }
 
 static json_t *read_inner(const char **at)
@@ -63,8 +61,7 @@ static json_t *read_inner(const char **at)
     return type;
 }
 
-/* A type with its suffixes. */
-static json_t *read_one(const char **at)
+static json_t *read_with_suffixes(const char **at)
 {
     json_t *type = read_inner(at);
 
@@ -83,21 +80,19 @@ static json_t *read_one(const char **at)
 
 static json_t *read_type(const char **at)
 {
-    json_t *first = read_one(at), *all;
+    json_t *first = read_with_suffixes(at), *all;
 
     if (**at != '|')
         return first;
     all = json_pack("[o]", first);
     while (**at == '|') {
         ++*at;
-        json_array_append_new(all, read_one(at));
+        json_array_append_new(all, read_with_suffixes(at));
     }
     return json_pack("{s:o}", "anyOf", all);
 }
 
 json_t *openapi_type(const char *type) { return read_type(&type); }
-
-/* ---- schemas ------------------------------------------------------------------- */
 
 static json_t *describe_schema(const struct schema *schema)
 {
@@ -124,10 +119,10 @@ static void add_schemas(json_t *all, const struct schema *schemas)
         json_object_set_new(all, schemas->name, describe_schema(schemas));
 }
 
-/* Names of which a later version may have more: examples, no enum. */
-static json_t *open_list(const char *help, json_t *names)
+/* keyword: "enum", or "examples" if a later version may add names. names: taken. */
+static void add_list(json_t *all, const char *name, const char *help, const char *keyword, json_t *names)
 {
-    return json_pack("{s:s, s:s, s:o}", "description", help, "type", "string", "examples", names);
+    json_object_set_new(all, name, json_pack("{s:s, s:s, s:o}", "description", help, "type", "string", keyword, names));
 }
 
 static void add_names(json_t *all)
@@ -142,13 +137,10 @@ static void add_names(json_t *all)
         json_array_append_new(kind_names, json_string(kinds[i]->name));
     for (int e = ERR_OK + 1; e < ERR_COUNT; e++)
         json_array_append_new(codes, json_string(err_code((enum err)e)));
-    json_object_set_new(all, "State",
-                        json_pack("{s:s, s:s, s:o}", "description", "Of a job.", "type", "string", "enum", states));
-    json_object_set_new(all, "GroupState",
-                        json_pack("{s:s, s:s, s:o}", "description", "Of a group.", "type", "string", "enum", groups));
-    json_object_set_new(all, "Kind", open_list("What a job computes. A later version may have more.", kind_names));
-    json_object_set_new(all, "ErrorCode",
-                        open_list("What went wrong. Treat one that you do not know by its status.", codes));
+    add_list(all, "State", "The state of a job.", "enum", states);
+    add_list(all, "GroupState", "The state of a group.", "enum", groups);
+    add_list(all, "Kind", "The type of a job. A later version may add kinds.", "examples", kind_names);
+    add_list(all, "ErrorCode", "What went wrong. Handle an unknown code by its HTTP status.", "examples", codes);
 }
 
 json_t *openapi_schemas(void)
