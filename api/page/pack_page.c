@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack_page.c - a program of the build: makes C arrays of the files of the page, each compressed with gzip.
- *
- *   pack-page OUT.c FILE..
- *
- * page.h describes the table that it writes. */
+/* pack_page.c - a build tool that writes the page's files, gzipped, as the table page_files of page.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
 
 #define FILE_MAX (1u << 20)
-#define GZIP_HEAD 16 /* added to the window of deflateInit2: the head and tail of gzip around the data */
+#define GZIP_FORMAT 16 /* added to the window bits of deflateInit2 */
 
 static void die(const char *what, const char *path)
 {
@@ -18,68 +14,46 @@ static void die(const char *what, const char *path)
     exit(1);
 }
 
-static size_t read_file(const char *path, unsigned char *out)
+static size_t read_file(const char *path, unsigned char out[FILE_MAX])
 {
     FILE  *file = fopen(path, "rb");
-    size_t len = 0;
+    size_t len = file ? fread(out, 1, FILE_MAX, file) : 0;
 
-    if (!file)
-        die("cannot read", path);
-    len = fread(out, 1, FILE_MAX, file);
-    if (ferror(file) || len == FILE_MAX)
+    if (!file || ferror(file) || len == FILE_MAX)
         die("cannot read all of", path);
     fclose(file);
     return len;
 }
 
-static size_t pack(unsigned char *bytes, size_t len, unsigned char *out, size_t room)
+static void write_row(FILE *out, const char *path)
 {
-    z_stream z = {0};
+    static unsigned char plain[FILE_MAX], packed[FILE_MAX];
+    const char          *slash = strrchr(path, '/');
+    size_t               len = read_file(path, plain);
+    z_stream             z = {.next_in = plain, .avail_in = (uInt)len, .next_out = packed, .avail_out = FILE_MAX};
 
-    if (deflateInit2(&z, Z_BEST_COMPRESSION, Z_DEFLATED, MAX_WBITS + GZIP_HEAD, MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY))
-        die("no memory", "");
-    z.next_in = bytes;
-    z.avail_in = (uInt)len;
-    z.next_out = out;
-    z.avail_out = (uInt)room;
-    if (deflate(&z, Z_FINISH) != Z_STREAM_END)
-        die("cannot compress", "");
+    if (deflateInit2(&z, Z_BEST_COMPRESSION, Z_DEFLATED, MAX_WBITS + GZIP_FORMAT, MAX_MEM_LEVEL, Z_DEFAULT_STRATEGY) ||
+        deflate(&z, Z_FINISH) != Z_STREAM_END)
+        die("cannot compress", path);
+    fprintf(out, "{\"%s\", \"%08lx-%zx\", (const unsigned char[]){", slash ? slash + 1 : path,
+            crc32(0, plain, (uInt)len), len);
+    for (size_t i = 0; i < z.total_out; i++)
+        fprintf(out, "%s%u,", i % 32 ? "" : "\n", packed[i]);
+    fprintf(out, "}, %lu, %zu},\n", z.total_out, len);
     deflateEnd(&z);
-    return room - z.avail_out;
-}
-
-static void write_array(FILE *out, int number, const unsigned char *bytes, size_t len)
-{
-    fprintf(out, "static const unsigned char file_%d[] = {", number);
-    for (size_t i = 0; i < len; i++)
-        fprintf(out, "%s%u,", i % 32 ? "" : "\n", bytes[i]);
-    fputs("\n};\n", out);
 }
 
 int main(int argc, char **argv)
 {
-    unsigned char *plain = malloc(FILE_MAX), *packed = malloc(FILE_MAX);
-    char           row[512];
-    size_t         table_len = 0;
-    char          *table = calloc((size_t)argc, sizeof row);
-    FILE          *out = argc > 2 ? fopen(argv[1], "w") : NULL;
+    FILE *out = argc > 2 ? fopen(argv[1], "w") : NULL;
 
-    if (!out || !plain || !packed || !table)
+    if (!out)
         die("usage: pack-page OUT.c FILE..; cannot write", argc > 1 ? argv[1] : "");
-    fputs("/* Written by pack-page. */\n#include \"api/page/page.h\"\n", out);
-    for (int i = 2; i < argc; i++) {
-        const char *slash = strrchr(argv[i], '/');
-        size_t      len = read_file(argv[i], plain), packed_len = pack(plain, len, packed, FILE_MAX);
-
-        write_array(out, i, packed, packed_len);
-        table_len += (size_t)sprintf(table + table_len, "    {\"%.100s\", \"%08lx-%zx\", file_%d, %zu, %zu},\n",
-                                     slash ? slash + 1 : argv[i], crc32(0, plain, (uInt)len), len, i, packed_len, len);
-    }
-    fprintf(out, "const struct page_file page_files[] = {\n%s    {0},\n};\n", table);
+    fputs("/* Written by pack-page. */\n#include \"api/page/page.h\"\nconst struct page_file page_files[] = {\n", out);
+    for (int i = 2; i < argc; i++)
+        write_row(out, argv[i]);
+    fputs("{0}};\n", out);
     if (fclose(out))
         die("cannot write", argv[1]);
-    free(plain);
-    free(packed);
-    free(table);
     return 0;
 }

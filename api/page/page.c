@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* page.c - GET /, GET /page/FILE: the page for people, out of this program.
+/* page.c - GET / and GET /page/FILE: serves the embedded web page.
  *
- * The files hold nothing secret and ask for no key; what they then fetch does.
- * Their policy lets a browser run and load nothing but them, and make no markup
- * from text (trusted types), whatever a job's name or output contains. */
+ * The files hold no secret and need no key; the API calls that they make do. The policy allows no other scripts or
+ * resources, and trusted types keep a job's name or output from becoming markup. */
 #include "api/page/page.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/http/http.h"
 #include "api/http/inflate.h"
-#include "api/gateway.h"
 #include "api/http/range.h"
 
 #define POLICY                                                                                                         \
@@ -44,7 +43,6 @@ static const struct page_file *find(const char *name)
     return f->name ? f : NULL;
 }
 
-/* For a client that does not take gzip. */
 static void unpack(const struct page_file *f, struct buf *out)
 {
     struct unpacker *unpacker = NULL;
@@ -52,7 +50,7 @@ static void unpack(const struct page_file *f, struct buf *out)
     size_t           got = 0;
 
     if (unpacker_new("gzip", &unpacker, &why))
-        abort(); /* the name of a coding that it has */
+        abort(); /* gzip is always supported */
     unpacker_feed(unpacker, (const char *)f->packed, f->packed_len);
     if (!unpacker_read(unpacker, buf_reserve(out, f->len + 1), f->len, &got, &why))
         out->len = got;
@@ -64,22 +62,22 @@ static void add_file_headers(struct request *r)
     request_add_header(r, "Content-Security-Policy", POLICY);
     request_add_header(r, "X-Content-Type-Options", "nosniff");
     request_add_header(r, "Referrer-Policy", "no-referrer");
-    request_add_header(r, "Cache-Control", "no-cache"); /* kept, and asked about: a new gateway has new files */
+    request_add_header(r, "Cache-Control", "no-cache"); /* revalidate: a new gateway has new files */
     request_add_header(r, "Vary", "Accept, Accept-Encoding");
 }
 
 static void answer_file(struct request *r, const struct page_file *f)
 {
     const char *codings = request_header(r, "Accept-Encoding");
-    bool        takes_gzip = codings && strstr(codings, "gzip") && !strstr(codings, "gzip;q=0");
+    bool        accepts_gzip = codings && strstr(codings, "gzip") && !strstr(codings, "gzip;q=0");
     char        etag[64];
     struct buf  body = {0};
 
-    snprintf(etag, sizeof etag, "\"%s%s\"", f->tag, takes_gzip ? "-gzip" : "");
+    snprintf(etag, sizeof etag, "\"%s%s\"", f->tag, accepts_gzip ? "-gzip" : "");
     add_file_headers(r);
-    if (!request_conditions(r, etag, (int64_t)(takes_gzip ? f->packed_len : f->len)))
+    if (!request_conditions(r, etag, (int64_t)(accepts_gzip ? f->packed_len : f->len)))
         return;
-    if (takes_gzip) {
+    if (accepts_gzip) {
         request_add_header(r, "Content-Encoding", "gzip");
         buf_append(&body, f->packed, f->packed_len);
     } else {
@@ -88,8 +86,8 @@ static void answer_file(struct request *r, const struct page_file *f)
     request_answer(r, 200, type_of(f->name), &body);
 }
 
-/* index.html names its files by relative paths, which fail if a proxy serves it as /PREFIX, without a slash at the end.
- * So a prefix that is known is written into them. */
+/* The relative paths in index.html fail if a proxy serves it as /PREFIX without a trailing slash. So a known prefix is
+ * written into them. */
 static void answer_index(struct request *r)
 {
     const struct page_file *f = find("index.html");
@@ -110,7 +108,7 @@ static void answer_index(struct request *r)
     request_answer(r, 200, type_of(f->name), &body);
 }
 
-/* Browsers ask for HTML by name. Programs do not: they are told that there is nothing here, as ever. */
+/* Only browsers name text/html in Accept. Other clients get 404. */
 static void page_end(struct request *r)
 {
     const char *accept = request_header(r, "Accept");

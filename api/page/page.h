@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* page.h - the files of the page (api/page), as pack_page.c put them into this program. */
+/* page.h - the web page's handlers, and its files as pack_page.c embeds them. */
 #ifndef MILLRACE_PAGE_H
 #define MILLRACE_PAGE_H
 
@@ -7,13 +7,12 @@
 
 struct page_file {
     const char          *name;   /* without a folder; NULL ends the table */
-    const char          *tag;    /* another one for other bytes */
+    const char          *tag;    /* for the ETag: changes with the content */
     const unsigned char *packed; /* gzip */
     size_t               packed_len, len;
 };
 
 extern const struct page_file page_files[];
-
-extern const struct handler page_handler, page_file_handler;
+extern const struct handler   page_handler, page_file_handler;
 
 #endif
