@@ -13,7 +13,7 @@ import pytest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import network  # noqa: E402
-import plain  # noqa: E402
+import rootfs  # noqa: E402
 from manifests import ROOT, rendered  # noqa: E402
 
 
@@ -75,9 +75,9 @@ def after_demo(tmp_path_factory):
     def make(release):
         root = folder / release
         assert not root.exists(), f"the demo has failed on {release} in an earlier test"
-        wanted = (*plain.listed("build", "servers", "demo"), *plain.FOR_CPACK, *plain.FOR_PYTEST)
-        plain.make_with_checkout(release, root, download=wanted)
-        return root, plain.run(root, "./run demo")
+        wanted = (*rootfs.listed("build", "servers", "demo"), *rootfs.FOR_CPACK, *rootfs.FOR_PYTEST)
+        rootfs.make_with_checkout(release, root, download=wanted)
+        return root, rootfs.run(root, "./run demo")
 
     yield make
     shutil.rmtree(folder)

@@ -14,13 +14,13 @@ from pathlib import Path
 import numpy
 import pytest
 
-import plain
+import rootfs
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 from seccomp_filter import ALLOW, ARM64, KILL, X86_64, Filter, system_calls
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "behave"))
 
-pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(plain.BUILD_SECONDS)]
+pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECONDS)]
 
 TRIPLET = "aarch64-linux-gnu"
 QEMU = "qemu-aarch64"
@@ -42,8 +42,8 @@ def sysroot(tmp_path_factory):
         if not shutil.which(program):
             pytest.skip(f"{program} is not installed")
     root = tmp_path_factory.mktemp("arm64") / "root"
-    libraries = [name for name in plain.listed("build") if name.endswith("-dev")]
-    plain.bootstrap(plain.OWN, root, "--variant=extract", "--architectures=arm64", "--include=" + ",".join(libraries))
+    libraries = [name for name in rootfs.listed("build") if name.endswith("-dev")]
+    rootfs.bootstrap(rootfs.OWN, root, "--variant=extract", "--architectures=arm64", "--include=" + ",".join(libraries))
     for link in [path for path in root.rglob("*") if path.is_symlink() and path.readlink().is_absolute()]:
         target = f"{root}{link.readlink()}"
         link.unlink()
@@ -65,7 +65,7 @@ def build(sysroot):
         "EXE_LINKER_FLAGS": f"-Wl,-rpath-link,{libraries}:{sysroot}/lib/{TRIPLET}",
         "CROSSCOMPILING_EMULATOR": f"{QEMU};-L;{sysroot}"}
     pkg_config_path = f"{libraries}/pkgconfig:{libraries}/openblas-pthread/pkgconfig:{sysroot}/usr/share/pkgconfig"
-    output_of("cmake", "--preset", "release", "-B", folder, *plain.NO_DEBUG_INFO,
+    output_of("cmake", "--preset", "release", "-B", folder, *rootfs.NO_DEBUG_INFO,
               *(f"-DCMAKE_{name}={value}" for name, value in settings.items()), cwd=REPOSITORY,
               env={**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot), "PKG_CONFIG_LIBDIR": pkg_config_path})
     assert "warning:" not in output_of("cmake", "--build", folder)  # -Werror does not cover the linker
@@ -127,7 +127,7 @@ def traced_executor(sysroot, build, tmp_path, monkeypatch):
     wrapper.write_text(f"#!/bin/bash\nexec {command} 2> >(exec cat >{tmp_path}/trace)\n", encoding="utf-8")
     wrapper.chmod(0o755)
     monkeypatch.setattr(test_executor, "EXECUTOR", str(wrapper))
-    monkeypatch.setattr(test_executor, "DEADLINE", plain.BUILD_SECONDS)
+    monkeypatch.setattr(test_executor, "DEADLINE", rootfs.BUILD_SECONDS)
     executor = test_executor.Executor(threads=2)
     executor.lend_limits = lambda *_: None  # an address space limit would apply to qemu itself
     yield executor

@@ -5,11 +5,11 @@ import shutil
 
 import pytest
 
-import plain
+import rootfs
 
 RELEASE = "trixie"
 
-pytestmark = pytest.mark.timeout(plain.BUILD_SECONDS)
+pytestmark = pytest.mark.timeout(rootfs.BUILD_SECONDS)
 
 
 def in_systems(test):
@@ -21,8 +21,8 @@ def in_systems(test):
 def test_everything_compiles_without_warnings(tmp_path):
     root = tmp_path / "root"
     try:
-        plain.make_with_checkout(RELEASE, root, *plain.listed("build"))
-        plain.run(root, f"cmake --preset release {' '.join(plain.NO_DEBUG_INFO)}; cmake --build --preset release")
+        rootfs.make_with_checkout(RELEASE, root, *rootfs.listed("build"))
+        rootfs.run(root, f"cmake --preset release {' '.join(rootfs.NO_DEBUG_INFO)}; cmake --build --preset release")
     finally:
         shutil.rmtree(root, ignore_errors=True)
 
@@ -51,13 +51,13 @@ END
 @in_systems
 def test_the_python_client_trusts_a_fleet_with_tls(after_demo):
     root, _ = after_demo(RELEASE)
-    assert "Python 3.13 computes 144\n" in plain.run(root, CLIENT)
+    assert "Python 3.13 computes 144\n" in rootfs.run(root, CLIENT)
 
 
 @in_systems
 def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
     root, _ = after_demo(RELEASE)
-    plain.run(root, "ctest --test-dir build/release --output-on-failure --no-tests=error")
+    rootfs.run(root, "ctest --test-dir build/release --output-on-failure --no-tests=error")
 
 
 @in_systems
@@ -65,5 +65,5 @@ def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
 def test_features_that_depend_on_library_versions_work(after_demo, name):
     """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
     root, _ = after_demo(RELEASE)
-    plain.install(root, plain.FOR_PYTEST)
-    plain.run(root, f"python3 -m pytest -q --tb=short tests/behave/test_{name}.py")
+    rootfs.install(root, rootfs.FOR_PYTEST)
+    rootfs.run(root, f"python3 -m pytest -q --tb=short tests/behave/test_{name}.py")

@@ -15,7 +15,7 @@ import requests
 
 from checkout import clone
 from harness import REPOSITORY, eventually, free_port
-from plain import mirror
+from rootfs import mirror
 
 DOCKER = Path(REPOSITORY, "docker")
 BASE = "debian:bookworm-slim"

@@ -13,27 +13,27 @@ import numpy
 import pytest
 
 import host
-import plain
+import rootfs
 from harness import BUILD, IS_SANITIZED
 
 DAEMONS = ("millrace-api", "millrace-worker")
-OTHERS = [pytest.param(name, marks=[pytest.mark.part("systems"), pytest.mark.timeout(plain.BUILD_SECONDS)])
-          for name in plain.RELEASES if name != plain.OWN]
+OTHERS = [pytest.param(name, marks=[pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECONDS)])
+          for name in rootfs.RELEASES if name != rootfs.OWN]
 
 
-@pytest.fixture(scope="module", params=[plain.OWN, *OTHERS])
+@pytest.fixture(scope="module", params=[rootfs.OWN, *OTHERS])
 def package(request, tmp_path_factory, after_demo):
     """The path of a release's .deb, and the release's name."""
     reason = "what is packed is no sanitized build" if IS_SANITIZED else host.why_not_here("mmdebstrap")
     if reason:
         pytest.skip(f"no host can be made: {reason}")
     folder = tmp_path_factory.mktemp("package")
-    if request.param == plain.OWN:
+    if request.param == rootfs.OWN:
         subprocess.run(["cpack", "-G", "DEB", "-B", folder], cwd=BUILD, check=True, capture_output=True)
     else:
         root, _ = after_demo(request.param)
-        plain.install(root, plain.FOR_CPACK)
-        plain.run(root, "cd build/release; cpack -G DEB -B /packages")
+        rootfs.install(root, rootfs.FOR_CPACK)
+        rootfs.run(root, "cd build/release; cpack -G DEB -B /packages")
         shutil.copy(*(root / "packages").glob("*.deb"), folder)
     made, = folder.glob("millrace_*.deb")
     return made, request.param
@@ -44,7 +44,7 @@ def machine(package, tmp_path_factory):
     """A freshly installed host of that release. The packages that it will install are already downloaded."""
     file, release = package
     folder = tmp_path_factory.mktemp("plain")
-    plain.make(release, folder / "root", "systemd-sysv", download=(file, "rabbitmq-server", "redis-server"))
+    rootfs.make(release, folder / "root", "systemd-sysv", download=(file, "rabbitmq-server", "redis-server"))
     made = host.Host("plain", "192.0.2.1", str(folder), [str(file.parent)], str(folder / "root"))
     try:
         yield made
