@@ -90,7 +90,7 @@ class Browser:
             self.call(f"{domain}.enable")
         return self._session
 
-    def turn_to(self, window):
+    def switch_to(self, window):
         self._session = window
 
     # -- reading the page

@@ -32,10 +32,10 @@ class Authority(authority.Authority):
         return certificate
 
 
-def amqps(servers, certificate, wants_one=False):
+def amqps(servers, certificate, verify_client=False):
     """Adds a TLS listener to RabbitMQ for the rest of its life, and returns the listener's URL."""
     port = free_port()
-    verify = "{verify, verify_peer}, {fail_if_no_peer_cert, true}" if wants_one else "{verify, verify_none}"
+    verify = "{verify, verify_peer}, {fail_if_no_peer_cert, true}" if verify_client else "{verify, verify_none}"
     options = (f'[{{cacertfile, "{certificate.authority}"}}, {{certfile, "{certificate.path}"}}, '
                f'{{keyfile, "{certificate.key}"}}, {verify}]')
     listen = f'ssl:start(), rabbit_networking:start_ssl_listener({{"127.0.0.1", {port}}}, {options}, 1).'
@@ -44,12 +44,12 @@ def amqps(servers, certificate, wants_one=False):
 
 
 @contextlib.contextmanager
-def rediss(servers, certificate, wants_one="no"):
-    """Adds a TLS listener to the running Redis and yields its URL. `needs_client_cert` is "yes" or "no"."""
+def rediss(servers, certificate, verify_client="no"):
+    """Adds a TLS listener to the running Redis and yields its URL. `verify_client` is "yes" or "no"."""
     port = free_port()
     store = servers.store()
     store.config_set("tls-cert-file", certificate.path, "tls-key-file", certificate.key, "tls-ca-cert-file",
-                     certificate.authority, "tls-auth-clients", wants_one, "tls-port", port)
+                     certificate.authority, "tls-auth-clients", verify_client, "tls-port", port)
     try:
         yield servers.redis_url.replace("redis://", "rediss://").replace(str(servers.redis_port), str(port))
     finally:

@@ -15,9 +15,9 @@ class Receiver:
     delayed by `seconds`."""
 
     def __init__(self, *answers: int, headers: dict[str, str] | None = None, seconds: float = 0) -> None:
-        self.got: list[tuple[dict[str, str], bytes]] = []
+        self.requests: list[tuple[dict[str, str], bytes]] = []
         statuses = list(answers)
-        received = self.got
+        received = self.requests
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -48,5 +48,5 @@ class Receiver:
 
     def bodies(self) -> list[Any]:
         """The parsed request bodies, one for each Millrace-Delivery id."""
-        by_delivery = {headers["Millrace-Delivery"]: body for headers, body in self.got}
+        by_delivery = {headers["Millrace-Delivery"]: body for headers, body in self.requests}
         return [json.loads(body) for body in by_delivery.values()]

@@ -9,7 +9,7 @@ import pytest
 
 from browser import CHROMIUM, Browser
 from harness import eventually, refused
-from people import Caller, KeyFile, sign_in
+from callers import Caller, KeyFile, sign_in
 
 BURN = "import time\nwhile time.process_time() < 0.4: pass\ntime.sleep(1)\nprint(end='done')"
 ODD_NAME = 'b"ö\\b'

@@ -77,14 +77,14 @@ def test_the_pause_applies_to_the_senders_other_callbacks_at_every_gateway(fleet
         of_bob = end_group(fleet, receiver.url, "bob")
         assert "Retry-After" in outcome(fleet, held)["error"] and seconds(outcome(fleet, held)["next"]) >= earliest - 1
         assert "error" not in outcome(fleet, elsewhere) and "error" not in outcome(fleet, of_bob, "bob")
-        assert len(receiver.got) == 2
+        assert len(receiver.requests) == 2
 
 
 def test_a_burst_stops_at_the_first_refusal(fleet):
     with Receiver(*[429] * 20, headers={"Retry-After": str(HOUR)}) as receiver:
         for path in [end_group(fleet, receiver.url) for _ in range(20)]:
             outcome(fleet, path)
-        assert len(receiver.got) < 20  # four are sent at a time, and a few may start before the 429 arrives
+        assert len(receiver.requests) < 20  # four are sent at a time, and a few may start before the 429 arrives
 
 
 def test_all_callbacks_are_delivered_after_the_pause(fleet):

@@ -36,7 +36,7 @@ def test_a_completed_job_is_posted_to_its_callback(fleet: Any) -> None:
         assert record["called"]["tries"] == 1 and "error" not in record["called"] and "next" not in record["called"]
         [body] = receiver.bodies()
         assert (body["id"], body["state"], body["callback"]) == (job, "completed", receiver.url)
-        headers, _ = receiver.got[0]
+        headers, _ = receiver.requests[0]
         assert headers["Content-Type"] == "application/json" and headers["Millrace-Delivery"].startswith(job)
         assert "Millrace-Signature" not in headers, "a gateway without keys has no secret"
 
@@ -57,7 +57,7 @@ def test_a_group_is_posted_when_it_is_closed_and_all_jobs_have_ended(fleet: Any)
         group = fleet.call("POST", "/groups", json={"name": "n", "callback": receiver.url}).json()["id"]
         for number in range(20):
             fleet.wait_end(fleet.submit("hash", b"%d" % number, iterations=1, group=group))
-        assert not receiver.got, "the group is still open"
+        assert not receiver.requests, "the group is still open"
         last = fleet.submit("spin", seconds=1, group=group)
         assert fleet.call("POST", f"/groups/{group}/close").json()["callback"] == receiver.url
         fleet.wait_end(last)
@@ -77,7 +77,7 @@ def test_an_empty_group_is_posted_once(fleet: Any) -> None:
         fleet.call("POST", close)
         fleet.call("DELETE", f"/groups/{group}")
         called(fleet, fleet.submit("hash", b"x", iterations=1, callback=receiver.url))  # earlier callbacks go first
-        assert len(receiver.got) == 2, "a repeated close causes no callback"
+        assert len(receiver.requests) == 2, "a repeated close causes no callback"
 
 
 def test_a_failed_callback_is_retried_with_backoff(fleet: Any) -> None:
@@ -87,7 +87,8 @@ def test_a_failed_callback_is_retried_with_backoff(fleet: Any) -> None:
         assert record["called"]["error"] == "the receiver answered 500" and record["called"]["next"]
         eventually(lambda: "error" not in fleet.job(job)["called"], deadline=30)
         assert fleet.job(job)["called"]["tries"] == 3
-        assert len({headers["Millrace-Delivery"] for headers, _ in receiver.got}) == 1 and len(receiver.got) == 3
+        assert len({headers["Millrace-Delivery"] for headers, _ in receiver.requests}) == 1
+        assert len(receiver.requests) == 3
         failed = fleet.events("callback-failed", of=f"job:{job}")
         assert [event["again_s"] for event in failed] == [2, 4]
 
@@ -96,7 +97,7 @@ def test_a_receiver_that_fails_half_of_the_time_gets_every_callback(fleet: Any) 
     with Receiver(*[500, 204] * 15) as receiver:
         jobs = [fleet.submit("hash", b"x", iterations=1, callback=receiver.url) for _ in range(20)]
         eventually(lambda: all("error" not in called(fleet, job)["called"] for job in jobs), deadline=30)
-        assert sorted(body["id"] for body in receiver.bodies()) == sorted(jobs) and len(receiver.got) == 20 + 15
+        assert sorted(body["id"] for body in receiver.bodies()) == sorted(jobs) and len(receiver.requests) == 20 + 15
 
 
 def test_a_slow_receiver_gets_each_callback_once(fleet: Any) -> None:
@@ -107,7 +108,7 @@ def test_a_slow_receiver_gets_each_callback_once(fleet: Any) -> None:
         fleet.call("DELETE", f"/groups/{group}")
         for job in jobs:
             assert "error" not in called(fleet, job)["called"]
-        assert len(receiver.got) == 5
+        assert len(receiver.requests) == 5
 
 
 def test_an_unresponsive_host_does_not_delay_other_hosts(fleet: Any) -> None:
@@ -135,8 +136,8 @@ def test_no_redirect_is_followed(fleet: Any) -> None:
     with Receiver() as other, Receiver(302, headers={"Location": other.url}) as receiver:
         record = called(fleet, fleet.submit("hash", b"x", iterations=1, callback=receiver.url))
         assert record["called"]["error"] == "the receiver answered 302"
-        eventually(lambda: len(receiver.got) == 2)
-        assert not other.got
+        eventually(lambda: len(receiver.requests) == 2)
+        assert not other.requests
 
 
 def test_an_allowed_name_must_not_resolve_to_an_unlisted_private_address(fleet: Any) -> None:
@@ -153,7 +154,7 @@ def test_an_allowed_name_must_not_resolve_to_an_unlisted_private_address(fleet: 
             url = f"http://localhost:{receiver.port}/"
             job = fleet.submit("hash", b"x", iterations=1, gateway=gateway, callback=url)
             end = eventually(lambda: (record := fleet.job(job, gateway=gateway)).get("called") and record, deadline=20)
-            assert "not public" in end["called"]["error"] and not receiver.got
+            assert "not public" in end["called"]["error"] and not receiver.requests
     finally:
         for other in fleet.gateways[:-1]:
             other.sigcont()
@@ -220,9 +221,9 @@ def test_the_receiver_can_verify_the_signature(private_servers: Any, make_fleet:
         fleet.submit("hash", b"x", iterations=1, callback=receiver.url, headers=ann)
         group = fleet.call("POST", f"/groups?callback={receiver.url}", headers=ann).json()["id"]
         fleet.call("POST", f"/groups/{group}/close", headers=ann)
-        eventually(lambda: len(receiver.got) == 2, deadline=20)
+        eventually(lambda: len(receiver.requests) == 2, deadline=20)
     secret = hashlib.sha256(b"millrace callback" + hashlib.sha256(KEY.encode()).hexdigest().encode()).hexdigest()
-    for headers, body in receiver.got:
+    for headers, body in receiver.requests:
         time, signature = headers["Millrace-Signature"].split(",")
         expected = hmac.new(secret.encode(), time[2:].encode() + b"." + body, "sha256").hexdigest()
         assert signature == "v1=" + expected

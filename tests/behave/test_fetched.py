@@ -6,7 +6,7 @@ import os
 
 import pytest
 from harness import refused
-from people import Caller, KeyFile
+from callers import Caller, KeyFile
 
 FETCHED_MAX = 2_000_000
 RAW = {"Accept": "application/octet-stream"}

@@ -15,7 +15,7 @@ import pytest
 import cli
 from browser import CHROMIUM, Browser
 from harness import eventually, refused
-from people import Caller, KeyFile, sign_in, start_fleet
+from callers import Caller, KeyFile, sign_in, start_fleet
 from python_client import PACKAGE, millrace
 
 LIMITS = {  # each test has its own sender

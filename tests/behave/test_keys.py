@@ -8,7 +8,7 @@ import pytest
 import requests
 
 from harness import eventually, refused
-from people import KeyFile
+from callers import KeyFile
 
 
 @pytest.fixture

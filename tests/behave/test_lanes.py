@@ -9,12 +9,13 @@ import pika
 import pytest
 
 from harness import eventually
-from owners import as_owner, completed, start_reader, submit, submit_many, wait_for_lanes, with_owners, write_keys
+from senders import (as_sender, completed, start_lane_worker, submit, submit_many, wait_for_lanes, with_senders,
+                     write_keys)
 
 
 @pytest.fixture
 def senders(fleet, tmp_path):
-    return with_owners(fleet, tmp_path)
+    return with_senders(fleet, tmp_path)
 
 
 def ended_before(fleet, job, others):
@@ -38,7 +39,7 @@ def lane_messages(servers, queue):
 
 
 def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
-    start_reader(senders, 2)
+    start_lane_worker(senders, 2)
     wait_for_lanes(senders)
     many = [submit(senders, "ann", "spin", seconds=1) for _ in range(60)]
     one = submit(senders, "bob", "spin", seconds=0.1)
@@ -51,7 +52,7 @@ def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
 
 
 def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
-    start_reader(senders, 1)
+    start_lane_worker(senders, 1)
     wait_for_lanes(senders)
     jobs = [submit(senders, "ann", "spin", seconds=0.01) for _ in range(100)]
     senders.wait_end(jobs[-1])
@@ -61,7 +62,7 @@ def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
 
 def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
     """There are about ten seconds of work, and neither sender waits for all jobs of the other."""
-    start_reader(senders, 1, MILLRACE_PASS_JOBS=1)
+    start_lane_worker(senders, 1, MILLRACE_PASS_JOBS=1)
     wait_for_lanes(senders)
     senders.call("POST", "/kinds/hash/pause")
     small = [submit(senders, "ann", "hash", b"x", iterations=4000) for _ in range(1500)]
@@ -79,7 +80,7 @@ def test_a_backlog_from_before_the_first_worker_does_not_block_later_senders(sen
     """This holds even for bob, whose job was the first in the backlog's queue."""
     submit(senders, "bob", "spin", seconds=0)
     many = submit_many(senders, "ann", 300, seconds=0.3)
-    start_reader(senders)
+    start_lane_worker(senders)
     completed(senders, [submit(senders, sender, "spin", seconds=0) for sender in ("bob", "eve")])
     assert senders.job(many[-1])["state"] == "pending"
 
@@ -87,8 +88,8 @@ def test_a_backlog_from_before_the_first_worker_does_not_block_later_senders(sen
 def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
     with senders.keys.open("a") as keys:
         keys.write(f"{hashlib.sha256(b'nameless').hexdigest()}  -\n")
-    start_reader(senders)
-    eventually(lambda: senders.call("GET", "/stats", **as_owner(senders, "nameless")).ok, what="the key is loaded")
+    start_lane_worker(senders)
+    eventually(lambda: senders.call("GET", "/stats", **as_sender(senders, "nameless")).ok, what="the key is loaded")
     wait_for_lanes(senders)
     submit(senders, "bob", "spin", seconds=0)
     many = submit_many(senders, "nameless", 300, seconds=0.3)
@@ -98,7 +99,7 @@ def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
 
 def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, servers):
     """The hash `pace` claims that jobs take no time, and the stopped worker cannot correct it."""
-    worker = start_reader(senders)
+    worker = start_lane_worker(senders)
     wait_for_lanes(senders)
     completed(senders, [submit(senders, "bob", "hash", b"x", iterations=1)])
     worker.sigstop()
@@ -117,7 +118,7 @@ def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, server
 def test_lanes_are_added_when_there_are_more_senders(senders, servers):
     names = [f"owner-{number}" for number in range(11)]
     write_keys(senders, **dict.fromkeys(names, ":submit"))
-    start_reader(senders)
+    start_lane_worker(senders)
     senders.call("POST", "/kinds/spin/pause")
     for name in names:
         eventually(lambda name=name: submit(senders, name, "spin", seconds=0), what="the key is loaded")
@@ -125,7 +126,7 @@ def test_lanes_are_added_when_there_are_more_senders(senders, servers):
 
 
 def test_a_worker_of_one_kind_returns_from_a_released_lane(senders, servers):
-    start_reader(senders, MILLRACE_KINDS="spin")
+    start_lane_worker(senders, MILLRACE_KINDS="spin")
     completed(senders, [submit(senders, "bob", "spin", seconds=0.5, priority="low")])
     eventually(lambda: lanes_in_use(servers) == 0, deadline=20, what="all lanes are released")
     completed(senders, [submit(senders, "ann", "spin", seconds=0)])
@@ -133,7 +134,7 @@ def test_a_worker_of_one_kind_returns_from_a_released_lane(senders, servers):
 
 def test_jobs_in_lanes_without_a_consumer_move_to_the_kinds_queue(senders, servers):
     """Older workers after a rollback, and an older ScaledObject, see only the kind's queue."""
-    worker = start_reader(senders, 1)
+    worker = start_lane_worker(senders, 1)
     wait_for_lanes(senders)
     jobs = [submit(senders, sender, "spin", seconds=1) for _ in range(10) for sender in ("ann", "bob", "carl")]
     assert sum(lane_messages(servers, "millrace.spin")) > 10
@@ -158,7 +159,7 @@ def test_jobs_in_lanes_without_a_consumer_move_to_the_kinds_queue(senders, serve
 
 def test_a_job_that_arrives_in_a_released_lane_still_runs(senders, servers):
     """A retried job can arrive there after its delay."""
-    start_reader(senders, 1)
+    start_lane_worker(senders, 1)
     wait_for_lanes(senders)
     jobs = [submit(senders, sender, "spin", seconds=0.3) for _ in range(4) for sender in ("ann", "bob")]
     for job in jobs:
@@ -179,7 +180,7 @@ def lanes_in_use(servers):
 
 
 def test_lanes_get_their_weights_from_the_key_file(senders, servers):
-    start_reader(senders, 1)
+    start_lane_worker(senders, 1)
     wait_for_lanes(senders)
     for sender in ("ann", "bob", "carl") * 2:
         submit(senders, sender, "spin", seconds=1)
@@ -189,7 +190,7 @@ def test_lanes_get_their_weights_from_the_key_file(senders, servers):
 
 
 def test_stats_and_audit_count_all_lanes(senders):
-    start_reader(senders, 1, MILLRACE_GRACE_SECONDS=0)
+    start_lane_worker(senders, 1, MILLRACE_GRACE_SECONDS=0)
     wait_for_lanes(senders)
     for sender in ("ann", "bob", "carl") * 4:
         submit(senders, sender, "spin", seconds=600)
@@ -200,7 +201,7 @@ def test_stats_and_audit_count_all_lanes(senders):
 
 
 def test_a_full_simd_pass_admits_another_senders_job(senders):
-    start_reader(senders, MILLRACE_PASS_JOBS=3)
+    start_lane_worker(senders, MILLRACE_PASS_JOBS=3)
     wait_for_lanes(senders)
     endless = [submit(senders, "ann", "hash", b"x", iterations=10**12) for _ in range(6)]
     senders.wait_state(endless[2], "in-progress")
@@ -209,7 +210,7 @@ def test_a_full_simd_pass_admits_another_senders_job(senders):
 
 
 def test_a_deleted_lane_is_declared_again(senders, servers):
-    start_reader(senders)
+    start_lane_worker(senders)
     completed(senders, [submit(senders, "bob", "spin", seconds=0, priority="low")])
     with servers.amqp() as connection:
         connection.channel().queue_delete("millrace.spin.lane.1")

@@ -12,7 +12,7 @@ from fleet.folder import Refused
 from fleet.keys import KeyMirror
 from harness import events_of, eventually
 from local import Local
-from people import KeyFile
+from callers import KeyFile
 
 
 @pytest.fixture(scope="module")

@@ -626,7 +626,7 @@ def test_ten_windows_share_one_event_stream_and_hand_it_over_on_close(fleet, bro
     """A browser opens at most six connections to a host."""
     def all_see(text):
         for window in windows:
-            browser.turn_to(window)
+            browser.switch_to(window)
             browser.sees(text)
 
     browser.open("about:blank")
@@ -641,16 +641,16 @@ def test_ten_windows_share_one_event_stream_and_hand_it_over_on_close(fleet, bro
         browser.open(f"{home}/#/workers")  # this view needs an event that the first window does not
         browser.sees("slots busy")
         browser.open(f"{home}/#/")
-        browser.turn_to(browser.first_window)
+        browser.switch_to(browser.first_window)
         browser.open("about:blank")
         fleet.call("POST", "/kinds/hash/pause")
         all_see("Hash is paused")
     finally:
         fleet.call("POST", "/kinds/hash/resume")
         for window in windows:
-            browser.turn_to(window)
+            browser.switch_to(window)
             browser.call("Page.close")
-        browser.turn_to(browser.first_window)
+        browser.switch_to(browser.first_window)
     assert not [url for url in browser.requests if url.endswith(("/stats", "/readyz"))]
     assert not fleet.servers.store().exists("listeners")  # no window asked for job events, so Redis records none
 

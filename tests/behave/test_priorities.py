@@ -5,14 +5,14 @@ import contextlib
 
 from cli import Client
 from harness import refused
-from owners import completed, start_reader, submit, submit_many, with_owners
+from senders import completed, start_lane_worker, submit, submit_many, with_senders
 from python_client import millrace
 
 
 @contextlib.contextmanager
 def slot_blocked(fleet):
     """Occupies the only slot, so that the jobs submitted in the block all wait in the queues."""
-    start_reader(fleet)
+    start_lane_worker(fleet)
     blocker = fleet.submit("hash", b"x", iterations=1_000_000_000)
     fleet.wait_state(blocker, "in-progress")
     yield
@@ -53,7 +53,7 @@ def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
 
 
 def test_high_priority_overtakes_own_jobs_and_an_admins_overtakes_all(fleet, tmp_path):
-    with slot_blocked(with_owners(fleet, tmp_path)):
+    with slot_blocked(with_senders(fleet, tmp_path)):
         bobs = submit_many(fleet, "bob", 100, seconds=0.1)
         eves = submit_many(fleet, "eve", 100, seconds=0.1)
         urgent = submit_many(fleet, "eve", 10, seconds=0.1, priority="high")
@@ -64,7 +64,7 @@ def test_high_priority_overtakes_own_jobs_and_an_admins_overtakes_all(fleet, tmp
 
 def test_small_and_delayed_jobs_keep_their_priority(fleet):
     fleet.start_gateway()
-    start_reader(fleet)
+    start_lane_worker(fleet)
     normal = submit_many(fleet, None, 600, "hash", iterations=500_000)
     completed(fleet, [submit(fleet, None, "hash", iterations=1, priority="high", **more)
                       for more in ({}, {}, {"delay": 1})])

@@ -14,7 +14,7 @@ import pytest
 from PIL import Image
 
 from harness import eventually, refused
-from people import Caller, KeyFile
+from callers import Caller, KeyFile
 from python_client import millrace
 
 

@@ -9,7 +9,7 @@ import uuid
 import pytest
 
 from harness import kinds, refused
-from people import Caller
+from callers import Caller
 
 ROLES = {"ann": "submit", "bob": "submit", "rita": "read", "adam": "admin", "wim": "worker", "olaf": None}
 KINDS = kinds()

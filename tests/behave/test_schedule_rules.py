@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from harness import eventually, refused
-from people import Caller, KeyFile, start_fleet
+from callers import Caller, KeyFile, start_fleet
 
 NEVER_SOON = "0 0 29 2 *"
 DAY = 86400

@@ -6,13 +6,13 @@ import itertools
 import pytest
 
 from harness import eventually, refused
-from owners import as_owner, completed, start_reader, submit, submit_many, with_owners, write_keys
+from senders import as_sender, completed, start_lane_worker, submit, submit_many, with_senders, write_keys
 from timing import hold
 
 
 @pytest.fixture
 def senders(fleet, tmp_path):
-    return with_owners(fleet, tmp_path)
+    return with_senders(fleet, tmp_path)
 
 
 def most_at_once(records):
@@ -27,7 +27,7 @@ def running(fleet, jobs):
 def test_limit_holds_across_workers_kinds_and_priorities(senders):
     """The first jobs arrive before any worker exists, so they wait in the shared queue instead of a lane."""
     jobs = submit_many(senders, "dave", 8, seconds=0.2)
-    start_reader(senders, 3), start_reader(senders, 2)
+    start_lane_worker(senders, 3), start_lane_worker(senders, 2)
     jobs += submit_many(senders, "dave", 8, seconds=0.1, priority="high") + submit_many(senders, "dave", 8, seconds=0.1)
     jobs += submit_many(senders, "dave", 50, "hash", iterations=2000)
     records = completed(senders, jobs)
@@ -39,7 +39,7 @@ def test_limit_holds_across_workers_kinds_and_priorities(senders):
 def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders, servers):
     write_keys(senders, dave=":submit:slots=1")
     eventually(lambda: servers.store().hget("slot-limits", "dave") == "1", what="the new limit")
-    start_reader(senders, 2), start_reader(senders, 1)
+    start_lane_worker(senders, 2), start_lane_worker(senders, 1)
     jobs = submit_many(senders, "dave", 5, seconds=600)
     eventually(lambda: running(senders, jobs))
     why = senders.call("GET", f"/jobs/{jobs[-1]}/why").json()
@@ -58,21 +58,21 @@ def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders
 
 
 def test_killed_worker_releases_the_senders_slots(make_fleet, servers, tmp_path):
-    fleet = with_owners(make_fleet(servers, MILLRACE_LEASE_SECONDS=3), tmp_path)
-    worker = start_reader(fleet, 2, MILLRACE_LOG="debug")
+    fleet = with_senders(make_fleet(servers, MILLRACE_LEASE_SECONDS=3), tmp_path)
+    worker = start_lane_worker(fleet, 2, MILLRACE_LOG="debug")
     hold(worker, 2)
     jobs = submit_many(fleet, "dave", 4, seconds=0.5)
     eventually(lambda: len(running(fleet, jobs)) == 2)
     worker.kill9()
-    start_reader(fleet, 3)
+    start_lane_worker(fleet, 3)
     assert most_at_once(completed(fleet, jobs)) <= 2
 
 
 def test_each_core_of_a_job_counts_as_a_slot(make_fleet, servers, tmp_path):
     (tmp_path / "commands").write_text('{"nap": {"argv": ["/bin/sh", "-c", "sleep 0.3; echo"], "input": "none"}}')
-    fleet = with_owners(make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands"), tmp_path)
-    start_reader(fleet, 4)
-    refused(fleet.call("POST", "/jobs/command?command=nap&cores=3", **as_owner(fleet, "dave")),
+    fleet = with_senders(make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands"), tmp_path)
+    start_lane_worker(fleet, 4)
+    refused(fleet.call("POST", "/jobs/command?command=nap&cores=3", **as_sender(fleet, "dave")),
             400, "bad-parameter", "slots=2")
     jobs = [submit(fleet, "dave", "command", command="nap", cores=cores) for cores in (2, 1, 2, 2)]
     assert most_at_once(completed(fleet, jobs)) == 1

@@ -98,7 +98,7 @@ def test_system_authorities_apply_without_a_ca_file(fleet, standing_servers, ser
 
 
 def test_client_certificate_is_sent_to_the_broker(fleet, standing_servers, authority, server_cert):
-    url = amqps(standing_servers, server_cert, wants_one=True)
+    url = amqps(standing_servers, server_cert, verify_client=True)
     client = authority.issue("client")
     assert_cannot_connect(fleet, "MILLRACE_TLS_CLIENT_CERT_FILE", MILLRACE_AMQP_URL=url)
     fleet.start_gateway(MILLRACE_AMQP_URL=url, MILLRACE_TLS_CLIENT_CERT_FILE=client.path,
@@ -109,7 +109,7 @@ def test_amqps_url_accepts_the_standard_tls_options(fleet, standing_servers, aut
     """The broker is reached at an address that is not in its certificate, as through a tunnel."""
     tunnelled = authority.issue("tunnelled", names="DNS:broker.example")
     client = authority.issue("optional")
-    url = (f"{amqps(standing_servers, tunnelled, wants_one=True)}?verify=verify_peer&cacertfile={authority.path}"
+    url = (f"{amqps(standing_servers, tunnelled, verify_client=True)}?verify=verify_peer&cacertfile={authority.path}"
            f"&certfile={client.path}&keyfile={client.key}&server_name_indication=")
     fleet.start_gateway(MILLRACE_AMQP_URL=url + "broker.example", MILLRACE_TLS_CA_FILE="")
     assert_cannot_connect(fleet, "'other.example'", MILLRACE_AMQP_URL=url + "other.example",
@@ -161,7 +161,7 @@ def test_untrusted_store_is_rejected(fleet, standing_servers, untrusted_cert, is
 
 def test_client_certificate_is_sent_to_the_store(fleet, standing_servers, authority, server_cert):
     client = authority.issue("client")
-    with rediss(standing_servers, server_cert, wants_one="yes") as url:
+    with rediss(standing_servers, server_cert, verify_client="yes") as url:
         assert_cannot_connect(fleet, "MILLRACE_TLS_CLIENT_CERT_FILE", event="store-down", MILLRACE_REDIS_URL=url)
         fleet.start_gateway(MILLRACE_REDIS_URL=url, MILLRACE_TLS_CLIENT_CERT_FILE=client.path,
                             MILLRACE_TLS_CLIENT_KEY_FILE=client.key)

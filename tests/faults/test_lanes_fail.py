@@ -6,7 +6,7 @@ import collections
 import pytest
 
 from harness import eventually
-from owners import completed, start_reader, submit, submit_many, wait_for_lanes, with_owners
+from senders import completed, start_lane_worker, submit, submit_many, wait_for_lanes, with_senders
 
 SHORT_TIMEOUTS = {"MILLRACE_CONFIRM_DEADLINE_MS": 1000, "MILLRACE_HEARTBEAT_SECONDS": 2, "MILLRACE_LEASE_SECONDS": 3}
 
@@ -15,7 +15,7 @@ def test_the_first_job_of_a_new_lane_survives_an_immediate_broker_crash(private_
     """RabbitMQ 3.10 confirms a message before its new queue is on disk, so a crash would lose both."""
     fleet, broker = make_fleet(private_servers), private_servers.rabbitmq
     fleet.start_gateway()
-    start_reader(fleet)
+    start_lane_worker(fleet)
     fleet.call("POST", "/kinds/spin/pause")
     job = submit(fleet, None, "spin", seconds=0, priority="low")
     broker.process.kill()  # kill9() would wait until that is safe
@@ -28,11 +28,11 @@ def test_the_first_job_of_a_new_lane_survives_an_immediate_broker_crash(private_
 
 def kill_worker(fleet):
     fleet.workers[0].kill9()
-    start_reader(fleet, 2)
+    start_lane_worker(fleet, 2)
 
 
 def stop_worker(fleet):
-    start_reader(fleet, 2)
+    start_lane_worker(fleet, 2)
     fleet.workers[0].stop()
 
 
@@ -58,7 +58,7 @@ def kill_redis(fleet):
 
 def load(fleet):
     """Queues single and bundled jobs. ann is an admin, carl has a weight, and dave has a slot limit."""
-    start_reader(fleet, 2)
+    start_lane_worker(fleet, 2)
     wait_for_lanes(fleet)
     fleet.call("POST", "/kinds/spin/pause")
     each = (("ann", "normal"), ("ann", "low"), ("carl", "high"), ("dave", "normal"))
@@ -71,7 +71,7 @@ def load(fleet):
 
 @pytest.mark.parametrize("fault", [kill_worker, stop_worker, kill_gateway, kill_broker, freeze_broker, kill_redis])
 def test_each_job_of_each_sender_completes_once(servers, make_fleet, tmp_path, fault):
-    fleet = with_owners(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
+    fleet = with_senders(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
     jobs = load(fleet)
     fleet.call("POST", "/kinds/spin/resume")
     eventually(lambda: fleet.events("job-completed", kind="spin"))
@@ -83,7 +83,7 @@ def test_each_job_of_each_sender_completes_once(servers, make_fleet, tmp_path, f
 
 
 def test_jobs_keep_sender_and_priority_when_redis_loses_the_lane_assignments(servers, make_fleet, tmp_path):
-    fleet = with_owners(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
+    fleet = with_senders(make_fleet(servers, **SHORT_TIMEOUTS), tmp_path)
     waiting = [job for job in load(fleet) if fleet.job(job)["kind"] == "spin"]
     servers.store().flushall()
     eventually(lambda: fleet.call("POST", "/kinds/spin/resume").ok)

@@ -16,32 +16,32 @@ def write_keys(fleet, **rights):
     draft.replace(fleet.keys)
 
 
-def with_owners(fleet, folder):
+def with_senders(fleet, folder):
     fleet.keys = folder / "keys"
     write_keys(fleet)
     fleet.start_gateway()
     fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=fleet.keys)
-    eventually(lambda: fleet.call("GET", "/readyz", **as_owner(fleet, "ann")).json().get("accepts_by") == "broker",
+    eventually(lambda: fleet.call("GET", "/readyz", **as_sender(fleet, "ann")).json().get("accepts_by") == "broker",
                deadline=40, what="a gateway that accepts")  # the gateway declares its lanes first
     return fleet
 
 
-def as_owner(fleet, owner):
-    return {"gateway": fleet.gateways[1], "headers": {"Authorization": f"Bearer {owner}"}} if owner else {}
+def as_sender(fleet, sender):
+    return {"gateway": fleet.gateways[1], "headers": {"Authorization": f"Bearer {sender}"}} if sender else {}
 
 
-def submit(fleet, owner, kind, data=b"", **params):
-    return fleet.submit(kind, data, **as_owner(fleet, owner), **params)
+def submit(fleet, sender, kind, data=b"", **params):
+    return fleet.submit(kind, data, **as_sender(fleet, sender), **params)
 
 
-def submit_many(fleet, owner, count, kind="spin", **params):
+def submit_many(fleet, sender, count, kind="spin", **params):
     """Submits a batch and returns the ids."""
     line = json.dumps({"kind": kind, "params": params, "array": f"1-{count}"})
-    answer = fleet.call("POST", "/jobs", data=line + "\n", **as_owner(fleet, owner))
+    answer = fleet.call("POST", "/jobs", data=line + "\n", **as_sender(fleet, sender))
     return [json.loads(each)["id"] for each in answer.text.splitlines()]
 
 
-def start_reader(fleet, slots=1, **env):
+def start_lane_worker(fleet, slots=1, **env):
     """Starts a worker and waits until it is registered in the store as a consumer of lanes."""
     worker, store = fleet.start_worker(MILLRACE_SLOTS=slots, **env), fleet.servers.store()
     eventually(lambda: any(f"-{worker.pid}-" in name for name in store.zrange("lane-readers:spin", 0, -1)),
