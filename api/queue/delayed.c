@@ -148,7 +148,7 @@ static void on_sent(void *ctx, enum broker_outcome outcome)
 {
     struct guest *g = ctx;
 
-    FAULT_POINT("room-ack", 0);
+    FAULT_POINT("delayed-ack", 0);
     if (outcome == BROKER_CONFIRMED)
         settle(g);
     else
@@ -168,7 +168,7 @@ static void send_on(struct guest *g, int64_t epoch)
     m = msg_dup(g->taken->msg);
     job_copy_new(m->copy);
     m->epoch = epoch;
-    FAULT_POINT("room-publish", 0);
+    FAULT_POINT("delayed-publish", 0);
     delayed_send(gw, m, BROKER_TO_WORK, on_sent, g);
     msg_free(m);
 }

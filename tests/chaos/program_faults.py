@@ -2,11 +2,13 @@
 """Faults of gateways, workers and executors. Each is a context manager that injects the fault and undoes it on exit."""
 
 import contextlib
+import functools
 import os
 import re
 import signal
 import sys
 import time
+from pathlib import Path
 
 from harness import REPOSITORY, Program
 
@@ -74,16 +76,17 @@ def ended(role):
     return fault
 
 
+@functools.cache
 def steps(role):
-    """The program's fault points, read from its source."""
+    """The program's fault points, read from its source: the named ones, and each step of a worker's slot."""
+    folder = Path(REPOSITORY, "api" if role == "gateway" else "worker")
+    source = "".join(path.read_text(encoding="utf-8") for path in sorted(folder.rglob("*.[ch]")))
+    points = [f"{name} 0" for name in POINT.findall(source)]
     if role == "worker":
-        with open(os.path.join(REPOSITORY, "worker", "worker.h"), encoding="utf-8") as file:
-            return [f"step {number}" for number in range(len(STEP.findall(file.read())))]
-    names = []
-    for source in ("submit/commit.c", "queue/relay.c"):
-        with open(os.path.join(REPOSITORY, "api", source), encoding="utf-8") as file:
-            names += [f"{name} 0" for name in POINT.findall(file.read())]
-    return names
+        slot_steps = STEP.findall(source)
+        assert slot_steps, "the enum of a slot's steps has changed; update STEP"
+        points += [f"step {number}" for number in range(len(slot_steps))]
+    return points
 
 
 def signalled_at_step(role, number):
