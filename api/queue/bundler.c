@@ -1,84 +1,78 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundler.c - small jobs that arrive while messages wait for their confirms travel in the next message together.
+/* bundler.c - small jobs that arrive while a bundle waits for its confirm share the next bundle.
  *
- *   add -> [may wait for company (linger.h)] -> publish -> confirmed: accept all -> told
- *                                                 \-> not confirmed: told
+ *   add -> [linger.h] -> [create records] -> publish -> confirm -> accept all -> callbacks
  *
- * Jobs with a key, a group or options get their records just before the publish, by one script for the bundle.
- *
- * Where it is quiet a job leaves at once. Bundles are in a queue that older workers do not read, so there are none
- * while no living worker takes them (they say so in their beats, and gateways look each second); nor while memory in
- * Redis is short, as these jobs have no record before their message. Then every job has a message of its own, as in
- * submit.c.
+ * Only jobs with a key, a group or options get records before the publish. On an idle gateway a job is published at
+ * once. Bundles have their own queue, which older workers do not consume. So a job gets its own message
+ * (submit/commit.c) unless a live worker reports that it consumes bundles. Bundling also stops while Redis is nearly
+ * full, because a bundled job may be published before it has a record.
  */
 #include "api/queue/bundler.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/queue/linger.h"
 #include "api/gateway.h"
-#include "common/job/bundle.h"
+#include "api/queue/linger.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
+#include "common/job/bundle.h"
 
-#define WORK_US_MAX 5000 /* of all jobs of a bundle, by their kind's own reckoning */
-#define LOOK_MS 1000
-#define KNOWN_MS 3000 /* what was heard before is not relied on */
+#define WORK_US_MAX 5000 /* estimated CPU time of all jobs in a bundle */
+#define POLL_MS 1000
+#define STALE_MS 3000 /* an older poll is ignored */
 
-struct rider {
-    struct rider *next;
-    struct msg   *msg; /* borrowed from who waits for fn */
+struct entry {
+    struct entry *next;
+    struct msg   *msg; /* borrowed */
     double        work_us;
-    store_fn     *left; /* NULL: no record is to be made before its message */
+    store_fn     *dropped; /* NULL: the job needs no record before the publish */
     bundled_fn   *fn;
     void         *ctx;
 };
 
-struct queue { /* of jobs of one kind and lane that wait for company */
-    struct rider *first, **last;
-    size_t        count, bytes;
-    double        work_us;
-    struct crowd  crowd;
+struct queue { /* the waiting jobs of one kind and lane */
+    struct entry       *first, **last;
+    size_t              count, bytes;
+    double              work_us;
+    struct linger_state linger;
 };
 
-struct bundle { /* one message under way */
-    struct bundler *bundles;
+struct bundle { /* one message in flight */
+    struct bundler *bundler;
     int             kind, lane;
     struct msg     *msg; /* owned */
-    struct rider   *riders;
-    struct msg    **jobs; /* owned: theirs */
+    struct entry   *entries;
+    struct msg    **jobs; /* owned array of the entries' messages */
     size_t          count;
-    size_t          boarded; /* as many as it had at first */
-    struct buf      body;    /* until it is published */
+    size_t          initial_count; /* before drop_unrecorded */
+    struct buf      body;          /* until it is published */
 };
 
 struct bundler {
     struct gateway *gw;
-    uv_timer_t      timer;
-    uv_timer_t      patience; /* with crowds that do not come back */
+    uv_timer_t      poll_timer, linger_timer;
     int             open_handles;
-    uv_idle_t       turn; /* runs once after jobs came: those of one round of the loop leave together */
+    uv_idle_t       idle; /* publishes the jobs of one loop iteration together */
     bool            is_stopped;
-    char            letters[KIND_COUNT]; /* as readers.lua has them */
-    int64_t         heard_ms;            /* mono; 0: nothing yet */
-    int64_t         offset_ms;           /* of the store's clock to mono */
+    char            codes[KIND_COUNT]; /* from lua/fleet/readers.lua */
+    int64_t         polled_ms;         /* mono; 0: nothing yet */
+    int64_t         offset_ms;         /* the store's clock minus the monotonic clock */
     struct queue    queues[KIND_COUNT][BROKER_LANES];
 };
-
-/* ---- who reads them ------------------------------------------------------------- */
 
 static void on_readers(void *ctx, const struct store_reply *reply)
 {
     struct bundler *b = ctx;
 
     if (reply->answer != STORE_OK || reply->data_len != KIND_COUNT) {
-        b->heard_ms = 0;
+        b->polled_ms = 0;
         return;
     }
-    b->heard_ms = mono_ms();
-    b->offset_ms = reply->now_ms - b->heard_ms;
-    memcpy(b->letters, reply->data, KIND_COUNT);
+    b->polled_ms = mono_ms();
+    b->offset_ms = reply->now_ms - b->polled_ms;
+    memcpy(b->codes, reply->data, KIND_COUNT);
 }
 
 void bundler_poll(struct bundler *b)
@@ -91,201 +85,191 @@ void bundler_poll(struct bundler *b)
         store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
 
-static void on_look(uv_timer_t *timer) { bundler_poll(timer->data); }
+static void on_poll(uv_timer_t *timer) { bundler_poll(timer->data); }
 
-static bool is_known(const struct bundler *b) { return b->heard_ms && mono_ms() - b->heard_ms < KNOWN_MS; }
+static bool is_known(const struct bundler *b) { return b->polled_ms && mono_ms() - b->polled_ms < STALE_MS; }
 
-void bundler_pause(struct bundler *b, int kind) { b->letters[kind] = STORE_BUNDLES_PAUSED; }
+void bundler_pause(struct bundler *b, int kind) { b->codes[kind] = STORE_BUNDLES_PAUSED; }
 
-bool bundles_are_unread(const struct bundler *b, int kind)
+bool bundles_are_orphaned(const struct bundler *b, int kind)
 {
-    return is_known(b) && b->letters[kind] == STORE_BUNDLES_UNREAD;
+    return is_known(b) && b->codes[kind] == STORE_BUNDLES_UNREAD;
 }
 
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
 {
-    return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->letters[kind] == STORE_BUNDLES_READ &&
+    return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->codes[kind] == STORE_BUNDLES_READ &&
            !m->deadline_ms && !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs &&
            m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 && result_bytes <= BUNDLE_RESULT_MAX &&
            store_is_up(b->gw->store) && store_percent_full(b->gw->store) < STORE_NEARLY_FULL &&
            broker_publisher_is_up(b->gw->broker) && broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
 }
 
-/* ---- one message ------------------------------------------------------------------ */
-
 static void send_due(struct bundler *b, int kind, int lane);
 
-/* letters: the store's answers, NULL when it was not asked or did not answer. */
-static void bundle_end(struct bundle *load, enum broker_outcome outcome, const char *letters)
+/* codes: the store's status code for each job; NULL if the store was not asked or did not answer. */
+static void bundle_end(struct bundle *bundle, enum broker_outcome outcome, const char *codes)
 {
-    struct rider *each = load->riders, *next;
-    struct queue *q = &load->bundles->queues[load->kind][load->lane];
+    struct entry *each = bundle->entries, *next;
+    struct queue *q = &bundle->bundler->queues[bundle->kind][bundle->lane];
 
-    crowd_answered(&q->crowd, load->boarded, q->count, mono_ms());
-    send_due(load->bundles, load->kind, load->lane);
+    linger_answered(&q->linger, bundle->initial_count, q->count, mono_ms());
+    send_due(bundle->bundler, bundle->kind, bundle->lane);
     for (size_t i = 0; each; each = next, i++) {
         next = each->next;
-        each->fn(each->ctx, outcome, !letters ? STORE_DOWN : letters[i] == STORE_JOB_DONE ? STORE_OK : STORE_GONE);
+        each->fn(each->ctx, outcome, !codes ? STORE_DOWN : codes[i] == STORE_JOB_DONE ? STORE_OK : STORE_GONE);
         free(each);
     }
-    msg_free(load->msg);
-    buf_free(&load->body);
-    free(load->jobs);
-    free(load);
+    msg_free(bundle->msg);
+    buf_free(&bundle->body);
+    free(bundle->jobs);
+    free(bundle);
 }
 
 static void on_accepted(void *ctx, const struct store_reply *reply)
 {
-    struct bundle *load = ctx;
+    struct bundle *bundle = ctx;
 
-    bundle_end(load, BROKER_CONFIRMED,
-               reply->answer == STORE_OK && reply->data_len == load->count ? reply->data : NULL);
-}
-
-static void accept_all(struct bundle *load)
-{
-    struct store_batch batch = {.epoch = load->msg->epoch,
-                                .sent_ms = load->msg->created_ms,
-                                .kind = kinds[load->kind]->name,
-                                .jobs = load->jobs,
-                                .count = load->count};
-
-    store_accept_all(load->bundles->gw->store, &batch, on_accepted, load);
+    bundle_end(bundle, BROKER_CONFIRMED,
+               reply->answer == STORE_OK && reply->data_len == bundle->count ? reply->data : NULL);
 }
 
 static void on_published(void *ctx, enum broker_outcome outcome)
 {
-    struct bundle  *load = ctx;
-    struct bundler *b = load->bundles;
-    int             kind = load->kind, lane = load->lane;
+    struct bundle  *bundle = ctx;
+    struct bundler *b = bundle->bundler;
+    int             kind = bundle->kind, lane = bundle->lane;
 
-    crowd_confirmed(&b->queues[kind][lane].crowd, load->boarded);
+    linger_confirmed(&b->queues[kind][lane].linger, bundle->initial_count);
     FAULT_POINT("bundle-accept", 0);
     if (outcome != BROKER_CONFIRMED) {
-        bundle_end(load, outcome, NULL);
+        bundle_end(bundle, outcome, NULL);
         return;
     }
-    accept_all(load);
+    store_accept_all(b->gw->store,
+                     &(struct store_batch){.epoch = bundle->msg->epoch,
+                                           .sent_ms = bundle->msg->created_ms,
+                                           .kind = kinds[kind]->name,
+                                           .jobs = bundle->jobs,
+                                           .count = bundle->count},
+                     on_accepted, bundle);
     send_due(b, kind, lane);
 }
 
-/* Whether it fits beside those that are in. */
-static bool has_room(const struct bundle *load, double work_us, const struct rider *p)
+static bool fits(const struct bundle *bundle, double work_us, const struct entry *e)
 {
-    return !load->count ||
-           (load->count < BUNDLE_JOBS_MAX && work_us + p->work_us <= WORK_US_MAX &&
-            load->body.len + p->msg->body_len + strlen(p->msg->params) + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX);
+    return !bundle->count ||
+           (bundle->count < BUNDLE_JOBS_MAX && work_us + e->work_us <= WORK_US_MAX &&
+            bundle->body.len + e->msg->body_len + strlen(e->msg->params) + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX);
 }
 
-/* Moves those that travel together, the first and others of its sender, into the bundle. */
-static void fill(struct queue *q, struct bundle *load)
+/* Moves the first waiting job, and further jobs of the same sender, into the bundle. */
+static void fill(struct queue *q, struct bundle *bundle)
 {
-    struct rider **last = &load->riders, **at = &q->first, *p;
+    struct entry **last = &bundle->entries, **at = &q->first, *e;
     double         work_us = 0;
 
-    while ((p = *at)) {
-        if (load->count && !bundle_has_same_sender(load->jobs[0], p->msg)) {
-            at = &p->next;
+    while ((e = *at)) {
+        if (bundle->count && !bundle_has_same_sender(bundle->jobs[0], e->msg)) {
+            at = &e->next;
             continue;
         }
-        if (!has_room(load, work_us, p))
+        if (!fits(bundle, work_us, e))
             break;
-        *at = p->next;
+        *at = e->next;
         q->count--;
-        q->work_us -= p->work_us;
-        q->bytes -= p->msg->body_len + BUNDLE_JOB_BYTES;
-        work_us += p->work_us;
-        p->next = NULL;
-        *last = p;
-        last = &p->next;
-        load->jobs[load->count++] = p->msg;
-        bundle_add(&load->body, p->msg);
+        q->work_us -= e->work_us;
+        q->bytes -= e->msg->body_len + BUNDLE_JOB_BYTES;
+        work_us += e->work_us;
+        e->next = NULL;
+        *last = e;
+        last = &e->next;
+        bundle->jobs[bundle->count++] = e->msg;
+        bundle_add(&bundle->body, e->msg);
     }
     if (!*at)
         q->last = at;
 }
 
-static void publish(struct bundle *load)
+static void publish(struct bundle *bundle)
 {
-    struct bundler *b = load->bundles;
-    struct msg     *m = load->msg = msg_new();
+    struct bundler *b = bundle->bundler;
+    struct msg     *m = bundle->msg = msg_new();
 
     job_id_new(m->id);
     job_copy_new(m->copy);
-    bundle_queue(kinds[load->kind]->name, m->kind);
+    bundle_queue(kinds[bundle->kind]->name, m->kind);
     strcpy(m->content_type, BUNDLE_TYPE);
-    if (load->jobs[0]->options[JOB_OPTION_sender]) /* once for all: its jobs travel without */
-        m->options[JOB_OPTION_sender] = xstrdup(load->jobs[0]->options[JOB_OPTION_sender]);
-    m->lane = load->lane;
+    if (bundle->jobs[0]->options[JOB_OPTION_sender]) /* stored once, not in each job */
+        m->options[JOB_OPTION_sender] = xstrdup(bundle->jobs[0]->options[JOB_OPTION_sender]);
+    m->lane = bundle->lane;
     m->epoch = store_epoch(b->gw->store);
-    for (size_t i = 0; i < load->count; i++)
-        if (load->jobs[i]->epoch < m->epoch) /* of the oldest record: an earlier store may have lost it */
-            m->epoch = load->jobs[i]->epoch;
+    for (size_t i = 0; i < bundle->count; i++)
+        if (bundle->jobs[i]->epoch < m->epoch) /* use the oldest: that epoch's records may be lost */
+            m->epoch = bundle->jobs[i]->epoch;
     m->created_ms = mono_ms() + b->offset_ms;
-    m->body_len = load->body.len;
-    m->body = buf_detach(&load->body);
+    m->body_len = bundle->body.len;
+    m->body = buf_detach(&bundle->body);
     FAULT_POINT("bundle-publish", 0);
-    broker_publish(b->gw->broker, m, BROKER_TO_WORK, 0, b->gw->settings.confirm_ms, on_published, load);
+    broker_publish(b->gw->broker, m, BROKER_TO_WORK, 0, b->gw->settings.confirm_ms, on_published, bundle);
 }
 
-/* Takes the jobs that needed a record and got none out of the bundle. */
-static void leave_unrecorded(struct bundle *load, const struct store_reply *reply)
+/* Removes the jobs that needed a record and got none from the bundle. */
+static void drop_unrecorded(struct bundle *bundle, const struct store_reply *reply)
 {
-    const char    *letters = reply->data;
-    struct rider **at = &load->riders, *p;
-    size_t         asked = 0, before = load->count;
+    const char    *codes = reply->data;
+    struct entry **at = &bundle->entries, *e;
+    size_t         asked = 0, before = bundle->count;
 
-    for (load->count = 0; (p = *at);) {
-        if (p->left && (asked >= reply->data_len || letters[asked++] != STORE_JOB_DONE)) {
-            *at = p->next;
-            p->left(p->ctx, reply);
-            free(p);
+    for (bundle->count = 0; (e = *at);) {
+        if (e->dropped && (asked >= reply->data_len || codes[asked++] != STORE_JOB_DONE)) {
+            *at = e->next;
+            e->dropped(e->ctx, reply);
+            free(e);
             continue;
         }
-        if (p->left)
-            p->msg->epoch = reply->epoch;
-        load->jobs[load->count++] = p->msg;
-        at = &p->next;
+        if (e->dropped)
+            e->msg->epoch = reply->epoch;
+        bundle->jobs[bundle->count++] = e->msg;
+        at = &e->next;
     }
-    if (load->count == before)
+    if (bundle->count == before)
         return;
-    load->body.len = 0;
-    for (size_t i = 0; i < load->count; i++)
-        bundle_add(&load->body, load->jobs[i]);
+    bundle->body.len = 0;
+    for (size_t i = 0; i < bundle->count; i++)
+        bundle_add(&bundle->body, bundle->jobs[i]);
 }
 
 static void on_recorded(void *ctx, const struct store_reply *reply)
 {
-    struct bundle *load = ctx;
+    struct bundle *bundle = ctx;
 
-    leave_unrecorded(load, reply);
-    if (load->count && !load->bundles->is_stopped)
-        publish(load);
+    drop_unrecorded(bundle, reply);
+    if (bundle->count && !bundle->bundler->is_stopped)
+        publish(bundle);
     else
-        on_published(load, BROKER_DOWN);
+        on_published(bundle, BROKER_DOWN);
 }
 
 static void send_bundle(struct bundler *b, int kind, int lane)
 {
     struct queue  *q = &b->queues[kind][lane];
-    struct bundle *load = xcalloc(1, sizeof *load);
+    struct bundle *bundle = xcalloc(1, sizeof *bundle);
     struct msg    *unrecorded[BUNDLE_JOBS_MAX];
     size_t         count = 0;
 
-    load->bundles = b;
-    load->kind = kind;
-    load->lane = lane;
-    load->jobs = xcalloc(q->count < BUNDLE_JOBS_MAX ? q->count : BUNDLE_JOBS_MAX, sizeof(struct msg *));
-    fill(q, load);
-    load->boarded = load->count;
-    crowd_left(&q->crowd, load->boarded);
-    for (const struct rider *p = load->riders; p; p = p->next)
-        if (p->left)
-            unrecorded[count++] = p->msg;
+    *bundle = (struct bundle){.bundler = b, .kind = kind, .lane = lane};
+    bundle->jobs = xcalloc(q->count < BUNDLE_JOBS_MAX ? q->count : BUNDLE_JOBS_MAX, sizeof(struct msg *));
+    fill(q, bundle);
+    bundle->initial_count = bundle->count;
+    linger_sent(&q->linger, bundle->initial_count);
+    for (const struct entry *e = bundle->entries; e; e = e->next)
+        if (e->dropped)
+            unrecorded[count++] = e->msg;
     if (count)
-        store_create_all(b->gw->store, unrecorded, count, on_recorded, load);
+        store_create_all(b->gw->store, unrecorded, count, on_recorded, bundle);
     else
-        publish(load);
+        publish(bundle);
 }
 
 static void send_all_due(struct bundler *b)
@@ -295,7 +279,7 @@ static void send_all_due(struct bundler *b)
             send_due(b, kind, lane);
 }
 
-static void on_impatience(uv_timer_t *patience) { send_all_due(patience->data); }
+static void on_linger_timer(uv_timer_t *linger_timer) { send_all_due(linger_timer->data); }
 
 static void send_due(struct bundler *b, int kind, int lane)
 {
@@ -303,46 +287,45 @@ static void send_due(struct bundler *b, int kind, int lane)
 
     if (!q->count || b->is_stopped)
         return;
-    if (crowd_is_due(&q->crowd, q->count, mono_ms())) {
-        while (q->count) /* each sender has a bundle of his own */
+    if (linger_is_due(&q->linger, q->count, mono_ms())) {
+        while (q->count) /* one bundle for each sender */
             send_bundle(b, kind, lane);
-    } else if (!q->crowd.unanswered && !uv_is_active((uv_handle_t *)&b->patience)) {
-        uv_timer_start(&b->patience, on_impatience, 1, 0); /* one clock for all queues, so it ticks */
+    } else if (!q->linger.unanswered && !uv_is_active((uv_handle_t *)&b->linger_timer)) {
+        uv_timer_start(&b->linger_timer, on_linger_timer, 1, 0); /* all queues share it, so it checks every ms */
     }
 }
 
-static void on_turn(uv_idle_t *turn)
+static void on_idle(uv_idle_t *idle)
 {
-    uv_idle_stop(turn);
-    send_all_due(turn->data);
+    uv_idle_stop(idle);
+    send_all_due(idle->data);
 }
 
-/* Then nobody has to wait for company. */
+/* A full queue does not linger. */
 static bool is_full(const struct queue *q)
 {
     return q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || (q->count && q->work_us >= WORK_US_MAX);
 }
 
-void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx)
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped, bundled_fn *fn,
+                 void *ctx)
 {
     int           lane = m->lane;
     struct queue *q = &b->queues[kind][lane];
-    struct rider *p = xcalloc(1, sizeof *p);
+    struct entry *e = xcalloc(1, sizeof *e);
 
-    *p = (struct rider){.msg = m, .work_us = work_us, .left = left, .fn = fn, .ctx = ctx};
-    *q->last = p;
-    q->last = &p->next;
+    *e = (struct entry){.msg = m, .work_us = work_us, .dropped = dropped, .fn = fn, .ctx = ctx};
+    *q->last = e;
+    q->last = &e->next;
     q->count++;
     q->work_us += work_us;
     q->bytes += m->body_len + BUNDLE_JOB_BYTES;
     if (b->is_stopped)
         return;
-    uv_idle_start(&b->turn, on_turn);
+    uv_idle_start(&b->idle, on_idle);
     while (is_full(q))
         send_bundle(b, kind, lane);
 }
-
-/* ---- life --------------------------------------------------------------------------- */
 
 void bundler_start(struct gateway *gw)
 {
@@ -351,11 +334,11 @@ void bundler_start(struct gateway *gw)
     b->gw = gw;
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++)
         q->last = &q->first;
-    uv_timer_init(gw->loop, &b->timer);
-    uv_idle_init(gw->loop, &b->turn);
-    uv_timer_init(gw->loop, &b->patience);
-    b->timer.data = b->patience.data = b->turn.data = b;
-    uv_timer_start(&b->timer, on_look, 0, LOOK_MS);
+    uv_timer_init(gw->loop, &b->poll_timer);
+    uv_idle_init(gw->loop, &b->idle);
+    uv_timer_init(gw->loop, &b->linger_timer);
+    b->poll_timer.data = b->linger_timer.data = b->idle.data = b;
+    uv_timer_start(&b->poll_timer, on_poll, 0, POLL_MS);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -372,16 +355,14 @@ void bundler_stop(struct gateway *gw)
 
     b->is_stopped = true;
     for (struct queue *q = *b->queues; q < *b->queues + sizeof b->queues / sizeof **b->queues; q++) {
-        struct rider *each = q->first, *next;
-
-        for (; each; each = next) {
+        for (struct entry *each = q->first, *next; each; each = next) {
             next = each->next;
             each->fn(each->ctx, BROKER_DOWN, STORE_DOWN);
             free(each);
         }
     }
     b->open_handles = 3;
-    uv_close((uv_handle_t *)&b->timer, on_closed);
-    uv_close((uv_handle_t *)&b->patience, on_closed);
-    uv_close((uv_handle_t *)&b->turn, on_closed);
+    uv_close((uv_handle_t *)&b->poll_timer, on_closed);
+    uv_close((uv_handle_t *)&b->linger_timer, on_closed);
+    uv_close((uv_handle_t *)&b->idle, on_closed);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundler.h - small jobs that arrive while messages wait for their confirms travel in the next message together. */
+/* bundler.h - the service that publishes small jobs in bundles, many in one AMQP message. */
 #ifndef MILLRACE_QUEUE_BUNDLER_H
 #define MILLRACE_QUEUE_BUNDLER_H
 
@@ -10,16 +10,20 @@ struct bundler;
 struct gateway;
 
 void bundler_start(struct gateway *gw);
-void bundler_stop(struct gateway *gw); /* unpublished jobs end with BROKER_DOWN */
-void bundler_poll(struct bundler *b); /* asks who takes them; the timer does it each second */
-void bundler_pause(struct bundler *b, int kind);            /* from now on, not from the next look on */
-bool bundles_are_unread(const struct bundler *b, int kind); /* no living worker takes them */
-/* Whether this job may travel with others: by what is known of it, and of the fleet now. */
+void bundler_stop(struct gateway *gw);                        /* unpublished jobs end with BROKER_DOWN */
+void bundler_poll(struct bundler *b);                         /* asks the store now which kinds may be bundled */
+void bundler_pause(struct bundler *b, int kind);              /* stops bundling a paused kind before the next poll */
+bool bundles_are_orphaned(const struct bundler *b, int kind); /* no live worker consumes them */
+
+/* Returns true if this job may go into a bundle now. work_us and result_bytes are the kind's estimates. */
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
-/* answer, of a message that was confirmed: OK when the job is accepted, GONE, DOWN. */
+
+/* answer matters after BROKER_CONFIRMED: OK (the job is accepted), GONE or DOWN. */
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
-/* m is borrowed until fn is called. With `left` the job gets its record before the bundle is published; if it gets
- * none, `left` is called instead of fn: FULL, DOWN, or OK where store_create has to decide. */
-void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *left, bundled_fn *fn, void *ctx);
+
+/* Queues m, which is borrowed until a callback runs. With `dropped`, the job's record is created before the publish.
+ * If that fails, `dropped` is called instead of fn: with FULL, DOWN, or OK if store_create has to decide. */
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped, bundled_fn *fn,
+                 void *ctx);
 
 #endif

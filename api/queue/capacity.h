@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* capacity.h - which kinds the workers take that live now, so that a job for which there is none can say so. */
+/* capacity.h - a cache of what the live workers can run, used to refuse a job or to explain why it waits. */
 #ifndef MILLRACE_QUEUE_CAPACITY_H
 #define MILLRACE_QUEUE_CAPACITY_H
 
@@ -16,20 +16,21 @@ struct msg;
 void capacity_start(struct gateway *gw);
 void capacity_stop(struct gateway *gw);
 
-/* Calls fn, perhaps at once, when it is known which kinds the living workers take, or that nobody can tell. */
-typedef void     capacity_fn(void *ctx);
-void             capacity_ask(struct capacity *s, capacity_fn *fn, void *ctx);
-void capacity_note(struct capacity *s, const json_t *stats); /* an answer of store_stats that another has got */
+/* Refreshes the cache if needed, then calls fn, possibly at once. fn is also called if the store does not answer. */
+typedef void capacity_fn(void *ctx);
+void         capacity_ask(struct capacity *c, capacity_fn *fn, void *ctx);
+void         capacity_note(struct capacity *c, const json_t *stats); /* fills the cache from a reply of store_stats */
 
-/* Whether all workers that take the kind (as the store lists them) have fewer slots than a job with these options
- * takes; why has the sentence. */
+/* Returns true, and sets why, if the kind has workers and each has fewer slots than a job with these options needs. */
 bool capacity_is_too_large(const json_t *workers, int kind, const char *cores, const char *memory, struct fault *why);
 
-/* ERR_PARAM: no worker that lives now could ever run this job, and there are some of its kind. Behind capacity_ask. */
-enum err capacity_check(const struct capacity *s, int kind, const struct msg *m, struct fault *why) MUST_CHECK;
+/* The same check with the cached workers, after capacity_ask. ERR_PARAM. */
+enum err capacity_check(const struct capacity *c, int kind, const struct msg *m, struct fault *why) MUST_CHECK;
 
-/* Append ,"blocked":{..} if no worker takes this kind, and ,"no_worker_for":[..] if jobs of some kinds wait for one. */
-void capacity_put_reason(const struct capacity *s, int kind, struct buf *out);
-void capacity_put_missing(const struct capacity *s, struct buf *out);
+/* Appends ,"blocked":{..} if the kind is paused or has no worker. */
+void capacity_put_reason(const struct capacity *c, int kind, struct buf *out);
+
+/* Appends ,"no_worker_for":[..] if some kinds have waiting jobs and no worker. */
+void capacity_put_missing(const struct capacity *c, struct buf *out);
 
 #endif

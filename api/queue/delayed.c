@@ -1,23 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* delayed.c - the waiting room: messages of jobs that may not start yet.
+/* delayed.c - passes messages through the delay queues until their jobs may start.
  *
- *   submit, relay -> millrace.due.<2^k> -> millrace.due -> here: not yet -> millrace.due.<2^k> -> ..
- *                                                                its time -> millrace.<kind>
+ *   submit, relay -> millrace.due.<2^k> -> millrace.due -> any gateway: not due -> millrace.due.<2^k> -> ..
+ *                                                                       due     -> millrace.<kind>
  *
- * A message waits in a delay queue for the largest power of two seconds that it has time for, comes back, and waits in
- * a shorter one. A gateway keeps it for the last part of a second. It is acked when the broker has confirmed the next
- * one, so a gateway that dies loses nothing; what it had sent on already is a duplicate, which the claims of workers
- * sort out. All gateways read the queue.
+ * A message waits for the largest power of two seconds that fits, returns, and waits again. A gateway holds it for the
+ * last fraction of a second, and acks it after the next publish is confirmed. So a gateway that dies loses nothing; it
+ * may leave a duplicate, which the workers' claims reject.
  *
- * A job that comes after others is published anew when they have ended (common/store/lua/repair/tasks.lua). Its message
- * in the waiting room stays there until the job has ended: each time it comes back, the store looks at the job again,
- * or makes its record again after a loss of data.
+ * A job with `after` is published anew when its dependencies have ended (lua/repair/tasks.lua). Its first message keeps
+ * circulating until the job has ended. On each return the store rechecks the job, or recreates a lost record.
  */
 #include "api/queue/delayed.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "api/gateway.h"
 #include "api/queue/lane_router.h"
@@ -26,27 +25,24 @@
 #include "common/job/retry.h"
 #include "common/ticker.h"
 
-#define HELD_MS 1000 /* less than this a message waits here; the shortest delay queue takes as long */
-#define AGAIN_MS 500 /* until the next try, while the broker or the store is away */
+#define HELD_MS 1000 /* the shortest delay queue; a shorter wait is spent in memory */
+#define RETRY_MS 500 /* while the broker or the store is down */
 
 struct delayed {
     struct gateway *gw;
-    struct guest   *guests;
+    LIST_HEAD(held_list, held) messages;
 };
 
-struct guest {                   /* a message that came back */
-    struct guest    *next, **at; /* at: where the pointer to it is */
-    struct delayed  *room;
+struct held { /* a message from millrace.due that is not acked yet */
+    LIST_ENTRY(held) link;
+    struct gateway  *gw;
     struct delivery *taken; /* owned */
     struct ticker    ticker;
-    bool             is_lost; /* its channel is gone: it comes again */
+    bool             is_lost; /* its channel closed, so the broker redelivers it */
 };
 
-/* ---- in -------------------------------------------------------------------------- */
-
-/* How long the message has to wait now. One whose job comes after others comes back when it has waited once more for as
- * long as so far. */
-static int64_t wait_of(const struct msg *m)
+/* Returns how long the message must wait. For a job with `after` that is its age, so the checks back off. */
+static int64_t remaining_ms(const struct msg *m)
 {
     int64_t now_ms = wall_ms(), age_ms = now_ms - m->created_ms;
 
@@ -57,9 +53,9 @@ static int64_t wait_of(const struct msg *m)
 
 void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
 {
-    int64_t wait_ms = wait_of(m), grace_ms = gw->settings.retention_s * 1000;
+    int64_t wait_ms = remaining_ms(m), grace_ms = gw->settings.retention_s * 1000;
 
-    if (*m->refs && wait_ms > grace_ms / 2) /* after a loss of data it must be back before sweeps remove blobs again */
+    if (*m->refs && wait_ms > grace_ms / 2) /* if Redis loses data, return before sweeps resume */
         wait_ms = grace_ms / 2;
     if (wait_ms > 0)
         broker_publish(gw->broker, m, BROKER_TO_DUE, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
@@ -67,7 +63,7 @@ void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, brok
         lane_router_send(gw->lane_router, m, to, done, ctx);
 }
 
-/* Ids with commas between; their letters become small ones. */
+/* Validates and lower-cases a comma-separated list of ids. */
 static enum err check_ids(char *ids, struct fault *why)
 {
     for (char *at = ids;; at += JOB_ID_BYTES) {
@@ -78,37 +74,27 @@ static enum err check_ids(char *ids, struct fault *why)
         end = strlen(id) == JOB_ID_BYTES - 1 ? at[JOB_ID_BYTES - 1] : '?';
         if (!job_id_is_valid(id) || (end && end != ','))
             return fault_set(why, ERR_PARAM,
-                             "after and result_of take ids of jobs and groups with commas between, not '%.60s'", at);
+                             "after and result_of take comma-separated ids of jobs and groups, not '%.60s'", at);
         if (!end)
             return ERR_OK;
     }
 }
 
-/* It comes after those whose results it takes, too. */
-static void add_sources(struct msg *m)
+static enum err check_dependencies(struct msg *m, struct fault *why)
 {
-    char      **after = &m->options[JOB_OPTION_after];
-    const char *sources = m->options[JOB_OPTION_result_of];
-    struct buf  all = {0};
+    char     **after = &m->options[JOB_OPTION_after], *sources = m->options[JOB_OPTION_result_of];
+    struct buf all = {0};
 
-    if (!sources)
-        return;
-    buf_printf(&all, "%s%s%s", sources, *after ? "," : "", *after ? *after : "");
-    free(*after);
-    *after = buf_detach(&all);
-}
-
-static enum err check_others(struct msg *m, struct fault *why)
-{
-    char    *sources = m->options[JOB_OPTION_result_of];
-    enum err e = sources ? check_ids(sources, why) : ERR_OK;
-
-    add_sources(m);
-    if (!e && m->options[JOB_OPTION_after])
-        e = check_ids(m->options[JOB_OPTION_after], why);
-    if (!e && m->options[JOB_OPTION_after])
-        e = job_option_check(JOB_OPTION_after, m->options[JOB_OPTION_after], why);
-    return e;
+    if (sources && check_ids(sources, why))
+        return ERR_PARAM;
+    if (sources) { /* a job also waits for the jobs whose results it reads */
+        buf_printf(&all, "%s%s%s", sources, *after ? "," : "", *after ? *after : "");
+        free(*after);
+        *after = buf_detach(&all);
+    }
+    if (!*after)
+        return ERR_OK;
+    return check_ids(*after, why) ? ERR_PARAM : job_option_check(JOB_OPTION_after, *after, why);
 }
 
 enum err delayed_check(struct msg *m, struct fault *why)
@@ -116,117 +102,108 @@ enum err delayed_check(struct msg *m, struct fault *why)
     int64_t starts_ms = msg_starts_ms(m);
 
     if (m->options[JOB_OPTION_delay] && m->options[JOB_OPTION_not_before])
-        return fault_set(why, ERR_PARAM, "delay and not_before do not go together");
+        return fault_set(why, ERR_PARAM, "delay and not_before cannot be used together");
     if (starts_ms - m->created_ms > job_options[JOB_OPTION_delay].most * 1000)
         return fault_set(why, ERR_PARAM, "not_before is more than a year ahead");
     if (m->deadline_ms && starts_ms >= m->deadline_ms)
-        return fault_set(why, ERR_PARAM, "the deadline is over before the job may start");
-    return check_others(m, why);
+        return fault_set(why, ERR_PARAM, "the deadline passes before the job may start");
+    return check_dependencies(m, why);
 }
 
-/* ---- one that came back -------------------------------------------------------------- */
+static ticker_fn check;
 
-static ticker_fn look;
-
-static void leave(struct guest *g)
+static void held_free(struct held *h)
 {
-    *g->at = g->next;
-    if (g->next)
-        g->next->at = g->at;
-    delivery_free(g->taken);
-    ticker_close(&g->ticker);
+    LIST_REMOVE(h, link);
+    delivery_free(h->taken);
+    ticker_close(&h->ticker);
 }
 
-static void settle(struct guest *g)
+static void settle(struct held *h)
 {
-    if (!g->is_lost)
-        broker_ack(g->room->gw->broker, g->taken);
-    leave(g);
+    if (!h->is_lost)
+        broker_ack(h->gw->broker, h->taken);
+    held_free(h);
 }
 
 static void on_sent(void *ctx, enum broker_outcome outcome)
 {
-    struct guest *g = ctx;
+    struct held *h = ctx;
 
     FAULT_POINT("delayed-ack", 0);
     if (outcome == BROKER_CONFIRMED)
-        settle(g);
+        settle(h);
     else
-        ticker_after(&g->ticker, AGAIN_MS, look);
+        ticker_after(&h->ticker, RETRY_MS, check);
 }
 
-/* To the next delay queue, or to its workers. */
-static void send_on(struct guest *g, int64_t epoch)
+/* Publishes a copy to the next delay queue, or to the work queue. */
+static void forward(struct held *h, int64_t epoch)
 {
-    struct gateway *gw = g->room->gw;
-    struct msg     *m;
+    struct msg *m;
 
-    if (!broker_publisher_is_up(gw->broker)) {
-        ticker_after(&g->ticker, AGAIN_MS, look);
+    if (!broker_publisher_is_up(h->gw->broker)) {
+        ticker_after(&h->ticker, RETRY_MS, check);
         return;
     }
-    m = msg_dup(g->taken->msg);
+    m = msg_dup(h->taken->msg);
     job_copy_new(m->copy);
     m->epoch = epoch;
     FAULT_POINT("delayed-publish", 0);
-    delayed_send(gw, m, BROKER_TO_WORK, on_sent, g);
+    delayed_send(h->gw, m, BROKER_TO_WORK, on_sent, h);
     msg_free(m);
 }
 
-static void on_looked(void *ctx, const struct store_reply *reply)
+static void on_checked(void *ctx, const struct store_reply *reply)
 {
-    struct guest *g = ctx;
+    struct held *h = ctx;
 
-    if (g->is_lost)
-        leave(g);
+    if (h->is_lost)
+        held_free(h);
     else if (reply->answer == STORE_TERMINAL || reply->answer == STORE_GONE)
-        settle(g);
+        settle(h);
     else if (reply->answer == STORE_OK)
-        send_on(g, reply->epoch);
-    else if (wait_of(g->taken->msg) > 0)
-        send_on(g, g->taken->msg->epoch); /* the store is not needed yet */
+        forward(h, reply->epoch);
+    else if (remaining_ms(h->taken->msg) > 0)
+        forward(h, h->taken->msg->epoch); /* the store is down, but the job is not due yet */
     else
-        ticker_after(&g->ticker, AGAIN_MS, look);
+        ticker_after(&h->ticker, RETRY_MS, check);
 }
 
-static void look(void *ctx)
+static void check(void *ctx)
 {
-    struct guest   *g = ctx;
-    struct gateway *gw = g->room->gw;
-    int64_t         left_ms = wait_of(g->taken->msg);
+    struct held    *h = ctx;
+    struct gateway *gw = h->gw;
+    int64_t         left_ms = remaining_ms(h->taken->msg);
 
     if (left_ms > 0 && left_ms < HELD_MS)
-        ticker_after(&g->ticker, left_ms, look);
-    else if (g->taken->bad.err)
-        broker_bury(gw->broker, g->taken, g->taken->bad.detail, gw->settings.confirm_ms, on_sent, g);
+        ticker_after(&h->ticker, left_ms, check);
+    else if (h->taken->bad.err)
+        broker_bury(gw->broker, h->taken, h->taken->bad.detail, gw->settings.confirm_ms, on_sent, h);
     else {
-        lane_router_expect(gw->lane_router, g->taken->msg, 0);
-        store_due(gw->store, g->taken->msg, on_looked, g);
+        lane_router_expect(gw->lane_router, h->taken->msg, 0);
+        store_due(gw->store, h->taken->msg, on_checked, h);
     }
 }
 
-void delayed_on_delivery(struct delayed *room, struct delivery *taken)
+void delayed_on_delivery(struct delayed *d, struct delivery *taken)
 {
-    struct guest *g = xcalloc(1, sizeof *g);
+    struct held *h = xcalloc(1, sizeof *h);
 
-    *g = (struct guest){.next = room->guests, .at = &room->guests, .room = room, .taken = taken};
-    if (g->next)
-        g->next->at = &g->next;
-    room->guests = g;
-    ticker_init(&g->ticker, room->gw->loop, g);
+    *h = (struct held){.gw = d->gw, .taken = taken};
+    LIST_INSERT_HEAD(&d->messages, h, link);
+    ticker_init(&h->ticker, d->gw->loop, h);
     if (!taken->bad.err && kind_find(taken->msg->kind) < 0)
         (void)fault_set(&taken->bad, ERR_UNDECODABLE, "there is no kind '%s'", taken->msg->kind);
-    look(g);
+    check(h);
 }
 
-/* ---- all ---------------------------------------------------------------------------------- */
+void delayed_on_idle(struct delayed *d) { broker_consume(d->gw->broker, DUE_CHANNEL, d->gw->room_queue); }
 
-void delayed_on_idle(struct delayed *room) { broker_consume(room->gw->broker, DUE_CHANNEL, room->gw->room_queue); }
-
-void delayed_on_lost(struct delayed *room)
+void delayed_on_lost(struct delayed *d)
 {
-    for (struct guest *g = room->guests; g; g = g->next)
-        g->is_lost = true;
+    for (struct held *h = LIST_FIRST(&d->messages); h; h = LIST_NEXT(h, link))
+        h->is_lost = true;
 }
 
 void delayed_start(struct gateway *gw)
@@ -237,7 +214,7 @@ void delayed_start(struct gateway *gw)
 
 void delayed_stop(struct gateway *gw)
 {
-    while (gw->delayed->guests)
-        leave(gw->delayed->guests);
+    while (!LIST_EMPTY(&gw->delayed->messages))
+        held_free(LIST_FIRST(&gw->delayed->messages));
     free(gw->delayed);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* delayed.h - the waiting room: messages of jobs that may not start yet. */
+/* delayed.h - the service that keeps a job's message in the delay queues until the job may start. */
 #ifndef MILLRACE_QUEUE_DELAYED_H
 #define MILLRACE_QUEUE_DELAYED_H
 
@@ -8,16 +8,20 @@
 struct delayed;
 struct gateway;
 
-#define DUE_CHANNEL 1 /* of the consuming connection; the other one is for stranded bundles */
+#define DUE_CHANNEL 1 /* consumes millrace.due; repair/requeue.c has channel 0 */
 
 void delayed_start(struct gateway *gw);
 void delayed_stop(struct gateway *gw);
-void         delayed_on_delivery(struct delayed *room, struct delivery *taken);
-void         delayed_on_idle(struct delayed *room); /* its channel has no consumer */
-void         delayed_on_lost(struct delayed *room); /* its channel is gone */
-/* Whether what the client says of the start can be; ids in it get small letters. ERR_PARAM. */
+
+/* The broker's events for DUE_CHANNEL. */
+void delayed_on_delivery(struct delayed *d, struct delivery *taken);
+void delayed_on_idle(struct delayed *d); /* the channel is open and has no consumer */
+void delayed_on_lost(struct delayed *d);
+
+/* Validates delay, not_before, after and result_of. Lower-cases the ids and adds result_of to after. ERR_PARAM. */
 enum err delayed_check(struct msg *m, struct fault *why) MUST_CHECK;
-/* Publishes m as broker_publish does: into the waiting room if its job may not start yet, else `to` says where. */
+
+/* As broker_publish: to a delay queue if the job may not start yet, else through lane_router_send. */
 void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
 
 #endif

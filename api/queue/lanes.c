@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lanes.c - see the header. */
+/* lanes.c - polls the broker for the lanes' depths, and shares their state through lua/fleet/lanes.lua. */
 #include "api/queue/lanes.h"
 
 #include <stdlib.h>
@@ -10,29 +10,27 @@
 #include "common/clock.h"
 #include "common/ticker.h"
 
-#define LOOK_MS 1000
-#define KNOWN_MS 3000 /* what was heard before is not relied on */
-#define AHEAD 8       /* lanes that a gateway with keys makes before they are needed */
-#define YOUNG_MS 250  /* between two looks while a lane does not stand */
-/* Answers of the broker until a lane stands. The first may be of a round before the lane was made; the others take
- * longer than the three seconds for which Erlang's dets may keep a write in memory. */
-#define STANDS_LOOKS 16
+#define POLL_MS 1000
+#define STALE_MS 3000   /* an older poll is ignored */
+#define SPARE_LANES 8   /* declared in advance by a gateway with keys */
+#define NEW_POLL_MS 250 /* while a lane is not yet durable */
+/* Depth reports until a lane is durable. The first may predate the lane; the others take longer than the three seconds
+ * for which Erlang's dets may keep a write in memory. */
+#define DURABLE_REPORTS 16
 
 struct lanes {
     struct gateway *gw;
-    struct ticker ticker;
-    int             top[KIND_COUNT];                 /* the highest lane that is made */
-    int             stands[KIND_COUNT];              /* the highest that may be used */
-    int             looks[KIND_COUNT][BROKER_LANES]; /* of those between: how many the broker has answered */
-    bool            is_answered;                     /* the last look, by the broker */
-    bool            is_read[KIND_COUNT];             /* a living worker serves them */
-    int64_t         heard_ms;                        /* mono: when that was */
-    uint32_t        waiting[KIND_COUNT];             /* a bit for each lane that had messages */
+    struct ticker   ticker;
+    int             top[KIND_COUNT];                   /* the highest declared lane */
+    int             durable[KIND_COUNT];               /* the highest lane that may be used */
+    int             reports[KIND_COUNT][BROKER_LANES]; /* depth reports since the lane was declared */
+    bool            has_report;                        /* the broker has answered since the last tick */
+    bool            has_consumer[KIND_COUNT];          /* a live worker consumes the lanes */
+    int64_t         polled_ms;                         /* mono: the store's last answer */
+    uint32_t        waiting[KIND_COUNT];               /* a bit for each lane that had messages */
 };
 
-static void on_look(void *ctx);
-
-/* ---- which there are ------------------------------------------------------------------ */
+static ticker_fn on_tick;
 
 static void open_lanes(struct lanes *l, int kind, int top)
 {
@@ -43,25 +41,25 @@ static void open_lanes(struct lanes *l, int kind, int top)
         if (kinds[kind]->work_us)
             broker_open_lane(gw->broker, lane * gw->queue_count + gw->bundle_queues[kind], true);
         l->top[kind] = lane;
-        l->is_answered = false;
-        ticker_after(&l->ticker, 0, on_look);
+        l->has_report = false;
+        ticker_after(&l->ticker, 0, on_tick);
     }
 }
 
 void lanes_want(struct lanes *l, int kind, int lane) { open_lanes(l, kind, 2 * lane); }
 
-bool lanes_stands(const struct lanes *l, int kind, int lane) { return lane <= l->stands[kind]; }
+bool lanes_is_durable(const struct lanes *l, int kind, int lane) { return lane <= l->durable[kind]; }
 
-void lanes_on_broker(struct lanes *l) { memset(l->looks, 0, sizeof l->looks); }
+void lanes_on_broker(struct lanes *l) { memset(l->reports, 0, sizeof l->reports); }
 
-static void grow_older(struct lanes *l, int kind)
+static void count_report(struct lanes *l, int kind)
 {
-    for (int lane = l->stands[kind] + 1; lane <= l->top[kind]; lane++)
-        if (++l->looks[kind][lane] >= STANDS_LOOKS)
-            l->stands[kind] = lane;
+    for (int lane = l->durable[kind] + 1; lane <= l->top[kind]; lane++)
+        if (++l->reports[kind][lane] >= DURABLE_REPORTS)
+            l->durable[kind] = lane;
 }
 
-static void on_looked(void *ctx, const struct store_reply *reply)
+static void on_polled(void *ctx, const struct store_reply *reply)
 {
     struct lanes *l = ctx;
     const char   *at = reply->data;
@@ -69,14 +67,14 @@ static void on_looked(void *ctx, const struct store_reply *reply)
 
     if (reply->answer != STORE_OK || l->gw->is_stopping)
         return;
-    l->heard_ms = mono_ms();
+    l->polled_ms = mono_ms();
     for (int kind = 0; kind < KIND_COUNT; kind++) {
-        int top = (int)strtol(at, &end, 10), stands = (int)strtol(end, &end, 10);
+        int top = (int)strtol(at, &end, 10), durable = (int)strtol(end, &end, 10);
 
         open_lanes(l, kind, top);
-        if (stands > l->stands[kind])
-            l->stands[kind] = stands;
-        l->is_read[kind] = strtol(end, &end, 10) == 1;
+        if (durable > l->durable[kind])
+            l->durable[kind] = durable;
+        l->has_consumer[kind] = strtol(end, &end, 10) == 1;
         at = end;
     }
 }
@@ -88,7 +86,7 @@ void lanes_on_store(struct lanes *l)
 
     for (int i = 0; i < KIND_COUNT; i++)
         names[i] = kinds[i]->name;
-    store_lanes_poll(l->gw->store, names, l->stands, l->waiting, KIND_COUNT, on_looked, l);
+    store_lanes_poll(l->gw->store, names, l->durable, l->waiting, KIND_COUNT, on_polled, l);
     if (!l->gw->auth)
         return;
     auth_put_slots(l->gw->auth, &limits);
@@ -96,34 +94,32 @@ void lanes_on_store(struct lanes *l)
     buf_free(&limits);
 }
 
-static void on_look(void *ctx)
+static void on_tick(void *ctx)
 {
     struct lanes *l = ctx;
-    bool          has_lanes = false, has_young = false;
+    bool          has_lanes = false, has_new = false;
 
     for (int kind = 0; kind < KIND_COUNT; kind++) {
         if (l->gw->auth)
-            open_lanes(l, kind, AHEAD);
-        if (l->is_answered)
-            grow_older(l, kind);
+            open_lanes(l, kind, SPARE_LANES);
+        if (l->has_report)
+            count_report(l, kind);
         has_lanes = has_lanes || l->top[kind];
-        has_young = has_young || l->top[kind] > l->stands[kind];
+        has_new = has_new || l->top[kind] > l->durable[kind];
     }
-    l->is_answered = false;
+    l->has_report = false;
     if (has_lanes)
-        broker_ask_depths(l->gw->broker); /* for the next time; it makes those that are missing */
+        broker_ask_depths(l->gw->broker); /* for the next tick; also declares missing queues */
     if (store_is_up(l->gw->store))
         lanes_on_store(l);
-    ticker_after(&l->ticker, has_young ? YOUNG_MS : LOOK_MS, on_look);
+    ticker_after(&l->ticker, has_new ? NEW_POLL_MS : POLL_MS, on_tick);
 }
-
-/* ---- what waits in them ----------------------------------------------------------------- */
 
 void lanes_on_depths(struct lanes *l, const int64_t *ready)
 {
     const struct gateway *gw = l->gw;
 
-    l->is_answered = true;
+    l->has_report = true;
     for (int kind = 0; kind < KIND_COUNT; kind++) {
         l->waiting[kind] = 0;
         for (int lane = 0; l->top[kind] && lane <= l->top[kind]; lane++) {
@@ -135,9 +131,9 @@ void lanes_on_depths(struct lanes *l, const int64_t *ready)
     }
 }
 
-bool lanes_are_unread(const struct lanes *l, int kind)
+bool lanes_are_orphaned(const struct lanes *l, int kind)
 {
-    return l->heard_ms && mono_ms() - l->heard_ms < KNOWN_MS && !l->is_read[kind];
+    return l->polled_ms && mono_ms() - l->polled_ms < STALE_MS && !l->has_consumer[kind];
 }
 
 static int64_t sum(const struct gateway *gw, const int64_t *numbers, int queue)
@@ -161,15 +157,13 @@ int64_t lanes_sum_bundles(const struct gateway *gw, const int64_t *numbers, int 
     return kinds[kind]->work_us ? sum(gw, numbers, gw->bundle_queues[kind]) : 0;
 }
 
-/* ---- life ------------------------------------------------------------------------------ */
-
 void lanes_start(struct gateway *gw)
 {
     struct lanes *l = gw->lanes = xcalloc(1, sizeof *l);
 
     l->gw = gw;
     ticker_init(&l->ticker, gw->loop, l);
-    ticker_after(&l->ticker, 0, on_look);
+    ticker_after(&l->ticker, 0, on_tick);
 }
 
 void lanes_stop(struct gateway *gw) { ticker_close(&gw->lanes->ticker); }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lanes.h - the queues of each kind: which there are, which may be used, and whether workers read them.
+/* lanes.h - the service that declares each kind's queues (lanes) and tracks which ones are safe to use.
  *
- * RabbitMQ confirms messages of a new quorum queue before the queue's name is on its disk. Killed in between, it comes
- * back with a queue that has lost them (tests/faults/test_lanes_fail.py). So a lane is used only when it stands: when
- * the broker has answered for it during some seconds without a break, to this gateway or to another.
+ * RabbitMQ confirms messages of a new quorum queue before the queue's name is on disk. If it is killed in between, the
+ * messages are lost (tests/faults/test_lanes_fail.py). So a lane is used only once it is durable: the broker has
+ * reported its depth for some seconds without interruption, to any gateway.
  */
 #ifndef MILLRACE_LANES_H
 #define MILLRACE_LANES_H
@@ -17,21 +17,19 @@ struct lanes;
 void lanes_start(struct gateway *gw);
 void lanes_stop(struct gateway *gw);
 
-/* Makes this lane if it is not there yet, and some more for those who come next. */
+/* Declares this lane, and as many spare ones for later senders. */
 void lanes_want(struct lanes *l, int kind, int lane);
-bool lanes_stands(const struct lanes *l, int kind, int lane);
+bool lanes_is_durable(const struct lanes *l, int kind, int lane);
 
-/* The broker has told how much waits where. */
-void lanes_on_depths(struct lanes *l, const int64_t *ready);
+void lanes_on_depths(struct lanes *l, const int64_t *ready); /* ready: the messages in each queue */
+void lanes_on_broker(struct lanes *l);                       /* the broker went down or came up */
+void lanes_on_store(struct lanes *l);                        /* the store is up, and may have lost its data */
 
-void lanes_on_broker(struct lanes *l); /* it has gone, or is back */
-void lanes_on_store(struct lanes *l);  /* it is up, and may have lost what it was told */
+/* Returns true if no live worker consumes this kind's lanes above 0. */
+bool lanes_are_orphaned(const struct lanes *l, int kind);
 
-/* No living worker reads more than lane 0 of this kind. */
-bool lanes_are_unread(const struct lanes *l, int kind);
-
-/* Of numbers by queue, as the broker tells them, the sum over all lanes: of a kind's single jobs, or of its bundles.
- * Below 0 where one is not known. */
+/* Sum the broker's per-queue numbers over all lanes, for a kind's single jobs or its bundles. Negative if one number is
+ * unknown. */
 int64_t lanes_sum(const struct gateway *gw, const int64_t *numbers, int kind);
 int64_t lanes_sum_bundles(const struct gateway *gw, const int64_t *numbers, int kind);
 

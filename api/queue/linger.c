@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* linger.c - see the header. */
+/* linger.c - decides when waiting small jobs are published. No clock, no I/O. */
 #include "api/queue/linger.h"
 
 #define FEW 8
 
-bool crowd_is_due(const struct crowd *c, size_t waiting, int64_t now_ms)
+bool linger_is_due(const struct linger_state *l, size_t waiting, int64_t now_ms)
 {
-    if (!c->expected)
-        return !c->unconfirmed;
-    return !c->unanswered && (waiting >= c->expected || now_ms >= c->until_ms);
+    if (!l->expected)
+        return !l->unconfirmed;
+    return !l->unanswered && (waiting >= l->expected || now_ms >= l->until_ms);
 }
 
-void crowd_left(struct crowd *c, size_t count)
+void linger_sent(struct linger_state *l, size_t count)
 {
-    c->unconfirmed += count;
-    c->unanswered += count;
+    l->unconfirmed += count;
+    l->unanswered += count;
 }
 
-void crowd_confirmed(struct crowd *c, size_t count) { c->unconfirmed -= count; }
+void linger_confirmed(struct linger_state *l, size_t count) { l->unconfirmed -= count; }
 
-void crowd_answered(struct crowd *c, size_t count, size_t waiting, int64_t now_ms)
+void linger_answered(struct linger_state *l, size_t count, size_t waiting, int64_t now_ms)
 {
-    size_t here = c->unanswered + waiting;
+    size_t active = l->unanswered + waiting;
 
-    c->expected = here > FEW ? here : 0;
-    c->until_ms = now_ms + CROWD_MS;
-    c->unanswered -= count;
+    l->expected = active > FEW ? active : 0;
+    l->until_ms = now_ms + LINGER_MS;
+    l->unanswered -= count;
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* linger.h - when the small jobs of one queue leave.
+/* linger.h - delays a bundle for up to LINGER_MS, so that more small jobs share one AMQP message.
  *
- * A message costs the servers far more than a tiny job in it. Many clients send their next job as soon as the last
- * is accepted; if the first who is back left alone, he would stay out of step, and each round would take two messages.
- * So after a crowd the next message waits until as many are here again, for CROWD_MS at most. Few wait for nobody.
+ * A message costs the servers far more than a tiny job does. Many clients submit their next job as soon as the last one
+ * is accepted. If the first of these jobs were published alone, each round would take two messages. So the next bundle
+ * waits for as many jobs as the last round had. With 8 jobs or fewer, it waits only for the last confirm.
  */
 #ifndef MILLRACE_LINGER_H
 #define MILLRACE_LINGER_H
@@ -12,22 +12,21 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define CROWD_MS 4
+#define LINGER_MS 4
 
-struct crowd {
-    size_t  unconfirmed; /* jobs that have left, and of which the broker has not said anything yet */
-    size_t  unanswered;  /* those, and the ones that the store is asked to accept */
-    size_t  expected;    /* that were here at the last answer; 0: few */
-    int64_t until_ms;    /* nobody is waited for beyond this */
+struct linger_state {
+    size_t  unconfirmed; /* jobs that were sent and wait for the broker's confirm */
+    size_t  unanswered;  /* jobs that were sent and wait for the broker or the store */
+    size_t  expected;    /* jobs sent or waiting at the last answer; 0: too few to linger */
+    int64_t until_ms;    /* when the wait for the expected jobs ends */
 };
 
-/* Whether those that wait leave now. If not, that changes with one of the calls below, with more jobs, or at until_ms.
- */
-bool crowd_is_due(const struct crowd *c, size_t waiting, int64_t now_ms);
+/* Returns true if the waiting jobs should be published now. now_ms is monotonic. */
+bool linger_is_due(const struct linger_state *c, size_t waiting, int64_t now_ms);
 
-/* What happens to the jobs of one message, in this order; confirmed also if the broker refuses. */
-void crowd_left(struct crowd *c, size_t count);
-void crowd_confirmed(struct crowd *c, size_t count);
-void crowd_answered(struct crowd *c, size_t count, size_t waiting, int64_t now_ms);
+/* Call these in order for each message of `count` jobs, also if the broker refuses the message. */
+void linger_sent(struct linger_state *c, size_t count);
+void linger_confirmed(struct linger_state *c, size_t count);
+void linger_answered(struct linger_state *c, size_t count, size_t waiting, int64_t now_ms);
 
 #endif

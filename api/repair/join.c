@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* join.c - joins the results of many jobs in one blob: the input of a job with result_of, if a message cannot hold it.
+/* join.c - concatenates many results in one blob: the input of a job with result_of, if a message cannot hold it.
  *
- *   take a job -> read some results -> copy them, a piece in each turn of the loop -> .. -> seal -> done
+ *   take a job -> read a list of results -> copy them, STEP_BYTES in each loop iteration -> .. -> seal -> done
  *
- * One job at a time. If the gateway dies or loses the store, any gateway begins again some seconds later
- * (common/store/lua/repair/join.lua).
+ * One job at a time. If the gateway dies or loses the store, any gateway starts over (lua/repair/join.lua).
  */
 #include "api/repair/join.h"
 
@@ -19,7 +18,7 @@
 #include "common/ticker.h"
 
 #define PERIOD_MS 5000
-#define PIECE_BYTES (1 << 20) /* copied at a time; other requests are served in between */
+#define STEP_BYTES (1 << 20)
 
 struct source {
     char  *blob;  /* owned: its name; "" if the result is in bytes */
@@ -29,10 +28,10 @@ struct source {
 
 struct joiner {
     struct gateway *gw;
-    struct ticker ticker;
+    struct ticker   ticker;
     char            id[JOB_ID_BYTES];
     char            cursor[STORE_CURSOR_BYTES];
-    bool            is_last; /* no results come after these */
+    bool            is_last; /* sources holds the job's last results */
     struct source  *sources; /* owned */
     size_t          count, at;
     int             fd;    /* of the blob that is being copied, or -1 */
@@ -54,8 +53,8 @@ static void drop_sources(struct joiner *j)
     j->fd = -1;
 }
 
-/* Ends the work on this job, whatever came of it. */
-static void rest(struct joiner *j)
+/* Ends the current join, successful or not. */
+static void finish(struct joiner *j)
 {
     drop_sources(j);
     spill_free(j->spill);
@@ -63,21 +62,21 @@ static void rest(struct joiner *j)
     ticker_rest(&j->ticker, PERIOD_MS);
 }
 
-/* A gateway that is busy or stops leaves the job for a later try. */
+/* Fails the job, unless the gateway is busy or stopping: then the join is retried later. */
 static void fail(struct joiner *j, const struct fault *why)
 {
     if (why->err != ERR_BUSY && !j->ticker.is_closed)
         store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
-    rest(j);
+    finish(j);
 }
 
 static void on_done(void *ctx, const struct store_reply *reply)
 {
     struct joiner *j = ctx;
 
-    if (reply->answer != STORE_GONE) /* without an answer the job may have the blob; if not, a sweep removes it */
+    if (reply->answer != STORE_GONE) /* after DOWN the job may own the blob; if not, the sweep removes it */
         spill_keep(j->spill);
-    rest(j);
+    finish(j);
 }
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why)
@@ -89,15 +88,15 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why)
     if (e) {
         fail(j, why);
     } else if (j->ticker.is_closed) {
-        rest(j);
+        finish(j);
     } else {
         snprintf(size, sizeof size, "%lld", (long long)spill_info(j->spill, 0, &name)->size);
         store_join(j->gw->store, (const char *const[]){"done", j->id, name, size, NULL}, on_done, j);
     }
 }
 
-/* Copies the next piece of the present source and adds its length to *copied. At its end the next source follows. */
-static enum err copy_piece(struct joiner *j, size_t *copied, struct fault *why)
+/* Copies a block of the current source and adds its length to *copied. Advances at the end of the source. */
+static enum err copy_block(struct joiner *j, size_t *copied, struct fault *why)
 {
     const struct source *s = &j->sources[j->at];
     char                 bytes[64 << 10];
@@ -123,19 +122,19 @@ static enum err copy_piece(struct joiner *j, size_t *copied, struct fault *why)
     return ERR_OK;
 }
 
-static store_fn on_read, go_on;
+static store_fn on_read, on_held;
 
-static void copy_some(struct joiner *j)
+static void copy_batch(struct joiner *j)
 {
     struct fault why;
     enum err     e = ERR_OK;
 
-    for (size_t copied = 0; !e && j->at < j->count && copied < PIECE_BYTES;)
-        e = copy_piece(j, &copied, &why);
+    for (size_t copied = 0; !e && j->at < j->count && copied < STEP_BYTES;)
+        e = copy_block(j, &copied, &why);
     if (e)
         fail(j, &why);
     else if (j->at < j->count)
-        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, go_on, j);
+        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
     else if (j->is_last)
         spill_seal(j->spill, NULL, on_sealed, j);
     else
@@ -148,22 +147,22 @@ static void on_reclaimed(void *ctx, bool has_dropped)
 
     (void)has_dropped;
     if (j->ticker.is_closed)
-        rest(j);
+        finish(j);
     else
-        copy_some(j);
+        copy_batch(j);
 }
 
-/* The store has answered whether the job still needs it. */
-static void go_on(void *ctx, const struct store_reply *reply)
+/* STORE_OK means that the job still needs the join, and that its reservation was extended. */
+static void on_held(void *ctx, const struct store_reply *reply)
 {
     struct joiner *j = ctx;
 
     if (reply->answer != STORE_OK)
-        rest(j);
-    else if (blob_lack(j->gw->blobs, PIECE_BYTES).with_reserve)
-        reclaim(j->gw->store, j->gw->blobs, 0, PIECE_BYTES, on_reclaimed, j);
+        finish(j);
+    else if (blob_lack(j->gw->blobs, STEP_BYTES).with_reserve)
+        reclaim(j->gw->store, j->gw->blobs, 0, STEP_BYTES, on_reclaimed, j);
     else
-        copy_some(j);
+        copy_batch(j);
 }
 
 static void on_read(void *ctx, const struct store_reply *reply)
@@ -180,7 +179,7 @@ static void on_read(void *ctx, const struct store_reply *reply)
             j->sources[j->count++] =
                 (struct source){xstrdup(items[i].id), xmemdup(items[i].data, items[i].len), items[i].len};
     }
-    go_on(j, reply);
+    on_held(j, reply);
 }
 
 static void on_taken(void *ctx, const struct store_reply *reply)
@@ -189,7 +188,7 @@ static void on_taken(void *ctx, const struct store_reply *reply)
     struct fault   why;
 
     if (reply->answer != STORE_OK) {
-        rest(j);
+        finish(j);
         return;
     }
     snprintf(j->id, sizeof j->id, "%s", reply->items->id);
@@ -201,7 +200,7 @@ static void on_taken(void *ctx, const struct store_reply *reply)
         store_join(j->gw->store, (const char *const[]){"read", j->id, "", NULL}, on_read, j);
 }
 
-static void on_time(void *ctx)
+static void on_tick(void *ctx)
 {
     struct joiner *j = ctx;
 
@@ -218,7 +217,7 @@ void joiner_start(struct gateway *gw)
     j->gw = gw;
     j->fd = -1;
     ticker_init(&j->ticker, gw->loop, j);
-    ticker_after(&j->ticker, PERIOD_MS, on_time);
+    ticker_after(&j->ticker, PERIOD_MS, on_tick);
 }
 
 void joiner_stop(struct gateway *gw) { ticker_close(&gw->joiner->ticker); }

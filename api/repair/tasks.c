@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tasks.c - goes on with long works over many jobs.
+/* tasks.c - runs the steps of background tasks over many jobs.
  *
- * Each is a row of short scripts, and the store knows how far it has come (common/store/lua/repair/tasks.lua). So it does not
- * matter which gateway makes the next step. One that has made a step makes the next one, too; the others leave that
- * work alone until it has not moved for some seconds.
+ * A task is a series of short scripts, and the store keeps its progress (lua/repair/tasks.lua), so any gateway can run
+ * the next step. Other gateways take over a task only after it has stalled for some seconds.
  */
 #include "api/repair/tasks.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "api/gateway.h"
@@ -15,7 +14,7 @@
 #include "common/clock.h"
 #include "common/ticker.h"
 
-#define PERIOD_MS 5000 /* between two questions whether there is something to do */
+#define PERIOD_MS 5000 /* between polls while there is no task */
 
 struct tasks {
     struct gateway *gw;
@@ -35,7 +34,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
         joiner_kick(t->gw->joiner);
     snprintf(t->id, sizeof t->id, "%s", has_worked && reply->has_more ? reply->last_id : "");
     if (has_worked)
-        t->ticker.is_wanted = false; /* a kick must not shorten the store's rest */
+        t->ticker.is_wanted = false; /* a kick must not shorten the pause */
     ticker_rest(&t->ticker, has_worked ? tasks_pause_ms(t->asked_ms) : PERIOD_MS);
 }
 
