@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output.c - GET /jobs/ID/output[?follow=1][&after=N][&wait=S]: what the program of a job prints.
+/* output.c - GET /jobs/ID/output: what a job's program prints, as streamed text or as JSON.
  *
- *   the store, or the blob of a job that has ended --some pieces at a time--> text of one reader --> his socket
- *
- * The next pieces are asked for when the last ones are sent: of a reader who does not read only those are held. When
- * there are none the question is repeated after a moment, while there may be more.
+ * The output comes from the store, or from the archive of an ended job. The store is read again only after the last
+ * text was sent, so a stalled client holds one read's worth. It is polled while the job may print more.
  */
 #include "api/results/output.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <unistd.h>
 
 #include "api/auth/admit.h"
@@ -20,313 +19,280 @@
 #include "api/results/output_text.h"
 #include "common/blob/blob.h"
 #include "common/clock.h"
+#include "common/text.h"
 #include "common/ticker.h"
 
-#define PIECES_BYTES 65536 /* about so much of the store's text at a time */
-#define AGAIN_MS 250       /* between two questions without news */
-#define AWAY_MS 1000       /* while the store is away */
-#define WAIT_MAX_S 55      /* as of the other long polls */
+#define READ_BYTES 65536 /* approximate size of one read from the store */
+#define POLL_MS 250      /* after a read without new output */
+#define RETRY_MS 1000    /* while the store is down */
+#define WAIT_MAX_S 55    /* as for the other long polls */
 
-/* One call. It is held by its request, by the source of its answer and by a question under way. */
-struct listener {
-    struct listener *next, *before;
-    struct outputs  *set;
-    struct request  *request; /* NULL once it is gone */
-    int              holders;
-    char             id[JOB_ID_BYTES];
+/* One request. The request, its response stream and a store call in flight each hold a reference. */
+struct reader {
+    LIST_ENTRY(reader) link;
+    struct outputs *all;
+    struct request *request; /* NULL once it is gone */
+    int             refs;
+    char            id[JOB_ID_BYTES];
     enum { AS_TEXT, AS_JSON, AS_BASE64 } form;
-    bool              is_following;
-    int64_t           until_ms; /* mono: JSON is answered then at the latest */
-    struct said_place place;
-    struct buf        text; /* owned: to be sent, of which `given` bytes were */
-    size_t            given;
-    bool              is_stream; /* the answer has begun */
-    bool              is_asking, is_idle, is_over, is_broken;
-    bool              is_told; /* that the worker tells nothing */
-    struct ticker ticker;   /* active until the next question */
+    bool                 is_following;
+    int64_t              until_ms; /* mono: the end of a JSON long poll */
+    struct output_cursor cursor;
+    struct buf           text; /* the bytes from `sent` on are still to be sent */
+    size_t               sent;
+    bool                 is_stream;          /* the text response has begun */
+    bool                 is_idle;            /* the stream waits for wake() */
+    bool                 is_over, is_broken; /* once `text` is sent, the stream ends or is aborted */
+    bool                 is_reading, has_mute_note;
+    struct ticker        ticker; /* scheduled until the next poll */
 };
 
 struct outputs {
-    struct gateway  *gw;
-    struct listener *first;
-    bool             is_stopped;
+    struct gateway *gw;
+    LIST_HEAD(reader_list, reader) readers;
+    bool is_stopped;
 };
 
-/* ---- one listener ------------------------------------------------------------------- */
-
-static void let_go(struct listener *l)
+static void unref(struct reader *rd)
 {
-    if (--l->holders)
+    if (--rd->refs)
         return;
-    if (l->next)
-        l->next->before = l->before;
-    *(l->before ? &l->before->next : &l->set->first) = l->next;
-    buf_free(&l->text);
-    ticker_close(&l->ticker);
+    LIST_REMOVE(rd, link);
+    buf_free(&rd->text);
+    ticker_close(&rd->ticker);
 }
 
-static void on_heard(void *ctx, const struct store_reply *reply);
+static store_fn on_output;
 
-static void ask(struct listener *l)
+static void read_store(struct reader *rd)
 {
-    ticker_cancel(&l->ticker);
-    l->is_asking = true;
-    l->holders++;
-    store_output_read(l->set->gw->store, l->id, l->place.next, PIECES_BYTES, on_heard, l);
+    ticker_cancel(&rd->ticker);
+    rd->is_reading = true;
+    rd->refs++;
+    store_output_read(rd->all->gw->store, rd->id, rd->cursor.next, READ_BYTES, on_output, rd);
 }
 
-/* The source has something to say, or an end. */
-static void wake(struct listener *l)
+/* Resumes an idle stream, which has new text or has ended. */
+static void wake(struct reader *rd)
 {
-    if (!l->is_idle || !l->request)
+    if (!rd->is_idle || !rd->request)
         return;
-    l->is_idle = false;
-    request_go_on(l->request);
+    rd->is_idle = false;
+    request_go_on(rd->request);
+}
+
+static void end_stream(struct reader *rd)
+{
+    rd->is_over = true;
+    wake(rd);
 }
 
 static void on_timer(void *ctx)
 {
-    struct listener *l = ctx;
+    struct reader *rd = ctx;
 
-    if (l->is_stream && (!l->request || request_has_left(l->request))) {
-        l->is_over = true;
-        wake(l);
-    } else {
-        ask(l);
-    }
+    if (rd->is_stream && (!rd->request || request_has_left(rd->request)))
+        end_stream(rd);
+    else
+        read_store(rd);
 }
 
-/* ---- as text, sent while it comes ------------------------------------------------------ */
+/* Parses the next piece that has unread bytes, and cuts off the bytes that the client has. */
+static bool next_unread(const struct reader *rd, const char **text, const char *end, struct output_piece *p)
+{
+    while (output_next_piece(text, end, p)) {
+        int64_t seen = rd->cursor.next > p->at ? rd->cursor.next - p->at : 0;
+
+        if (seen < (int64_t)p->len) {
+            *p = (struct output_piece){p->attempt, p->fence, p->at + seen, p->bytes + seen, p->len - (size_t)seen};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- responses ---- */
 
 static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
 {
-    struct listener *l = ctx;
+    struct reader *rd = ctx;
 
     (void)offset;
-    if (l->request && request_has_lost_key(l->request))
+    if (rd->request && request_has_lost_key(rd->request))
         return -1;
-    if (l->given == l->text.len) {
-        l->given = l->text.len = 0;
-        if (l->is_broken || l->is_over || l->set->is_stopped)
-            return l->is_broken ? -1 : 0;
-        l->is_idle = true;
-        if (!l->is_asking && !ticker_is_scheduled(&l->ticker))
-            ask(l);
+    if (rd->sent == rd->text.len) {
+        rd->sent = rd->text.len = 0;
+        if (rd->is_broken || rd->is_over || rd->all->is_stopped)
+            return rd->is_broken ? -1 : 0;
+        rd->is_idle = true;
+        if (!rd->is_reading && !ticker_is_scheduled(&rd->ticker))
+            read_store(rd);
         return HTTP_SOURCE_IDLE;
     }
-    len = len < l->text.len - l->given ? len : l->text.len - l->given;
-    memcpy(out, l->text.data + l->given, len);
-    l->given += len;
+    len = len < rd->text.len - rd->sent ? len : rd->text.len - rd->sent;
+    memcpy(out, rd->text.data + rd->sent, len);
+    rd->sent += len;
     return (int64_t)len;
 }
 
 static void close_text(void *ctx)
 {
-    struct listener *l = ctx;
+    struct reader *rd = ctx;
 
-    ticker_cancel(&l->ticker);
-    let_go(l);
+    ticker_cancel(&rd->ticker);
+    unref(rd);
 }
 
-/* A browser is not to take for a page what a program printed. */
-static void add_headers(struct request *r)
+static void start_stream(struct reader *rd)
 {
-    request_add_header(r, "Cache-Control", "no-store");
-    request_add_header(r, "X-Accel-Buffering", "no"); /* nginx would wait for more */
-    request_add_header(r, "X-Content-Type-Options", "nosniff");
-    request_add_header(r, "Content-Security-Policy", "sandbox");
+    rd->is_stream = true;
+    rd->refs++;
+    request_add_header(rd->request, "Cache-Control", "no-store");
+    request_add_header(rd->request, "X-Accel-Buffering", "no");           /* nginx must not buffer */
+    request_add_header(rd->request, "X-Content-Type-Options", "nosniff"); /* browsers must not render it as a page */
+    request_add_header(rd->request, "Content-Security-Policy", "sandbox");
+    request_answer_stream(rd->request, 200, "text/plain; charset=utf-8", -1,
+                          &(struct http_source){rd, read_text, close_text});
 }
 
-static void go_on(struct listener *l)
+static void send_text(struct reader *rd, const struct store_reply *reply, const char *text, const char *end)
 {
-    struct http_source source = {l, read_text, close_text};
+    struct output_piece piece;
+    bool                has_news = false;
 
-    if (l->is_stream) {
-        wake(l);
-        return;
-    }
-    l->is_stream = true;
-    l->holders++;
-    add_headers(l->request);
-    request_answer_stream(l->request, 200, "text/plain; charset=utf-8", -1, &source);
+    for (; next_unread(rd, &text, end, &piece); has_news = true)
+        output_put_text(&rd->cursor, &piece, &rd->text);
+    if (reply->is_mute && !rd->has_mute_note)
+        output_put_note(&rd->cursor, &rd->text,
+                        "the worker that runs the job shows no output: it is an older release, or has "
+                        "MILLRACE_OUTPUT_MAX=0");
+    rd->has_mute_note |= reply->is_mute;
+    rd->is_over = rd->all->is_stopped || (!has_news && (job_has_ended(reply) || !rd->is_following));
+    if (!has_news && !rd->is_over)
+        ticker_after(&rd->ticker, POLL_MS, on_timer);
+    if (rd->is_stream)
+        wake(rd);
+    else
+        start_stream(rd);
 }
 
-static void take_text(struct listener *l, const char *text, size_t len, bool has_ended, bool is_mute)
+static void send_json(struct reader *rd, const struct store_reply *reply, const char *text, const char *end)
 {
-    struct said_piece piece;
+    struct buf          body = {0};
+    struct output_piece piece;
+    bool                has_ended = job_has_ended(reply);
+    int                 count = 0;
+    int64_t             left_ms = rd->until_ms - mono_ms();
 
-    for (const char *at = text; said_next(&at, text + len, &piece);)
-        said_put_text(&l->place, &piece, &l->text);
-    if (is_mute && !l->is_told)
-        said_put_note(&l->place, &l->text,
-                      "the worker that runs the job shows no output: it is of an older release, or "
-                      "MILLRACE_OUTPUT_MAX is 0 there");
-    l->is_told |= is_mute;
-    l->is_over = l->set->is_stopped || (!len && (has_ended || !l->is_following));
-    if (!len && !l->is_over)
-        ticker_after(&l->ticker, AGAIN_MS, on_timer);
-    go_on(l);
-}
-
-/* ---- as JSON, at once ----------------------------------------------------------------------- */
-
-/* Appends the pieces; how many. A character that may still become whole is left for the next answer. */
-static int put_pieces(struct listener *l, const char *text, size_t len, bool has_ended, struct buf *out)
-{
-    const char       *end = text + len;
-    struct said_piece piece;
-    int               count = 0;
-
-    while (said_next(&text, end, &piece)) {
-        if (text == end && !has_ended && l->form == AS_JSON)
-            said_hold_back(&piece);
+    buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"live\":%s,\"pieces\":[", rd->id,
+               job_state_name(reply->record->state), reply->is_mute ? "false" : "true");
+    while (next_unread(rd, &text, end, &piece)) {
+        if (text == end && !has_ended && rd->form == AS_JSON) /* an incomplete UTF-8 character waits for its rest */
+            piece.len -= text_unfinished(piece.bytes, piece.len);
         if (!piece.len)
             continue;
-        buf_text(out, count++ ? "," : "");
-        said_put_json(&l->place, &piece, l->form == AS_BASE64, out);
+        buf_text(&body, count++ ? "," : "");
+        output_put_json(&rd->cursor, &piece, rd->form == AS_BASE64, &body);
     }
-    return count;
-}
-
-static void take_json(struct listener *l, const struct store_reply *reply, const char *text, size_t len, bool has_ended)
-{
-    struct buf pieces = {0}, body = {0};
-    int        count = put_pieces(l, text, len, has_ended, &pieces);
-    int64_t    left_ms = l->until_ms - mono_ms();
-
-    if (!count && !has_ended && left_ms > 0 && !l->set->is_stopped) {
-        ticker_after(&l->ticker, left_ms < AGAIN_MS ? left_ms : AGAIN_MS, on_timer);
+    if (!count && !has_ended && left_ms > 0 && !rd->all->is_stopped) {
+        buf_free(&body);
+        ticker_after(&rd->ticker, left_ms < POLL_MS ? left_ms : POLL_MS, on_timer);
         return;
     }
-    buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"live\":%s,\"pieces\":[", l->id,
-               job_state_name(reply->record->state), reply->is_mute ? "false" : "true");
-    buf_append(&body, pieces.data ? pieces.data : "", pieces.len);
-    buf_printf(&body, "],\"next\":%lld,\"ended\":%s}\n", (long long)l->place.next,
+    buf_printf(&body, "],\"next\":%lld,\"ended\":%s}\n", (long long)rd->cursor.next,
                has_ended && !count ? "true" : "false");
-    buf_free(&pieces);
-    request_answer(l->request, 200, "application/json", &body);
+    request_answer(rd->request, 200, "application/json", &body);
 }
 
-/* ---- what the store says ------------------------------------------------------------------------ */
-
-/* The output of a job that has ended, from its blob, if there is more than the reader has. ERR_OUTPUT_GONE. */
-static enum err read_kept(const struct listener *l, const char *said, struct buf *out)
+/* Reads an ended job's archived output, unless the client has all of it. ERR_OUTPUT_GONE. */
+static enum err read_archive(const struct reader *rd, const char *said, struct buf *out)
 {
-    struct said_kept kept;
-    struct blob_info info;
-    int              fd;
-    ssize_t          got;
+    struct output_location archived;
+    struct blob_info       info;
+    int                    fd;
+    ssize_t                got;
 
-    if (!said_read_kept(said, &kept) || kept.end <= l->place.next)
+    if (!output_parse_location(said, &archived) || archived.end <= rd->cursor.next)
         return ERR_OK;
-    if (!l->set->gw->blobs || blob_open(l->set->gw->blobs, kept.blob, &fd, &info, NULL))
+    if (!rd->all->gw->blobs || blob_open(rd->all->gw->blobs, archived.blob, &fd, &info, NULL))
         return ERR_OUTPUT_GONE;
-    got = kept.len <= info.size ? pread(fd, buf_reserve(out, (size_t)kept.len), (size_t)kept.len, kept.offset) : -1;
+    got = archived.len <= info.size
+              ? pread(fd, buf_reserve(out, (size_t)archived.len), (size_t)archived.len, archived.offset)
+              : -1;
     close(fd);
-    if (got != kept.len)
+    if (got != archived.len)
         return ERR_OUTPUT_GONE;
     out->len = (size_t)got;
     return ERR_OK;
 }
 
-/* Leaves out the pieces that the reader has, and of one the beginning. */
-static void skip(struct buf *text, int64_t next)
+static void send_output(struct reader *rd, const struct store_reply *reply)
 {
-    const char       *at = text->data, *end = text->data + text->len;
-    struct buf        rest = {0};
-    struct said_piece p;
+    struct buf archived = {0};
+    enum err   e = !reply->data_len && job_has_ended(reply) ? read_archive(rd, reply->record->said, &archived) : ERR_OK;
+    const char *text = archived.len ? archived.data : reply->data;
+    const char *end = text + (archived.len ? archived.len : reply->data_len);
 
-    while (said_next(&at, end, &p)) {
-        size_t had = p.at >= next ? 0 : next - p.at < (int64_t)p.len ? (size_t)(next - p.at) : p.len;
-
-        if (had < p.len) {
-            buf_printf(&rest, "%lld %lld %lld %zu\n", (long long)p.attempt, (long long)p.fence,
-                       (long long)p.at + (long long)had, p.len - had);
-            buf_append(&rest, p.bytes + had, p.len - had);
-        }
-    }
-    buf_free(text);
-    *text = rest;
-}
-
-static void take(struct listener *l, const struct store_reply *reply)
-{
-    bool        has_ended = job_has_ended(reply);
-    const char *text = reply->data;
-    size_t      len = reply->data_len;
-    struct buf  kept = {0};
-
-    if (!len && has_ended && read_kept(l, reply->record->said, &kept)) {
-        if (l->is_stream)
-            l->is_over = true;
-        else
-            request_fail(l->request, ERR_OUTPUT_GONE,
-                         "the record is still there, its output had to make room or has expired");
-        wake(l);
-        return;
-    }
-    if (kept.len) {
-        skip(&kept, l->place.next);
-        text = kept.data;
-        len = kept.len;
-    }
-    if (l->form == AS_TEXT)
-        take_text(l, text, len, has_ended, reply->is_mute);
+    if (e && rd->is_stream)
+        end_stream(rd);
+    else if (e)
+        request_fail(rd->request, e, "the job exists, but its output has expired or was deleted to free space");
+    else if (rd->form == AS_TEXT)
+        send_text(rd, reply, text, end);
     else
-        take_json(l, reply, text, len, has_ended);
-    buf_free(&kept);
+        send_json(rd, reply, text, end);
+    buf_free(&archived);
 }
 
-/* Who follows does not mind that the store is away for a while. */
-static void take_trouble(struct listener *l, enum store_answer answer)
+/* A stream with follow=1 survives an outage of the store. */
+static void handle_error(struct reader *rd, enum store_answer answer)
 {
-    if (!l->is_stream && answer == STORE_GONE) {
-        answer_no_job(l->request, l->id);
-    } else if (!l->is_stream) {
-        answer_store_trouble(l->request, answer);
-    } else if (answer == STORE_GONE || l->set->is_stopped) {
-        l->is_over = true;
-        wake(l);
-    } else if (l->is_following) {
-        ticker_after(&l->ticker, AWAY_MS, on_timer);
+    if (!rd->is_stream && answer == STORE_GONE) {
+        answer_no_job(rd->request, rd->id);
+    } else if (!rd->is_stream) {
+        answer_store_trouble(rd->request, answer);
+    } else if (answer == STORE_GONE || rd->all->is_stopped) {
+        end_stream(rd);
+    } else if (rd->is_following) {
+        ticker_after(&rd->ticker, RETRY_MS, on_timer);
     } else {
-        l->is_broken = true;
-        wake(l);
+        rd->is_broken = true;
+        wake(rd);
     }
 }
 
-static void on_heard(void *ctx, const struct store_reply *reply)
+static void on_output(void *ctx, const struct store_reply *reply)
 {
-    struct listener *l = ctx;
+    struct reader *rd = ctx;
 
-    l->is_asking = false;
-    if (!l->request)
-        l->is_over = true; /* he has gone */
+    rd->is_reading = false;
+    if (!rd->request)
+        rd->is_over = true;
     else if (reply->answer == STORE_OK)
-        take(l, reply);
+        send_output(rd, reply);
     else
-        take_trouble(l, reply->answer);
-    let_go(l);
+        handle_error(rd, reply->answer);
+    unref(rd);
 }
 
-/* ---- the call -------------------------------------------------------------------------------------- */
+/* ---- the handler and the service ---- */
 
-static enum err read_form(struct request *r, struct listener *l, struct fault *why)
+static enum err read_form(struct request *r, struct reader *rd, struct fault *why)
 {
     const char *accept = request_header(r, "Accept"), *encoding = request_query(r, "encoding");
     bool        is_json = accept && strstr(accept, "application/json");
 
     if (encoding && strcmp(encoding, "base64") != 0)
-        return fault_set(why, ERR_PARAM, "encoding is '%.40s'; it can be base64", encoding);
-    if (is_json && l->is_following)
+        return fault_set(why, ERR_PARAM, "encoding must be base64, not '%.40s'", encoding);
+    if (is_json && rd->is_following)
         return fault_set(why, ERR_PARAM, "follow=1 gives text; to follow as JSON, repeat the call with wait and after");
-    if (!is_json && (encoding || l->until_ms))
-        return fault_set(why, ERR_PARAM, "%s is for Accept: application/json", encoding ? "encoding" : "wait");
-    l->form = !is_json ? AS_TEXT : encoding ? AS_BASE64 : AS_JSON;
+    if (!is_json && (encoding || rd->until_ms))
+        return fault_set(why, ERR_PARAM, "%s needs Accept: application/json", encoding ? "encoding" : "wait");
+    rd->form = !is_json ? AS_TEXT : encoding ? AS_BASE64 : AS_JSON;
     return ERR_OK;
 }
 
-static enum err read_parameters(struct request *r, struct listener *l, struct fault *why)
+static enum err read_parameters(struct request *r, struct reader *rd, struct fault *why)
 {
     int64_t  follow, wait_s;
     enum err e = query_only(r, why);
@@ -334,58 +300,53 @@ static enum err read_parameters(struct request *r, struct listener *l, struct fa
     if (!e)
         e = query_number(r, "follow", &follow, why);
     if (!e)
-        e = query_number(r, "after", &l->place.next, why);
+        e = query_number(r, "after", &rd->cursor.next, why);
     if (!e)
         e = query_duration(r, "wait", UNIT_SECONDS, &wait_s, why);
     if (e)
         return e;
-    l->is_following = follow;
-    l->until_ms = wait_s ? mono_ms() + (wait_s < WAIT_MAX_S ? wait_s : WAIT_MAX_S) * 1000 : 0;
-    return read_form(r, l, why);
+    rd->is_following = follow;
+    rd->until_ms = wait_s ? mono_ms() + (wait_s < WAIT_MAX_S ? wait_s : WAIT_MAX_S) * 1000 : 0;
+    return read_form(r, rd, why);
 }
 
 static void output_end(struct request *r)
 {
-    struct outputs  *set = request_gateway(r)->outputs;
-    const char      *id = request_job_id(r);
-    struct listener *l;
-    struct fault     why;
+    struct outputs *all = request_gateway(r)->outputs;
+    const char     *id = request_job_id(r);
+    struct reader  *rd;
+    struct fault    why;
 
     if (!id)
         return;
-    l = xcalloc(1, sizeof *l);
-    if (read_parameters(r, l, &why)) {
+    rd = xcalloc(1, sizeof *rd);
+    if (read_parameters(r, rd, &why)) {
         request_fail_why(r, &why);
-        free(l);
+        free(rd);
         return;
     }
-    memcpy(l->id, id, sizeof l->id);
-    l->set = set;
-    l->request = r;
-    l->holders = 1;
-    l->next = set->first;
-    if (l->next)
-        l->next->before = l;
-    set->first = l;
-    ticker_init(&l->ticker, set->gw->loop, l);
-    request_set_state(r, l);
-    ask(l);
+    memcpy(rd->id, id, sizeof rd->id);
+    rd->all = all;
+    rd->request = r;
+    rd->refs = 1;
+    LIST_INSERT_HEAD(&all->readers, rd, link);
+    ticker_init(&rd->ticker, all->gw->loop, rd);
+    request_set_state(r, rd);
+    read_store(rd);
 }
 
 static void output_gone(struct request *r)
 {
-    struct listener *l = request_state(r);
+    struct reader *rd = request_state(r);
 
-    if (!l)
+    if (!rd)
         return;
-    l->request = NULL;
-    ticker_cancel(&l->ticker);
-    let_go(l);
+    rd->request = NULL;
+    ticker_cancel(&rd->ticker);
+    unref(rd);
 }
 
 const struct handler output_handler = {NULL, NULL, output_end, output_gone};
-
-/* ---- all of them ------------------------------------------------------------------------------------- */
 
 void outputs_start(struct gateway *gw)
 {
@@ -396,10 +357,10 @@ void outputs_start(struct gateway *gw)
 void outputs_finish(struct gateway *gw)
 {
     gw->outputs->is_stopped = true;
-    for (struct listener *l = gw->outputs->first, *next; l; l = next) {
-        next = l->next;
-        if (ticker_is_scheduled(&l->ticker))
-            ask(l); /* the answer ends it */
+    for (struct reader *rd = LIST_FIRST(&gw->outputs->readers), *next; rd; rd = next) {
+        next = LIST_NEXT(rd, link);
+        if (ticker_is_scheduled(&rd->ticker))
+            read_store(rd); /* on_output ends the response */
     }
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output_text.c - see the header. */
+/* output_text.c - parses and formats pieces of output. A stored piece is "ATTEMPT FENCE POSITION LENGTH\n" and
+ * bytes. */
 #include "api/results/output_text.h"
 
 #include <stdarg.h>
@@ -7,11 +8,10 @@
 #include <string.h>
 
 #include "common/base64.h"
-#include "common/text.h"
 
-#define HEAD_BYTES 96 /* of a piece's first line, at most */
+#define HEAD_BYTES 96 /* limit of a piece's first line */
 
-bool said_next(const char **text, const char *end, struct said_piece *out)
+bool output_next_piece(const char **text, const char *end, struct output_piece *out)
 {
     const char *head_end = memchr(*text, '\n', (size_t)(end - *text));
     char        head[HEAD_BYTES];
@@ -24,42 +24,42 @@ bool said_next(const char **text, const char *end, struct said_piece *out)
     if (sscanf(head, "%lld %lld %lld %lld", &attempt, &fence, &at, &len) != 4 || at < 0 || len < 0 ||
         len > end - head_end - 1)
         return false;
-    *out = (struct said_piece){attempt, fence, at, head_end + 1, (size_t)len};
+    *out = (struct output_piece){attempt, fence, at, head_end + 1, (size_t)len};
     *text = head_end + 1 + len;
     return true;
 }
 
-void said_put_note(struct said_place *place, struct buf *out, const char *fmt, ...)
+void output_put_note(struct output_cursor *cursor, struct buf *out, const char *fmt, ...)
 {
     va_list args;
 
-    buf_text(out, place->is_mid ? "\n--- " : "--- ");
+    buf_text(out, cursor->is_mid_line ? "\n--- " : "--- ");
     va_start(args, fmt);
     buf_vprintf(out, fmt, args);
     va_end(args);
     buf_text(out, " ---\n");
-    place->is_mid = false;
+    cursor->is_mid_line = false;
 }
 
-static void go_behind(struct said_place *place, const struct said_piece *piece)
+static void advance(struct output_cursor *cursor, const struct output_piece *piece)
 {
-    place->next = piece->at + (int64_t)piece->len;
-    place->fence = piece->fence;
+    cursor->next = piece->at + (int64_t)piece->len;
+    cursor->fence = piece->fence;
 }
 
-void said_put_text(struct said_place *place, const struct said_piece *piece, struct buf *out)
+void output_put_text(struct output_cursor *cursor, const struct output_piece *piece, struct buf *out)
 {
-    if (piece->at > place->next)
-        said_put_note(place, out, "%lld bytes are missing", (long long)(piece->at - place->next));
-    if (piece->fence != place->fence && (place->fence || piece->attempt > 1))
-        said_put_note(place, out, "attempt %lld", (long long)piece->attempt);
+    if (piece->at > cursor->next)
+        output_put_note(cursor, out, "%lld bytes are missing", (long long)(piece->at - cursor->next));
+    if (piece->fence != cursor->fence && (cursor->fence || piece->attempt > 1))
+        output_put_note(cursor, out, "attempt %lld", (long long)piece->attempt);
     buf_append(out, piece->bytes, piece->len);
-    go_behind(place, piece);
+    advance(cursor, piece);
     if (piece->len)
-        place->is_mid = piece->bytes[piece->len - 1] != '\n';
+        cursor->is_mid_line = piece->bytes[piece->len - 1] != '\n';
 }
 
-void said_put_json(struct said_place *place, const struct said_piece *piece, bool is_base64, struct buf *out)
+void output_put_json(struct output_cursor *cursor, const struct output_piece *piece, bool is_base64, struct buf *out)
 {
     buf_printf(out, "{\"attempt\":%lld,\"at\":%lld,", (long long)piece->attempt, (long long)piece->at);
     if (is_base64) {
@@ -71,12 +71,10 @@ void said_put_json(struct said_place *place, const struct said_piece *piece, boo
         buf_json_bytes(out, piece->bytes, piece->len);
         buf_text(out, "}");
     }
-    go_behind(place, piece);
+    advance(cursor, piece);
 }
 
-void said_hold_back(struct said_piece *piece) { piece->len -= text_unfinished(piece->bytes, piece->len); }
-
-bool said_read_kept(const char *text, struct said_kept *out)
+bool output_parse_location(const char *text, struct output_location *out)
 {
     long long offset, len, end;
 

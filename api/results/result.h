@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* result.h - GET /jobs/ID/result[?wait=S][&rows=A:B][&cols=C:D][&reduce=N]: the result in
- * the form that Accept asks for, whole, a window of it, a range of its bytes, or a small picture of it. DELETE: it is
- * not needed any more. */
+/* result.h - GET and DELETE /jobs/ID/result. */
 #ifndef MILLRACE_RESULTS_RESULT_H
 #define MILLRACE_RESULTS_RESULT_H
 
-#include "api/gateway.h"
+struct gateway;
+struct store_reply;
 
 extern const struct handler result_handler, result_delete_handler;
 
-/* The result of a completed job, wherever it is; owned by the caller. NULL: it is nowhere. */
+/* Returns a reader (owned) for a completed job's result, inline or in blobs. NULL: the result is not available. */
 struct pieces *result_pieces(struct gateway *gw, const struct store_reply *reply);
 
 #endif

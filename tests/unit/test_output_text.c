@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_output_text.c - the way of a program's output: the tape that it is written to, and what readers get to see. */
+/* test_output_text.c - a program's output: the worker's ring buffer, and the text that clients get. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,18 +10,18 @@
 #include "common/text.h"
 #include "tests/unit/check.h"
 
-#define ROOM 16
+#define CAPACITY 16
 
-union room {
+union storage {
     struct ringbuf ringbuf;
-    char           bytes[sizeof(struct ringbuf) + ROOM];
+    char           bytes[sizeof(struct ringbuf) + CAPACITY];
 };
 
-/* What a reader gets who has read up to *from. */
-static void expect_read(const struct ringbuf *t, uint64_t *from, uint64_t at, const char *text)
+/* Reads from the position *from, and expects `text` at the position `at`. */
+static void expect_read(const struct ringbuf *ring, uint64_t *from, uint64_t at, const char *text)
 {
-    char   out[ROOM + 1] = "";
-    size_t len = ringbuf_read(t, ROOM, ROOM / 2, from, out);
+    char   out[CAPACITY + 1] = "";
+    size_t len = ringbuf_read(ring, CAPACITY, CAPACITY / 2, from, out);
 
     out[len] = '\0';
     assert_string_equal(out, text);
@@ -29,44 +29,44 @@ static void expect_read(const struct ringbuf *t, uint64_t *from, uint64_t at, co
     *from += len;
 }
 
-static void ringbuf__a_reader_gets_the_last_and_learns_what_he_missed(void **state)
+static void ringbuf__read_returns_the_newest_bytes_and_their_position(void **state)
 {
-    union room      room = {0};
-    struct ringbuf *t = &room.ringbuf;
+    union storage   storage = {0};
+    struct ringbuf *ring = &storage.ringbuf;
     uint64_t        from = 0;
 
     (void)state;
-    expect_read(t, &from, 0, "");
-    ringbuf_write(t, ROOM, "hello", 5);
-    expect_read(t, &from, 0, "hello");
-    expect_read(t, &from, 5, "");
-    for (int i = 0; i < 5; i++) /* over the end of the room, and more than is read at a time */
-        ringbuf_write(t, ROOM, "abc", 3);
-    expect_read(t, &from, 12, "bcabcabc");
-    ringbuf_write(t, ROOM, "0123456789abcdefghijklmnopqrstuvwxyz", 36);
-    expect_read(t, &from, 48, "stuvwxyz");
-    ringbuf_clear(t);
+    expect_read(ring, &from, 0, "");
+    ringbuf_write(ring, CAPACITY, "hello", 5);
+    expect_read(ring, &from, 0, "hello");
+    expect_read(ring, &from, 5, "");
+    for (int i = 0; i < 5; i++) /* wraps around, and exceeds one read */
+        ringbuf_write(ring, CAPACITY, "abc", 3);
+    expect_read(ring, &from, 12, "bcabcabc");
+    ringbuf_write(ring, CAPACITY, "0123456789abcdefghijklmnopqrstuvwxyz", 36);
+    expect_read(ring, &from, 48, "stuvwxyz");
+    ringbuf_clear(ring);
     from = 0;
-    expect_read(t, &from, 0, "");
+    expect_read(ring, &from, 0, "");
 }
 
-static void ringbuf__what_is_overwritten_meanwhile_is_left_out(void **state)
+static void ringbuf__read_skips_bytes_that_are_being_overwritten(void **state)
 {
-    union room room = {0};
-    uint64_t   from = 0;
+    union storage storage = {0};
+    uint64_t      from = 0;
 
     (void)state;
-    ringbuf_write(&room.ringbuf, ROOM, "01234567", 8);
-    atomic_store(&room.ringbuf.begun, 19); /* somebody writes the bytes 8 to 18: of ours the first 3 may be gone */
-    expect_read(&room.ringbuf, &from, 3, "34567");
+    ringbuf_write(&storage.ringbuf, CAPACITY, "01234567", 8);
+    atomic_store(&storage.ringbuf.begun, 19); /* bytes 8 to 18 are being written, over the first 3 */
+    expect_read(&storage.ringbuf, &from, 3, "34567");
     from = 0;
-    atomic_store(&room.ringbuf.begun, UINT64_MAX);
-    expect_read(&room.ringbuf, &from, 8, "");
-    from = 1000; /* the writer has said less than before */
-    expect_read(&room.ringbuf, &from, 1000, "");
+    atomic_store(&storage.ringbuf.begun, UINT64_MAX);
+    expect_read(&storage.ringbuf, &from, 8, "");
+    from = 1000; /* the writer's position has gone backwards */
+    expect_read(&storage.ringbuf, &from, 1000, "");
 }
 
-static void base64__reads_what_it_writes(void **state)
+static void base64__round_trips_and_rejects_malformed_text(void **state)
 {
     static const char *const wrong[] = {"A", "QQ=", "Q===", "QQ==QQ==", "Q\nQ=", "QQ=A"};
     char                     bytes[256];
@@ -76,15 +76,15 @@ static void base64__reads_what_it_writes(void **state)
         bytes[i] = (char)(i * 7);
     for (size_t len = 0; len < sizeof bytes; len++) {
         struct buf text = {0}, back = {0};
-        char      *ended;
+        char      *string;
 
         base64_put(&text, bytes, len);
-        ended = buf_detach(&text);
-        assert_true(base64_read(ended, &back));
+        string = buf_detach(&text);
+        assert_true(base64_read(string, &back));
         assert_int_equal(back.len, len);
         if (len)
             assert_memory_equal(back.data, bytes, len);
-        free(ended);
+        free(string);
         buf_free(&back);
     }
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
@@ -96,7 +96,7 @@ static void base64__reads_what_it_writes(void **state)
     }
 }
 
-static void text__a_character_that_is_cut_short_is_found(void **state)
+static void text__finds_a_truncated_character(void **state)
 {
     (void)state;
     assert_int_equal(text_unfinished("", 0), 0);
@@ -110,53 +110,53 @@ static void text__a_character_that_is_cut_short_is_found(void **state)
     assert_int_equal(text_unfinished("\xff", 1), 0);
 }
 
-static void said__notes_stand_between_attempts_and_where_bytes_are_missing(void **state)
+static void output__notes_mark_new_attempts_and_missing_bytes(void **state)
 {
-    static const char text[] = "1 16 5 3\nabc1 16 10 1\nd2 32 11 2\ne\n2 48 13 1\nf";
-    const char       *at = text;
-    struct said_place place = {0};
-    struct said_piece piece;
-    struct buf        out = {0};
-    char             *ended;
+    static const char    text[] = "1 16 5 3\nabc1 16 10 1\nd2 32 11 2\ne\n2 48 13 1\nf";
+    const char          *at = text;
+    struct output_cursor cursor = {0};
+    struct output_piece  piece;
+    struct buf           out = {0};
+    char                *string;
 
     (void)state;
-    while (said_next(&at, text + sizeof text - 1, &piece))
-        said_put_text(&place, &piece, &out);
-    ended = buf_detach(&out);
-    assert_string_equal(ended,
+    while (output_next_piece(&at, text + sizeof text - 1, &piece))
+        output_put_text(&cursor, &piece, &out);
+    string = buf_detach(&out);
+    assert_string_equal(string,
                         "--- 5 bytes are missing ---\nabc\n--- 2 bytes are missing ---\nd\n--- attempt 2 ---\ne\n"
                         "--- attempt 2 ---\nf");
-    assert_int_equal(place.next, 14);
-    free(ended);
+    assert_int_equal(cursor.next, 14);
+    free(string);
 }
 
-static void said__what_makes_no_sense_ends_it(void **state)
+static void output__malformed_input_is_rejected(void **state)
 {
     static const char *const wrong[] = {"", "1 2 3 4", "1 2 3 4\nabc", "1 2 3 -1\nabc", "1 2 -3 1\nabc", "1 2 3\nabc"};
-    struct said_piece        piece;
-    struct said_kept         kept;
+    struct output_piece      piece;
+    struct output_location   location;
 
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         const char *at = wrong[i];
 
-        assert_false(said_next(&at, wrong[i] + strlen(wrong[i]), &piece));
+        assert_false(output_next_piece(&at, wrong[i] + strlen(wrong[i]), &piece));
     }
-    assert_false(said_read_kept("", &kept));
-    assert_true(said_read_kept("name 10 20 30", &kept));
-    assert_string_equal(kept.blob, "name");
-    assert_int_equal(kept.end, 30);
+    assert_false(output_parse_location("", &location));
+    assert_true(output_parse_location("name 10 20 30", &location));
+    assert_string_equal(location.blob, "name");
+    assert_int_equal(location.end, 30);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ringbuf__a_reader_gets_the_last_and_learns_what_he_missed),
-        cmocka_unit_test(ringbuf__what_is_overwritten_meanwhile_is_left_out),
-        cmocka_unit_test(base64__reads_what_it_writes),
-        cmocka_unit_test(text__a_character_that_is_cut_short_is_found),
-        cmocka_unit_test(said__notes_stand_between_attempts_and_where_bytes_are_missing),
-        cmocka_unit_test(said__what_makes_no_sense_ends_it),
+        cmocka_unit_test(ringbuf__read_returns_the_newest_bytes_and_their_position),
+        cmocka_unit_test(ringbuf__read_skips_bytes_that_are_being_overwritten),
+        cmocka_unit_test(base64__round_trips_and_rejects_malformed_text),
+        cmocka_unit_test(text__finds_a_truncated_character),
+        cmocka_unit_test(output__notes_mark_new_attempts_and_missing_bytes),
+        cmocka_unit_test(output__malformed_input_is_rejected),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
