@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* accounts.c - what each owner has used: GET /accounts, and the same as metrics. A caller who sees only his own jobs
- * sees only his own account. */
+/* accounts.c - formats the usage that the store sums up. A key that sees only its own jobs gets only its account. */
 #include "api/fleet/accounts.h"
 
 #include <stdlib.h>
@@ -13,8 +12,8 @@
 #include "common/clock.h"
 #include "common/store/tally.h"
 
-#define MONTH_LETTERS 7
-#define DAY_LETTERS 10
+#define MONTH_LEN 7
+#define DAY_LEN 10
 
 static const struct {
     const char *field;
@@ -33,11 +32,9 @@ static double amount_of(const json_t *sums, size_t use)
     return json_number_value(json_array_get(sums, use)) / uses[use].per_unit;
 }
 
-/* ---- GET /accounts ------------------------------------------------------------------ */
-
 static int compare_names(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
 
-/* Appends {NAME: sums, ..} as a list, sorted by the names, which become this field. */
+/* Appends {NAME: sums, ..} as an array sorted by name. Each row has its name in `field`. */
 static void put_rows(json_t *rows, const char *field, struct buf *out)
 {
     const char **names = xcalloc(json_object_size(rows) + 1, sizeof *names);
@@ -59,8 +56,8 @@ static void put_rows(json_t *rows, const char *field, struct buf *out)
     free(names);
 }
 
-/* NULL: all are asked for. */
-static const char *owner_of(const struct request *r)
+/* Returns the sender whose account is requested; NULL: all senders. */
+static const char *sender_filter(const struct request *r)
 {
     const char *only = access_only(request_caller(r));
 
@@ -81,7 +78,7 @@ static void on_accounts(void *ctx, const struct store_reply *reply)
     all = json_loadb(reply->data, reply->data_len, 0, NULL);
     buf_printf(&body, "{\"period\":\"%s\",\"accounts\":", period);
     put_rows(json_object_get(all, "owners"), "sender", &body);
-    if (owner_of(r) && strlen(period) == MONTH_LETTERS) {
+    if (sender_filter(r) && strlen(period) == MONTH_LEN) {
         buf_text(&body, ",\"days\":");
         put_rows(json_object_get(all, "days"), "day", &body);
     }
@@ -92,23 +89,23 @@ static void on_accounts(void *ctx, const struct store_reply *reply)
 
 static enum err read_period(const char *text, char out[static WALL_TEXT_BYTES], struct fault *why)
 {
-    size_t len = text ? strlen(text) : MONTH_LETTERS;
+    size_t len = text ? strlen(text) : MONTH_LEN;
     char   start[] = "YYYY-MM-01T00:00:00Z";
-    bool   is_right = len == MONTH_LETTERS || len == DAY_LETTERS;
+    bool   is_valid = len == MONTH_LEN || len == DAY_LEN;
 
-    if (text && is_right)
+    if (text && is_valid)
         memcpy(start, text, len); /* NOLINT(bugprone-not-null-terminated-result): the rest of start follows */
     wall_format(text ? wall_parse(start) : wall_ms(), out);
-    if (text && (!is_right || strncmp(out, text, len) != 0))
+    if (text && (!is_valid || strncmp(out, text, len) != 0))
         return fault_set(why, ERR_PARAM,
-                         "period is '%.40s'; it is a month such as 2027-01, or a day such as 2027-01-31", text);
+                         "period must be a month such as 2027-01 or a day such as 2027-01-31, not '%.40s'", text);
     out[len] = 0;
     return ERR_OK;
 }
 
 static void accounts_end(struct request *r)
 {
-    const char  *sender = request_query(r, "sender"), *owner = owner_of(r);
+    const char  *sender = request_query(r, "sender"), *filter = sender_filter(r);
     char         period[WALL_TEXT_BYTES];
     struct fault why;
     enum err     e = query_only(r, &why);
@@ -117,28 +114,26 @@ static void accounts_end(struct request *r)
         e = read_period(request_query(r, "period"), period, &why);
     if (!e && sender)
         e = job_option_check(JOB_OPTION_sender, sender, &why);
-    if (!e && sender && strcmp(sender, owner) != 0)
-        e = fault_set(&why, ERR_NOT_ALLOWED, "this key sees only the account of '%s'", owner);
+    if (!e && sender && strcmp(sender, filter) != 0)
+        e = fault_set(&why, ERR_NOT_ALLOWED, "this key sees only the account of '%s'", filter);
     if (e) {
         request_fail_why(r, &why);
         return;
     }
     request_set_state(r, xstrdup(period));
-    store_accounts(request_gateway(r)->store, period, owner ? owner : "", on_accounts, r);
+    store_accounts(request_gateway(r)->store, period, filter ? filter : "", on_accounts, r);
 }
 
 static void accounts_gone(struct request *r) { free(request_state(r)); }
 
 const struct handler accounts_handler = {NULL, NULL, accounts_end, accounts_gone};
 
-/* ---- metrics ------------------------------------------------------------------------ */
-
 void accounts_put_metrics(const struct store_reply *reply, struct buf *out)
 {
-    json_t         *all = json_loadb(reply->data, reply->data_len, 0, NULL), *owners = json_object_get(all, "owners");
-    struct metrics *m = metrics_new(); /* not those of the gateway, which the next caller would see */
+    json_t         *all = json_loadb(reply->data, reply->data_len, 0, NULL), *senders = json_object_get(all, "owners");
+    struct metrics *m = metrics_new(); /* a private set, so that the next scraper does not see these senders */
 
-    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at)) {
+    for (void *at = json_object_iter(senders); at; at = json_object_iter_next(senders, at)) {
         struct buf labels = {0};
 
         buf_text(&labels, "sender=\"");

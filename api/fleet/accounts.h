@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* accounts.h - what each owner has used: GET /accounts, and the same as metrics. A caller who sees only his own jobs
- * sees only his own account. */
+/* accounts.h - each sender's usage, for GET /accounts and for /metrics. */
 #ifndef MILLRACE_FLEET_ACCOUNTS_H
 #define MILLRACE_FLEET_ACCOUNTS_H
 
-#include "api/gateway.h"
+struct buf;
+struct store_reply;
 
 extern const struct handler accounts_handler;
 
-/* Appends what store_accounts answered, as metrics. */
+/* Appends a reply of store_accounts as Prometheus metrics. */
 void accounts_put_metrics(const struct store_reply *reply, struct buf *out);
 
 #endif

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* events.c - GET /events[?job=][&group=][&kind=][&types=]: what happens in the fleet, as server-sent events.
+/* events.c - GET /events: job state changes and snapshots of the fleet, as server-sent events.
  *
- *   Redis: new states of jobs --every tick--> ring --> the text of each follower --> his socket
+ *   Redis stream --one poll per tick--> ring --> the buffer of each follower (client) --> its socket
  *
- * Scripts write states down only while some gateway asks for them. All followers of a gateway share its questions and
- * the text of each event. One whose socket takes nothing has no part in this: he finds what is still in the ring when
- * he reads on, and is told that he has missed some. One who comes back names the last event that he has seen
- * (Last-Event-ID), and gets what came after it out of Redis, at any gateway.
- *
- * A gateway whose followers want only snapshots (snapshots.h), as the page does, does not ask for states.
+ * All followers of a gateway share the polls and each event's text. A slow follower delays no other: it later gets what
+ * is still in the ring, and the event `missed`. A follower that reconnects to any gateway with Last-Event-ID gets the
+ * later events from Redis. The scripts record state changes only while some gateway polls, and a gateway whose
+ * followers want only snapshots (snapshots.h), as the page does, does not poll.
  */
 #include "api/fleet/events.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "api/auth/access.h"
 #include "api/auth/admit.h"
@@ -26,14 +25,14 @@
 #include "common/ticker.h"
 
 #define TICK_MS 200
-#define QUIET_MS 15000 /* then something is sent that means nothing: proxies, and we, notice who has gone */
-#define READ_MAX 2000  /* states in one call of the store: a few ms of Redis' time */
-#define RING 4096      /* events, a power of two */
-#define BURST_MAX 200  /* events for one follower in one tick */
-#define MOMENT_BYTES 48
+#define KEEPALIVE_MS 15000 /* then a comment is sent, so that proxies and the gateway notice dead clients */
+#define READ_MAX 2000      /* events in one store call: a few ms of Redis' time */
+#define RING 4096          /* events, a power of two */
+#define BURST_MAX 200      /* events for one follower in one tick */
+#define EVENT_ID_BYTES 48
 #define DIGITS_MAX 18
 #define MISSED "event: missed\ndata: {}\n\n"
-#define JOB_STATES (1U << SNAPSHOT_COUNT) /* in a set of types, beside the snapshots */
+#define JOB_STATES (1U << SNAPSHOT_COUNT) /* the bit after those of the snapshots */
 
 static const struct {
     const char *name;
@@ -45,53 +44,53 @@ static const struct {
     {"workers", 1U << SNAPSHOT_WORKERS, 1U << SNAPSHOT_BARE_WORKERS},
 };
 
-struct moment { /* an event's id */
+struct event_id { /* the id of a Redis stream entry */
     unsigned long long ms, sequence;
 };
 
 struct event {
-    struct moment at;   /* of a job's state; else 0 */
-    int           kind; /* of the job; -1: this says that some were missed */
-    char          job[JOB_ID_BYTES], group[JOB_ID_BYTES], parent[JOB_ID_BYTES];
-    char         *text;   /* owned */
-    const char   *sender; /* of the job, "" for none; in text, behind what is sent */
-    size_t        len;
+    struct event_id at;   /* 0 for the event `missed` */
+    int             kind; /* of the job; -1: the event `missed` */
+    char            job[JOB_ID_BYTES], group[JOB_ID_BYTES], parent[JOB_ID_BYTES];
+    char           *text;   /* owned */
+    const char     *sender; /* of the job, or ""; stored in text after the len bytes to send */
+    size_t          len;
 };
 
 struct follower {
-    struct follower  *next, *before;
-    struct followers *set;
-    struct request   *request;         /* NULL once it is gone */
-    enum { NEW, ASKING, READY } phase; /* ASKING: the store, for what he has missed */
-    char         *only;                /* owned: the sender whose jobs alone he sees; NULL: all */
-    int           kind;                /* filters: -1, "": any */
-    char          job[JOB_ID_BYTES], group[JOB_ID_BYTES];
-    char          last_id[MOMENT_BYTES]; /* that he names; "": none */
-    struct moment after;                 /* he has seen all up to this one */
-    uint64_t      number;                /* of the next event that he has to see */
-    struct buf    text;                  /* owned: for him, of which `given` bytes were sent */
-    size_t        given;
-    int64_t       spoke_ms; /* mono: when he was last sent something */
-    unsigned      types;    /* that he wants */
-    uint64_t      snapshot; /* the last one that he has seen */
-    bool          is_over;  /* his key is no longer valid */
-    bool          is_idle;  /* his source waits to be woken */
-    bool          is_gone;  /* while ASKING */
+    LIST_ENTRY(follower) link;
+    struct followers *all;
+    struct request   *request;              /* NULL once it is gone */
+    enum { NEW, CATCHING_UP, READY } phase; /* CATCHING_UP: a store call is in flight */
+    char           *sender;                 /* owned: sees only this sender's jobs; NULL: all */
+    int             kind;                   /* filter, as are job and group; -1 or "": any */
+    char            job[JOB_ID_BYTES], group[JOB_ID_BYTES];
+    char            last_id[EVENT_ID_BYTES]; /* the header Last-Event-ID, or "" */
+    struct event_id after;                   /* the client has all events up to this one */
+    uint64_t        number;                  /* of its next event in the ring */
+    struct buf      text;                    /* the bytes from `sent` on are still to be sent */
+    size_t          sent;
+    int64_t         sent_ms;  /* mono: the last write */
+    unsigned        types;    /* mask of the requested types */
+    uint64_t        snapshot; /* for snapshots_put */
+    bool            has_lost_key;
+    bool            is_idle; /* the stream waits for wake() */
+    bool            is_gone; /* closed while CATCHING_UP: on_caught_up frees it */
 };
 
 struct followers {
-    struct gateway   *gw;
-    struct follower  *first;
-    struct event     *ring;                  /* owned; NULL while nobody follows */
-    uint64_t          number;                /* events so far */
-    char              last_id[MOMENT_BYTES]; /* in Redis; "": not known yet */
-    struct ticker ticker;
+    struct gateway *gw;
+    LIST_HEAD(follower_list, follower) list;
+    struct event     *ring;                    /* owned; NULL without followers */
+    uint64_t          number;                  /* events so far */
+    char              last_id[EVENT_ID_BYTES]; /* the last event read from Redis; "": not known yet */
+    struct ticker     ticker;
     struct snapshots *snapshots; /* owned */
-    bool              is_asking, is_stopped;
+    bool              is_polling, is_stopped;
 };
 
-/* "MS-SEQUENCE", as Redis takes it. */
-static bool read_moment(const char *text, struct moment *out)
+/* Parses "MS-SEQUENCE". */
+static bool parse_event_id(const char *text, struct event_id *out)
 {
     size_t      ms = strspn(text, "0123456789");
     const char *rest = text + ms + (text[ms] == '-');
@@ -99,16 +98,14 @@ static bool read_moment(const char *text, struct moment *out)
 
     if (!ms || ms > DIGITS_MAX || text[ms] != '-' || !sequence || sequence > DIGITS_MAX || rest[sequence])
         return false;
-    *out = (struct moment){strtoull(text, NULL, 10), strtoull(rest, NULL, 10)};
+    *out = (struct event_id){strtoull(text, NULL, 10), strtoull(rest, NULL, 10)};
     return true;
 }
 
-static bool is_later(const struct moment *a, const struct moment *b)
+static bool is_later(const struct event_id *a, const struct event_id *b)
 {
     return a->ms > b->ms || (a->ms == b->ms && a->sequence > b->sequence);
 }
-
-/* ---- events ---------------------------------------------------------------------------- */
 
 static void put_id(struct buf *out, const char *name, const char *id)
 {
@@ -116,17 +113,17 @@ static void put_id(struct buf *out, const char *name, const char *id)
         buf_printf(out, ",\"%s\":\"%s\"", name, id);
 }
 
-/* One line of events.lua; false: it tells of nothing that we know. out->text is owned by the caller. */
+/* Parses a line of lua/fleet/events.lua; out->text is owned. False: malformed, or an unknown kind or state. */
 static bool read_event(const char *line, struct event *out)
 {
-    char       id[MOMENT_BYTES], kind[KIND_BYTES], state[16], time[WALL_TEXT_BYTES];
+    char       id[EVENT_ID_BYTES], kind[KIND_BYTES], state[16], time[WALL_TEXT_BYTES];
     struct buf text = {0};
     int        end = 0;
 
     *out = (struct event){0};
     if (sscanf(line, "%47s %36s %31s %15s %36s %36s%n", id, out->job, kind, state, out->group, out->parent, &end) !=
             6 ||
-        !read_moment(id, &out->at) || !job_id_is_valid(out->job) || job_state_from_name(state) == JOB_STATE_COUNT)
+        !parse_event_id(id, &out->at) || !job_id_is_valid(out->job) || job_state_from_name(state) == JOB_STATE_COUNT)
         return false;
     out->kind = kind_find(kind);
     if (out->kind < 0)
@@ -151,7 +148,7 @@ static bool is_wanted(const struct follower *f, const struct event *e)
 {
     if (e->kind < 0)
         return true;
-    if (f->only && strcmp(f->only, e->sender) != 0)
+    if (f->sender && strcmp(f->sender, e->sender) != 0)
         return false;
     return is_later(&e->at, &f->after) && (f->kind < 0 || f->kind == e->kind) &&
            (!*f->group || !strcmp(f->group, e->group)) &&
@@ -159,32 +156,32 @@ static bool is_wanted(const struct follower *f, const struct event *e)
 }
 
 /* event is taken. */
-static void push(struct followers *set, const struct event *event)
+static void push(struct followers *all, const struct event *event)
 {
-    struct event *place = &set->ring[set->number++ % RING];
+    struct event *entry = &all->ring[all->number++ % RING];
 
-    free(place->text);
-    *place = *event;
+    free(entry->text);
+    *entry = *event;
 }
 
-/* ---- one follower ------------------------------------------------------------------------- */
+/* ---- one follower ---- */
 
-/* Puts the states that are new for him into his text: the last ones, if there are many. */
+/* Appends the follower's new events to its text, at most the last BURST_MAX. */
 static void collect_states(struct follower *f)
 {
-    const struct followers *set = f->set;
-    uint64_t                oldest = set->number > RING ? set->number - RING : 0;
+    const struct followers *all = f->all;
+    uint64_t                oldest = all->number > RING ? all->number - RING : 0;
     bool                    has_missed = f->number < oldest;
     int                     count = 0, skip;
 
     f->number = has_missed ? oldest : f->number;
-    for (uint64_t i = f->number; i < set->number; i++)
-        count += is_wanted(f, &set->ring[i % RING]);
+    for (uint64_t i = f->number; i < all->number; i++)
+        count += is_wanted(f, &all->ring[i % RING]);
     skip = count > BURST_MAX ? count - BURST_MAX : 0;
     if (has_missed || skip)
         buf_text(&f->text, MISSED);
-    for (; f->number < set->number; f->number++) {
-        const struct event *e = &set->ring[f->number % RING];
+    for (; f->number < all->number; f->number++) {
+        const struct event *e = &all->ring[f->number % RING];
 
         if (is_wanted(f, e) && skip-- <= 0)
             buf_append(&f->text, e->text, e->len);
@@ -197,23 +194,23 @@ static void collect(struct follower *f)
         return;
     if (f->types & JOB_STATES)
         collect_states(f);
-    snapshots_put(f->set->snapshots, f->types, &f->snapshot, &f->text);
-    if (f->text.len || mono_ms() - f->spoke_ms < QUIET_MS)
+    snapshots_put(f->all->snapshots, f->types, &f->snapshot, &f->text);
+    if (f->text.len || mono_ms() - f->sent_ms < KEEPALIVE_MS)
         return;
     buf_text(&f->text, ":\n");
-    if (f->types & JOB_STATES) /* he need not go back over what his filter has left out */
-        buf_printf(&f->text, "id: %s\n", f->set->last_id);
+    if (f->types & JOB_STATES) /* a reconnect then skips the events that the filter dropped */
+        buf_printf(&f->text, "id: %s\n", f->all->last_id);
     buf_text(&f->text, "\n");
 }
 
-static bool is_ending(const struct follower *f) { return f->is_over || f->set->is_stopped; }
+static bool is_ending(const struct follower *f) { return f->has_lost_key || f->all->is_stopped; }
 
-/* He sees what comes from now on, and knows where to go on if his connection breaks. */
-static void get_ready(struct follower *f, const char *last_id)
+/* Starts the follower at the end of the ring, and sends the id from which it can resume after a disconnect. */
+static void start_live(struct follower *f, const char *last_id)
 {
     f->phase = READY;
-    f->number = f->set->number;
-    read_moment(last_id, &f->after);
+    f->number = f->all->number;
+    parse_event_id(last_id, &f->after);
     buf_printf(&f->text, "retry: 2000\nid: %s\n\n", last_id);
 }
 
@@ -234,8 +231,8 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
     struct follower *f = ctx;
 
     (void)offset;
-    if (f->given == f->text.len) {
-        f->given = f->text.len = 0;
+    if (f->sent == f->text.len) {
+        f->sent = f->text.len = 0;
         if (is_ending(f))
             return 0;
         collect(f);
@@ -244,22 +241,22 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
         f->is_idle = true;
         return HTTP_SOURCE_IDLE;
     }
-    len = len < f->text.len - f->given ? len : f->text.len - f->given;
-    memcpy(out, f->text.data + f->given, len);
-    f->given += len;
-    f->spoke_ms = mono_ms();
+    len = len < f->text.len - f->sent ? len : f->text.len - f->sent;
+    memcpy(out, f->text.data + f->sent, len);
+    f->sent += len;
+    f->sent_ms = mono_ms();
     return (int64_t)len;
 }
 
 static void follower_free(struct follower *f)
 {
     buf_free(&f->text);
-    free(f->only);
+    free(f->sender);
     free(f);
 }
 
-/* What he has missed since the event that he names. */
-static void on_missed(void *ctx, const struct store_reply *reply)
+/* The reply has the events after the follower's Last-Event-ID. */
+static void on_caught_up(void *ctx, const struct store_reply *reply)
 {
     struct follower *f = ctx;
     const char      *line = reply->answer == STORE_OK ? reply->data : "";
@@ -277,84 +274,84 @@ static void on_missed(void *ctx, const struct store_reply *reply)
             buf_append(&f->text, e.text, e.len);
         free(e.text);
     }
-    get_ready(f, reply->answer == STORE_OK ? reply->last_id : f->set->last_id);
+    start_live(f, reply->answer == STORE_OK ? reply->last_id : f->all->last_id);
     wake(f);
 }
 
-/* ---- all of them ----------------------------------------------------------------------------- */
+/* ---- the service ---- */
 
 static void wake_all(void *ctx)
 {
-    struct followers *set = ctx;
+    struct followers *all = ctx;
 
-    for (struct follower *f = set->first; f; f = f->next)
+    for (struct follower *f = LIST_FIRST(&all->list); f; f = LIST_NEXT(f, link))
         wake(f);
 }
 
 static void on_events(void *ctx, const struct store_reply *reply)
 {
-    struct followers *set = ctx;
+    struct followers *all = ctx;
 
-    set->is_asking = false;
-    if (reply->answer != STORE_OK || !set->ring)
+    all->is_polling = false;
+    if (reply->answer != STORE_OK || !all->ring)
         return;
     for (const char *line = reply->data; *line; line = strchr(line, '\n') + 1) {
         struct event e;
 
         if (read_event(line, &e))
-            push(set, &e);
+            push(all, &e);
     }
     if (reply->has_more)
-        push(set, &(struct event){.kind = -1, .text = xstrdup(MISSED), .len = sizeof MISSED - 1});
-    snprintf(set->last_id, sizeof set->last_id, "%s", reply->last_id);
-    for (struct follower *f = set->first; f; f = f->next) {
+        push(all, &(struct event){.kind = -1, .text = xstrdup(MISSED), .len = sizeof MISSED - 1});
+    snprintf(all->last_id, sizeof all->last_id, "%s", reply->last_id);
+    for (struct follower *f = LIST_FIRST(&all->list); f; f = LIST_NEXT(f, link)) {
         if (f->phase == NEW && *f->last_id) {
-            f->phase = ASKING;
-            store_job_events(set->gw->store, f->last_id, READ_MAX, on_missed, f);
+            f->phase = CATCHING_UP;
+            store_job_events(all->gw->store, f->last_id, READ_MAX, on_caught_up, f);
         } else if (f->phase == NEW) {
-            get_ready(f, set->last_id);
+            start_live(f, all->last_id);
         }
     }
-    wake_all(set);
+    wake_all(all);
 }
 
 static void on_tick(void *ctx)
 {
-    struct followers *set = ctx;
-    struct store     *store = set->gw->store;
+    struct followers *all = ctx;
+    struct store     *store = all->gw->store;
     unsigned          wanted = 0;
 
-    for (struct follower *f = set->first; f; f = f->next) {
-        f->is_over |= f->request && request_has_lost_key(f->request);
+    for (struct follower *f = LIST_FIRST(&all->list); f; f = LIST_NEXT(f, link)) {
+        f->has_lost_key |= f->request && request_has_lost_key(f->request);
         wanted |= f->types;
     }
     if (!(wanted & JOB_STATES)) {
-        *set->last_id = 0;
-    } else if (store_is_up(store) && !set->is_asking) {
-        set->is_asking = true;
-        store_job_events(store, set->last_id, READ_MAX, on_events, set);
+        *all->last_id = 0;
+    } else if (store_is_up(store) && !all->is_polling) {
+        all->is_polling = true;
+        store_job_events(store, all->last_id, READ_MAX, on_events, all);
     }
-    snapshots_refresh(set->snapshots, wanted);
-    wake_all(set);
+    snapshots_refresh(all->snapshots, wanted);
+    wake_all(all);
 }
 
 void followers_start(struct gateway *gw)
 {
-    struct followers *set = gw->followers = xcalloc(1, sizeof *set);
+    struct followers *all = gw->followers = xcalloc(1, sizeof *all);
 
-    set->gw = gw;
-    set->snapshots = snapshots_new(gw, wake_all, set);
-    ticker_init(&set->ticker, gw->loop, set);
+    all->gw = gw;
+    all->snapshots = snapshots_new(gw, wake_all, all);
+    ticker_init(&all->ticker, gw->loop, all);
 }
 
-static void drop_ring(struct followers *set)
+static void drop_ring(struct followers *all)
 {
-    for (int i = 0; set->ring && i < RING; i++)
-        free(set->ring[i].text);
-    free(set->ring);
-    set->ring = NULL;
-    set->number = 0;
-    *set->last_id = 0;
+    for (int i = 0; all->ring && i < RING; i++)
+        free(all->ring[i].text);
+    free(all->ring);
+    all->ring = NULL;
+    all->number = 0;
+    *all->last_id = 0;
 }
 
 void followers_finish(struct gateway *gw)
@@ -366,46 +363,41 @@ void followers_finish(struct gateway *gw)
 
 void followers_stop(struct gateway *gw)
 {
-    struct followers *set = gw->followers;
+    struct followers *all = gw->followers;
 
-    drop_ring(set);
-    snapshots_free(set->snapshots);
-    ticker_close(&set->ticker);
+    drop_ring(all);
+    snapshots_free(all->snapshots);
+    ticker_close(&all->ticker);
 }
 
-/* ---- the call ------------------------------------------------------------------------------------ */
+/* ---- the handler ---- */
 
-static void join(struct followers *set, struct follower *f)
+static void add_follower(struct followers *all, struct follower *f)
 {
-    f->set = set;
-    f->next = set->first;
-    if (f->next)
-        f->next->before = f;
-    set->first = f;
-    if (set->ring)
+    f->all = all;
+    LIST_INSERT_HEAD(&all->list, f, link);
+    if (all->ring)
         return;
-    set->ring = xcalloc(RING, sizeof *set->ring);
-    ticker_every(&set->ticker, 0, TICK_MS, on_tick);
+    all->ring = xcalloc(RING, sizeof *all->ring);
+    ticker_every(&all->ticker, 0, TICK_MS, on_tick);
 }
 
-/* His answer has ended, or never began. */
-static void leave(void *ctx)
+/* Also called if the response never began. */
+static void on_stream_closed(void *ctx)
 {
     struct follower  *f = ctx;
-    struct followers *set = f->set;
+    struct followers *all = f->all;
 
     if (f->request)
         request_set_state(f->request, NULL);
-    if (f->next)
-        f->next->before = f->before;
-    *(f->before ? &f->before->next : &set->first) = f->next;
-    if (!set->first) {
-        ticker_cancel(&set->ticker);
-        drop_ring(set);
-        snapshots_refresh(set->snapshots, 0);
+    LIST_REMOVE(f, link);
+    if (LIST_EMPTY(&all->list)) {
+        ticker_cancel(&all->ticker);
+        drop_ring(all);
+        snapshots_refresh(all->snapshots, 0);
     }
     f->is_gone = true;
-    if (f->phase != ASKING)
+    if (f->phase != CATCHING_UP)
         follower_free(f);
 }
 
@@ -417,17 +409,17 @@ static void events_gone(struct request *r)
         f->request = NULL;
 }
 
-/* An id that a parameter names; absent: "". */
+/* Copies the id in the query parameter `name`, if there is one. */
 static enum err read_id(struct request *r, const char *name, char out[JOB_ID_BYTES], struct fault *why)
 {
     const char *text = request_query(r, name);
 
     if (!text || query_id(text, out))
         return ERR_OK;
-    return fault_set(why, ERR_PARAM, "%s is '%.60s'; an id is a UUID", name, text);
+    return fault_set(why, ERR_PARAM, "%s must be an id (a UUID), not '%.60s'", name, text);
 }
 
-/* 0: there is no such type. */
+/* Returns 0 for an unknown type. */
 static unsigned type_bit(const char *name, bool is_own)
 {
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
@@ -438,8 +430,8 @@ static unsigned type_bit(const char *name, bool is_own)
 
 static enum err read_types(struct request *r, struct follower *f, struct fault *why)
 {
-    const char *given = request_query(r, "types"), *usual = *f->job || *f->group ? "job" : "job,fleet", *word;
-    char       *list = xstrdup(given ? given : usual), *rest = list;
+    const char *wanted = request_query(r, "types"), *fallback = *f->job || *f->group ? "job" : "job,fleet", *word;
+    char       *list = xstrdup(wanted ? wanted : fallback), *rest = list;
     unsigned    bit = 0;
 
     while ((word = text_next_word(&rest)) && (bit = type_bit(word, access_only(request_caller(r)))))
@@ -447,8 +439,7 @@ static enum err read_types(struct request *r, struct follower *f, struct fault *
     free(list);
     if (bit)
         return ERR_OK;
-    return fault_set(why, ERR_PARAM, "types is '%.60s'; it takes job, fleet, status and workers, with commas between",
-                     given);
+    return fault_set(why, ERR_PARAM, "types must be a list of job, fleet, status and workers, not '%.60s'", wanted);
 }
 
 static enum err read_filters(struct request *r, struct follower *f, struct fault *why)
@@ -465,8 +456,8 @@ static enum err read_filters(struct request *r, struct follower *f, struct fault
         e = read_types(r, f, why);
     if (!e && kind && f->kind < 0)
         e = fault_set(why, ERR_PARAM, "there is no kind '%.60s'", kind);
-    if (!e && last && *last && (strlen(last) >= sizeof f->last_id || !read_moment(last, &f->after)))
-        e = fault_set(why, ERR_PARAM, "Last-Event-ID is '%.60s'; it takes the id of an event", last);
+    if (!e && last && *last && (strlen(last) >= sizeof f->last_id || !parse_event_id(last, &f->after)))
+        e = fault_set(why, ERR_PARAM, "Last-Event-ID must be the id of an event, not '%.60s'", last);
     if (!e && last)
         snprintf(f->last_id, sizeof f->last_id, "%s", last);
     return e;
@@ -476,7 +467,7 @@ static void events_end(struct request *r)
 {
     struct gateway    *gw = request_gateway(r);
     struct follower   *f = xcalloc(1, sizeof *f);
-    struct http_source source = {f, read_text, leave};
+    struct http_source source = {f, read_text, on_stream_closed};
     struct fault       why;
 
     if (gw->is_stopping)
@@ -487,13 +478,13 @@ static void events_end(struct request *r)
         return;
     }
     f->request = r;
-    f->only = access_only(request_caller(r)) ? xstrdup(access_only(request_caller(r))) : NULL;
-    f->spoke_ms = mono_ms();
+    f->sender = access_only(request_caller(r)) ? xstrdup(access_only(request_caller(r))) : NULL;
+    f->sent_ms = mono_ms();
     f->phase = f->types & JOB_STATES ? NEW : READY;
     request_set_state(r, f);
-    join(gw->followers, f);
+    add_follower(gw->followers, f);
     request_add_header(r, "Cache-Control", "no-store");
-    request_add_header(r, "X-Accel-Buffering", "no"); /* nginx would wait for more */
+    request_add_header(r, "X-Accel-Buffering", "no"); /* nginx must not buffer */
     request_answer_stream(r, 200, "text/event-stream", -1, &source);
 }
 

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* history.c - GET /history?hours=N: the past hours of the fleet, and the clock that has them written down.
+/* history.c - records the fleet's numbers in intervals, and serves them as GET /history.
  *
  * Every gateway calls the store at the end of each interval, and the first call writes the entry. So the history is the
- * same at all of them, goes on while one lives, and counts nothing twice. Entries have counters as they stood; what
- * happened in an interval is the difference between two of them.
+ * same everywhere, and continues while one gateway lives. lua/fleet/history_append.lua has the format.
  */
 #include "api/fleet/history.h"
 
@@ -16,28 +15,26 @@
 #include "common/clock.h"
 #include "common/ticker.h"
 
-#define LATE_MS 20    /* after the end of an interval: clocks and timers are not that exact */
-#define AGAIN_MS 1000 /* while the store does not answer */
-
-/* ---- writing it down ------------------------------------------------------------------- */
+#define MARGIN_MS 20  /* after the end of an interval, because clocks and timers are inexact */
+#define RETRY_MS 1000 /* while the store does not answer */
 
 struct history {
     struct gateway *gw;
     struct ticker   ticker;
 };
 
-static void on_noted(void *ctx, const struct store_reply *reply)
+static void on_recorded(void *ctx, const struct store_reply *reply)
 {
     struct history *h = ctx;
 
-    ticker_rest(&h->ticker, reply->answer == STORE_OK ? reply->wait_ms + LATE_MS : AGAIN_MS);
+    ticker_rest(&h->ticker, reply->answer == STORE_OK ? reply->wait_ms + MARGIN_MS : RETRY_MS);
 }
 
-static void on_due(void *ctx)
+static void on_tick(void *ctx)
 {
     struct history *h = ctx;
 
-    store_history_note(h->gw->store, false, on_noted, h);
+    store_history_note(h->gw->store, false, on_recorded, h);
 }
 
 void history_start(struct gateway *gw)
@@ -46,33 +43,26 @@ void history_start(struct gateway *gw)
 
     h->gw = gw;
     ticker_init(&h->ticker, gw->loop, h);
-    ticker_after(&h->ticker, 0, on_due);
+    ticker_after(&h->ticker, 0, on_tick);
 }
 
 void history_stop(struct gateway *gw) { ticker_close(&gw->history->ticker); }
 
-/* ---- reading it --------------------------------------------------------------------------- */
-
 static const char *const fleet_names[] = {"workers", "slots", "busy"};
 static const char *const kind_names[] = {"pending", "in-progress", "retrying", "accepted", "completed", "failed"};
 
-enum {
-    FLEET_COUNT = 3,
-    LEVEL_COUNT = 3, /* of a kind, as they are: a mean of several */
-    TOTAL_COUNT = 3, /* of a kind, as they grow: a difference */
-};
+/* A kind's first GAUGE_COUNT values are averaged over an interval. The others are counters, shown as differences. */
+enum { FLEET_COUNT = 3, GAUGE_COUNT = 3, VALUE_COUNT = 6 };
 
-/* What is known of one interval. */
 struct interval {
-    int     entries;                                             /* 0: nothing */
-    int64_t fleet[FLEET_COUNT], levels[KIND_COUNT][LEVEL_COUNT]; /* sums of all entries */
-    int64_t totals[KIND_COUNT][TOTAL_COUNT];                     /* of the last one */
+    int     entries;                                             /* 0: no data */
+    int64_t fleet[FLEET_COUNT], values[KIND_COUNT][VALUE_COUNT]; /* gauges: the entries' sum; counters: the last one */
 };
 
-struct past {
+struct chart {
     int64_t          step_ms, from_ms;
     int              count;
-    struct interval *intervals; /* owned: one in front, for the differences of the first, and then count */
+    struct interval *intervals; /* owned: count + 1; the first is only the base for differences */
 };
 
 static int64_t read_number(const char **text)
@@ -84,7 +74,7 @@ static int64_t read_number(const char **text)
     return value;
 }
 
-/* One entry, from behind its time. */
+/* text: an entry without its timestamp. */
 static void add_entry(struct interval *i, const char *text)
 {
     i->entries++;
@@ -99,81 +89,73 @@ static void add_entry(struct interval *i, const char *text)
             memcpy(name, text, len);
         text += len;
         kind = kind_find(name);
-        for (int k = 0; k < LEVEL_COUNT + TOTAL_COUNT; k++) {
+        for (int k = 0; k < VALUE_COUNT; k++) {
             int64_t value = read_number(&text);
 
-            if (kind >= 0 && k < LEVEL_COUNT)
-                i->levels[kind][k] += value;
-            else if (kind >= 0)
-                i->totals[kind][k - LEVEL_COUNT] = value;
+            if (kind >= 0)
+                i->values[kind][k] = value + (k < GAUGE_COUNT ? i->values[kind][k] : 0);
         }
     }
 }
 
 static const char *next_line(const char *line) { return strchr(line, '\n') + 1; }
 
-/* Puts each line into its interval; the last interval is the one that the newest line ends. */
-static void read_past(struct past *p, const char *lines, int64_t now_ms)
+/* Adds each line to its interval. The chart ends at the last interval boundary that the newest line has reached. */
+static void fill_chart(struct chart *c, const char *lines, int64_t now_ms)
 {
     int64_t newest = now_ms, before;
 
     for (const char *line = lines; *line; line = next_line(line))
         newest = strtoll(line, NULL, 10);
-    p->from_ms = newest / p->step_ms * p->step_ms - p->count * p->step_ms;
-    before = p->from_ms - p->step_ms;
-    p->intervals = xcalloc((size_t)p->count + 1, sizeof *p->intervals);
+    c->from_ms = newest / c->step_ms * c->step_ms - c->count * c->step_ms;
+    before = c->from_ms - c->step_ms;
+    c->intervals = xcalloc((size_t)c->count + 1, sizeof *c->intervals);
     for (const char *line = lines; *line; line = next_line(line)) {
         const char *text = line;
-        int64_t     place = read_number(&text) - before - 1; /* an interval has its end, not its beginning */
+        int64_t     offset_ms = read_number(&text) - before - 1; /* an interval includes its end, not its start */
 
-        if (place >= 0 && place / p->step_ms <= p->count)
-            add_entry(&p->intervals[place / p->step_ms], text);
+        if (offset_ms >= 0 && offset_ms / c->step_ms <= c->count)
+            add_entry(&c->intervals[offset_ms / c->step_ms], text);
     }
 }
 
-/* ---- as JSON ------------------------------------------------------------------------------- */
-
-/* A list of one number for each interval. Which one: of the fleet (kind < 0), a level or a total of a kind. */
-static void put_series(const struct past *p, const char *name, int kind, int which, struct buf *out)
+/* Appends "name":[..] with one number for each interval. which: an index of fleet if kind < 0, else of values. */
+static void put_series(const struct chart *c, const char *name, int kind, int which, struct buf *out)
 {
     buf_printf(out, "\"%s\":[", name);
-    for (int k = 1; k <= p->count; k++) {
-        const struct interval *i = &p->intervals[k], *before = i - 1;
-        int64_t                sum = 0;
+    for (int k = 1; k <= c->count; k++) {
+        const struct interval *i = &c->intervals[k], *before = i - 1;
+        int64_t                value = kind < 0 ? i->fleet[which] : i->values[kind][which];
 
         buf_text(out, k > 1 ? "," : "");
-        if (!i->entries || (which >= LEVEL_COUNT && !before->entries)) {
+        if (!i->entries || (which >= GAUGE_COUNT && !before->entries))
             buf_text(out, "null");
-        } else if (which >= LEVEL_COUNT) {
-            sum = i->totals[kind][which - LEVEL_COUNT] - before->totals[kind][which - LEVEL_COUNT];
-            buf_printf(out, "%lld", (long long)(sum > 0 ? sum : 0)); /* Redis may have lost its last second */
-        } else {
-            sum = kind < 0 ? i->fleet[which] : i->levels[kind][which];
-            if (sum % i->entries)
-                buf_printf(out, "%.1f", (double)sum / i->entries);
-            else
-                buf_printf(out, "%lld", (long long)(sum / i->entries));
-        }
+        else if (which >= GAUGE_COUNT) /* a counter goes back if Redis loses its last second */
+            buf_int(out, value > before->values[kind][which] ? value - before->values[kind][which] : 0);
+        else if (value % i->entries)
+            buf_printf(out, "%.1f", (double)value / i->entries);
+        else
+            buf_int(out, value / i->entries);
     }
     buf_text(out, "]");
 }
 
-static void put_past(const struct past *p, struct buf *out)
+static void put_chart(const struct chart *c, struct buf *out)
 {
     char from[WALL_TEXT_BYTES];
 
-    wall_format(p->from_ms, from);
-    buf_printf(out, "{\"step\":%lld,\"from\":\"%s\",\"series\":{", (long long)p->step_ms / 1000, from);
+    wall_format(c->from_ms, from);
+    buf_printf(out, "{\"step\":%lld,\"from\":\"%s\",\"series\":{", (long long)c->step_ms / 1000, from);
     for (int k = 0; k < FLEET_COUNT; k++) {
-        put_series(p, fleet_names[k], -1, k, out);
+        put_series(c, fleet_names[k], -1, k, out);
         buf_text(out, ",");
     }
     buf_text(out, "\"kinds\":{");
     for (int kind = 0; kind < KIND_COUNT; kind++) {
         buf_printf(out, "%s\"%s\":{", kind ? "," : "", kinds[kind]->name);
-        for (int k = 0; k < LEVEL_COUNT + TOTAL_COUNT; k++) {
+        for (int k = 0; k < VALUE_COUNT; k++) {
             buf_text(out, k ? "," : "");
-            put_series(p, kind_names[k], kind, k, out);
+            put_series(c, kind_names[k], kind, k, out);
         }
         buf_text(out, "}");
     }
@@ -189,23 +171,20 @@ void fleet_to_json(const char *text, struct buf *out)
         buf_printf(out, "%s\"%s\":%lld", k ? "," : "{", fleet_names[k], (long long)i.fleet[k]);
     for (int kind = 0; kind < KIND_COUNT; kind++) {
         buf_printf(out, "%s\"%s\":{", kind ? "," : ",\"kinds\":{", kinds[kind]->name);
-        for (int k = 0; k < LEVEL_COUNT + TOTAL_COUNT; k++)
-            buf_printf(out, "%s\"%s\":%lld", k ? "," : "", kind_names[k],
-                       (long long)(k < LEVEL_COUNT ? i.levels[kind][k] : i.totals[kind][k - LEVEL_COUNT]));
+        for (int k = 0; k < VALUE_COUNT; k++)
+            buf_printf(out, "%s\"%s\":%lld", k ? "," : "", kind_names[k], (long long)i.values[kind][k]);
         buf_text(out, "}");
     }
     buf_text(out, "}}");
 }
 
-/* ---- the call ------------------------------------------------------------------------------- */
-
-/* Few enough intervals for a chart: 360 at most. */
+/* Returns the seconds per interval, so that a chart has at most 360 intervals. */
 static int64_t step_of(int64_t hours) { return hours == 1 ? 10 : hours <= 6 ? 60 : 240; }
 
 static void on_read(void *ctx, const struct store_reply *reply)
 {
     struct request *r = ctx;
-    struct past     p = {0};
+    struct chart    c = {0};
     struct buf      body = {0};
     int64_t         hours;
 
@@ -213,13 +192,13 @@ static void on_read(void *ctx, const struct store_reply *reply)
         answer_store_trouble(r, reply->answer);
         return;
     }
-    if (query_duration(r, "hours", UNIT_HOURS, &hours, NULL)) /* it was read once already */
+    if (query_duration(r, "hours", UNIT_HOURS, &hours, NULL)) /* history_end has validated it */
         hours = 1;
-    p.step_ms = step_of(hours) * 1000;
-    p.count = (int)(hours * 3600 / step_of(hours));
-    read_past(&p, reply->data, reply->now_ms);
-    put_past(&p, &body);
-    free(p.intervals);
+    c.step_ms = step_of(hours) * 1000;
+    c.count = (int)(hours * 3600 / step_of(hours));
+    fill_chart(&c, reply->data, reply->now_ms);
+    put_chart(&c, &body);
+    free(c.intervals);
     request_answer(r, 200, "application/json", &body);
 }
 

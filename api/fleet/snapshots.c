@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshots.c - see the header. */
+/* snapshots.c - builds and caches the events `fleet`, `status` and `workers`. */
 #include "api/fleet/snapshots.h"
 
 #include <stdlib.h>
@@ -10,34 +10,34 @@
 #include "api/gateway.h"
 #include "common/clock.h"
 
-#define EVERY_MS 950            /* a little less than a second, so that a tick which comes early is not passed over */
-#define BYTES_PER_MS 100        /* a long one, of hundreds of workers, is made less often */
-#define LONG_STATS_BYTES 100000 /* such stats take some ms to parse: then `status` is made half as often */
+#define EVERY_MS 950            /* under a second, so that an early tick is not skipped */
+#define BYTES_PER_MS 100        /* a large snapshot (hundreds of workers) is built less often */
+#define LONG_STATS_BYTES 100000 /* parsing more takes some ms, so `status` is built half as often */
 
 struct latest {
     struct snapshots *all;
-    struct buf        text;   /* owned: the whole event; empty: there is none */
-    uint64_t          number; /* among all that were made */
+    struct buf        text;   /* the whole event; empty: there is none */
+    uint64_t          number; /* the value of count when it was built */
     int64_t           due_ms; /* mono */
-    bool              is_wanted, is_asking;
+    bool              is_wanted, is_building;
 };
 
 struct snapshots {
     struct gateway *gw;
     struct latest   latest[SNAPSHOT_COUNT];
-    uint64_t        count; /* made so far */
+    uint64_t        count; /* snapshots built so far */
     void (*on_new)(void *ctx);
     void *ctx;
 };
 
 /* json is taken; empty: the store did not answer. */
-static void keep(struct latest *l, const char *event, struct buf *json)
+static void replace(struct latest *l, const char *event, struct buf *json)
 {
-    l->is_asking = false;
+    l->is_building = false;
     l->text.len = 0;
     if (l->is_wanted && json->len) {
         for (size_t i = 0; i < json->len; i++)
-            if (json->data[i] == '\n') /* it would end the field */
+            if (json->data[i] == '\n') /* a newline would end the data field */
                 json->data[i] = ' ';
         buf_printf(&l->text, "event: %s\ndata: ", event);
         buf_append(&l->text, json->data, json->len);
@@ -54,7 +54,7 @@ static void on_fleet(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK)
         fleet_to_json(reply->data, &json);
-    keep(ctx, "fleet", &json);
+    replace(ctx, "fleet", &json);
 }
 
 static void on_stats(void *ctx, const struct store_reply *reply)
@@ -65,7 +65,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     if (reply->data_len > LONG_STATS_BYTES)
         l->due_ms += EVERY_MS;
     status_to_json(l->all->gw, reply, &json);
-    keep(l, "status", &json);
+    replace(l, "status", &json);
 }
 
 static void on_workers(void *ctx, const struct store_reply *reply)
@@ -75,15 +75,15 @@ static void on_workers(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK)
         workers_to_json(reply, l == &l->all->latest[SNAPSHOT_WORKERS], &json);
-    keep(l, "workers", &json);
+    replace(l, "workers", &json);
 }
 
-static void ask(struct snapshots *all, enum snapshot which)
+static void rebuild(struct snapshots *all, enum snapshot which)
 {
     struct latest *l = &all->latest[which];
     int64_t        sending_ms = (int64_t)(l->text.len / BYTES_PER_MS);
 
-    l->is_asking = true;
+    l->is_building = true;
     l->due_ms = mono_ms() + (sending_ms > EVERY_MS ? sending_ms : EVERY_MS);
     if (which == SNAPSHOT_FLEET)
         store_history_note(all->gw->store, true, on_fleet, l);
@@ -118,8 +118,8 @@ void snapshots_refresh(struct snapshots *all, unsigned set)
         if (!l->is_wanted) {
             buf_free(&l->text);
             l->due_ms = 0;
-        } else if (!l->is_asking && mono_ms() >= l->due_ms) {
-            ask(all, (enum snapshot)i);
+        } else if (!l->is_building && mono_ms() >= l->due_ms) {
+            rebuild(all, (enum snapshot)i);
         }
     }
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshots.h - the events of GET /events that describe the fleet as it is now.
+/* snapshots.h - the events of GET /events that describe the fleet's current state.
  *
- * Each is made once a second for all who read it, and only while somebody does. Only the newest one is kept. They are
- * read from counters that the store has anyway, so they cost the same however many jobs move.
+ * While a client wants a snapshot, it is built once a second for all clients, and only the newest is kept. Snapshots
+ * come from the store's counters, so their cost does not depend on the job rate.
  */
 #ifndef MILLRACE_SNAPSHOTS_H
 #define MILLRACE_SNAPSHOTS_H
@@ -13,7 +13,7 @@ struct buf;
 struct gateway;
 struct snapshots;
 
-/* A set of them is a mask of 1 << SNAPSHOT_x. */
+/* A set of snapshots is a mask of 1 << SNAPSHOT_x. */
 enum snapshot {
     SNAPSHOT_FLEET,
     SNAPSHOT_STATUS,
@@ -22,14 +22,14 @@ enum snapshot {
     SNAPSHOT_COUNT
 };
 
-/* on_new is called whenever one was made. */
+/* on_new is called after each new snapshot. */
 struct snapshots *snapshots_new(struct gateway *gw, void (*on_new)(void *ctx), void *ctx);
 void              snapshots_free(struct snapshots *all); /* after the store was closed */
 
-/* Has those of the set made that are due, and forgets the others. To be called several times a second. */
+/* Rebuilds the due snapshots of the set and drops those outside it. Call it several times a second. */
 void snapshots_refresh(struct snapshots *all, unsigned set);
 
-/* Appends those of the set that are newer than *seen (0 at first), as server-sent events, and advances it. */
+/* Appends the set's snapshots that are newer than *seen (0 at first) as server-sent events, and advances *seen. */
 void snapshots_put(const struct snapshots *all, unsigned set, uint64_t *seen, struct buf *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* workers.c - GET /workers: each worker as it describes itself, and the job in each of its slots. */
+/* workers.c - splices the workers' own JSON into one response, without parsing it. */
 #include "api/fleet/workers.h"
 
 #include <string.h>
@@ -8,13 +8,13 @@
 #include "api/http/query.h"
 #include "api/reply/errors.h"
 
-/* Both texts come from the worker and are JSON. Its jobs become the last member of its object. */
+/* worker->id is the beat, a JSON object; worker->data is the JSON of its jobs, which is added as a member. */
 static void put_worker(const struct store_item *worker, bool with_jobs, struct buf *out)
 {
     const char *end = strrchr(worker->id, '}');
 
     if (*worker->id != '{' || !end)
-        return; /* somebody else's entry */
+        return; /* not written by a worker */
     buf_text(out, out->data[out->len - 1] == '[' ? "" : ",\n");
     buf_append(out, worker->id, (size_t)(end - worker->id));
     if (with_jobs && worker->len) {
