@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* allowlist.c - see the header. libcurl takes the URL apart, as it is libcurl that connects. */
+/* allowlist.c - matches URLs and addresses with the list. libcurl parses the URL, because libcurl will connect. */
 #include "api/callbacks/allowlist.h"
 
 #include <stdio.h>
@@ -9,16 +9,16 @@
 #include "common/net/curl.h"
 #include "common/net/network.h"
 
-#define BETWEEN ", \t\r\n" /* the words of the list */
-#define WORD_BYTES 256     /* a name of DNS has fewer */
+#define SEPARATORS ", \t\r\n"
+#define WORD_BYTES 256 /* more than a DNS name has */
 
-/* Copies the next word of *list, which moves behind it; one that is too long is cut, and then is nobody's name. */
+/* Copies the next entry and advances *list. An overlong entry is truncated, and is_name rejects it. */
 static bool next_word(const char **list, char out[static WORD_BYTES])
 {
     size_t len;
 
-    *list += strspn(*list, BETWEEN);
-    len = strcspn(*list, BETWEEN);
+    *list += strspn(*list, SEPARATORS);
+    len = strcspn(*list, SEPARATORS);
     snprintf(out, WORD_BYTES, "%.*s", (int)len, *list);
     *list += len;
     return len > 0;
@@ -30,18 +30,17 @@ static bool is_name(const char *word)
            strlen(word) < WORD_BYTES - 1;
 }
 
-enum err receivers_check_list(const char *list, struct fault *why)
+enum err allowlist_check(const char *list, struct fault *why)
 {
     char           word[WORD_BYTES];
     struct network network;
 
     while (next_word(&list, word))
         if (!network_read(word, &network) && !is_name(word))
-            return fault_set(
-                why, ERR_CONFIG,
-                "MILLRACE_CALLBACK_HOSTS has '%.60s'; it takes names of hosts, addresses and networks, such as "
-                "hooks.example.com and 10.1.0.0/16",
-                word);
+            return fault_set(why, ERR_CONFIG,
+                             "MILLRACE_CALLBACK_HOSTS has '%.60s'; list host names, addresses and networks, such as "
+                             "hooks.example.com and 10.1.0.0/16",
+                             word);
     return ERR_OK;
 }
 
@@ -58,12 +57,12 @@ static bool is_listed_address(const char *list, const struct address *address)
 
 static bool is_listed(const char *list, const char *host)
 {
-    char           word[WORD_BYTES], figures[WORD_BYTES];
+    char           word[WORD_BYTES], literal[WORD_BYTES];
     struct network single;
     size_t         is_v6 = *host == '['; /* in brackets */
 
-    snprintf(figures, sizeof figures, "%.*s", (int)(strlen(host) - 2 * is_v6), host + is_v6);
-    if (network_read(figures, &single))
+    snprintf(literal, sizeof literal, "%.*s", (int)(strlen(host) - 2 * is_v6), host + is_v6);
+    if (network_read(literal, &single))
         return is_listed_address(list, &single.first);
     while (next_word(&list, word))
         if (strcasecmp(word, host) == 0)
@@ -71,44 +70,31 @@ static bool is_listed(const char *list, const char *host)
     return false;
 }
 
-/* The parts of a URL that matter here. */
-struct parts {
-    char *scheme, *host, *user; /* owned, by libcurl; NULL: there is none */
-};
-
-static struct parts take_apart(const char *url)
+enum err allowlist_check_url(const char *list, const char *url, struct fault *why)
 {
-    struct parts p = {0};
-    CURLU       *handle = curl.url();
+    CURLU   *handle = curl.url();
+    char    *scheme = NULL, *host = NULL, *user = NULL;
+    enum err e = ERR_OK;
 
     if (handle && !curl.url_set(handle, CURLUPART_URL, url, 0)) {
-        curl.url_get(handle, CURLUPART_SCHEME, &p.scheme, 0);
-        curl.url_get(handle, CURLUPART_HOST, &p.host, 0);
-        curl.url_get(handle, CURLUPART_USER, &p.user, 0);
+        curl.url_get(handle, CURLUPART_SCHEME, &scheme, 0);
+        curl.url_get(handle, CURLUPART_HOST, &host, 0);
+        curl.url_get(handle, CURLUPART_USER, &user, 0);
     }
-    curl.url_cleanup(handle);
-    return p;
-}
-
-enum err receivers_check_url(const char *list, const char *url, struct fault *why)
-{
-    struct parts p = take_apart(url);
-    enum err     e = ERR_OK;
-
-    if (!p.scheme || !p.host || (strcmp(p.scheme, "http") != 0 && strcmp(p.scheme, "https") != 0))
+    if (!scheme || !host || (strcmp(scheme, "http") != 0 && strcmp(scheme, "https") != 0))
         e = fault_set(why, ERR_PARAM, "callback takes a URL such as https://hooks.example.com/done, not '%.60s'", url);
-    else if (p.user)
-        e = fault_set(why, ERR_PARAM, "callback takes a URL without a user: all who see the job see its URL");
-    else if (!is_listed(list, p.host))
-        e = fault_set(why, ERR_PARAM,
-                      "callbacks may not go to %.120s: the operator lists where, in MILLRACE_CALLBACK_HOSTS", p.host);
-    curl.free(p.scheme);
-    curl.free(p.host);
-    curl.free(p.user);
+    else if (user)
+        e = fault_set(why, ERR_PARAM, "callback takes a URL without a user: the job's record shows the URL");
+    else if (!is_listed(list, host))
+        e = fault_set(why, ERR_PARAM, "callbacks may not go to %.120s: it is not in MILLRACE_CALLBACK_HOSTS", host);
+    curl.free(scheme);
+    curl.free(host);
+    curl.free(user);
+    curl.url_cleanup(handle);
     return e;
 }
 
-bool receivers_take(const char *list, const struct sockaddr *to)
+bool allowlist_permits(const char *list, const struct sockaddr *to)
 {
     struct address address;
 

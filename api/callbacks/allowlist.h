@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* allowlist.h - to whom callbacks may go: MILLRACE_CALLBACK_HOSTS, names of hosts, addresses and networks.
+/* allowlist.h - MILLRACE_CALLBACK_HOSTS: the host names, addresses and networks that may receive callbacks.
  *
- * A URL must name a listed host. That is not enough: whoever manages the host's name could let it lead to a server of
- * the operator's own network. So each connection is checked as well, by the address that it is made to.
+ * A URL must name a listed host. The owner of that name could still point it at the operator's private network, so the
+ * address of each connection is checked too.
  */
 #ifndef MILLRACE_ALLOWLIST_H
 #define MILLRACE_ALLOWLIST_H
@@ -12,13 +12,13 @@
 
 #include "common/err.h"
 
-/* ERR_CONFIG: a word of the list is none of these. */
-enum err receivers_check_list(const char *list, struct fault *why) MUST_CHECK;
+/* ERR_CONFIG: an entry is not a host name, an address or a network. */
+enum err allowlist_check(const char *list, struct fault *why) MUST_CHECK;
 
-/* Needs libcurl loaded. ERR_PARAM: url is none for a callback, or its host is not listed. */
-enum err receivers_check_url(const char *list, const char *url, struct fault *why) MUST_CHECK;
+/* Needs libcurl loaded. ERR_PARAM: url is not HTTP(S), has a user name, or its host is not listed. */
+enum err allowlist_check_url(const char *list, const char *url, struct fault *why) MUST_CHECK;
 
-/* Whether a connection may be made to this address: it is a public one, or listed itself. */
-bool receivers_take(const char *list, const struct sockaddr *to);
+/* Returns true if the address is public, or is itself listed. */
+bool allowlist_permits(const char *list, const struct sockaddr *to);
 
 #endif

@@ -1,69 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* breaker.c - see the header. */
+/* breaker.c - a small table of the hosts whose breaker is open. No clock, no I/O. */
 #include "api/callbacks/breaker.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define REST_MS 30000 /* longer than a call takes */
+#define OPEN_MS 30000 /* longer than a call can take */
 
-bool silent_host(const char *url, char out[static SILENT_BYTES])
+void breaker_host(const char *url, char out[static BREAKER_HOST_BYTES])
 {
     const char *begin = strstr(url, "://");
     size_t      len = begin ? strcspn(begin + 3, "/?#") : 0;
 
-    if (!len || len >= SILENT_BYTES)
-        return false;
-    snprintf(out, SILENT_BYTES, "%.*s", (int)len, begin + 3);
-    return true;
+    snprintf(out, BREAKER_HOST_BYTES, "%.*s", len < BREAKER_HOST_BYTES ? (int)len : 0, begin ? begin + 3 : "");
 }
 
-/* Its place; -1: there is none. */
-static int find(const struct silent *s, const char *host)
+/* Returns the host's index, or -1. */
+static int find(const struct breaker *b, const char *host)
 {
-    for (int i = 0; i < SILENT_MAX; i++)
-        if (strcmp(s->hosts[i].host, host) == 0)
+    for (int i = 0; *host && i < BREAKER_HOSTS; i++)
+        if (strcmp(b->hosts[i].host, host) == 0)
             return i;
     return -1;
 }
 
-bool silent_is(struct silent *s, const char *url, int64_t now_ms)
+bool breaker_is_open(struct breaker *b, const char *host, int64_t now_ms)
 {
-    char host[SILENT_BYTES];
-    int  at = silent_host(url, host) ? find(s, host) : -1;
+    int at = find(b, host);
 
     if (at < 0)
         return false;
-    if (now_ms < s->hosts[at].until_ms)
+    if (now_ms < b->hosts[at].until_ms)
         return true;
-    s->hosts[at].until_ms = now_ms + REST_MS;
+    b->hosts[at].until_ms = now_ms + OPEN_MS;
     return false;
 }
 
-bool silent_is_same_host(const char *url, const char *other)
+void breaker_note(struct breaker *b, const char *host, bool has_answered, int64_t now_ms)
 {
-    char host[SILENT_BYTES], others[SILENT_BYTES];
+    int at = find(b, host), oldest = 0;
 
-    return silent_host(url, host) && silent_host(other, others) && strcmp(host, others) == 0;
-}
-
-void silent_note(struct silent *s, const char *url, bool has_answered, int64_t now_ms)
-{
-    char host[SILENT_BYTES];
-    int  at, oldest = 0;
-
-    if (!silent_host(url, host))
+    if (has_answered && at >= 0)
+        b->hosts[at].host[0] = '\0';
+    if (has_answered || !*host)
         return;
-    at = find(s, host);
-    if (has_answered) {
-        if (at >= 0)
-            s->hosts[at].host[0] = '\0';
-        return;
-    }
-    for (int i = 0; i < SILENT_MAX; i++)
-        if (!*s->hosts[i].host || (*s->hosts[oldest].host && s->hosts[i].until_ms < s->hosts[oldest].until_ms))
+    for (int i = 0; i < BREAKER_HOSTS; i++)
+        if (!*b->hosts[i].host || (*b->hosts[oldest].host && b->hosts[i].until_ms < b->hosts[oldest].until_ms))
             oldest = i;
     at = at < 0 ? oldest : at;
-    memcpy(s->hosts[at].host, host, sizeof host);
-    s->hosts[at].until_ms = now_ms + REST_MS;
+    snprintf(b->hosts[at].host, BREAKER_HOST_BYTES, "%s", host);
+    b->hosts[at].until_ms = now_ms + OPEN_MS;
 }

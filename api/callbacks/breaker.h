@@ -1,34 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* breaker.h - remembers receivers that did not answer in time, so that what is to be told to them keeps nobody waiting
- * who answers. */
+/* breaker.h - a circuit breaker for each host that timed out, so that its callbacks do not delay those of others. */
 #ifndef MILLRACE_BREAKER_H
 #define MILLRACE_BREAKER_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SILENT_MAX 32
-#define SILENT_BYTES 300 /* of a host with its port; one that is longer is not remembered */
+#define BREAKER_HOSTS 32
+#define BREAKER_HOST_BYTES 300
 
-/* All zero: none is known. */
-struct silent {
+/* Zeroed: all breakers are closed. When the table is full, the oldest entry is replaced. */
+struct breaker {
     struct {
-        char    host[SILENT_BYTES]; /* "": free */
-        int64_t until_ms;           /* mono: then one call may try whether it answers again */
-    } hosts[SILENT_MAX];
+        char    host[BREAKER_HOST_BYTES]; /* "": free */
+        int64_t until_ms;                 /* mono: then one trial call may go through */
+    } hosts[BREAKER_HOSTS];
 };
 
-/* Whether this URL is not worth a call now. If it is worth one although its host was silent, others wait for what comes
- * of that. */
-bool silent_is(struct silent *s, const char *url, int64_t now_ms);
+/* Copies the URL's host and port: the `host` of the calls below. "" if there is none that fits; it has no breaker. */
+void breaker_host(const char *url, char out[static BREAKER_HOST_BYTES]);
 
-/* The host of a URL, with its port. False: it has none that fits. */
-bool silent_host(const char *url, char out[static SILENT_BYTES]);
+/* Returns true if the host should not be called now. After a trial call is let through, the breaker opens again. */
+bool breaker_is_open(struct breaker *b, const char *host, int64_t now_ms);
 
-/* Whether both name the same host and port. */
-bool silent_is_same_host(const char *url, const char *other);
-
-/* What came of a call. */
-void silent_note(struct silent *s, const char *url, bool has_answered, int64_t now_ms);
+/* Closes the host's breaker after a response, and opens it after a timeout. */
+void breaker_note(struct breaker *b, const char *host, bool has_answered, int64_t now_ms);
 
 #endif

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* callbacks.c - tells URLs that a job or a group has ended.
+/* callbacks.c - posts the record of an ended job or group to its callback URL.
  *
- * The scripts that end something with a `callback` note it in Redis (rare.lua). Any gateway takes what is due, for a
- * minute, and sends the record as GET /jobs/ID or GET /groups/ID shows it. If the receiver does not answer with 2xx, it
- * hears of it again later, for a day. A gateway that dies after the receiver had it leaves it to another one, so
- * receivers may hear of the same end twice; the header Millrace-Delivery is the same then.
+ *   take due callbacks -> read the record -> check the receiver's pause -> queue by host -> POST -> record outcome
  *
- * A 429 or 503 with Retry-After pauses all callbacks of the same sender to that host. The pause is kept in Redis, so it
- * holds for every gateway. It is per sender, because a host may serve many, and one of them must not stall the others.
+ * The script that ends a job or group queues its callback (lua/lib/rare.lua). Any gateway reserves it for a minute, and
+ * retries for a day until the response is 2xx. If a gateway dies after the POST, another one repeats it with the same
+ * Millrace-Delivery header.
+ *
+ * A 429 or 503 with Retry-After pauses one sender's callbacks to that host, on all gateways. The pause is per sender,
+ * because a host may serve many, and one of them must not stall the others.
  */
 #include "api/callbacks/callbacks.h"
 
@@ -27,9 +28,9 @@
 #include "common/ticker.h"
 
 #define PERIOD_MS 1000
-#define ACTIVE_MAX 64 /* at one time, of one gateway */
-#define SLOW_MS 4000  /* a call that ends without an answer after so long has kept others waiting */
-#define TURN_MS 15000 /* for which one waits behind others to its host */
+#define ACTIVE_MAX 64      /* callbacks that one gateway has reserved */
+#define SLOW_MS 4000       /* a call that fails after this time opens the host's breaker */
+#define QUEUE_MAX_MS 15000 /* longest wait for a connection to a busy host */
 #define GIVE_UP_MS INT64_C(86400000)
 #define WAIT_MAX_MS INT64_C(3600000)
 #define PAUSED "its host has asked for a pause with Retry-After"
@@ -37,76 +38,77 @@
 
 struct callbacks {
     struct gateway  *gw;
-    struct posts    *posts;
-    struct ticker ticker;
+    struct client   *client;
+    struct ticker    ticker;
     int              active;
-    struct callback *line; /* those that are being sent or wait for that, the oldest first */
-    struct silent    silent;
-    bool             is_asking, has_more;
+    struct callback *queue; /* callbacks in flight or waiting for their host, oldest first */
+    struct breaker   breaker;
+    bool             is_taking, has_more;
 };
 
-/* One end that is being told. */
+/* One try to deliver a callback. */
 struct callback {
-    struct callbacks *owner;
+    struct callbacks *all;
     char              key[KEY_BYTES];
-    char              mark[24];     /* which end of this record */
-    int64_t           tries;        /* with this one */
-    int64_t           since_ms;     /* wall */
-    struct callback  *next;         /* in the line */
+    char              mark[24];     /* which end this is: a retried job ends again */
+    int64_t           tries;        /* including this one */
+    int64_t           since_ms;     /* wall: the first try */
+    struct callback  *next;         /* in the queue */
     char             *url, *sender; /* owned */
-    char             *receiver;     /* owned: SENDER@HOST, the name of its pause */
-    int64_t           pause_ms;     /* the next try comes no sooner */
-    struct buf        body;         /* until it is sent */
-    int64_t           lined_ms;     /* mono */
-    int64_t           called_ms;    /* mono; 0: it was not called */
+    char              host[BREAKER_HOST_BYTES];
+    char             *receiver;  /* owned: SENDER@HOST, the name of its pause */
+    int64_t           pause_ms;  /* the next try comes no sooner */
+    struct buf        body;      /* until it is sent */
+    int64_t           queued_ms; /* mono */
+    int64_t           called_ms; /* mono; 0: not sent */
 };
 
-static void ask(struct callbacks *c);
+static void take_due(struct callbacks *c);
 
-static void callback_free(struct callback *t)
+static void callback_free(struct callback *cb)
 {
-    struct callbacks *c = t->owner;
+    struct callbacks *c = cb->all;
 
-    free(t->url);
-    free(t->sender);
-    free(t->receiver);
-    buf_free(&t->body);
-    free(t);
+    free(cb->url);
+    free(cb->sender);
+    free(cb->receiver);
+    buf_free(&cb->body);
+    free(cb);
     c->active--;
     if (c->has_more)
-        ask(c);
+        take_due(c);
 }
 
-static void on_noted(void *ctx, const struct store_reply *reply)
+static void on_recorded(void *ctx, const struct store_reply *reply)
 {
-    (void)reply; /* not noted: it is told again */
+    (void)reply; /* if the outcome was not stored, the callback is sent again */
     callback_free(ctx);
 }
 
-/* ---- what came of it ------------------------------------------------------------------ */
+/* ---- recording the outcome ---- */
 
-/* Doubles with each try. Callbacks that a pause has held back are spread over that time behind it: all at once they
- * would meet the receiver's limit again. */
-static int64_t wait_ms(const struct callback *t)
+/* Returns the delay before the next try, which doubles each time; 0: give up. Callbacks that a pause held back get
+ * jitter, or they would all hit the receiver's limit again when it ends. */
+static int64_t retry_delay_ms(const struct callback *cb)
 {
-    int64_t ms = t->tries < 12 ? INT64_C(1000) << t->tries : WAIT_MAX_MS;
+    int64_t ms = cb->tries < 12 ? INT64_C(1000) << cb->tries : WAIT_MAX_MS;
 
-    if (wall_ms() - t->since_ms >= GIVE_UP_MS)
+    if (wall_ms() - cb->since_ms >= GIVE_UP_MS)
         return 0;
     ms = ms < WAIT_MAX_MS ? ms : WAIT_MAX_MS;
-    if (t->pause_ms && !t->called_ms)
-        return t->pause_ms + random() % ms;
-    return ms > t->pause_ms ? ms : t->pause_ms;
+    if (cb->pause_ms && !cb->called_ms)
+        return cb->pause_ms + random() % ms;
+    return ms > cb->pause_ms ? ms : cb->pause_ms;
 }
 
-/* For those who look at the record: JSON, owned by the caller. */
-static char *describe(const struct callback *t, const char *error, int64_t again_ms)
+/* Returns the record's field `called` as JSON; owned. */
+static char *describe(const struct callback *cb, const char *error, int64_t again_ms)
 {
     char       time[WALL_TEXT_BYTES];
     struct buf out = {0};
 
     wall_format(wall_ms(), time);
-    buf_printf(&out, "{\"at\":\"%s\",\"tries\":%lld", time, (long long)t->tries);
+    buf_printf(&out, "{\"at\":\"%s\",\"tries\":%lld", time, (long long)cb->tries);
     if (*error) {
         buf_text(&out, ",\"error\":");
         buf_json(&out, error);
@@ -119,253 +121,249 @@ static char *describe(const struct callback *t, const char *error, int64_t again
     return buf_detach(&out);
 }
 
-static void on_posted(void *ctx, int status, const char *why)
+static void record_outcome(struct callback *cb, int status, const char *why)
 {
-    struct callback *t = ctx;
-    bool             is_done = status >= 200 && status < 300;
-    int64_t          again_ms = is_done ? 0 : wait_ms(t);
-    char             error[160] = "";
-    char            *called;
+    bool    is_done = status >= 200 && status < 300;
+    int64_t again_ms = is_done ? 0 : retry_delay_ms(cb);
+    char    error[160] = "";
+    char   *called;
 
-    if (t->owner->ticker.is_closed) {
-        callback_free(t);
+    if (cb->all->ticker.is_closed) {
+        callback_free(cb);
         return;
     }
-    if (t->called_ms && (status || mono_ms() - t->called_ms >= SLOW_MS))
-        silent_note(&t->owner->silent, t->url, status, mono_ms());
+    if (cb->called_ms && (status || mono_ms() - cb->called_ms >= SLOW_MS))
+        breaker_note(&cb->all->breaker, cb->host, status, mono_ms());
     if (!is_done && status)
         snprintf(error, sizeof error, "the receiver answered %d", status);
     else if (!is_done)
         snprintf(error, sizeof error, "%s", why);
-    called = describe(t, error, again_ms);
+    called = describe(cb, error, again_ms);
     if (is_done)
-        log_event(EVENT_CALLBACK_SENT, LOG_TEXT("of", t->key), LOG_INT("tries", t->tries));
+        log_event(EVENT_CALLBACK_SENT, LOG_TEXT("of", cb->key), LOG_INT("tries", cb->tries));
     else
-        log_event(EVENT_CALLBACK_FAILED, LOG_TEXT("of", t->key), LOG_INT("tries", t->tries), LOG_TEXT("reason", error),
-                  LOG_INT_IF(again_ms > 0, "again_s", again_ms / 1000));
-    store_callback_done(t->owner->gw->store, t->key, t->mark, again_ms, called, on_noted, t);
+        log_event(EVENT_CALLBACK_FAILED, LOG_TEXT("of", cb->key), LOG_INT("tries", cb->tries),
+                  LOG_TEXT("reason", error), LOG_INT_IF(again_ms > 0, "again_s", again_ms / 1000));
+    store_callback_done(cb->all->gw->store, cb->key, cb->mark, again_ms, called, on_recorded, cb);
     free(called);
 }
 
-/* ---- telling ---------------------------------------------------------------------------- */
+/* ---- sending ---- */
 
-/* The pointer to it in the line; NULL: the end of the line. */
-static struct callback **find_in_line(struct callbacks *c, const struct callback *t)
+/* Returns the link that points to cb; for NULL, the link at the end of the queue. */
+static struct callback **find_link(struct callbacks *c, const struct callback *cb)
 {
-    struct callback **at = &c->line;
+    struct callback **at = &c->queue;
 
-    while (*at && *at != t)
+    while (*at && *at != cb)
         at = &(*at)->next;
     return at;
 }
 
-static void leave_line(struct callback *t, int status, const char *why)
+static void dequeue(struct callback *cb, int status, const char *why)
 {
-    *find_in_line(t->owner, t) = t->next;
-    on_posted(t, status, why);
+    *find_link(cb->all, cb) = cb->next;
+    record_outcome(cb, status, why);
 }
 
-static void move_line(struct callbacks *c);
+static void send_queued(struct callbacks *c);
 
-static void on_paused(void *ctx, const struct store_reply *reply)
-{
-    (void)ctx;
-    (void)reply; /* if the pause was not stored, the receiver asks for it again */
-}
-
+/* Storing the pause may fail: the receiver then asks for it again. */
 static void pause_receiver(const struct callback *refused)
 {
-    struct callbacks *c = refused->owner;
+    struct callbacks *c = refused->all;
 
-    store_callback_pause(c->gw->store, refused->receiver, refused->pause_ms, on_paused, NULL);
-    for (struct callback *t = c->line, *next; t; t = next) {
-        next = t->next;
-        if (t->called_ms || strcmp(t->receiver, refused->receiver) != 0)
+    store_callback_pause(c->gw->store, refused->receiver, refused->pause_ms, NULL, NULL);
+    for (struct callback *cb = c->queue, *next; cb; cb = next) {
+        next = cb->next;
+        if (cb->called_ms || strcmp(cb->receiver, refused->receiver) != 0)
             continue;
-        t->pause_ms = refused->pause_ms;
-        leave_line(t, 0, PAUSED);
+        cb->pause_ms = refused->pause_ms;
+        dequeue(cb, 0, PAUSED);
     }
 }
 
-static void on_answered(void *ctx, int status, int64_t retry_after_s, const char *why)
+static void on_response(void *ctx, int status, int64_t retry_after_s, const char *why)
 {
-    struct callback  *t = ctx;
-    struct callbacks *c = t->owner;
+    struct callback  *cb = ctx;
+    struct callbacks *c = cb->all;
 
     if (retry_after_s > 0) {
-        t->pause_ms = retry_after_s < GIVE_UP_MS / 1000 ? retry_after_s * 1000 : GIVE_UP_MS;
+        cb->pause_ms = retry_after_s < GIVE_UP_MS / 1000 ? retry_after_s * 1000 : GIVE_UP_MS;
         if (status == 429 || status == 503)
-            pause_receiver(t);
+            pause_receiver(cb);
     }
-    leave_line(t, status, why);
+    dequeue(cb, status, why);
     if (!c->ticker.is_closed)
-        move_line(c);
+        send_queued(c);
 }
 
-static void post(struct callback *t)
+static void post(struct callback *cb)
 {
-    const struct auth *auth = t->owner->gw->auth;
+    const struct auth *auth = cb->all->gw->auth;
     char               delivery[96];
     struct buf         signature = {0};
 
-    t->called_ms = mono_ms();
-    snprintf(delivery, sizeof delivery, "Millrace-Delivery: %s-%s", t->key + 4, t->mark);
+    cb->called_ms = mono_ms();
+    snprintf(delivery, sizeof delivery, "Millrace-Delivery: %s-%s", cb->key + 4, cb->mark);
     if (auth) {
         buf_text(&signature, "Millrace-Signature: ");
-        auth_sign(auth, t->sender, wall_ms() / 1000, &t->body, &signature);
+        auth_sign(auth, cb->sender, wall_ms() / 1000, &cb->body, &signature);
     }
-    post_send(t->owner->posts, t->url,
-              (const char *const[]){"Content-Type: application/json", delivery, signature.data, NULL}, &t->body,
-              on_answered, t);
+    client_post(cb->all->client, cb->url,
+                (const char *const[]){"Content-Type: application/json", delivery, signature.data, NULL}, &cb->body,
+                on_response, cb);
     buf_free(&signature);
 }
 
-static bool is_host_busy(const struct callback *t)
+static bool is_host_busy(const struct callback *cb)
 {
     int count = 0;
 
-    for (const struct callback *other = t->owner->line; other && count < POSTS_HOST_MAX; other = other->next)
-        count += other->called_ms && silent_is_same_host(other->url, t->url);
-    return count == POSTS_HOST_MAX;
+    for (const struct callback *other = cb->all->queue; other && count < CLIENT_HOST_MAX; other = other->next)
+        count += other->called_ms && *cb->host && strcmp(other->host, cb->host) == 0;
+    return count == CLIENT_HOST_MAX;
 }
 
-static void try_turn(struct callback *t)
+static void try_send(struct callback *cb)
 {
-    if (is_host_busy(t)) {
-        if (mono_ms() - t->lined_ms >= TURN_MS)
-            leave_line(t, 0, "its host is busy with other callbacks");
-    } else if (silent_is(&t->owner->silent, t->url, mono_ms())) {
-        leave_line(t, 0, "its host has not answered other callbacks in time");
+    if (is_host_busy(cb)) {
+        if (mono_ms() - cb->queued_ms >= QUEUE_MAX_MS)
+            dequeue(cb, 0, "its host is busy with other callbacks");
+    } else if (breaker_is_open(&cb->all->breaker, cb->host, mono_ms())) {
+        dequeue(cb, 0, "its host has not answered other callbacks in time");
     } else {
-        post(t);
+        post(cb);
     }
 }
 
-static void move_line(struct callbacks *c)
+static void send_queued(struct callbacks *c)
 {
-    for (struct callback *t = c->line, *next; t; t = next) {
-        next = t->next;
-        if (!t->called_ms)
-            try_turn(t);
+    for (struct callback *cb = c->queue, *next; cb; cb = next) {
+        next = cb->next;
+        if (!cb->called_ms)
+            try_send(cb);
     }
 }
 
 static void on_pause_read(void *ctx, const struct store_reply *reply)
 {
-    struct callback *t = ctx;
+    struct callback *cb = ctx;
 
-    if (t->owner->ticker.is_closed) {
-        callback_free(t);
+    if (cb->all->ticker.is_closed) {
+        callback_free(cb);
     } else if (reply->answer == STORE_LATER) {
-        t->pause_ms = reply->wait_ms;
-        on_posted(t, 0, PAUSED);
+        cb->pause_ms = reply->wait_ms;
+        record_outcome(cb, 0, PAUSED);
     } else {
-        t->lined_ms = mono_ms();
-        *find_in_line(t->owner, NULL) = t;
-        try_turn(t);
+        cb->queued_ms = mono_ms();
+        *find_link(cb->all, NULL) = cb;
+        try_send(cb);
     }
 }
 
-/* sender: the name of the key that it is signed with; NULL: of one without a name. */
-static void tell(struct callback *t, const char *url, const char *sender)
+/* sender names the key that signs the callback; NULL or "": a key without a name. */
+static void prepare(struct callback *cb, const char *url, const char *sender)
 {
     struct fault why;
     struct buf   receiver = {0};
-    char         host[SILENT_BYTES];
 
-    if (receivers_check_url(t->owner->gw->settings.callback_hosts, url, &why)) { /* the list is another one by now */
-        on_posted(t, 0, why.detail);
+    if (allowlist_check_url(cb->all->gw->settings.callback_hosts, url, &why)) { /* the list has changed */
+        record_outcome(cb, 0, why.detail);
         return;
     }
-    t->url = xstrdup(url);
-    t->sender = xstrdup(sender ? sender : "");
-    buf_printf(&receiver, "%s@%s", t->sender, silent_host(url, host) ? host : url);
-    t->receiver = buf_detach(&receiver);
-    store_callback_pause(t->owner->gw->store, t->receiver, 0, on_pause_read, t);
+    cb->url = xstrdup(url);
+    cb->sender = xstrdup(sender ? sender : "");
+    breaker_host(url, cb->host);
+    buf_printf(&receiver, "%s@%s", cb->sender, *cb->host ? cb->host : url);
+    cb->receiver = buf_detach(&receiver);
+    store_callback_pause(cb->all->gw->store, cb->receiver, 0, on_pause_read, cb);
 }
+
+/* ---- taking due callbacks ---- */
 
 static void on_job(void *ctx, const struct store_reply *reply)
 {
-    struct callback *t = ctx;
+    struct callback *cb = ctx;
 
     if (reply->answer != STORE_OK || !reply->record->options[JOB_OPTION_callback]) {
-        callback_free(t);
+        callback_free(cb);
         return;
     }
-    record_to_json(t->owner->gw, "", reply->record, &t->body);
-    tell(t, reply->record->options[JOB_OPTION_callback], reply->record->options[JOB_OPTION_sender]);
+    record_to_json(cb->all->gw, "", reply->record, &cb->body);
+    prepare(cb, reply->record->options[JOB_OPTION_callback], reply->record->options[JOB_OPTION_sender]);
 }
 
 static void on_group(void *ctx, const struct store_reply *reply)
 {
-    struct callback *t = ctx;
+    struct callback *cb = ctx;
 
     if (reply->answer != STORE_OK || !*reply->group->callback) {
-        callback_free(t);
+        callback_free(cb);
         return;
     }
-    group_to_json("", t->key + 4, reply->group, &t->body);
-    tell(t, reply->group->callback, t->owner->gw->auth ? owned_id_name(t->owner->gw->auth, t->key + 4) : "");
+    group_to_json("", cb->key + 4, reply->group, &cb->body);
+    prepare(cb, reply->group->callback, cb->all->gw->auth ? owned_id_name(cb->all->gw->auth, cb->key + 4) : "");
 }
 
 static void start(struct callbacks *c, const struct store_item *item)
 {
-    struct callback *t = xcalloc(1, sizeof *t);
+    struct callback *cb = xcalloc(1, sizeof *cb);
     long long        tries = 1, since = 0;
 
-    t->owner = c;
+    cb->all = c;
     c->active++;
-    snprintf(t->key, sizeof t->key, "%s", item->id);
-    sscanf(item->data, "%23s %lld %lld", t->mark, &tries, &since);
-    t->tries = tries;
-    t->since_ms = since;
-    if (strncmp(t->key, "job:", 4) == 0)
-        store_get(c->gw->store, t->key + 4, false, on_job, t);
+    snprintf(cb->key, sizeof cb->key, "%s", item->id);
+    sscanf(item->data, "%23s %lld %lld", cb->mark, &tries, &since);
+    cb->tries = tries;
+    cb->since_ms = since;
+    if (strncmp(cb->key, "job:", 4) == 0)
+        store_get(c->gw->store, cb->key + 4, false, on_job, cb);
     else
-        store_group_get(c->gw->store, t->key + 4, false, on_group, t);
+        store_group_get(c->gw->store, cb->key + 4, false, on_group, cb);
 }
 
 static void on_taken(void *ctx, const struct store_reply *reply)
 {
     struct callbacks *c = ctx;
 
-    c->is_asking = false;
+    c->is_taking = false;
     c->has_more = reply->answer == STORE_OK && reply->item_count > 0;
     for (size_t i = 0; c->has_more && i < reply->item_count; i++)
         start(c, &reply->items[i]);
 }
 
-static void ask(struct callbacks *c)
+static void take_due(struct callbacks *c)
 {
-    if (c->ticker.is_closed || c->is_asking || c->active > ACTIVE_MAX / 2 || !store_is_up(c->gw->store))
+    if (c->ticker.is_closed || c->is_taking || c->active > ACTIVE_MAX / 2 || !store_is_up(c->gw->store))
         return;
-    c->is_asking = true;
+    c->is_taking = true;
     store_callback_take(c->gw->store, ACTIVE_MAX - c->active, on_taken, c);
 }
 
-static void on_timer(void *ctx)
+static void on_tick(void *ctx)
 {
-    move_line(ctx);
-    ask(ctx);
+    send_queued(ctx);
+    take_due(ctx);
 }
 
 enum err callbacks_start(struct gateway *gw, struct fault *why)
 {
     struct callbacks *c;
-    enum err e;
+    enum err          e;
 
     if (!*gw->settings.callback_hosts)
         return ERR_OK;
-    e = receivers_check_list(gw->settings.callback_hosts, why);
+    e = allowlist_check(gw->settings.callback_hosts, why);
     if (!e)
         e = curl_load("MILLRACE_CALLBACK_HOSTS", why);
     if (e)
         return e;
     c = gw->callbacks = xcalloc(1, sizeof *c);
     c->gw = gw;
-    c->posts = posts_new(gw->loop, gw->settings.callback_hosts);
+    c->client = client_new(gw->loop, gw->settings.callback_hosts);
     ticker_init(&c->ticker, gw->loop, c);
-    ticker_every(&c->ticker, PERIOD_MS, PERIOD_MS, on_timer);
+    ticker_every(&c->ticker, PERIOD_MS, PERIOD_MS, on_tick);
     return ERR_OK;
 }
 
@@ -376,16 +374,16 @@ void callbacks_stop(struct gateway *gw)
     if (!c)
         return;
     ticker_close(&c->ticker);
-    posts_stop(c->posts);
-    for (struct callback *t = c->line, *next; t; t = next) {
-        next = t->next;
-        callback_free(t);
+    client_stop(c->client);
+    for (struct callback *cb = c->queue, *next; cb; cb = next) {
+        next = cb->next;
+        callback_free(cb);
     }
 }
 
 enum err callback_check(const struct gateway *gw, const char *url, struct fault *why)
 {
     if (!gw->callbacks)
-        return fault_set(why, ERR_PARAM, "this gateway calls nobody back: MILLRACE_CALLBACK_HOSTS is not set");
-    return receivers_check_url(gw->settings.callback_hosts, url, why);
+        return fault_set(why, ERR_PARAM, "callbacks are disabled: MILLRACE_CALLBACK_HOSTS is not set");
+    return allowlist_check_url(gw->settings.callback_hosts, url, why);
 }

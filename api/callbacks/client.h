@@ -1,31 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* client.h - POST requests to receivers of callbacks, by libcurl on the gateway's loop. */
+/* client.h - the HTTP client for callbacks: libcurl on the gateway's loop. */
 #ifndef MILLRACE_CLIENT_H
 #define MILLRACE_CLIENT_H
 
-#include <stdbool.h>
-#include <stdint.h>
 #include <uv.h>
 
 #include "common/buf.h"
 
-/* To one host at a time. More wait in libcurl, where their time for an answer runs already. */
-#define POSTS_HOST_MAX 4
+/* Connections to one host. Further requests wait inside libcurl, where their timeout is already running. */
+#define CLIENT_HOST_MAX 4
 
-struct posts;
+struct client;
 
-/* Needs libcurl loaded. receivers: MILLRACE_CALLBACK_HOSTS, borrowed. */
-struct posts *posts_new(uv_loop_t *loop, const char *receivers);
+/* Needs libcurl loaded. allowlist: MILLRACE_CALLBACK_HOSTS, borrowed. */
+struct client *client_new(uv_loop_t *loop, const char *allowlist);
 
-/* Posts under way end, and say so. To be called while the loop can run on; accepts NULL. */
-void posts_stop(struct posts *p);
+/* Ends the requests in flight with status 0. A later turn of the loop frees the client. */
+void client_stop(struct client *c);
 
-/* status: of the answer; 0: there was none, and why says why not. retry_after_s: what its Retry-After asks for, in
- * either form; 0 or less: nothing. */
-typedef void posted_fn(void *ctx, int status, int64_t retry_after_s, const char *why);
+/* status 0: there was no response, and why has the reason. retry_after_s: from Retry-After; 0 or less: absent. */
+typedef void client_fn(void *ctx, int status, int64_t retry_after_s, const char *why);
 
-/* body moves; headers, NULL at the end, are copied. fn is called later, once. */
-void post_send(struct posts *p, const char *url, const char *const headers[], struct buf *body, posted_fn *fn,
-               void *ctx);
+/* body is taken; headers end with NULL and are copied. fn is called once, later. */
+void client_post(struct client *c, const char *url, const char *const headers[], struct buf *body, client_fn *fn,
+                 void *ctx);
 
 #endif
