@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environments.c - GET /environments: in what sent programs run, as the operator lists it, with the versions that the
- * workers have found. */
+/* environments.c - combines the operator's list of environments with the versions that workers have reported. */
 #include "api/blobs/environments.h"
 
 #include <string.h>
@@ -11,16 +10,14 @@
 #include "api/reply/errors.h"
 #include "kinds/command/spec/list.h"
 
-/* Text of a worker, a JSON object; "{}" until one has told. */
-static const char *versions_of(const struct store_reply *reply, const char *name, size_t *len)
+static void put_versions(const struct store_reply *reply, const char *name, struct buf *out)
 {
     for (size_t i = 0; i < reply->item_count; i++)
         if (strcmp(reply->items[i].id, name) == 0) {
-            *len = reply->items[i].len;
-            return reply->items[i].data;
+            buf_append(out, reply->items[i].data, reply->items[i].len); /* a worker's JSON object */
+            return;
         }
-    *len = 2;
-    return "{}";
+    buf_text(out, "{}");
 }
 
 static bool is_allowed(const struct request *r, const struct command *c)
@@ -35,15 +32,12 @@ static bool is_allowed(const struct request *r, const struct command *c)
 static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
                             struct buf *out)
 {
-    size_t      len;
-    const char *versions = versions_of(reply, c->name, &len);
-
     buf_text(out, "{\"name\":");
     buf_json(out, c->name);
     buf_text(out, ",\"interpreter\":");
     buf_json(out, c->argv[0]);
     buf_text(out, ",\"versions\":");
-    buf_append(out, versions, len);
+    put_versions(reply, c->name, out);
     buf_printf(out, ",\"allowed\":%s", is_allowed(r, c) ? "true" : "false");
     buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
 }
@@ -51,8 +45,7 @@ static void put_environment(const struct request *r, const struct command *c, co
 static void on_versions(void *ctx, const struct store_reply *reply)
 {
     struct request        *r = ctx;
-    const struct gateway  *gw = request_gateway(r);
-    const struct commands *list = gw->limits.environments;
+    const struct commands *list = request_gateway(r)->limits.environments;
     const struct command  *c;
     struct buf             body = {0};
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* programs.c - programs that clients send: PUT /programs, GET /programs/ID.
+/* programs.c - stores uploaded programs.
  *
- * A program is a tar, and a blob that is called by its SHA-256: the same program is there once, whoever sends it. One
- * file becomes a tar with this file in it. It is looked through while it arrives, so that who sends it hears of a name
- * that leads out of its folder, and not who runs it. */
+ * A program is a tar archive in a blob named by its SHA-256, so equal programs are stored once. A single file is
+ * wrapped in a tar. An archive is validated while it arrives: an unsafe path fails the upload, not a later job.
+ */
 #include "api/blobs/programs.h"
 
 #include <ctype.h>
@@ -13,11 +13,11 @@
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
-#include "api/http/form.h"
-#include "api/gateway.h"
-#include "api/http/query.h"
-#include "api/auth/quota.h"
 #include "api/auth/program_auth.h"
+#include "api/auth/quota.h"
+#include "api/gateway.h"
+#include "api/http/form.h"
+#include "api/http/query.h"
 #include "api/input/spill.h"
 #include "common/store/tally.h"
 #include "common/sys/tar.h"
@@ -29,28 +29,28 @@ struct upload {
     struct request  *request;
     struct spill    *spill; /* owned */
     struct spilled  *blob;  /* belongs to spill */
-    struct untar    *check; /* owned: looks through a tar; NULL: the body is one file */
-    struct form     *form;  /* owned: around the file; NULL: there is none */
+    struct untar    *check; /* owned: validates a tar; NULL: the body is a single file */
+    struct form     *form;  /* owned; NULL: the body is not a multipart form */
     struct form_file file;
-    const char      *name;             /* of the one file; borrowed */
+    const char      *name;             /* of a single file; borrowed */
     uint64_t         size;             /* of the body so far */
-    char             id[JOB_ID_BYTES]; /* under which it counts for the key's limit: its name is known too late */
+    char             id[JOB_ID_BYTES]; /* names its quota reservation; the digest is known too late */
 };
 
-static const struct untar_callbacks nobody = {0};
+static const struct untar_callbacks no_callbacks = {0};
 
 static enum err check_name(const char *name, struct fault *why)
 {
     if (*name && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strlen(name) < 256)
         return ERR_OK;
-    return fault_set(why, ERR_PARAM, "name must be that of a file, without a slash, not '%.60s'", name);
+    return fault_set(why, ERR_PARAM, "name must be a file name without a slash, not '%.60s'", name);
 }
 
 static enum err check_size(const struct gateway *gw, uint64_t size, struct fault *why)
 {
     if (size <= (uint64_t)gw->settings.program_max)
         return ERR_OK;
-    return fault_set(why, ERR_TOO_LARGE, "a program has at most %lld bytes here (MILLRACE_PROGRAM_MAX)",
+    return fault_set(why, ERR_TOO_LARGE, "the program is larger than %lld bytes (MILLRACE_PROGRAM_MAX)",
                      (long long)gw->settings.program_max);
 }
 
@@ -72,10 +72,10 @@ static enum err put_in_buf(void *ctx, const void *bytes, size_t len)
     return ERR_OK;
 }
 
-/* What stands in front of the one file. Its length does not depend on the size, which only the end tells. */
+/* Appends the tar header of a single file. Its length does not depend on the size, so it can be reserved first. */
 static void write_head(const struct upload *u, struct buf *out)
 {
-    (void)!tar_begin_file(u->name, u->size, true, 0, put_in_buf, out); /* a buffer takes anything */
+    (void)!tar_begin_file(u->name, u->size, true, 0, put_in_buf, out); /* put_in_buf cannot fail */
 }
 
 static enum err begin(struct upload *u, struct fault *why)
@@ -88,7 +88,7 @@ static enum err begin(struct upload *u, struct fault *why)
     enum err        e = program_auth_check(u->request, &sender, why);
 
     if (!e && !gw->blobs)
-        e = fault_set(why, ERR_NO_BLOBS, "it has no MILLRACE_BLOB_DIR, where programs are kept");
+        e = fault_set(why, ERR_NO_BLOBS, "programs need a blob directory: set MILLRACE_BLOB_DIR");
     if (!e)
         e = query_only(u->request, why);
     if (!e && u->name)
@@ -102,7 +102,7 @@ static enum err begin(struct upload *u, struct fault *why)
     if (u->name)
         write_head(u, &head);
     else
-        u->check = untar_new(&nobody, NULL);
+        u->check = untar_new(&no_callbacks, NULL);
     e = spill_create(u->spill, NULL, -1, head.len, &u->blob, why);
     buf_free(&head);
     return e;
@@ -133,14 +133,14 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     request_fail_why(r, &why);
 }
 
-static enum err put_behind(void *ctx, const void *bytes, size_t len)
+static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
 {
     struct fault why;
 
     return spill_append(ctx, bytes, len, &why);
 }
 
-/* The rest of the tar around the one file, or whether the tar that came is whole. */
+/* Completes the tar around a single file, or checks that an uploaded tar is complete. */
 static enum err complete(struct upload *u, struct fault *why)
 {
     struct buf head = {0};
@@ -151,9 +151,9 @@ static enum err complete(struct upload *u, struct fault *why)
     write_head(u, &head);
     spill_set_head(u->blob, head.data);
     buf_free(&head);
-    e = tar_end_file(u->size, put_behind, u->blob);
+    e = tar_end_file(u->size, put_in_blob, u->blob);
     if (!e)
-        e = tar_end(put_behind, u->blob);
+        e = tar_end(put_in_blob, u->blob);
     return e ? fault_set(why, e, "the program cannot be stored") : ERR_OK;
 }
 
@@ -165,7 +165,7 @@ static void answer(struct request *r, int status, const struct blob_info *info)
     request_answer(r, status, "application/json", &body);
 }
 
-/* *is_new: as far as the caller can know. That another key has sent the same bytes is not revealed. */
+/* Records the sender. *is_new is from the sender's view: an equal upload by another key is not revealed. */
 static enum err note_sender(const struct request *r, const struct blob_info *info, bool *is_new, struct fault *why)
 {
     const struct gateway *gw = request_gateway(r);
@@ -181,15 +181,15 @@ static void on_stored(void *ctx, enum err e, const struct fault *why)
     struct upload          *u = ctx;
     const char             *name;
     const struct blob_info *info = e ? NULL : spill_info(u->spill, 0, &name);
-    struct fault            unnoted;
+    struct fault            note_error;
     bool                    is_new = false;
     char                    path[SHA256_DIGITS + 16];
 
     request_gateway(u->request)->submits--;
     if (e || info->was_there)
         quota_release(request_gateway(u->request), request_caller(u->request), u->id);
-    if (e || note_sender(u->request, info, &is_new, &unnoted)) {
-        request_fail_why(u->request, e ? why : &unnoted);
+    if (e || note_sender(u->request, info, &is_new, &note_error)) {
+        request_fail_why(u->request, e ? why : &note_error);
         return;
     }
     store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
@@ -199,13 +199,13 @@ static void on_stored(void *ctx, enum err e, const struct fault *why)
     answer(u->request, is_new ? 201 : 200, info);
 }
 
-static void on_room(void *ctx, const struct denial *no)
+static void on_admitted(void *ctx, const struct denial *denial)
 {
     struct upload *u = ctx;
 
-    if (no) {
+    if (denial) {
         request_gateway(u->request)->submits--;
-        quota_refuse(u->request, no);
+        quota_refuse(u->request, denial);
     } else {
         spill_seal_by_digest(u->spill, on_stored, u);
     }
@@ -223,7 +223,7 @@ static void put_end(struct request *r)
     }
     request_gateway(r)->submits++;
     job_id_new(u->id);
-    quota_admit_upload(r, u->id, (int64_t)u->size, on_room, u);
+    quota_admit_upload(r, u->id, (int64_t)u->size, on_admitted, u);
 }
 
 static void put_gone(struct request *r)
@@ -238,9 +238,7 @@ static void put_gone(struct request *r)
 
 const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
 
-/* ---- GET --------------------------------------------------------------------------- */
-
-/* Whether it is there for the caller; then it stays for a while: who asks is about to use it. */
+/* Returns true if the caller can use the program. Touches the blob, so that the sweep keeps it for the next job. */
 static bool find(const struct request *r, const char *id, struct blob_info *info)
 {
     const struct gateway *gw = request_gateway(r);
@@ -262,7 +260,7 @@ static void get_end(struct request *r)
 {
     struct blob_info info;
     struct fault     why;
-    char             id[SHA256_DIGITS + 2]; /* one more: what is too long stays too long */
+    char             id[SHA256_DIGITS + 2]; /* one spare byte, so that an overlong id stays invalid */
 
     snprintf(id, sizeof id, "%s", request_segment(r));
     for (char *c = id; *c; c++)
@@ -271,7 +269,7 @@ static void get_end(struct request *r)
         answer(r, 200, &info);
         return;
     }
-    fault_set(&why, ERR_NOT_FOUND, "there is no program '%.64s'; PUT /programs sends one", id);
+    fault_set(&why, ERR_NOT_FOUND, "there is no program '%.64s'; upload it with PUT /programs", id);
     request_fail_why(r, &why);
 }
 

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* programs.h - programs that clients send: PUT /programs, GET /programs/ID. */
+/* programs.h - PUT /programs and GET /programs/ID: upload a program, and check that it is still stored. */
 #ifndef MILLRACE_BLOBS_PROGRAMS_H
 #define MILLRACE_BLOBS_PROGRAMS_H
-
-#include "api/http/http.h"
 
 extern const struct handler program_put_handler, program_get_handler;
 
