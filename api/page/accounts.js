@@ -2,9 +2,9 @@
 /* accounts.js - what each owner has used in a month or on a day, and the days of one owner. */
 import { get } from "./api.js";
 import { live } from "./live.js";
-import { empty, h, renew, table, tell } from "./parts.js";
-import { maySeeAll } from "./rights.js";
-import { bytes, many, now, number, span, sum } from "./words.js";
+import { empty, h, renew, table, tell } from "./dom.js";
+import { maySeeAll } from "./roles.js";
+import { bytes, many, now, number, span, sum } from "./format.js";
 
 const MONTH = "2027-01".length,
     DAY = "2027-01-31".length;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* api.js - the calls of the gateway that this page came from. */
 
-import { hear } from "./words.js";
+import { hear } from "./format.js";
 
 /** What the gateway refused, with the code and the sentence that it gave; "no-answer": it could not be reached. */
 export class Problem extends Error {

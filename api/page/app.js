@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* app.js - the frame: who may look, which view stands, keys, light and dark. */
 import { accounts } from "./accounts.js";
-import { needKey } from "./acts.js";
+import { needKey } from "./actions.js";
 import { call, json } from "./api.js";
-import { door, closed } from "./door.js";
+import { door, closed } from "./signin.js";
 import { deadCount } from "./health.js";
 import { live, on, outage, rest } from "./live.js";
-import { h, icon, renew, tip, tipOff, toasts, wheel } from "./parts.js";
-import { number } from "./words.js";
+import { h, icon, renew, tip, tipOff, toasts, wheel } from "./dom.js";
+import { number } from "./format.js";
 import { dead } from "./dead.js";
 import { groups } from "./groups.js";
 import { job } from "./job.js";
 import { jobs } from "./jobs.js";
 import { overview } from "./overview.js";
-import { mayChange, maySeeAll, setRole } from "./rights.js";
+import { mayChange, maySeeAll, setRole } from "./roles.js";
 import { running } from "./running.js";
 import { schedules } from "./schedules.js";
 import { spread } from "./stream.js";

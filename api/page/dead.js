@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* dead.js - messages that no worker could read as a job, and why. */
-import { once } from "./acts.js";
+import { once } from "./actions.js";
 import { get } from "./api.js";
 import { live } from "./live.js";
-import { empty, h, kind, renew, table } from "./parts.js";
-import { mayOperate } from "./rights.js";
-import { ago, bytes, many, short } from "./words.js";
+import { empty, h, kind, renew, table } from "./dom.js";
+import { mayOperate } from "./roles.js";
+import { ago, bytes, many, short } from "./format.js";
 
 const MOST = 1000;
 

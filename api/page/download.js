@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* download.js - links to results, with a name for the file. */
 import { urlOf } from "./api.js";
-import { h, icon } from "./parts.js";
-import { bytes, short } from "./words.js";
+import { h, icon } from "./dom.js";
+import { bytes, short } from "./format.js";
 
 const EXTENSIONS = {
     "image/jpeg": "jpg",

@@ -2,8 +2,8 @@
 /* filters.js - the controls above the list of jobs, with how many jobs each choice has. */
 import { get } from "./api.js";
 import { on, onMove } from "./live.js";
-import { h, icon, renew } from "./parts.js";
-import { STATES, clock, now, number, short, sum } from "./words.js";
+import { h, icon, renew } from "./dom.js";
+import { STATES, clock, now, number, short, sum } from "./format.js";
 
 const FIELDS = { label: "Label", error: "Text of the error" };
 const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "Last 24 hours": 1440 };

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* groups.js - many jobs as one: all groups, one as a map of cells, and the tiles of a large product. */
-import { once } from "./acts.js";
+import { once } from "./actions.js";
 import { get } from "./api.js";
 import { drawn, fit, paint } from "./canvas.js";
 import { onMove } from "./live.js";
-import { code, empty, h, head, icon, panel, renew, state, table, tell, tipAt, tipOff } from "./parts.js";
-import { mayChange } from "./rights.js";
-import { STATES, ago, many, number, short } from "./words.js";
+import { code, empty, h, head, icon, panel, renew, state, table, tell, tipAt, tipOff } from "./dom.js";
+import { mayChange } from "./roles.js";
+import { STATES, ago, many, number, short } from "./format.js";
 
 /* The letters of GET /groups/ID/states. */
 const LETTERS = {

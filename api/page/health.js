@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.js - what needs somebody, each trouble with its remedy. */
 import { get } from "./api.js";
-import { h, notice } from "./parts.js";
-import { maySeeAll } from "./rights.js";
-import { list, many } from "./words.js";
+import { h, notice } from "./dom.js";
+import { maySeeAll } from "./roles.js";
+import { list, many } from "./format.js";
 
 /** How many messages are dead; 0 while RabbitMQ cannot say. Reading them keeps others from replaying one meanwhile, so
  * once a minute is enough. */

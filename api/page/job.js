@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* job.js - where one job is, how it ended, and what came of it. */
-import { act, curl, verbsOf, wordOf } from "./acts.js";
+import { act, curl, verbsOf, wordOf } from "./actions.js";
 import { call, get } from "./api.js";
 import { onMove } from "./live.js";
 import { output } from "./output.js";
-import { code, empty, h, head, kind, panel, record, renew, state, tell } from "./parts.js";
+import { code, empty, h, head, kind, panel, record, renew, state, tell } from "./dom.js";
 import { result } from "./result.js";
 import {
     ago,
@@ -19,7 +19,7 @@ import {
     seconds,
     short,
     span,
-} from "./words.js";
+} from "./format.js";
 import { tiles } from "./groups.js";
 
 /** One sentence: where it is, or how it ended. */

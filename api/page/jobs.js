@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* jobs.js - which jobs there are, and why some failed. */
-import { act, actOnAll, verbsOf, verbsOfAll, wordOf, wordOfAll } from "./acts.js";
+import { act, actOnAll, verbsOf, verbsOfAll, wordOf, wordOfAll } from "./actions.js";
 import { get } from "./api.js";
 import { CONDITIONS, Filters, queryOf } from "./filters.js";
 import { onMove } from "./live.js";
-import { h, icon, kind, renew, state, toast } from "./parts.js";
-import { mayChange } from "./rights.js";
-import { bytes, clock, host, isDelayed, many, number, parameters, short, span, sum } from "./words.js";
+import { h, icon, kind, renew, state, toast } from "./dom.js";
+import { mayChange } from "./roles.js";
+import { bytes, clock, host, isDelayed, many, number, parameters, short, span, sum } from "./format.js";
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;

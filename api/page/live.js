@@ -3,9 +3,9 @@
  *
  * isFrame, where a function takes it: the task belongs to the frame and outlives the view. */
 import { Problem } from "./api.js";
-import { h, notice, renew } from "./parts.js";
+import { h, notice, renew } from "./dom.js";
 import { subscribe } from "./stream.js";
-import { clock } from "./words.js";
+import { clock } from "./format.js";
 
 const CALM_MS = 10000; /* between two calls while no job moves: records also expire, and groups are made */
 const THRIFT = 10; /* a gateway that takes long has much to do: a pause is so many times as long as the call */

@@ -2,8 +2,8 @@
 /* matrix.js - a product: all of it as a heat map, and a window of its numbers. */
 import { json } from "./api.js";
 import { drawn, fit, paint } from "./canvas.js";
-import { h, panel } from "./parts.js";
-import { bytes, number } from "./words.js";
+import { h, panel } from "./dom.js";
+import { bytes, number } from "./format.js";
 import { download } from "./download.js";
 
 const CELLS = 200; /* of the heat map, on each side at most */

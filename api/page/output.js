@@ -2,7 +2,7 @@
 /* output.js - what the program of a job prints, while it runs and afterwards. */
 import { json, urlOf } from "./api.js";
 import { live } from "./live.js";
-import { h, icon, panel, tell } from "./parts.js";
+import { h, icon, panel, tell } from "./dom.js";
 
 /* It asks, because an answer that waits would hold one of the browser's six connections for each window. */
 const EVERY_MS = 500;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* overview.js - is all well, what waits, and who works? */
-import { curl, pause, resume } from "./acts.js";
+import { curl, pause, resume } from "./actions.js";
 import { get } from "./api.js";
 import { drawn } from "./canvas.js";
 import { deadCount, failures, troubles } from "./health.js";
 import { live, on } from "./live.js";
-import { choice, code, colour, h, icon, kind, notice, panel, renew, tell } from "./parts.js";
-import { drawLine, drawPast, prepare, rate } from "./past.js";
-import { mayOperate, maySeeAll } from "./rights.js";
-import { times, within } from "./times.js";
-import { bytes, capital, clock, many, number, span, sum } from "./words.js";
+import { choice, code, colour, h, icon, kind, notice, panel, renew, tell } from "./dom.js";
+import { drawLine, drawPast, prepare, rate } from "./charts.js";
+import { mayOperate, maySeeAll } from "./roles.js";
+import { times, within } from "./histograms.js";
+import { bytes, capital, clock, many, number, span, sum } from "./format.js";
 
 /* ---- one sentence for somebody who was woken up ------------------------------------------- */
 

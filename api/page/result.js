@@ -2,8 +2,8 @@
 /* result.js - what came of a job: numbers, a picture, text, or a file to download. */
 import { call, json, urlOf } from "./api.js";
 import { download, extension, plain } from "./download.js";
-import { code, h, panel } from "./parts.js";
-import { bytes } from "./words.js";
+import { code, h, panel } from "./dom.js";
+import { bytes } from "./format.js";
 import { matrix } from "./matrix.js";
 
 const TEXT_BYTES = 65536; /* of a text, what is shown of it */

@@ -7,8 +7,8 @@ import { get } from "./api.js";
 import { drawn, fit, paint, paintKind, write } from "./canvas.js";
 import { missing } from "./health.js";
 import { on, onMove } from "./live.js";
-import { h, icon, kind, middle, panel, renew, state, tell, tipAt, tipOff } from "./parts.js";
-import { isOver, many, named, now, number, seconds, short, span, sum } from "./words.js";
+import { h, icon, kind, middle, panel, renew, state, tell, tipAt, tipOff } from "./dom.js";
+import { isOver, many, named, now, number, seconds, short, span, sum } from "./format.js";
 import { noWorker } from "./workers.js";
 
 const PAST_S = 180; /* on a wide screen */

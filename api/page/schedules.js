@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* schedules.js - jobs that are made again and again: when, what came of it last, and the next one. */
-import { once } from "./acts.js";
+import { once } from "./actions.js";
 import { get } from "./api.js";
 import { live } from "./live.js";
-import { empty, h, kind, notice, renew, table } from "./parts.js";
-import { mayChange } from "./rights.js";
-import { ago, clock, many, number, seconds, short, span } from "./words.js";
+import { empty, h, kind, notice, renew, table } from "./dom.js";
+import { mayChange } from "./roles.js";
+import { ago, clock, many, number, seconds, short, span } from "./format.js";
 
 const nameOf = (schedule) => schedule.name || `Schedule ${short(schedule.id)}`;
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* try.js - a first job from the page, with the line that does the same from a shell. */
-import { curl } from "./acts.js";
+import { curl } from "./actions.js";
 import { get, json } from "./api.js";
 import { live } from "./live.js";
-import { code, h, head, state } from "./parts.js";
+import { code, h, head, state } from "./dom.js";
 import { result } from "./result.js";
-import { isOver, now, seconds, short, span } from "./words.js";
+import { isOver, now, seconds, short, span } from "./format.js";
 
 /* What has been sent from here: it stays while the page is open. */
 const sent = h("ol", { class: "sent" });

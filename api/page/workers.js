@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* workers.js - who is here, for what, and since when. */
 import { on } from "./live.js";
-import { colour, empty, h, middle, renew, table, tell } from "./parts.js";
-import { list, many, named, number, seconds, span, sum } from "./words.js";
+import { colour, empty, h, middle, renew, table, tell } from "./dom.js";
+import { list, many, named, number, seconds, span, sum } from "./format.js";
 
 export const noWorker = () =>
     empty(

@@ -82,7 +82,7 @@ def page_files(fleet):
 
 def test_all_files_exist_and_are_small(fleet):
     found = page_files(fleet)
-    assert {"/page/style.css", "/page/app.js", "/page/door.js"} <= set(found)
+    assert {"/page/style.css", "/page/app.js", "/page/signin.js"} <= set(found)
     assert {answer.headers["Content-Encoding"] for answer in found.values()} == {"gzip"}
     assert sum(int(answer.headers["Content-Length"]) for answer in found.values()) < 150_000
     refused(fleet.call("GET", "/page/none.js"), 404, "not-found")

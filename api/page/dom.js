@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* parts.js - what every view is made of.
+/* dom.js - what every view is made of.
  *
  * Text is always set as text, never as markup: names, errors and outputs are other people's. */
-import { STATES, sum } from "./words.js";
+import { STATES, sum } from "./format.js";
 
 /** h("td", {class: "right", onclick: f}, "text", node, [more]); what is null, undefined or false is left out. */
 export function h(name, props, ...children) {

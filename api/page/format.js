@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* words.js - numbers, times and states as people read them. */
+/* format.js - numbers, times and states as people read them. */
 
 const NO_BREAK = "\u00a0";
 

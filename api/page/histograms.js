@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* times.js - how long jobs wait and run, by kind: the fleet counts them in steps, and GET /metrics has the counts. */
+/* histograms.js - how long jobs wait and run, by kind: the fleet counts them in steps, and GET /metrics has the counts. */
 import { call } from "./api.js";
 
 const LINE = /^millrace_job_(wait|run)_seconds_bucket\{kind="([^"]+)",le="([^"]+)"\} (\S+)$/gm;

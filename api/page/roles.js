@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* rights.js - what the key may do that has opened this page, so that nothing is offered which the gateway refuses. */
+/* roles.js - what the key may do that has opened this page, so that nothing is offered which the gateway refuses. */
 
 /* One without a role may do all, and so may who needs no key. */
 let role = "admin";

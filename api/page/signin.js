@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* door.js - signing in, and why the page stays closed. */
+/* signin.js - signing in, and why the page stays closed. */
 import { call } from "./api.js";
-import { h, wheel } from "./parts.js";
+import { h, wheel } from "./dom.js";
 
 const brand = () => h("h1", { class: "brand" }, wheel(28), "Millrace");
 

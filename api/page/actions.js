@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* acts.js - what can be done with jobs, messages and groups. Each act asks first, and shows the same as a line for a
+/* actions.js - what can be done with jobs, messages and groups. Each act asks first, and shows the same as a line for a
  * shell. */
 import { call, json, urlOf } from "./api.js";
-import { confirm, toast } from "./parts.js";
-import { mayChange } from "./rights.js";
-import { capital, many } from "./words.js";
+import { confirm, toast } from "./dom.js";
+import { mayChange } from "./roles.js";
+import { capital, many } from "./format.js";
 
 /** The key of a shell that has one, where this gateway asks for one. */
 const key = { isNeeded: false };

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* past.js - the past hours as pictures: what waited above, who worked below, on one axis of time.
+/* charts.js - the past hours as pictures: what waited above, who worked below, on one axis of time.
  *
  * A number that nobody knows is null, and leaves a gap. */
 import { fit, paint, paintKind, write } from "./canvas.js";
-import { clock, many, number, sum } from "./words.js";
+import { clock, many, number, sum } from "./format.js";
 
 const isKnown = (value) => value !== null;
 
