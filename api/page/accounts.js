@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* accounts.js - what each owner has used in a month or on a day, and the days of one owner. */
+/* accounts.js - the view of each sender's usage in a month or a day, and of one sender's days. */
 import { get } from "./api.js";
-import { live } from "./live.js";
-import { empty, h, renew, table, tell } from "./dom.js";
+import { poll } from "./live.js";
+import { empty, h, setChildren, table, setText } from "./dom.js";
 import { maySeeAll } from "./roles.js";
-import { bytes, many, now, number, span, sum } from "./format.js";
+import { bytes, plural, now, number, duration, sum } from "./format.js";
 
 const MONTH = "2027-01".length,
     DAY = "2027-01-31".length;
@@ -20,7 +20,7 @@ const nameOf = (period) =>
         timeZone: "UTC",
     });
 
-/** The month or day that is so many later. */
+/** Returns the period `by` months or days later. */
 function shifted(period, by) {
     const date = new Date(period);
     if (period.length === DAY) date.setUTCDate(date.getUTCDate() + by);
@@ -31,21 +31,21 @@ function shifted(period, by) {
 const path = (period, sender = "") => `/accounts?${new URLSearchParams(sender ? { period, sender } : { period })}`;
 
 /* Whole days would be too coarse for a bill. */
-const cpu = (seconds) => (seconds < 86000 ? span(seconds) : `${number(Math.round(seconds / 3600))}\u00a0h`);
+const cpu = (seconds) => (seconds < 86000 ? duration(seconds) : `${number(Math.round(seconds / 3600))}\u00a0h`);
 
-function row(used, period, total) {
-    const name = used.day ? nameOf(used.day) : used.sender,
-        percent = total ? (100 * used.cpu_seconds) / total : 0,
-        href = `#${used.day ? path(used.day) : path(period.slice(0, MONTH), used.sender)}`;
+function row(usage, period, total) {
+    const name = usage.day ? nameOf(usage.day) : usage.sender,
+        percent = total ? (100 * usage.cpu_seconds) / total : 0,
+        href = `#${usage.day ? path(usage.day) : path(period.slice(0, MONTH), usage.sender)}`;
     return h(
         "tr",
         null,
         h("td", { class: "clip keep w", title: name }, maySeeAll() ? h("a", { href }, name) : name),
-        h("td", { class: "right keep t", title: `${used.cpu_seconds} s` }, cpu(used.cpu_seconds)),
+        h("td", { class: "right keep t", title: `${usage.cpu_seconds} s` }, cpu(usage.cpu_seconds)),
         h("td", { class: "soft" }, h("span", { class: "used", "--part": `${percent}%` }), `${Math.round(percent)} %`),
-        h("td", { class: "right" }, number(used.jobs)),
-        h("td", { class: "right soft" }, bytes(used.input_bytes)),
-        h("td", { class: "right soft" }, bytes(used.result_bytes)),
+        h("td", { class: "right" }, number(usage.jobs)),
+        h("td", { class: "right soft" }, bytes(usage.input_bytes)),
+        h("td", { class: "right soft" }, bytes(usage.result_bytes)),
     );
 }
 
@@ -58,41 +58,38 @@ const COLUMNS = [
 ];
 
 function links(period, sender) {
-    const link = (word, to, whose = sender) => h("a", { class: "button", href: `#${path(to, whose)}` }, word);
+    const link = (label, to, who = sender) => h("a", { class: "button", href: `#${path(to, who)}` }, label);
     return h(
         "div",
-        { class: "acts" },
-        sender && maySeeAll() && link("All owners", period, ""),
+        { class: "actions" },
+        sender && maySeeAll() && link("All senders", period, ""),
         period.length === DAY ? link("Whole month", period.slice(0, MONTH)) : link("Today", today()),
         link("Earlier", shifted(period, -1)),
         shifted(period, 1) <= today() && link("Later", shifted(period, 1)),
     );
 }
 
-export function accounts(main, place) {
-    const { query } = place,
+export function accounts(main, route) {
+    const { query } = route,
         period = isPeriod(query.get("period")) ? query.get("period") : today().slice(0, MONTH),
         sender = (maySeeAll() && query.get("sender")) || "",
         title = h("h1", null, `${sender || (maySeeAll() ? "Accounts" : "Your account")}, ${nameOf(period)}`),
-        more = h("p"),
+        summary = h("p"),
         box = h("div");
-    main.append(h("div", { class: "head" }, h("div", null, title, more), links(period, sender)), box);
-    live(async () => {
+    main.append(h("div", { class: "head" }, h("div", null, title, summary), links(period, sender)), box);
+    poll(async () => {
         const { accounts: all, days } = await get(path(period, sender)),
-            total = sum(all.map((used) => used.cpu_seconds)),
-            jobs = sum(all.map((used) => used.jobs)),
+            total = sum(all.map((usage) => usage.cpu_seconds)),
+            jobs = sum(all.map((usage) => usage.jobs)),
             shown = days?.length ? days : [...all].sort((a, b) => b.cpu_seconds - a.cpu_seconds),
-            rows = shown.map((used) => row(used, period, total)),
-            columns = [[shown === days ? "Day" : "Owner", 0], ...COLUMNS];
-        tell(more, all.length ? `${many(jobs, "job")} and ${cpu(total)} of CPU time. Days are those of UTC.` : "");
-        renew(
+            rows = shown.map((usage) => row(usage, period, total)),
+            columns = [[shown === days ? "Day" : "Sender", 0], ...COLUMNS];
+        setText(summary, all.length ? `${plural(jobs, "job")} and ${cpu(total)} of CPU time. Days are in UTC.` : "");
+        setChildren(
             box,
             all.length
-                ? h("section", { class: "panel list still" }, table(columns, h("tbody", null, rows)))
-                : empty(
-                      "Nothing was used",
-                      "A job counts for the name of its key. Jobs without a key have no account.",
-                  ),
+                ? h("section", { class: "panel list inert-rows" }, table(columns, h("tbody", null, rows)))
+                : empty("Nothing was used", "Usage is counted by key name. Jobs without a key have no account."),
         );
     }, 5000);
 }

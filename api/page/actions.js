@@ -1,29 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* actions.js - what can be done with jobs, messages and groups. Each act asks first, and shows the same as a line for a
- * shell. */
+/* actions.js - changes that a user can make. Most ask for confirmation and show the equivalent shell command. */
 import { call, json, urlOf } from "./api.js";
 import { confirm, toast } from "./dom.js";
 import { mayChange } from "./roles.js";
-import { capital, many } from "./format.js";
+import { capitalize, plural } from "./format.js";
 
-/** The key of a shell that has one, where this gateway asks for one. */
+/** Whether shell commands need an Authorization header. */
 const key = { isNeeded: false };
 export const needKey = () => {
     key.isNeeded = true;
 };
 
-/** A line for a shell that does what this page does. */
-export const curl = (words, path) =>
-    `curl ${key.isNeeded ? '-H "Authorization: Bearer $MILLRACE_API_KEY" ' : ""}${words}${words && " "}'${urlOf(path)}'`;
+/** Returns the curl command for a request. */
+export const curl = (options, path) =>
+    `curl ${key.isNeeded ? '-H "Authorization: Bearer $MILLRACE_API_KEY" ' : ""}${options}${options && " "}'${urlOf(path)}'`;
 
-/* path and method of the call; what is asked, and what was done */
+/* Actions on single jobs: the request, and the texts of the dialog and the toast. */
 const VERBS = {
     retry: {
         method: "POST",
         path: (id) => `/jobs/${id}/retry`,
-        word: "Retry",
-        keep: "Leave it",
-        keepAll: "Leave them",
+        label: "Retry",
+        cancelLabel: "Leave it",
+        cancelLabelAll: "Leave them",
         text: "The job runs again with its original input.",
         textAll: "They run again with their original inputs.",
         done: "waiting again",
@@ -31,20 +30,20 @@ const VERBS = {
     cancel: {
         method: "DELETE",
         path: (id) => `/jobs/${id}`,
-        word: "Cancel",
-        keep: "Keep it",
-        keepAll: "Keep them",
+        label: "Cancel",
+        cancelLabel: "Keep it",
+        cancelLabelAll: "Keep them",
         isDanger: true,
         text: "If it runs, it is stopped, and what it has computed is lost.",
-        textAll: "Those that run are stopped, and what they have computed is lost.",
+        textAll: "Running jobs are stopped, and what they have computed is lost.",
         done: "cancelled",
     },
     forget: {
         method: "DELETE",
         path: (id) => `/jobs/${id}/result`,
-        word: "Remove the result of",
-        keep: "Keep it",
-        keepAll: "Keep them",
+        label: "Remove the result of",
+        cancelLabel: "Keep it",
+        cancelLabelAll: "Keep them",
         isDanger: true,
         text: "The result is deleted for good. The record of the job stays.",
         textAll: "The results are deleted for good. The records of the jobs stay.",
@@ -52,7 +51,7 @@ const VERBS = {
     },
 };
 
-/** What may be done with a job in this state. */
+/** Returns the actions that the user may apply to a job in this state. */
 export const verbsOf = (state) =>
     (mayChange() &&
         {
@@ -63,45 +62,48 @@ export const verbsOf = (state) =>
             completed: ["forget"],
         }[state]) ||
     [];
-export const wordOf = (verb) => (verb === "forget" ? "Remove result" : VERBS[verb].word);
+export const labelOf = (verb) => (verb === "forget" ? "Remove result" : VERBS[verb].label);
 
-function line(verb, ids) {
+function shellCommand(verb, ids) {
     const { method, path } = VERBS[verb],
-        words = `-X ${method}`;
-    if (ids.length === 1) return curl(words, path(ids[0]));
-    return `for id in ${ids.join(" ")}; do\n    ${curl(words, path("$id")).replace(/'(.*)'$/, '"$1"')}\ndone`;
+        options = `-X ${method}`;
+    if (ids.length === 1) return curl(options, path(ids[0]));
+    return `for id in ${ids.join(" ")}; do\n    ${curl(options, path("$id")).replace(/'(.*)'$/, '"$1"')}\ndone`;
 }
 
-/** Asks, acts on each of these jobs, and tells how it went. Resolves to whether anything was done. */
-export async function act(verb, ids) {
+/** Asks for confirmation, applies the action to each job, and shows the outcome. Resolves to whether any succeeded. */
+export async function runAction(verb, ids) {
     const v = VERBS[verb],
         isOne = ids.length === 1,
-        what = isOne ? "this job" : many(ids.length, "job");
-    const isWanted = await confirm({
-        title: `${v.word} ${what}?`,
+        what = isOne ? "this job" : plural(ids.length, "job");
+    const isConfirmed = await confirm({
+        title: `${v.label} ${what}?`,
         text: isOne ? v.text : v.textAll,
-        line: line(verb, ids),
-        keep: isOne ? v.keep : v.keepAll,
-        act: isOne ? wordOf(verb) : `${wordOf(verb)} (${ids.length})`,
+        command: shellCommand(verb, ids),
+        cancelLabel: isOne ? v.cancelLabel : v.cancelLabelAll,
+        okLabel: isOne ? labelOf(verb) : `${labelOf(verb)} (${ids.length})`,
         isDanger: v.isDanger,
     });
-    if (!isWanted) return false;
-    const refusals = [];
-    for (const id of ids) await call(v.method, v.path(id)).catch((problem) => refusals.push(problem.message));
-    const done = ids.length - refusals.length;
-    if (done) toast(isOne ? `The job is ${v.done}.` : `${many(done, "job")} ${done === 1 ? "is" : "are"} ${v.done}.`);
-    if (refusals.length)
-        toast(isOne ? refusals[0] : `${many(refusals.length, "job")} refused it. The first: ${refusals[0]}`, true);
+    if (!isConfirmed) return false;
+    const errors = [];
+    for (const id of ids) await call(v.method, v.path(id)).catch((problem) => errors.push(problem.message));
+    const done = ids.length - errors.length;
+    if (done) toast(isOne ? `The job is ${v.done}.` : `${plural(done, "job")} ${done === 1 ? "is" : "are"} ${v.done}.`);
+    if (errors.length)
+        toast(
+            isOne ? errors[0] : `${plural(errors.length, "job")} could not be changed. First error: ${errors[0]}`,
+            true,
+        );
     return done > 0;
 }
 
-/* The same done with all jobs that fit: method and path of the call, what is asked, and what was done. */
-const ALL = {
-    retry: { method: "POST", path: "/jobs/retry", word: "Retry", text: VERBS.retry.textAll, done: "waiting again" },
+/* Bulk operations on all jobs that match a filter. */
+const BULK_VERBS = {
+    retry: { method: "POST", path: "/jobs/retry", label: "Retry", text: VERBS.retry.textAll, done: "waiting again" },
     cancel: {
         method: "DELETE",
         path: "/jobs",
-        word: "Cancel",
+        label: "Cancel",
         text: VERBS.cancel.textAll,
         done: "cancelled",
         isDanger: true,
@@ -109,15 +111,15 @@ const ALL = {
     forget: {
         method: "POST",
         path: "/jobs/forget",
-        word: "Delete",
+        label: "Delete",
         text: "Their records and results are deleted for good.",
         done: "deleted",
         isDanger: true,
     },
 };
 
-/** What can be done with all jobs in this state, or in any. */
-export const verbsOfAll = (state) =>
+/** Returns the bulk operations that the user may apply to jobs in this state; "" is any state. */
+export const bulkVerbsOf = (state) =>
     mayChange()
         ? ({
               "": ["cancel", "retry", "forget"],
@@ -126,11 +128,13 @@ export const verbsOfAll = (state) =>
               cancelled: ["forget"],
           }[state] ?? ["cancel"])
         : [];
-export const wordOfAll = (verb) => ALL[verb].word;
+export const bulkLabelOf = (verb) => BULK_VERBS[verb].label;
 
-/* What takes longer than an answer may, the gateways go on with. */
-async function finish(begun) {
-    let found = begun;
+const SKIPPED = { retry: "the input is no longer kept", forget: "needed by other jobs" };
+
+/* Polls a bulk operation until it has ended. */
+async function awaitBulk(operation) {
+    let found = operation;
     while (found.state === "running") {
         await new Promise((resolve) => setTimeout(resolve, 1000));
         found = await json("GET", `/acts/${found.id}`);
@@ -138,7 +142,7 @@ async function finish(begun) {
     return found;
 }
 
-/** The same conditions, without the jobs that are accepted from now on: whoever says yes has not seen those counted. */
+/** Limits the filter to jobs that exist now, so that the user confirms a count that cannot grow. null: none match. */
 async function untilNow(query) {
     const { jobs } = await json("GET", `/jobs?${query}&limit=1`),
         fixed = new URLSearchParams(query);
@@ -148,22 +152,23 @@ async function untilNow(query) {
     return fixed.toString().replaceAll("%3A", ":");
 }
 
-/** Counts the jobs that fit, asks, and acts on them. query: their conditions. Resolves to whether anything was done. */
-export async function actOnAll(verb, query) {
-    const { method, path, word, text, done, isDanger } = ALL[verb];
+/** Counts the matching jobs, asks for confirmation, and runs the operation. Resolves to whether it ran. */
+export async function runBulkAction(verb, query) {
+    const { method, path, label, text, done, isDanger } = BULK_VERBS[verb];
     try {
         const fixed = await untilNow(query),
             all = `${path}?${fixed}`,
-            jobs = fixed && (await finish(await json(method, `${all}&dry_run=1`))).jobs;
+            jobs = fixed && (await awaitBulk(await json(method, `${all}&dry_run=1`))).jobs;
         if (!jobs) {
-            toast("No job fits for that.");
+            toast("This applies to none of the matching jobs.");
             return false;
         }
-        const question = { title: `${word} ${many(jobs, "job")}?`, text, line: curl(`-X ${method}`, all) };
-        if (!(await confirm({ ...question, keep: "Leave them", act: `${word} ${jobs}`, isDanger }))) return false;
-        const found = await finish(await json(method, all));
-        toast(`${many(found.jobs, "job")} ${found.jobs === 1 ? "is" : "are"} ${done}.`);
-        if (found.refused) toast(`${many(found.refused, "job")} could not: the input is no longer kept.`, true);
+        const question = { title: `${label} ${plural(jobs, "job")}?`, text, command: curl(`-X ${method}`, all) };
+        if (!(await confirm({ ...question, cancelLabel: "Leave them", okLabel: `${label} ${jobs}`, isDanger })))
+            return false;
+        const found = await awaitBulk(await json(method, all));
+        toast(`${plural(found.jobs, "job")} ${found.jobs === 1 ? "is" : "are"} ${done}.`);
+        if (found.refused) toast(`${plural(found.refused, "job")} skipped: ${SKIPPED[verb]}.`, true);
         return true;
     } catch (problem) {
         toast(problem.message, true);
@@ -171,31 +176,30 @@ export async function actOnAll(verb, query) {
     }
 }
 
-/** Pauses a kind, which is asked for first, or resumes it. */
 export const pause = (kind) =>
-    once({
+    confirmAndCall({
         method: "POST",
         path: `/kinds/${kind}/pause`,
         title: `Pause ${kind}?`,
-        text: `No ${kind} job starts until somebody resumes it, also after a restart. Those that run will end, and new ones are accepted.`,
-        keep: "Let it run",
-        act: `Pause ${kind}`,
-        done: `${capital(kind)} is paused.`,
+        text: `No ${kind} job starts until you resume it, even after a restart. Running jobs finish, and new ones are accepted.`,
+        cancelLabel: "Let it run",
+        okLabel: `Pause ${kind}`,
+        done: `${capitalize(kind)} is paused.`,
     });
 
 export async function resume(kind) {
     try {
         await call("POST", `/kinds/${kind}/resume`);
-        toast(`${capital(kind)} jobs start again.`);
+        toast(`${capitalize(kind)} jobs start again.`);
     } catch (problem) {
         toast(problem.message, true);
     }
 }
 
-/** One call that is asked for first; done: what is told when it has succeeded.
- * @param {any} question of confirm(), with method, path and done */
-export async function once({ method, path, done, ...question }) {
-    if (!(await confirm({ ...question, line: curl(`-X ${method}`, path) }))) return false;
+/** Asks for confirmation, then sends one request. done: the toast after a success.
+ * @param {any} question as for confirm(), with method, path and done */
+export async function confirmAndCall({ method, path, done, ...question }) {
+    if (!(await confirm({ ...question, command: curl(`-X ${method}`, path) }))) return false;
     try {
         await call(method, path);
         toast(done);

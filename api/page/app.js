@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* app.js - the frame: who may look, which view stands, keys, light and dark. */
+/* app.js - the entry point: session, navigation, keyboard shortcuts and theme. */
 import { accounts } from "./accounts.js";
 import { needKey } from "./actions.js";
 import { call, json } from "./api.js";
-import { door, closed } from "./signin.js";
+import { signInForm, closedPage } from "./signin.js";
 import { deadCount } from "./health.js";
-import { live, on, outage, rest } from "./live.js";
-import { h, icon, renew, tip, tipOff, toasts, wheel } from "./dom.js";
+import { poll, on, outage, stopTasks } from "./live.js";
+import { h, icon, setChildren, tip, hideTip, toasts, logo } from "./dom.js";
 import { number } from "./format.js";
 import { dead } from "./dead.js";
 import { groups } from "./groups.js";
@@ -16,30 +16,38 @@ import { overview } from "./overview.js";
 import { mayChange, maySeeAll, setRole } from "./roles.js";
 import { running } from "./running.js";
 import { schedules } from "./schedules.js";
-import { spread } from "./stream.js";
+import { broadcast } from "./stream.js";
 import { tryIt } from "./try.js";
 import { workers } from "./workers.js";
 
-/* name in the address, word in the navigation, view, and who is offered it: all without `may` */
+/* name: in the URL's hash. key: its shortcut after g. isSecondary: on a phone, it is listed in the footer. */
 const VIEWS = [
-    { name: "", word: "Overview", icon: "overview", key: "o", view: overview },
-    { name: "running", word: "Running", icon: "running", key: "r", view: running, may: maySeeAll },
+    { name: "", label: "Overview", icon: "overview", key: "o", view: overview },
+    { name: "running", label: "Running", icon: "running", key: "r", view: running, isAllowed: maySeeAll },
     {
         name: "jobs",
-        word: "Jobs",
+        label: "Jobs",
         icon: "jobs",
         key: "j",
         view: (into, place) => (place.id ? job(into, place.id) : jobs(into, place)),
     },
-    { name: "groups", word: "Groups", icon: "groups", key: "g", view: groups },
-    { name: "schedules", word: "Schedules", icon: "schedules", key: "s", view: schedules, isLess: true },
-    { name: "workers", word: "Workers", icon: "workers", key: "w", view: workers, isLess: true, may: maySeeAll },
-    { name: "accounts", word: "Accounts", icon: "accounts", key: "a", view: accounts, isLess: true },
-    { name: "dead", word: "Dead messages", icon: "dead", key: "d", view: dead, isAlert: true, may: maySeeAll },
-    { name: "try", word: "Try it", icon: "try", view: tryIt, isLess: true, may: mayChange },
+    { name: "groups", label: "Groups", icon: "groups", key: "g", view: groups },
+    { name: "schedules", label: "Schedules", icon: "schedules", key: "s", view: schedules, isSecondary: true },
+    {
+        name: "workers",
+        label: "Workers",
+        icon: "workers",
+        key: "w",
+        view: workers,
+        isSecondary: true,
+        isAllowed: maySeeAll,
+    },
+    { name: "accounts", label: "Accounts", icon: "accounts", key: "a", view: accounts, isSecondary: true },
+    { name: "dead", label: "Dead messages", icon: "dead", key: "d", view: dead, isAlert: true, isAllowed: maySeeAll },
+    { name: "try", label: "Try it", icon: "try", view: tryIt, isSecondary: true, isAllowed: mayChange },
 ];
 
-const views = () => VIEWS.filter(({ may }) => !may || may());
+const views = () => VIEWS.filter(({ isAllowed }) => !isAllowed || isAllowed());
 
 const nav = h("ul", { class: "nav" });
 let main = h("main", { id: "main", tabindex: -1 }),
@@ -47,90 +55,90 @@ let main = h("main", { id: "main", tabindex: -1 }),
 
 /* ---- navigation --------------------------------------------------------------------------- */
 
-/* Anybody can send a link, and its id goes into paths of calls and into lines for a shell. */
-const place = () => {
+/* The id is sanitised: links are untrusted, and the id goes into request paths and shell commands. */
+const currentRoute = () => {
     const [path, more = ""] = location.hash.replace(/^#\/?/, "").split("?"),
         [name, id = ""] = path.split("/");
     return { name, id: id.replace(/[^\w-]/g, "_"), query: new URLSearchParams(more) };
 };
 
 function drawNav() {
-    const here = place().name;
-    renew(
+    const here = currentRoute().name;
+    setChildren(
         nav,
-        views().map(({ name, word, icon: sign, isLess, isAlert }) => {
-            const many = counts[name];
+        views().map(({ name, label, icon: iconName, isSecondary, isAlert }) => {
+            const count = counts[name];
             return h(
                 "li",
-                { class: isLess && "less" },
+                { class: isSecondary && "secondary" },
                 h(
                     "a",
                     { href: `#/${name}`, "aria-current": here === name && "page" },
-                    icon(sign),
-                    h("span", null, word.split(" ")[0], h("span", { class: "narrow-off" }, word.replace(/^\S+/, ""))),
-                    many > 0 && h("span", { class: isAlert ? "count alert" : "count" }, number(many)),
+                    icon(iconName),
+                    h("span", null, label.split(" ")[0], h("span", { class: "narrow-off" }, label.replace(/^\S+/, ""))),
+                    count > 0 && h("span", { class: isAlert ? "count alert" : "count" }, number(count)),
                 ),
             );
         }),
     );
 }
 
-function count() {
-    const take = (more) => {
+function watchCounts() {
+    const update = (more) => {
         if (Object.keys(more).every((name) => counts[name] === more[name])) return;
         counts = { ...counts, ...more };
         drawNav();
     };
-    on("status", (status) => take({ running: status.jobs["in-progress"], workers: status.workers.count }), true);
-    on("status", title, true);
-    live(async () => take({ dead: await deadCount() }), 60000, true);
+    on("status", (status) => update({ running: status.jobs["in-progress"], workers: status.workers.count }), true);
+    on("status", updateTitle, true);
+    poll(async () => update({ dead: await deadCount() }), 60000, true);
 }
 
-/** Puts up the view that the address names. */
-function show() {
-    const { name, id, query } = place(),
+/** Shows the view that the URL names. */
+function showView() {
+    const { name, id, query } = currentRoute(),
         { view } = views().find((v) => v.name === name) ?? VIEWS[0];
     const next = h("main", { id: "main", tabindex: -1 });
-    rest();
-    tipOff();
+    stopTasks();
+    hideTip();
     main.replaceWith(next);
     main = next;
     drawNav();
     view(main, { id, query });
-    title();
+    updateTitle();
     scrollTo(0, 0);
 }
 
-/** A view names itself by its heading, which may change. */
-function title() {
+/** The tab's title follows the view's heading, which may change. */
+function updateTitle() {
     const text = `${main.querySelector("h1")?.textContent || "Fleet"} · Millrace`;
     if (document.title !== text) document.title = text;
 }
 
-/* ---- light and dark: the system's, unless somebody chose -------------------------------------- */
+/* ---- theme: the system's, unless the user chose one ------------------------------------------- */
 
 const system = matchMedia("(prefers-color-scheme: dark)");
 
-/* A browser may be set to keep nothing: then the choice lasts as long as the page. */
+/* If localStorage is disabled, the choice lasts until the page is closed. */
 let chosen = null;
 try {
     chosen = localStorage.getItem("theme");
 } catch {}
 
-function paint() {
+function applyTheme() {
     document.documentElement.dataset.theme = chosen ?? (system.matches ? "dark" : "light");
     document.dispatchEvent(new Event("theme"));
 }
 
-function turn() {
+function toggleTheme() {
     chosen = document.documentElement.dataset.theme === "dark" ? "light" : "dark";
-    paint();
+    applyTheme();
     try {
         localStorage.setItem("theme", chosen);
     } catch {}
 }
 
-/* ---- keys --------------------------------------------------------------------------------------- */
+/* ---- keyboard shortcuts ------------------------------------------------------------------------- */
 
 const KEYS = [
     ["/", "open a job by its id"],
@@ -140,16 +148,16 @@ const KEYS = [
     ["t", "dark or light"],
     ["?", "this list"],
 ];
-let before = "";
+let lastKey = "";
 
 function onKey(event) {
     if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("input, select, textarea, dialog"))
         return;
-    const wanted = before === "g" && views().find((v) => v.key === event.key);
-    before = before === "g" ? "" : event.key;
+    const wanted = lastKey === "g" && views().find((v) => v.key === event.key);
+    lastKey = lastKey === "g" ? "" : event.key;
     if (wanted) location.hash = `#/${wanted.name}`;
     else if (event.key === "/") search(event);
-    else if (event.key === "t") turn();
+    else if (event.key === "t") toggleTheme();
     else if (event.key === "?") help();
     else if (event.key !== "Enter" || !event.target.closest("a, button")) main.keys?.(event.key);
 }
@@ -157,8 +165,8 @@ function onKey(event) {
 function search(event) {
     event.preventDefault();
     if (!document.getElementById("search")) {
-        history.pushState(null, "", "#/jobs"); /* unlike a link it tells nobody, so that the view is put up once */
-        show();
+        history.pushState(null, "", "#/jobs"); /* fires no hashchange, so the view is shown only once */
+        showView();
     }
     document.getElementById("search").focus();
 }
@@ -167,7 +175,7 @@ function help() {
     const keys = [
         ...views()
             .filter((v) => v.key)
-            .map((v) => [`g ${v.key}`, v.word.toLowerCase()]),
+            .map((v) => [`g ${v.key}`, v.label.toLowerCase()]),
         ...KEYS,
     ];
     const dialog = h(
@@ -189,7 +197,7 @@ function help() {
                     h("dd", null, what),
                 ]),
             ),
-            h("div", { class: "acts" }, h("button", { class: "button" }, "Close")),
+            h("div", { class: "actions" }, h("button", { class: "button" }, "Close")),
         ),
     );
     dialog.addEventListener("close", () => dialog.remove());
@@ -197,15 +205,15 @@ function help() {
     dialog.showModal();
 }
 
-/* ---- begin ---------------------------------------------------------------------------------------- */
+/* ---- start-up ------------------------------------------------------------------------------------- */
 
-async function leave() {
+async function signOut() {
     await call("DELETE", "/session");
-    spread("trouble", { status: 401 }); /* all tabs ask for a key again */
+    broadcast("trouble", { status: 401 }); /* all tabs ask for a key again */
 }
 
-/** Light and dark, the keys, and who is signed in. On a phone it stands below the view, as its navigation has no room. */
-const foot = (name, more) =>
+/** Theme, shortcuts and the signed-in name. On a phone it is below the view, as the navigation has no space. */
+const footer = (name, more) =>
     h(
         "div",
         { class: `foot ${more}` },
@@ -214,13 +222,13 @@ const foot = (name, more) =>
                 "nav",
                 { "aria-label": "More pages" },
                 views()
-                    .filter((v) => v.isLess)
-                    .map((v) => h("a", { class: "button", href: `#/${v.name}` }, icon(v.icon), v.word)),
+                    .filter((v) => v.isSecondary)
+                    .map((v) => h("a", { class: "button", href: `#/${v.name}` }, icon(v.icon), v.label)),
             ),
         h(
             "div",
             null,
-            h("button", { class: "button bare small", onclick: turn }, icon("moon"), "Theme"),
+            h("button", { class: "button bare small", onclick: toggleTheme }, icon("moon"), "Theme"),
             h("button", { class: "button bare small narrow-off", onclick: help }, h("kbd", null, "?"), "Keys"),
         ),
         name !== undefined &&
@@ -228,11 +236,11 @@ const foot = (name, more) =>
                 "p",
                 null,
                 name ? `Signed in as ${name}. ` : "Signed in. ",
-                h("button", { class: "link", onclick: leave }, "Sign out"),
+                h("button", { class: "link", onclick: signOut }, "Sign out"),
             ),
     );
 
-function frame({ access, name, role }) {
+function buildFrame({ access, name, role }) {
     setRole(role);
     if (access === "signed-in") needKey();
     const skip = h(
@@ -245,7 +253,7 @@ function frame({ access, name, role }) {
                 main.focus();
             },
         },
-        "To the content",
+        "Skip to content",
     );
     document.body.replaceChildren(
         skip,
@@ -255,42 +263,42 @@ function frame({ access, name, role }) {
             h(
                 "header",
                 { class: "side" },
-                h("a", { class: "brand", href: "#/" }, wheel(), "Millrace"),
+                h("a", { class: "brand", href: "#/" }, logo(), "Millrace"),
                 h("nav", { "aria-label": "Pages" }, nav),
-                foot(name, "wide-only"),
+                footer(name, "wide-only"),
             ),
-            h("div", { class: "content" }, outage, main, foot(name, "phone-only")),
+            h("div", { class: "content" }, outage, main, footer(name, "phone-only")),
         ),
         toasts,
         tip,
     );
-    addEventListener("hashchange", show);
+    addEventListener("hashchange", showView);
     addEventListener("keydown", onKey);
-    show();
-    count();
+    showView();
+    watchCounts();
 }
 
-async function begin() {
+async function checkSession() {
     const session = await json("GET", "/session");
-    if (session.access === "key") door(begin);
-    else if (session.access === "closed") closed();
-    else frame(session);
+    if (session.access === "key") signInForm(checkSession);
+    else if (session.access === "closed") closedPage();
+    else buildFrame(session);
 }
 
 function start() {
-    begin().catch((problem) => {
-        document.body.replaceChildren(h("main", { class: "door" }, h("p", null, problem.message)));
+    checkSession().catch((problem) => {
+        document.body.replaceChildren(h("main", { class: "signin" }, h("p", null, problem.message)));
         setTimeout(start, 2000);
     });
 }
 
-paint();
-system.addEventListener("change", paint);
+applyTheme();
+system.addEventListener("change", applyTheme);
 const signIn = () => {
-    removeEventListener("hashchange", show);
+    removeEventListener("hashchange", showView);
     removeEventListener("keydown", onKey);
-    rest(true);
-    door(() => location.reload());
+    stopTasks(true);
+    signInForm(() => location.reload());
 };
 document.addEventListener("signed-out", signIn, { once: true });
 start();

@@ -7,49 +7,50 @@ document.addEventListener("theme", () => {
 });
 
 /** A colour or font by the name of its custom property in style.css. */
-export const paint = (name) =>
+export const themeValue = (name) =>
     (palette[name] ??= getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim());
 
-export const paintKind = (name) => paint(`kind-${name}`) || paint("edge");
+export const kindColour = (name) => themeValue(`kind-${name}`) || themeValue("edge");
 
-/** An empty canvas, sharp on any screen: its context, width and height. Without a height, as the page laid it out. */
-export function fit(canvas, height) {
+/** Clears the canvas and scales it to the screen. Returns context, width and height; the default height is the
+ * CSS's. */
+export function prepareCanvas(canvas, height) {
     if (height) canvas.style.height = `${height}px`;
     const width = canvas.clientWidth,
-        tall = height ?? canvas.clientHeight,
+        cssHeight = height ?? canvas.clientHeight,
         ratio = devicePixelRatio || 1;
-    if (canvas.width !== Math.round(width * ratio) || canvas.height !== Math.round(tall * ratio)) {
+    if (canvas.width !== Math.round(width * ratio) || canvas.height !== Math.round(cssHeight * ratio)) {
         canvas.width = Math.round(width * ratio);
-        canvas.height = Math.round(tall * ratio);
+        canvas.height = Math.round(cssHeight * ratio);
     }
     const c = canvas.getContext("2d");
     c.setTransform(ratio, 0, 0, ratio, 0, 0);
-    c.clearRect(0, 0, width, tall);
+    c.clearRect(0, 0, width, cssHeight);
     c.globalAlpha = 1;
-    c.font = `11px ${paint("font")}`;
+    c.font = `11px ${themeValue("font")}`;
     c.textBaseline = "alphabetic";
-    return [c, width, tall];
+    return [c, width, cssHeight];
 }
 
-export function write(c, text, x, y, color = "text-3", align = "left") {
+export function drawText(c, text, x, y, color = "text-3", align = "left") {
     c.globalAlpha = 1;
-    c.fillStyle = paint(color);
+    c.fillStyle = themeValue(color);
     c.textAlign = align;
     c.fillText(text, x, y);
 }
 
-/** Draws when the canvas has a place, when that changes, and in new colours. Returns a function that draws again. */
-export function drawn(canvas, draw) {
-    const again = () => {
+/** Calls draw when the canvas is laid out or resized, and when the theme changes. Returns a function that redraws. */
+export function autoDraw(canvas, draw) {
+    const redraw = () => {
         if (canvas.clientWidth) draw();
     };
-    const watch = new ResizeObserver(again),
-        turned = () => (canvas.isConnected ? again() : stop());
+    const observer = new ResizeObserver(redraw),
+        onTheme = () => (canvas.isConnected ? redraw() : stop());
     const stop = () => {
-        watch.disconnect();
-        document.removeEventListener("theme", turned);
+        observer.disconnect();
+        document.removeEventListener("theme", onTheme);
     };
-    watch.observe(canvas);
-    document.addEventListener("theme", turned);
-    return again;
+    observer.observe(canvas);
+    document.addEventListener("theme", onTheme);
+    return redraw;
 }

@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dead.js - messages that no worker could read as a job, and why. */
-import { once } from "./actions.js";
+/* dead.js - the view of the dead queue: messages that no worker could read as a job. */
+import { confirmAndCall } from "./actions.js";
 import { get } from "./api.js";
-import { live } from "./live.js";
-import { empty, h, kind, renew, table } from "./dom.js";
+import { poll } from "./live.js";
+import { empty, h, kind, setChildren, table } from "./dom.js";
 import { mayOperate } from "./roles.js";
-import { ago, bytes, many, short } from "./format.js";
+import { ago, bytes, plural, shortId } from "./format.js";
 
-const MOST = 1000;
+const LIMIT = 1000;
 
-function row(message, again) {
-    const reason = message.jobs ? `${message.reason} (${many(message.jobs.length, "job")})` : message.reason;
+function row(message, reload) {
+    const reason = message.jobs ? `${message.reason} (${plural(message.jobs.length, "job")})` : message.reason;
     const replay = async () => {
-        await once({
+        await confirmAndCall({
             method: "POST",
             path: `/dead/${encodeURIComponent(message.id)}/replay`,
             title: "Replay this message?",
-            act: "Replay it",
-            keep: "Leave it",
+            okLabel: "Replay it",
+            cancelLabel: "Leave it",
             done: "The message is in its queue again.",
-            text: `It goes to the queue of its kind once more. The reason why it is here: ${reason}`,
+            text: `It is sent to its kind's queue again. It was rejected because: ${reason}`,
         });
-        again();
+        reload();
     };
     return h(
         "tr",
@@ -31,7 +31,7 @@ function row(message, again) {
         h(
             "td",
             { class: "mono id", title: message.id },
-            message.id ? short(message.id) : h("span", { class: "soft" }, "none"),
+            message.id ? shortId(message.id) : h("span", { class: "soft" }, "none"),
         ),
         h("td", { class: "right" }, bytes(message.bytes)),
         h("td", { class: "right soft" }, message.received && ago(message.received)),
@@ -60,20 +60,20 @@ const COLUMNS = [
 
 export function dead(main) {
     const title = h("h1", null, "Dead messages"),
-        more = h("p"),
+        summary = h("p"),
         rows = h("tbody"),
         box = h("div");
-    const listing = h("section", { class: "panel list still" }, table(COLUMNS, rows));
-    main.append(h("div", { class: "head" }, h("div", null, title, more)), box);
-    const again = live(async () => {
-        const { dead: messages, count } = await get(`/dead?limit=${MOST}`);
-        more.textContent = count
-            ? `No worker could read ${count === 1 ? "this message" : "these messages"} as a job. Correct the program that sent ${count === 1 ? "it" : "them"}; replay what may run after all.`
+    const listing = h("section", { class: "panel list inert-rows" }, table(COLUMNS, rows));
+    main.append(h("div", { class: "head" }, h("div", null, title, summary)), box);
+    const reload = poll(async () => {
+        const { dead: messages, count } = await get(`/dead?limit=${LIMIT}`);
+        summary.textContent = count
+            ? `No worker could read ${count === 1 ? "this message" : "these messages"} as a job. Correct the program that sent ${count === 1 ? "it" : "them"}, or replay what can run now.`
             : "";
-        title.textContent = count ? many(count, "dead message") : "Dead messages";
-        renew(
+        title.textContent = count ? plural(count, "dead message") : "Dead messages";
+        setChildren(
             rows,
-            messages.map((message) => row(message, again)),
+            messages.map((message) => row(message, reload)),
         );
         if (!count)
             box.replaceChildren(

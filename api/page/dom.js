@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* dom.js - what every view is made of.
+/* dom.js - the elements and components that all views use.
  *
- * Text is always set as text, never as markup: names, errors and outputs are other people's. */
+ * Text is always set as text, never as markup, because names, errors and outputs are untrusted. */
 import { STATES, sum } from "./format.js";
 
-/** h("td", {class: "right", onclick: f}, "text", node, [more]); what is null, undefined or false is left out. */
+/** Creates an element: h("td", {class: "right", onclick: f}, "text", node, [more]). Skips null, undefined and false. */
 export function h(name, props, ...children) {
     const el = document.createElement(name);
     for (const [key, value] of Object.entries(props ?? {}))
@@ -20,7 +20,7 @@ function set(el, key, value) {
     else el.setAttribute(key, value === true ? "" : value);
 }
 
-/** A table over `rows`, a tbody of the caller. A column is [its name, its width or 0 for the rest, is it at the right]. */
+/** rows: a tbody. columns: [name, width in pixels or 0 for the rest, is right-aligned]. */
 export const table = (columns, rows) =>
     h(
         "table",
@@ -42,7 +42,7 @@ export const table = (columns, rows) =>
         rows,
     );
 
-/* ---- drawings ---------------------------------------------------------------------- */
+/* ---- icons ------------------------------------------------------------------------- */
 
 const RING = "M8 12.5a4.5 4.5 0 1 0 0-9 4.5 4.5 0 0 0 0 9z",
     TICK = "M3 8.5l3.2 3.2L13 4.8",
@@ -74,7 +74,7 @@ const ICONS = {
     cancelled: `${RING}M5 11l6-6`,
 };
 
-function drawing(side, size, width, ...paths) {
+function makeSvg(side, size, width, ...paths) {
     const make = (name, attributes) => {
         const el = document.createElementNS("http://www.w3.org/2000/svg", name);
         for (const [key, value] of Object.entries(attributes)) el.setAttribute(key, value);
@@ -97,11 +97,11 @@ function drawing(side, size, width, ...paths) {
 
 export function icon(name, size = 16) {
     const half = name === "in-progress" ? [{ d: "M8 3.5a4.5 4.5 0 0 1 0 9z", fill: "currentColor" }] : [];
-    return drawing(16, size, 1.5, { d: ICONS[name] }, ...half);
+    return makeSvg(16, size, 1.5, { d: ICONS[name] }, ...half);
 }
 
-/** The sign of the project: a water wheel, and the race that turns it. */
-export function wheel(size = 22) {
+/** A water wheel above a millrace. */
+export function logo(size = 22) {
     const blade = (_, i) => {
         const at = (r, turn) => [
             12 + r * Math.cos((i * Math.PI) / 4 + turn),
@@ -113,7 +113,7 @@ export function wheel(size = 22) {
             .map((v) => v.toFixed(2))
             .join(" ")}`;
     };
-    return drawing(24, size, 1.6, {
+    return makeSvg(24, size, 1.6, {
         d:
             "M12 1.8a7.8 7.8 0 1 1 0 15.6 7.8 7.8 0 0 1 0-15.6zM12 6.8a2.8 2.8 0 1 1 0 5.6 2.8 2.8 0 0 1 0-5.6z" +
             Array.from({ length: 8 }, blade).join("") +
@@ -121,17 +121,17 @@ export function wheel(size = 22) {
     });
 }
 
-/* ---- small things that have a meaning ------------------------------------------------ */
+/* ---- components ---------------------------------------------------------------------- */
 
-/** A state is a shape and a word; its colour comes third. */
+/** A state has an icon and a label, so it does not depend on colour. */
 export const state = (name, word = STATES[name]) =>
     h("span", { class: `state is-${name}` }, icon(name, 14), h("span", null, word));
 
 export const colour = (kind) => `var(--kind-${kind}, var(--edge))`;
 export const kind = (name) => h("span", { class: "kind" }, h("i", { "--c": colour(name) }), name);
 
-/** Names differ at their ends: what is too long loses its middle. */
-export const middle = (text, tail = 8) =>
+/** Shortens a long text in the middle, because names tend to differ at their ends. */
+export const ellipsize = (text, tail = 8) =>
     h(
         "span",
         { class: "middle", title: text },
@@ -139,7 +139,7 @@ export const middle = (text, tail = 8) =>
         h("span", null, text.slice(-tail)),
     );
 
-/** A line for a shell, or another text to be copied. */
+/** A code block with a copy button. */
 export const code = (text) =>
     h(
         "div",
@@ -161,7 +161,7 @@ export const code = (text) =>
 function copy(text, button) {
     const done = () => {
         button.replaceChildren(icon("check"));
-        say("Copied");
+        announce("Copied");
         setTimeout(() => button.replaceChildren(icon("copy")), 1500);
     };
     (navigator.clipboard?.writeText(text) ?? Promise.reject()).then(done, () =>
@@ -169,12 +169,12 @@ function copy(text, button) {
     );
 }
 
-export const head = (title, text, ...acts) =>
+export const head = (title, text, ...actions) =>
     h(
         "div",
         { class: "head" },
         h("div", null, h("h1", null, title), text && h("p", null, text)),
-        acts.length > 0 && h("div", { class: "acts" }, acts),
+        actions.length > 0 && h("div", { class: "actions" }, actions),
     );
 
 export const panel = (title, note, ...children) =>
@@ -183,16 +183,16 @@ export const panel = (title, note, ...children) =>
 export const empty = (title, text, ...more) =>
     h("section", { class: "panel empty" }, h("h2", null, title), text && h("p", null, text), more);
 
-export const notice = (tone, sign, strong, rest, ...acts) =>
+export const notice = (tone, iconName, strong, rest, ...actions) =>
     h(
         "div",
         { class: `notice ${tone}` },
-        icon(sign),
+        icon(iconName),
         h("p", null, h("b", null, strong), " ", h("span", null, rest)),
-        acts,
+        actions,
     );
 
-/** Rows of a record: [[name, value], ..]; those without a value are left out. */
+/** A definition list of [[name, value], ..]. Rows without a value are left out. */
 export const record = (rows, more = "") =>
     h(
         "dl",
@@ -202,7 +202,7 @@ export const record = (rows, more = "") =>
             .map(([name, value]) => [h("dt", null, name), h("dd", null, value)]),
     );
 
-/** One of several choices holds. */
+/** A row of buttons, of which one is selected. */
 export function choice(names, chosen, change, label) {
     const el = h("div", { class: "choice", role: "group", "aria-label": label });
     el.append(
@@ -225,41 +225,41 @@ export function choice(names, chosen, change, label) {
     return el;
 }
 
-/* A click is lost if its button is replaced between press and release: so the box under a press waits for the release. */
+/* A click is lost if its button is replaced between press and release, so updates of that box wait for the release. */
 let pressed = null;
 const postponed = new Map();
 
 function release() {
     pressed = null;
-    setTimeout(() => [...postponed].forEach(([box, nodes]) => renew(box, ...nodes)));
+    setTimeout(() => [...postponed].forEach(([box, nodes]) => setChildren(box, ...nodes)));
 }
 addEventListener("pointerdown", (e) => {
     pressed = e.button ? null : e.target;
 });
 for (const name of ["pointerup", "pointercancel", "blur"]) addEventListener(name, release);
 
-/** New content for a box; the focus stays where it was: on the same link, field or button. One whose text changes has
- * data-name. */
-export function renew(box, ...nodes) {
+/** Replaces a box's children, and keeps the focus on the same link, field or button. A control whose text changes needs
+ * data-name for that. */
+export function setChildren(box, ...nodes) {
     if (box.contains(pressed)) {
         postponed.set(box, nodes);
         return;
     }
     postponed.delete(box);
     const name = (el) => el.dataset.name ?? el.getAttribute("href") ?? el.getAttribute("aria-label") ?? el.textContent,
-        had = document.activeElement;
-    const key = had !== box && box.contains(had) ? name(had) : null;
+        focused = document.activeElement;
+    const key = focused !== box && box.contains(focused) ? name(focused) : null;
     box.replaceChildren(...nodes.flat(2).filter(Boolean));
     if (key !== null)
         [...box.querySelectorAll("a, button, input")].find((el) => name(el) === key)?.focus({ preventScroll: true });
 }
 
-/** Sets a text only if it is another one, so that nobody hears it twice or loses what he has marked. */
-export function tell(el, text) {
+/** Leaves unchanged text alone, so that screen readers do not repeat it and a selection survives. */
+export function setText(el, text) {
     if (el.textContent !== text) el.textContent = text;
 }
 
-/* ---- what floats ----------------------------------------------------------------------- */
+/* ---- toasts, dialogs and tooltips ------------------------------------------------------ */
 
 export const toasts = h("div", { class: "toasts", role: "status", "aria-live": "polite" });
 
@@ -279,17 +279,16 @@ export function toast(text, isBad = false) {
     setTimeout(() => el.remove(), isBad ? 15000 : 7000);
 }
 
-/** For those who do not see the page. */
-function say(text) {
-    const el = h("p", { class: "unseen" }, text);
+/** For screen readers. */
+function announce(text) {
+    const el = h("p", { class: "sr-only" }, text);
     toasts.append(el);
     setTimeout(() => el.remove(), 1500);
 }
 
-/** Asks before it acts: what, how many, and the same as a line for a shell. Enter is on the safe answer.
- * Resolves to whether it is wanted. */
-export function confirm({ title, text, line, keep, act, isDanger }) {
-    const safe = h("button", { class: "button" }, keep);
+/** Shows a confirmation dialog, with the focus on the cancel button. Resolves to whether the user confirmed. */
+export function confirm({ title, text, command, cancelLabel, okLabel, isDanger }) {
+    const safe = h("button", { class: "button" }, cancelLabel);
     const dialog = h(
         "dialog",
         { "aria-labelledby": "ask" },
@@ -298,12 +297,12 @@ export function confirm({ title, text, line, keep, act, isDanger }) {
             { method: "dialog" },
             h("h2", { id: "ask" }, title),
             h("p", null, text),
-            line && code(line),
+            command && code(command),
             h(
                 "div",
-                { class: "acts" },
+                { class: "actions" },
                 safe,
-                h("button", { class: `button main${isDanger ? " danger" : ""}`, value: "yes" }, act),
+                h("button", { class: `button main${isDanger ? " danger" : ""}`, value: "yes" }, okLabel),
             ),
         ),
     );
@@ -320,7 +319,7 @@ export function confirm({ title, text, line, keep, act, isDanger }) {
 
 export const tip = h("div", { class: "tip", hidden: true });
 
-export function tipAt(event, ...children) {
+export function showTip(event, ...children) {
     tip.replaceChildren(...children);
     tip.hidden = false;
     const box = tip.getBoundingClientRect(),
@@ -330,6 +329,6 @@ export function tipAt(event, ...children) {
     tip.style.transform = `translate(${x}px, ${y}px)`;
 }
 
-export const tipOff = () => {
+export const hideTip = () => {
     tip.hidden = true;
 };

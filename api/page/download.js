@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* download.js - links to results, with a name for the file. */
+/* download.js - download links for results. */
 import { urlOf } from "./api.js";
 import { h, icon } from "./dom.js";
-import { bytes, short } from "./format.js";
+import { bytes, shortId } from "./format.js";
 
 const EXTENSIONS = {
     "image/jpeg": "jpg",
@@ -11,16 +11,16 @@ const EXTENSIONS = {
     "application/octet-stream": "bin",
 };
 export const extension = (type) => EXTENSIONS[type] ?? type.split(/[/+.-]/).pop();
-export const plain = (type) => type.split(";")[0].trim().toLowerCase();
+export const mediaType = (type) => type.split(";")[0].trim().toLowerCase();
 
-export const download = (job, type, word) =>
+export const download = (job, type, label) =>
     h(
         "a",
         {
             class: "button",
-            href: urlOf(`/jobs/${job.id}/result${word ? `?accept=${encodeURIComponent(type)}` : ""}`),
-            download: `${job.kind}-${short(job.id).slice(1)}.${extension(type)}`,
+            href: urlOf(`/jobs/${job.id}/result${label ? `?accept=${encodeURIComponent(type)}` : ""}`),
+            download: `${job.kind}-${shortId(job.id).slice(1)}.${extension(type)}`,
         },
         icon("down"),
-        word ?? `Download, ${bytes(job.result.size)}`,
+        label ?? `Download, ${bytes(job.result.size)}`,
     );

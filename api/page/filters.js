@@ -1,28 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* filters.js - the controls above the list of jobs, with how many jobs each choice has. */
+/* filters.js - the filter controls above the list of jobs, with the count for each choice. */
 import { get } from "./api.js";
-import { on, onMove } from "./live.js";
-import { h, icon, renew } from "./dom.js";
-import { STATES, clock, now, number, short, sum } from "./format.js";
+import { on, pollOnActivity } from "./live.js";
+import { h, icon, setChildren } from "./dom.js";
+import { STATES, timeOfDay, now, number, shortId, sum } from "./format.js";
 
 const FIELDS = { label: "Label", error: "Text of the error" };
 const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "Last 24 hours": 1440 };
 
-/* These are set by links; a button takes one away. */
-const MARKS = {
+/* These conditions are set only by links. Each is shown as a chip that removes it. */
+const CHIPS = {
     sender: (name) => `Sent by ${name}`,
     code: (name) => name,
-    before: (time) => `Before ${clock(time)}`,
+    before: (time) => `Before ${timeOfDay(time)}`,
 };
 
-export const CONDITIONS = ["state", "kind", "group", "since", ...Object.keys(FIELDS), ...Object.keys(MARKS)];
+export const CONDITIONS = ["state", "kind", "group", "since", ...Object.keys(FIELDS), ...Object.keys(CHIPS)];
 
 export const queryOf = (filter) => new URLSearchParams(Object.entries(filter).filter(([, value]) => value)).toString();
 
-const option = (value, word) => h("option", { value }, word);
+const option = (value, label) => h("option", { value }, label);
 
-/** Adds choices, [[value, word], ..], and keeps what is chosen. */
-function offer(select, choices) {
+/** Adds options, [[value, label], ..], and keeps the selection. */
+function addOptions(select, choices) {
     const { value } = select;
     for (const choice of choices) {
         [...select.options].find((old) => old.value === choice[0])?.remove();
@@ -32,11 +32,11 @@ function offer(select, choices) {
 }
 
 export class Filters {
-    /** filter: the conditions, which this changes; changed: called after that. */
+    /** filter: the conditions, modified in place. changed: called after each change. */
     constructor(filter, changed) {
         this.filter = filter;
         this.changed = changed;
-        this.marks = h("div", { class: "chips" });
+        this.chips = h("div", { class: "chips" });
         this.tabs = h("div", { class: "tabs", role: "group", "aria-label": "State" });
         this.codes = h("div", { class: "codes", role: "group", "aria-label": "Error" });
         this.controls = [
@@ -44,10 +44,10 @@ export class Filters {
             this.groups(),
             this.times(),
             ...Object.keys(FIELDS).map((name) => this.field(name)),
-            this.marks,
+            this.chips,
         ];
         this.draw();
-        this.count = onMove(() => this.load(), 4500, 50); /* counting may go through every job */
+        this.count = pollOnActivity(() => this.load(), 4500, 50); /* counting may scan every job */
     }
 
     set(conditions) {
@@ -59,13 +59,13 @@ export class Filters {
 
     /* ---- controls */
 
-    /** word: for what the address has chosen. */
-    select(name, word) {
+    /** label: of the option that the URL has selected. */
+    select(name, label) {
         const el = h(
             "select",
             { class: "field", "aria-label": name, onchange: () => this.set({ [name]: el.value }) },
             option("", `Any ${name}`),
-            this.filter[name] && option(this.filter[name], word),
+            this.filter[name] && option(this.filter[name], label),
         );
         el.value = this.filter[name];
         return el;
@@ -75,7 +75,7 @@ export class Filters {
         const el = this.select("kind", this.filter.kind);
         on("status", ({ queues }) => {
             if (el.options.length <= 2)
-                offer(
+                addOptions(
                     el,
                     Object.keys(queues).map((name) => [name, name]),
                 );
@@ -83,29 +83,29 @@ export class Filters {
         return el;
     }
 
-    /* The newest ones; the page of a group leads to the jobs of any other. */
+    /* Lists only the newest groups. Each group's own page links to its jobs. */
     groups() {
-        const el = this.select("group", `Group ${short(this.filter.group)}`);
-        onMove(async () => {
+        const el = this.select("group", `Group ${shortId(this.filter.group)}`);
+        pollOnActivity(async () => {
             const { groups } = await get("/groups?limit=30");
-            offer(
+            addOptions(
                 el,
-                groups.map(({ id, name }) => [id, name || `Group ${short(id)}`]),
+                groups.map(({ id, name }) => [id, name || `Group ${shortId(id)}`]),
             );
             return true;
         });
         return el;
     }
 
-    /* A choice becomes a fixed time, so that the address shows a colleague the same jobs. */
+    /* A choice becomes an absolute time, so that a shared URL shows the same jobs. */
     times() {
         const el = h("select", { class: "field", "aria-label": "time" });
         const fill = () => {
             const { since } = this.filter;
             el.replaceChildren(
                 option("", "Any time"),
-                since && option(since, `Since ${clock(since, false)}`),
-                ...Object.entries(MINUTES).map(([word, minutes]) => option(minutes, word)),
+                since && option(since, `Since ${timeOfDay(since, false)}`),
+                ...Object.entries(MINUTES).map(([label, minutes]) => option(minutes, label)),
             );
             el.value = since;
         };
@@ -131,7 +131,7 @@ export class Filters {
 
     /* ---- counts */
 
-    /* Without state and code: the counts are those of the choices among them. */
+    /* Leaves out state and code, because the response has a count for each of them. */
     query() {
         return queryOf({ ...this.filter, state: "", code: "", after: "" });
     }
@@ -167,30 +167,30 @@ export class Filters {
             );
         const cause = ([name, n]) =>
             this.choice(name, filter.code === name, { code: filter.code === name ? "" : name }, count(n), " ", name);
-        const mark = (name) =>
+        const chip = (name) =>
             h(
                 "button",
                 { class: "button", onclick: () => this.set({ [name]: "" }) },
-                MARKS[name](filter[name]),
+                CHIPS[name](filter[name]),
                 icon("cross", 12),
             );
-        renew(this.tabs, ["", ...Object.keys(STATES)].map(tab));
-        renew(
+        setChildren(this.tabs, ["", ...Object.keys(STATES)].map(tab));
+        setChildren(
             this.codes,
             Object.entries(shown)
                 .sort((a, b) => b[1] - a[1])
                 .map(cause),
         );
-        renew(
-            this.marks,
-            Object.keys(MARKS)
+        setChildren(
+            this.chips,
+            Object.keys(CHIPS)
                 .filter((name) => filter[name] && !(name === "code" && shown[filter.code]))
-                .map(mark),
+                .map(chip),
         );
         if (states && this.revealed !== filter.state) this.reveal();
     }
 
-    /* On a phone not all tabs have room. */
+    /* Scrolls to the selected tab: not all tabs fit on a phone. */
     reveal() {
         this.revealed = this.filter.state;
         this.tabs.querySelector("[aria-pressed=true]")?.scrollIntoView({ block: "nearest", inline: "center" });

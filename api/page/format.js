@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* format.js - numbers, times and states as people read them. */
+/* format.js - formats numbers, times, states and names. */
 
 const NO_BREAK = "\u00a0";
 
-/** What each state of a job is called here. */
+/** The label of each job state. */
 export const STATES = {
     pending: "Waiting",
     "in-progress": "Running",
@@ -13,23 +13,23 @@ export const STATES = {
     cancelled: "Cancelled",
 };
 
-export const isOver = (state) => ["completed", "failed", "cancelled"].includes(state);
+export const hasEnded = (state) => ["completed", "failed", "cancelled"].includes(state);
 
-/** 12 345, with a narrow blank. */
+/** 12 345, with a narrow space. */
 export const number = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, "\u202f");
 
 export const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 
 /** 1 job, 2 jobs. */
-export const many = (n, one, more = `${one}s`) => `${number(n)}${NO_BREAK}${n === 1 ? one : more}`;
+export const plural = (n, one, more = `${one}s`) => `${number(n)}${NO_BREAK}${n === 1 ? one : more}`;
 
-export const capital = (word) => word.charAt(0).toUpperCase() + word.slice(1);
+export const capitalize = (word) => word.charAt(0).toUpperCase() + word.slice(1);
 
 /** "a, b and c" */
-export const list = (words) => words.join(", ").replace(/, ([^,]*)$/, " and $1");
+export const andList = (words) => words.join(", ").replace(/, ([^,]*)$/, " and $1");
 
-/** Three digits are enough for a person: 840 ms, 8.4 s, 72 s, 3 min 12 s, 2 h 5 min, 4 d. */
-export function span(seconds) {
+/** About three digits: 840 ms, 8.4 s, 72 s, 3 min 12 s, 2 h 5 min, 4 d. */
+export function duration(seconds) {
     const s = Math.max(0, seconds),
         whole = Math.round(s),
         minutes = Math.round(s / 60);
@@ -53,9 +53,8 @@ export function bytes(n) {
     return `${at && n < 10 ? n.toFixed(1) : Math.round(n)}${NO_BREAK}${units[at]}`;
 }
 
-/** The time of day of a date or its text; with the day, where that is not today. A job that did not come through a
- * gateway may lack the time at which it was sent. */
-export function clock(time, hasSeconds = true) {
+/** Formats a time, with the date unless that is today. A job that bypassed the gateway may have no submit time. */
+export function timeOfDay(time, hasSeconds = true) {
     if (!time) return "–";
     const date = new Date(time),
         isToday = date.toDateString() === new Date().toDateString();
@@ -70,25 +69,25 @@ export function clock(time, hasSeconds = true) {
     );
 }
 
-/* ---- the time of the fleet: a browser's clock may be wrong ------------------------------ */
+/* ---- the gateway's time: the browser's clock may be wrong -------------------------------- */
 
-let ahead = 0;
-export const now = () => Date.now() + ahead;
+let clockOffset = 0;
+export const now = () => Date.now() + clockOffset;
 
-/** date: the header of an answer, in whole seconds; smaller differences are none. */
-export function hear(date) {
-    const found = Date.parse(date) + 500 - Date.now();
-    ahead = Math.abs(found) > 2000 ? found : 0;
+/** date: a response's Date header. It has whole seconds, so an offset of up to 2 s is ignored. */
+export function syncClock(date) {
+    const offset = Date.parse(date) + 500 - Date.now();
+    clockOffset = Math.abs(offset) > 2000 ? offset : 0;
 }
 
 export const seconds = (from, to = now()) => (new Date(to).getTime() - new Date(from).getTime()) / 1000;
-export const ago = (time) => `${span(seconds(time))} ago`;
+export const ago = (time) => `${duration(seconds(time))} ago`;
 
-/** The host in "mill-01-4711-1766452800000-0": host, process, start and slot. */
+/** Returns the host of "mill-01-4711-1766452800000-0" (host, pid, start time, slot). */
 export const host = (worker) => worker.replace(/(-\d+){3}$/, "");
 
-/** Gives each worker a name: its host, and its process where others share that. Sorted by it. */
-export function named(workers) {
+/** Names each worker by its host, plus its pid if the host has several, and sorts by that name. */
+export function withNames(workers) {
     const onHost = new Map();
     for (const { host: name } of workers) onHost.set(name, (onHost.get(name) ?? 0) + 1);
     return workers
@@ -100,8 +99,8 @@ export function named(workers) {
 export const parameters = ({ params = {} }) =>
     Object.entries(params).map(([name, value]) => [name, typeof value === "string" ? value : JSON.stringify(value)]);
 
-/** Whether its sender has it wait for a time that is still to come. */
+/** Whether the job has a start time in the future. */
 export const isDelayed = (job) => job.state === "pending" && job.wait_seconds === undefined && seconds(job.queued) < 0;
 
-/** Ids begin with their time, so neighbours differ at the end. */
-export const short = (id) => (id.length > 20 ? `…${id.slice(-8)}` : id);
+/** Ids begin with a timestamp, so their ends tell them apart. */
+export const shortId = (id) => (id.length > 20 ? `…${id.slice(-8)}` : id);

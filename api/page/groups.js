@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* groups.js - many jobs as one: all groups, one as a map of cells, and the tiles of a large product. */
-import { once } from "./actions.js";
+/* groups.js - the list of groups, one group as a grid of cells, and the same grid for the tiles of a product. */
+import { confirmAndCall } from "./actions.js";
 import { get } from "./api.js";
-import { drawn, fit, paint } from "./canvas.js";
-import { onMove } from "./live.js";
-import { code, empty, h, head, icon, panel, renew, state, table, tell, tipAt, tipOff } from "./dom.js";
+import { autoDraw, prepareCanvas, themeValue } from "./canvas.js";
+import { pollOnActivity } from "./live.js";
+import { code, empty, h, head, icon, panel, setChildren, state, table, setText, showTip, hideTip } from "./dom.js";
 import { mayChange } from "./roles.js";
-import { STATES, ago, many, number, short } from "./format.js";
+import { STATES, ago, plural, number, shortId } from "./format.js";
 
 /* The letters of GET /groups/ID/states. */
 const LETTERS = {
@@ -27,15 +27,15 @@ const COLOURS = {
     cancelled: "line-strong",
     expired: "line",
 };
-const wordOf = (name) => STATES[name] ?? "Record expired";
+const labelOf = (name) => STATES[name] ?? "Record expired";
 
 const counted = (jobs) =>
     Object.keys(STATES)
         .filter((name) => jobs[name])
         .map((name) => [name, jobs[name]]);
 
-/** How far it is, as a bar: what ended stands first. */
-const share = (jobs) =>
+/** A bar of the job counts, ended jobs first. */
+const progressBar = (jobs) =>
     h(
         "div",
         {
@@ -43,7 +43,7 @@ const share = (jobs) =>
             role: "img",
             "aria-label":
                 counted(jobs)
-                    .map(([name, n]) => `${n} ${wordOf(name).toLowerCase()}`)
+                    .map(([name, n]) => `${n} ${labelOf(name).toLowerCase()}`)
                     .join(", ") || "no jobs yet",
         },
         ["completed", "cancelled", "failed", "retrying", "in-progress"]
@@ -55,9 +55,9 @@ const share = (jobs) =>
 
 /* ---- cells ------------------------------------------------------------------------------------------ */
 
-/** One job: its state is a shape as well as a colour. */
+/** Draws one job. Shape as well as colour shows its state. */
 function cell(c, name, x, y, wide, tall) {
-    c.fillStyle = c.strokeStyle = paint(COLOURS[name]);
+    c.fillStyle = c.strokeStyle = themeValue(COLOURS[name]);
     c.lineWidth = 1;
     if (name === "pending" || name === "cancelled" || name === "expired") {
         c.strokeRect(x + 0.5, y + 0.5, wide - 1, tall - 1);
@@ -70,7 +70,7 @@ function cell(c, name, x, y, wide, tall) {
     if (name !== "failed" || wide < 9) return;
     const m = wide * 0.28,
         at = [x + wide / 2, y + tall / 2];
-    c.strokeStyle = paint("surface");
+    c.strokeStyle = themeValue("surface");
     c.lineWidth = 1.5;
     c.beginPath();
     for (const s of [1, -1]) {
@@ -80,7 +80,7 @@ function cell(c, name, x, y, wide, tall) {
     c.stroke();
 }
 
-/** A canvas with a cell for each letter; columns: of a product, else as many as fit. */
+/** A canvas with a cell for each letter. columns: fixed for a product; 0: as many as fit. */
 class Cells {
     constructor(open, columns = 0) {
         this.letters = "";
@@ -88,17 +88,17 @@ class Cells {
         this.at = -1;
         this.fixed = columns;
         this.open = open;
-        this.says = h(
+        this.hint = h(
             "p",
             { class: "soft", "aria-live": "polite" },
             `Each cell is a job${columns ? "" : ", in the order in which they were sent"}. Select one to open it.`,
         );
         this.canvas = h("canvas", { class: "grid", tabindex: 0, role: "img", "aria-label": "Jobs, not loaded yet" });
-        this.again = drawn(this.canvas, () => this.draw());
+        this.redraw = autoDraw(this.canvas, () => this.draw());
         this.canvas.addEventListener("pointermove", (e) => this.point(e));
-        this.canvas.addEventListener("pointerleave", tipOff);
+        this.canvas.addEventListener("pointerleave", hideTip);
         this.canvas.addEventListener("click", (e) => {
-            if (this.under(e) >= 0) open(this.under(e));
+            if (this.indexAt(e) >= 0) open(this.indexAt(e));
         });
         this.canvas.addEventListener("keydown", (e) => this.onKey(e));
     }
@@ -107,12 +107,12 @@ class Cells {
         this.letters = letters;
         this.canvas.setAttribute(
             "aria-label",
-            `${many(letters.length, "job")} as cells. Arrow keys move, Enter opens one.`,
+            `${plural(letters.length, "job")} as cells. Arrow keys move, Enter opens one.`,
         );
-        this.again();
+        this.redraw();
     }
 
-    shape() {
+    layout() {
         const width = this.canvas.clientWidth,
             count = this.letters.length;
         const size = count > 20000 ? 4 : count > 6000 ? 7 : count > 900 ? 14 : count > 300 ? 18 : 24;
@@ -122,63 +122,63 @@ class Cells {
     }
 
     draw() {
-        const { columns, step, tall, gap } = this.shape(),
-            [c] = fit(this.canvas, Math.max(1, Math.ceil(this.letters.length / columns) * tall));
+        const { columns, step, tall, gap } = this.layout(),
+            [c] = prepareCanvas(this.canvas, Math.max(1, Math.ceil(this.letters.length / columns) * tall));
         for (let i = 0; i < this.letters.length; i++) {
             const name = LETTERS[this.letters[i]],
                 x = Math.round((i % columns) * step),
                 y = Math.round(Math.floor(i / columns) * tall),
                 wide = Math.round(((i % columns) + 1) * step) - x - gap;
             if (this.chosen && this.chosen !== name) {
-                c.fillStyle = paint("sunken");
+                c.fillStyle = themeValue("sunken");
                 c.fillRect(x, y, wide, tall - gap);
             } else {
                 cell(c, name, x, y, wide, tall - gap);
             }
             if (i === this.at) {
-                c.strokeStyle = paint("text");
+                c.strokeStyle = themeValue("text");
                 c.lineWidth = 2;
                 c.strokeRect(x, y, wide, tall - gap);
             }
         }
     }
 
-    under(e) {
-        const { columns, step, tall } = this.shape(),
+    indexAt(e) {
+        const { columns, step, tall } = this.layout(),
             column = Math.floor(e.offsetX / step),
             i = Math.floor(e.offsetY / tall) * columns + column;
         return column < columns && i < this.letters.length ? i : -1;
     }
 
     name(i) {
-        return `Number ${number(i + 1)}: ${wordOf(LETTERS[this.letters[i]]).toLowerCase()}`;
+        return `Number ${number(i + 1)}: ${labelOf(LETTERS[this.letters[i]]).toLowerCase()}`;
     }
 
     point(e) {
-        const i = this.under(e);
-        if (i < 0) tipOff();
+        const i = this.indexAt(e);
+        if (i < 0) hideTip();
         else
-            tipAt(
+            showTip(
                 e,
                 h("div", null, `Number ${number(i + 1)}`),
-                state(LETTERS[this.letters[i]], wordOf(LETTERS[this.letters[i]])),
+                state(LETTERS[this.letters[i]], labelOf(LETTERS[this.letters[i]])),
             );
     }
 
     onKey(e) {
-        const { columns } = this.shape(),
+        const { columns } = this.layout(),
             by = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -columns, ArrowDown: columns }[e.key];
         if (e.key === "Enter" && this.at >= 0) this.open(this.at);
         if (!by) return;
         e.preventDefault();
         this.at = Math.max(0, Math.min(this.letters.length - 1, this.at + by));
-        this.says.textContent = this.name(this.at);
+        this.hint.textContent = this.name(this.at);
         this.draw();
     }
 }
 
-/** The counts of the states; choosing one dims the other cells. */
-const keyOf = (cells, jobs) =>
+/** A button with the count of each state. Selecting one dims the other cells. */
+const legendOf = (cells, jobs) =>
     counted(jobs).map(([name, n]) =>
         h(
             "button",
@@ -193,13 +193,13 @@ const keyOf = (cells, jobs) =>
                             "aria-pressed",
                             String(button === e.currentTarget && cells.chosen !== null),
                         );
-                    cells.again();
+                    cells.redraw();
                 },
             },
             h("span", { class: `state is-${name}` }, icon(name, 14)),
             h("b", null, number(n)),
             " ",
-            wordOf(name).toLowerCase(),
+            labelOf(name).toLowerCase(),
         ),
     );
 
@@ -209,47 +209,47 @@ const countOf = (letters) => {
     return jobs;
 };
 
-/** What opens the job of a cell. path: of its group or product. */
+/** Returns a function that opens the job of a cell. path: of the group or product. */
 const opener = (path) => async (i) => {
     const { ids } = await get(`${path}/states?ids=${i}:${i + 1}`);
     location.hash = `#/jobs/${ids[0]}`;
 };
 
-/** The tiles of a large product, as they lie in it. */
+/** The panel of a large product's tiles, arranged as in the product. */
 export function tiles(job) {
     const box = h("div"),
-        key = h("div", { class: "key" }),
+        legend = h("div", { class: "cell-legend" }),
         note = h("p");
     let cells;
-    onMove(async () => {
+    pollOnActivity(async () => {
         const { grid, states } = await get(`/jobs/${job.id}/states`);
         if (!states) return;
         if (!cells) {
             cells = new Cells(opener(`/jobs/${job.id}`), grid[1]);
             note.textContent = `${number(grid[0])} × ${number(grid[1])}, as they lie in the product`;
-            box.replaceChildren(key, h("div", { class: "grid-wrap" }, cells.canvas), cells.says);
+            box.replaceChildren(legend, h("div", { class: "grid-wrap" }, cells.canvas), cells.hint);
         }
         cells.set(states);
-        renew(key, keyOf(cells, countOf(states)));
+        setChildren(legend, legendOf(cells, countOf(states)));
     });
     return panel("Tiles", note, h("div", { class: "body" }, box));
 }
 
 /* ---- one group ------------------------------------------------------------------------------------------ */
 
-const isLive = (jobs) => jobs.pending + jobs["in-progress"] + jobs.retrying;
+const countLive = (jobs) => jobs.pending + jobs["in-progress"] + jobs.retrying;
 
 function sentence({ state: name, jobs }) {
-    const left = isLive(jobs),
+    const left = countLive(jobs),
         ended = jobs.accepted - left;
     if (!jobs.accepted) return "No job has joined it yet.";
     if (!left)
-        return `All ${many(jobs.accepted, "job")} have ended${name === "open" ? "; the group is still open" : ""}.`;
-    return `${number(ended)} of ${many(jobs.accepted, "job")} ${ended === 1 ? "has" : "have"} ended${name === "open" ? ", and the group is still open" : ""}.`;
+        return `All ${plural(jobs.accepted, "job")} have ended${name === "open" ? "; the group is still open" : ""}.`;
+    return `${number(ended)} of ${plural(jobs.accepted, "job")} ${ended === 1 ? "has" : "have"} ended${name === "open" ? ", and the group is still open" : ""}.`;
 }
 
-/** How its jobs failed: each code leads to them. */
-const causes = ({ id, errors }) =>
+/** A link to the failed jobs for each error code. */
+const errorLinks = ({ id, errors }) =>
     errors.map((error) =>
         h(
             "a",
@@ -260,7 +260,7 @@ const causes = ({ id, errors }) =>
         ),
     );
 
-function missing(main, problem) {
+function showNotFound(main, problem) {
     if (problem.status !== 404) throw problem;
     main.replaceChildren(
         head("There is no such group"),
@@ -274,43 +274,43 @@ function missing(main, problem) {
 
 function group(main, id) {
     const title = h("h1", { class: "wrap" }),
-        says = h("p"),
-        acts = h("div", { class: "acts" }),
-        key = h("div", { class: "key" }),
+        summary = h("p"),
+        actions = h("div", { class: "actions" }),
+        legend = h("div", { class: "cell-legend" }),
         cells = new Cells(opener(`/groups/${id}`)),
         codes = h("div", { class: "codes" }),
         left = h("p", { class: "soft" });
     const ask = (question) => async () => {
-        await once(question);
-        again();
+        await confirmAndCall(question);
+        reload();
     };
     const close = ask({
         method: "POST",
         path: `/groups/${id}/close`,
         title: "Close this group?",
-        text: "No more jobs can join it. It ends when those that it has have ended.",
-        keep: "Leave it open",
-        act: "Close it",
+        text: "No more jobs can join it. It ends when all its jobs have ended.",
+        cancelLabel: "Leave it open",
+        okLabel: "Close it",
         done: "The group is closed.",
     });
     const cancel = ask({
         method: "DELETE",
         path: `/groups/${id}`,
-        title: "Cancel what has not ended?",
-        text: "Jobs that run are stopped, those that wait never start, and no more can join.",
-        keep: "Keep them",
-        act: "Cancel them",
+        title: "Cancel the remaining jobs?",
+        text: "Running jobs are stopped, waiting jobs never start, and no more can join.",
+        cancelLabel: "Keep them",
+        okLabel: "Cancel them",
         isDanger: true,
         done: "The jobs of this group are cancelled.",
     });
-    const again = onMove(async () => {
-        const found = await get(`/groups/${id}`).catch((problem) => missing(main, problem));
+    const reload = pollOnActivity(async () => {
+        const found = await get(`/groups/${id}`).catch((problem) => showNotFound(main, problem));
         if (!found) return true;
         const { states, left_out: hidden } = await get(`/groups/${id}/states`);
-        tell(title, found.name || `Group ${short(id)}`);
-        tell(says, sentence(found));
-        renew(
-            acts,
+        setText(title, found.name || `Group ${shortId(id)}`);
+        setText(summary, sentence(found));
+        setChildren(
+            actions,
             found.jobs.failed > 0 &&
                 h(
                     "a",
@@ -320,22 +320,22 @@ function group(main, id) {
             h("a", { class: "button", href: `#/jobs?group=${id}` }, "List"),
             mayChange() && found.state === "open" && h("button", { class: "button", onclick: close }, "Close…"),
             mayChange() &&
-                isLive(found.jobs) > 0 &&
+                countLive(found.jobs) > 0 &&
                 h("button", { class: "button danger", onclick: cancel }, "Cancel…"),
         );
-        renew(codes, causes(found));
-        renew(key, keyOf(cells, found.jobs));
+        setChildren(codes, errorLinks(found));
+        setChildren(legend, legendOf(cells, found.jobs));
         cells.set(states);
-        tell(left, hidden ? `${many(hidden, "job")} more are not drawn.` : "");
+        setText(left, hidden ? `${plural(hidden, "job")} more are not drawn.` : "");
     });
     main.append(
         h("nav", { class: "crumbs", "aria-label": "Where" }, h("a", { href: "#/groups" }, "Groups")),
-        h("div", { class: "head" }, h("div", null, title, says), acts),
+        h("div", { class: "head" }, h("div", null, title, summary), actions),
         codes,
         h(
             "section",
             { class: "panel" },
-            h("div", { class: "body top" }, key, h("div", { class: "grid-wrap" }, cells.canvas), cells.says, left),
+            h("div", { class: "body top" }, legend, h("div", { class: "grid-wrap" }, cells.canvas), cells.hint, left),
         ),
     );
 }
@@ -350,9 +350,9 @@ const row = (found) =>
                 location.hash = `#/groups/${found.id}`;
             },
         },
-        h("td", { class: "clip keep w" }, h("a", { href: `#/groups/${found.id}` }, found.name || short(found.id))),
+        h("td", { class: "clip keep w" }, h("a", { href: `#/groups/${found.id}` }, found.name || shortId(found.id))),
         h("td", { class: "soft keep t" }, found.state),
-        h("td", { class: "keep full" }, share(found.jobs)),
+        h("td", { class: "keep full" }, progressBar(found.jobs)),
         h("td", { class: "right" }, number(found.jobs.accepted)),
         h(
             "td",
@@ -370,22 +370,22 @@ const COLUMNS = [
     ["Ended", 300],
     ["Jobs", 84, true],
     ["Failed", 84, true],
-    ["Made", 124, true],
+    ["Created", 124, true],
 ];
 
-function all(main, query) {
+function groupList(main, query) {
     const after = query.get("after"),
         rows = h("tbody"),
         box = h("div"),
         pager = h("div", { class: "pager" });
     const listing = h("section", { class: "panel list" }, table(COLUMNS, rows), pager);
     main.append(head("Groups", "Many jobs that are followed, and cancelled, as one."), box);
-    onMove(async () => {
+    pollOnActivity(async () => {
         const { groups: found, next } = await get(
             `/groups?limit=50${after ? `&after=${encodeURIComponent(after)}` : ""}`,
         );
-        renew(rows, found.map(row));
-        renew(
+        setChildren(rows, found.map(row));
+        setChildren(
             pager,
             h("span", { class: "push" }),
             after && h("a", { class: "button small", href: "#/groups" }, "Newest"),
@@ -404,4 +404,4 @@ function all(main, query) {
     });
 }
 
-export const groups = (main, { id, query }) => (id ? group(main, id) : all(main, query));
+export const groups = (main, { id, query }) => (id ? group(main, id) : groupList(main, query));

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* health.js - what needs somebody, each trouble with its remedy. */
+/* health.js - notices about problems that need an operator, each with its remedy. */
 import { get } from "./api.js";
 import { h, notice } from "./dom.js";
 import { maySeeAll } from "./roles.js";
-import { list, many } from "./format.js";
+import { andList, plural } from "./format.js";
 
-/** How many messages are dead; 0 while RabbitMQ cannot say. Reading them keeps others from replaying one meanwhile, so
- * once a minute is enough. */
+/** Returns the number of dead messages, or 0 if RabbitMQ is down. Reading them blocks replays meanwhile, so the result
+ * is cached for about a minute. */
 export const deadCount = async () =>
     maySeeAll()
         ? get("/dead?limit=1", 50000).then(
@@ -21,41 +21,41 @@ const WARNINGS = {
     "store-full": ["Redis is full.", "Give it more memory, or remove results that nobody needs."],
 };
 
-/** Kinds whose jobs wait in vain; null without any. */
-export function missing({ no_worker_for: kinds = [] }) {
+/** A notice about kinds that have waiting jobs but no worker, or null. */
+export function noWorkerNotice({ no_worker_for: kinds = [] }) {
     const [these, them] = kinds.length === 1 ? ["this kind", "it"] : ["these kinds", "them"];
     if (!kinds.length) return null;
     return notice(
         "bad",
         "warn",
-        `No worker takes ${list(kinds)}.`,
+        `No worker takes ${andList(kinds)}.`,
         `Jobs of ${these} wait. Start a worker that takes ${them}: with MILLRACE_KINDS=${kinds.join(",")}, or without that setting.`,
     );
 }
 
-export const troubles = (ready) => [
-    missing(ready),
+export const healthNotices = (ready) => [
+    noWorkerNotice(ready),
     ...(ready.warnings ?? []).map((name) => notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""]))),
 ];
 
-/** What has gone wrong with jobs. failed: [[kind, how many in the last hour], ..]; unread: dead messages. */
-export function failures(failed, unread) {
+/** Notices about failed jobs and dead messages. failed: [[kind, failures in the last hour], ..]. */
+export function failureNotices(failed, deadMessages) {
     const kinds = failed.filter(([, n]) => n).sort((a, b) => b[1] - a[1]);
-    const link = (href, word) => h("a", { class: "button small", href }, word);
+    const link = (href, label) => h("a", { class: "button small", href }, label);
     return [
         kinds.length > 0 &&
             notice(
                 "fail",
                 "failed",
-                `${list(kinds.map(([name, n]) => many(n, `${name} job`)))} failed`,
+                `${andList(kinds.map(([name, n]) => plural(n, `${name} job`)))} failed`,
                 "in the last hour.",
                 link(`#/jobs?state=failed${kinds.length === 1 ? `&kind=${kinds[0][0]}` : ""}`, "Look at them"),
             ),
-        unread > 0 &&
+        deadMessages > 0 &&
             notice(
                 "fail",
                 "dead",
-                `${many(unread, "message")} could not be read as a job.`,
+                `${plural(deadMessages, "message")} could not be read as a job.`,
                 "",
                 link("#/dead", "See why"),
             ),

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* histograms.js - how long jobs wait and run, by kind: the fleet counts them in steps, and GET /metrics has the counts. */
+/* histograms.js - the wait and run times of each kind, from the histograms in GET /metrics. */
 import { call } from "./api.js";
 
 const LINE = /^millrace_job_(wait|run)_seconds_bucket\{kind="([^"]+)",le="([^"]+)"\} (\S+)$/gm;
 
-/** {hash: {wait: [[bound, jobs up to it], ..], run: [..]}, ..} */
-export async function times() {
+/** Returns {hash: {wait: [[upper bound, cumulative count], ..], run: [..]}, ..}. */
+export async function fetchHistograms() {
     const text = await (await call("GET", "/metrics")).text(),
         found = {};
     for (const [, what, kind, bound, count] of text.matchAll(LINE))
@@ -13,8 +13,8 @@ export async function times() {
     return found;
 }
 
-/** The bound within which this part of the jobs came, or undefined without jobs. */
-export function within(buckets, part) {
+/** Returns the upper bound of the bucket that holds this quantile, or undefined without jobs. */
+export function quantile(buckets, part) {
     const all = buckets?.at(-1)?.[1];
     return all ? buckets.find(([, count]) => count >= all * part)[0] : undefined;
 }

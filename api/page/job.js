@@ -1,40 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job.js - where one job is, how it ended, and what came of it. */
-import { act, curl, verbsOf, wordOf } from "./actions.js";
+/* job.js - the view of one job: its state, attempts, output and result. */
+import { runAction, curl, verbsOf, labelOf } from "./actions.js";
 import { call, get } from "./api.js";
-import { onMove } from "./live.js";
+import { pollOnActivity } from "./live.js";
 import { output } from "./output.js";
-import { code, empty, h, head, kind, panel, record, renew, state, tell } from "./dom.js";
+import { code, empty, h, head, kind, panel, record, setChildren, state, setText } from "./dom.js";
 import { result } from "./result.js";
 import {
     ago,
     bytes,
-    capital,
-    clock,
+    capitalize,
+    timeOfDay,
     host,
     isDelayed,
-    isOver,
-    many,
+    hasEnded,
+    plural,
     parameters,
     seconds,
-    short,
-    span,
+    shortId,
+    duration,
 } from "./format.js";
 import { tiles } from "./groups.js";
 
-/** One sentence: where it is, or how it ended. */
+/** Describes the job's state in one sentence. why: the response of /why, if there is one. */
 function sentence(job, why) {
-    if (why) return why.until ? `${why.says} It waits until ${clock(why.until)}.` : why.says;
-    const ran = span(job.run_seconds ?? 0),
-        waited = span(job.wait_seconds ?? 0),
-        where = job.worker ? ` on ${host(job.worker)}` : ""; // of a product in tiles only those have workers
+    if (why) return why.until ? `${why.says} It waits until ${timeOfDay(why.until)}.` : why.says;
+    const ran = duration(job.run_seconds ?? 0),
+        waited = duration(job.wait_seconds ?? 0),
+        where = job.worker ? ` on ${host(job.worker)}` : ""; // a tiled product has no worker; its tiles have
     switch (job.state) {
         case "pending":
             return `It has waited for ${waited}.`;
         case "in-progress":
             return `It has run for ${ran}${where}${job.progress ? ` and is ${Math.round(job.progress * 100)} % done` : ""}.`;
         case "retrying":
-            return `Its last attempt did not end well. The next one begins at ${clock(job.next_attempt_at)}.`;
+            return `Its last attempt failed. The next one begins at ${timeOfDay(job.next_attempt_at)}.`;
         case "completed":
             return `It ran for ${ran}, after it had waited for ${waited}.`;
         case "failed":
@@ -44,28 +44,28 @@ function sentence(job, why) {
     }
 }
 
-/** Waiting and running, as wide as they were long. */
+/** A bar of the wait and run time, to scale. */
 function timeline(job) {
     const wait = job.wait_seconds ?? 0,
         run = job.run_seconds,
         all = wait + (run ?? 0) || 1;
     const part = (time) => Math.round((time / all) * 1000) + 1;
-    const mark = (word, text) => h("div", null, h("span", { class: "soft" }, word), " ", text);
+    const mark = (label, text) => h("div", null, h("span", { class: "soft" }, label), " ", text);
     return [
         h(
             "div",
-            { class: "life", "aria-hidden": "true" },
+            { class: "timeline", "aria-hidden": "true" },
             h("i", { class: "waited", "--share": part(wait) }),
             run !== undefined && h("i", { class: `ran is-${job.state}`, "--share": part(run) }),
         ),
         h(
             "div",
             { class: "marks" },
-            mark("sent", clock(job.created)),
-            isDelayed(job) ? mark("not before", clock(job.queued)) : mark("waited", span(wait)),
-            run !== undefined && mark("ran", span(run)),
-            job.resumed_from && mark("went on from", clock(job.resumed_from)),
-            isOver(job.state) && mark("ended", clock(job.finished)),
+            mark("sent", timeOfDay(job.created)),
+            isDelayed(job) ? mark("not before", timeOfDay(job.queued)) : mark("waited", duration(wait)),
+            run !== undefined && mark("ran", duration(run)),
+            job.resumed_from && mark("resumed from", timeOfDay(job.resumed_from)),
+            hasEnded(job.state) && mark("ended", timeOfDay(job.finished)),
         ),
     ];
 }
@@ -85,8 +85,8 @@ function progress(job) {
     );
 }
 
-/* Names of workers end with process, start and slot. */
-function place(worker) {
+/* A worker's name ends with pid, start time and slot. */
+function describeWorker(worker) {
     const [, pid, slot] = worker.match(/-(\d+)-\d+-(\d+)$/) ?? [];
     return slot === undefined ? worker : `${host(worker)}, process ${pid}, slot ${Number(slot) + 1}`;
 }
@@ -101,32 +101,32 @@ function facts(job) {
         ["Kind", kind(job.kind)],
         ["Label", job.label && h("a", { href: `#/jobs?label=${encodeURIComponent(job.label)}` }, job.label)],
         ["Sent by", job.sender && h("a", { href: `#/jobs?sender=${encodeURIComponent(job.sender)}` }, job.sender)],
-        ["Group", job.group && h("a", { href: `#/groups/${job.group}` }, short(job.group))],
+        ["Group", job.group && h("a", { href: `#/groups/${job.group}` }, shortId(job.group))],
         [
             "Tile of",
-            job.parent && h("a", { href: `#/jobs/${job.parent}` }, `${short(job.parent)}, number ${job.member}`),
+            job.parent && h("a", { href: `#/jobs/${job.parent}` }, `${shortId(job.parent)}, number ${job.member}`),
         ],
-        ["Sent", job.created && `${clock(job.created)}, ${ago(job.created)}`],
-        ["Waited", job.wait_seconds !== undefined && span(job.wait_seconds)],
-        ["Ran", job.run_seconds !== undefined && span(job.run_seconds)],
-        ["Deadline", job.deadline && `must start by ${clock(job.deadline)}`],
+        ["Sent", job.created && `${timeOfDay(job.created)}, ${ago(job.created)}`],
+        ["Waited", job.wait_seconds !== undefined && duration(job.wait_seconds)],
+        ["Ran", job.run_seconds !== undefined && duration(job.run_seconds)],
+        ["Deadline", job.deadline && `must start by ${timeOfDay(job.deadline)}`],
         ["Attempt", job.attempt || "none yet"],
         ["Errors", job.errors > 0 && `${job.errors}; ${job.max_attempts} at most`],
-        ["Lost", job.losses > 0 && `${many(job.losses, "time")}; ${job.max_losses} at most`],
-        ["Worker", job.worker && place(job.worker)],
+        ["Lost", job.losses > 0 && `${plural(job.losses, "time")}; ${job.max_losses} at most`],
+        ["Worker", job.worker && describeWorker(job.worker)],
         ["Result", job.result && `${bytes(job.result.size)}, ${job.result.content_type}`],
         ["Checked", verified(job.verified)],
     ]);
 }
 
-const line = (job) => {
+const shellCommand = (job) => {
     if (job.state === "failed") return curl("-X POST", `/jobs/${job.id}/retry`);
-    return isOver(job.state) ? curl("", `/jobs/${job.id}/result`) : curl("", `/jobs/${job.id}?wait=50`);
+    return hasEnded(job.state) ? curl("", `/jobs/${job.id}/result`) : curl("", `/jobs/${job.id}?wait=50`);
 };
 
 /* ---- attempts ---------------------------------------------------------------------------- */
 
-const ENDS = {
+const OUTCOMES = {
     completed: ["completed", "Completed"],
     error: ["failed", "The job failed"],
     "time-limit": ["failed", "Ended by its time limit"],
@@ -137,7 +137,7 @@ const ENDS = {
     pause: ["retrying", "Will be continued"],
     cancel: ["cancelled", "Cancelled"],
 };
-const RUNS = [
+const ATTEMPT_COLUMNS = [
     ["#"],
     ["How it ended"],
     ["Worker", "narrow-off"],
@@ -147,30 +147,30 @@ const RUNS = [
 ];
 
 function attemptRow(attempt) {
-    const [sign, words] = ENDS[attempt.ended_by] ?? ["in-progress", attempt.ended_by ?? "Running"],
+    const [iconName, words] = OUTCOMES[attempt.ended_by] ?? ["in-progress", attempt.ended_by ?? "Running"],
         status = attempt.signal ?? (attempt.exit_code === undefined ? "" : `exit code ${attempt.exit_code}`);
     const cells = [
         String(attempt.number),
         [
-            state(sign, status ? `${words}, ${status}` : words),
+            state(iconName, status ? `${words}, ${status}` : words),
             attempt.said && h("div", { class: "soft" }, "last said ", h("code", null, attempt.said)),
         ],
         host(attempt.worker),
-        span(seconds(attempt.started, attempt.finished)),
-        attempt.cpu_seconds !== undefined && span(attempt.cpu_seconds),
+        duration(seconds(attempt.started, attempt.finished)),
+        attempt.cpu_seconds !== undefined && duration(attempt.cpu_seconds),
         attempt.peak_memory !== undefined && bytes(attempt.peak_memory),
     ];
     return h(
         "tr",
         null,
-        cells.map((cell, i) => h("td", { class: RUNS[i][1] }, cell)),
+        cells.map((cell, i) => h("td", { class: ATTEMPT_COLUMNS[i][1] }, cell)),
     );
 }
 
-/** Nothing where the timeline says it all. */
+/** The table of attempts, or null if it would add nothing to the timeline. */
 function attempts({ attempts: all = [] }) {
     if (all.length < 2 && !all[0]?.error && all[0]?.cpu_seconds === undefined) return null;
-    const names = RUNS.map(([name, look]) => h("th", { class: look }, name));
+    const names = ATTEMPT_COLUMNS.map(([name, className]) => h("th", { class: className }, name));
     return h(
         "table",
         { class: "attempts" },
@@ -179,43 +179,43 @@ function attempts({ attempts: all = [] }) {
     );
 }
 
-/** What cannot change while the job stays in its state is drawn once: a result that somebody reads keeps still. */
-class Page {
+/** Parts that are constant within a state are drawn once, so that a result does not reload while the user reads it. */
+class JobPage {
     constructor(main, id) {
         this.main = main;
         this.id = id;
-        this.drawn = "";
+        this.drawnStage = "";
         this.tiles = null;
         this.title = h("h1");
-        this.says = h("p");
-        this.mark = h("span");
-        this.acts = h("div", { class: "acts" });
+        this.summary = h("p");
+        this.badge = h("span");
+        this.actions = h("div", { class: "actions" });
         this.progress = h("div");
-        this.life = h("div", { class: "body" });
+        this.timeline = h("div", { class: "body" });
         this.record = h("div", { class: "body" });
         this.left = h("div", { class: "stack" });
-        this.again = onMove(() => this.load(), 700);
+        this.reload = pollOnActivity(() => this.load(), 700);
     }
 
     async load() {
-        const job = await get(`/jobs/${this.id}`).catch((problem) => this.missing(problem));
+        const job = await get(`/jobs/${this.id}`).catch((problem) => this.onNotFound(problem));
         if (!job) return;
         const why =
             ["pending", "retrying"].includes(job.state) && (await get(`/jobs/${this.id}/why`, 1500).catch(() => null));
-        if (!this.drawn) this.frame(job);
-        tell(this.says, sentence(job, why));
+        if (!this.drawnStage) this.frame(job);
+        setText(this.summary, sentence(job, why));
         const stage = [job.state, job.finished, job.tiles?.total, job.result?.removed].join();
-        if (stage === this.drawn && isOver(job.state)) return;
-        renew(this.progress, progress(job));
-        renew(this.life, timeline(job), attempts(job));
-        renew(this.record, facts(job));
-        if (stage === this.drawn) return;
-        this.drawn = stage;
+        if (stage === this.drawnStage && hasEnded(job.state)) return;
+        setChildren(this.progress, progress(job));
+        setChildren(this.timeline, timeline(job), attempts(job));
+        setChildren(this.record, facts(job));
+        if (stage === this.drawnStage) return;
+        this.drawnStage = stage;
         this.draw(job);
     }
 
     frame(job) {
-        this.title.textContent = `${capital(job.kind)} job ${short(job.id)}`;
+        this.title.textContent = `${capitalize(job.kind)} job ${shortId(job.id)}`;
         this.main.replaceChildren(
             h(
                 "nav",
@@ -227,8 +227,8 @@ class Page {
             h(
                 "div",
                 { class: "head" },
-                h("div", null, this.title, h("div", { class: "says" }, this.mark, this.says)),
-                this.acts,
+                h("div", null, this.title, h("div", { class: "summary" }, this.badge, this.summary)),
+                this.actions,
             ),
             this.progress,
             h(
@@ -248,14 +248,14 @@ class Page {
 
     draw(job) {
         const verbs = verbsOf(job.state).filter((verb) => !job.parent && !(verb === "forget" && job.result?.removed));
-        renew(this.mark, state(job.state));
-        renew(
-            this.acts,
+        setChildren(this.badge, state(job.state));
+        setChildren(
+            this.actions,
             verbs.map((verb) =>
                 h(
                     "button",
-                    { class: `button${verb === "retry" ? " main" : ""}`, onclick: () => this.act(verb) },
-                    `${wordOf(verb)}…`,
+                    { class: `button${verb === "retry" ? " main" : ""}`, onclick: () => this.runAction(verb) },
+                    `${labelOf(verb)}…`,
                 ),
             ),
         );
@@ -270,27 +270,27 @@ class Page {
                     h("p", { class: "error" }, h("code", null, job.error.code), " ", job.error.detail),
                 ),
             );
-        renew(
+        setChildren(
             this.left,
             error,
             job.state === "completed" && result(job),
             job.attempt > 0 && output(job),
             job.tiles && (this.tiles ??= tiles(job)),
-            panel("Timeline", null, this.life),
-            panel("From a shell", null, h("div", { class: "body" }, code(line(job)))),
+            panel("Timeline", null, this.timeline),
+            panel("From a shell", null, h("div", { class: "body" }, code(shellCommand(job)))),
         );
     }
 
-    async act(verb) {
-        await act(verb, [this.id]);
-        this.again();
+    async runAction(verb) {
+        await runAction(verb, [this.id]);
+        this.reload();
     }
 
-    /* The id may be that of a group: who searches need not know. */
-    async missing(problem) {
+    /* The search box accepts both kinds of id, so this one may be a group's. */
+    async onNotFound(problem) {
         if (problem.status !== 404) throw problem;
         if (
-            !this.drawn &&
+            !this.drawnStage &&
             (await call("GET", `/groups/${this.id}`).then(
                 () => true,
                 () => false,
@@ -311,5 +311,5 @@ class Page {
 }
 
 export const job = (main, id) => {
-    new Page(main, id);
+    new JobPage(main, id);
 };

@@ -1,32 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* jobs.js - which jobs there are, and why some failed. */
-import { act, actOnAll, verbsOf, verbsOfAll, wordOf, wordOfAll } from "./actions.js";
+/* jobs.js - the list of jobs, with selection, bulk operations and search by id. */
+import { runAction, runBulkAction, verbsOf, bulkVerbsOf, labelOf, bulkLabelOf } from "./actions.js";
 import { get } from "./api.js";
 import { CONDITIONS, Filters, queryOf } from "./filters.js";
-import { onMove } from "./live.js";
-import { h, icon, kind, renew, state, toast } from "./dom.js";
+import { pollOnActivity } from "./live.js";
+import { h, icon, kind, setChildren, state, toast } from "./dom.js";
 import { mayChange } from "./roles.js";
-import { bytes, clock, host, isDelayed, many, number, parameters, short, span, sum } from "./format.js";
+import { bytes, timeOfDay, host, isDelayed, plural, number, parameters, shortId, duration, sum } from "./format.js";
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-/* Which page led to which: the gateway's cursors only go on. */
-const newer = new Map();
+/* Maps a page's cursor to that of the page before, because the gateway's cursors only go forward. */
+const previousCursor = new Map();
 
-const address = (filter) => {
+const hashOf = (filter) => {
     const query = queryOf(filter);
     return `#/jobs${query && `?${query}`}`;
 };
 
 /* ---- rows ------------------------------------------------------------------------------- */
 
-/** What there is to say about a job beside its times. */
+/** The details of a job that depend on its state. */
 function note(job) {
     const error = job.error && [h("b", null, job.error.code), " ", job.error.detail];
     if (job.state === "failed") return error;
-    if (isDelayed(job)) return `not before ${clock(job.queued)}`;
-    if (job.state === "retrying") return [`again at ${clock(job.next_attempt_at)}`, error && [", after ", error]];
+    if (isDelayed(job)) return `not before ${timeOfDay(job.queued)}`;
+    if (job.state === "retrying") return [`again at ${timeOfDay(job.next_attempt_at)}`, error && [", after ", error]];
     if (job.state === "in-progress")
         return `on ${host(job.worker ?? "a worker")}${job.progress ? `, ${Math.round(job.progress * 100)} % done` : ""}`;
     if (job.state === "completed")
@@ -36,8 +36,8 @@ function note(job) {
     return job.tiles && `${number(job.tiles.done)} of ${number(job.tiles.total)} tiles`;
 }
 
-/** What tells it from its neighbours: its label, or else its parameters. An error needs the room of those. */
-function what(job) {
+/** Identifies a job by its label, or by its parameters unless an error needs the space. */
+function describe(job) {
     if (job.error && !job.label) return null;
     const text =
         job.label ??
@@ -54,7 +54,7 @@ const head = () =>
         h(
             "tr",
             null,
-            h("th", null, h("span", { class: "unseen" }, "Pick")),
+            h("th", null, h("span", { class: "sr-only" }, "Pick")),
             h("th", { class: "s" }, "State"),
             h("th", null, "Kind"),
             h("th", null, "Job"),
@@ -92,25 +92,25 @@ function row(job, { isHere, isPicked, pick }) {
         ),
         h("td", { class: "keep s" }, state(job.state)),
         h("td", { class: "keep k" }, kind(job.kind)),
-        h("td", { class: "keep w mono", title: job.id }, h("a", { href: `#/jobs/${job.id}` }, short(job.id))),
+        h("td", { class: "keep w mono", title: job.id }, h("a", { href: `#/jobs/${job.id}` }, shortId(job.id))),
         h(
             "td",
             {
                 class: `clip keep full soft${job.label || job.error || job.tiles || job.state === "in-progress" ? "" : " quiet"}`,
                 title: job.error?.detail,
             },
-            what(job),
+            describe(job),
             note(job),
         ),
-        h("td", { class: "right" }, job.wait_seconds !== undefined && span(job.wait_seconds)),
-        h("td", { class: "right" }, job.run_seconds !== undefined && span(job.run_seconds)),
-        h("td", { class: "right soft keep t", title: job.sender && `by ${job.sender}` }, clock(job.created)),
+        h("td", { class: "right" }, job.wait_seconds !== undefined && duration(job.wait_seconds)),
+        h("td", { class: "right" }, job.run_seconds !== undefined && duration(job.run_seconds)),
+        h("td", { class: "right soft keep t", title: job.sender && `by ${job.sender}` }, timeOfDay(job.created)),
     );
 }
 
 /* ---- the view ------------------------------------------------------------------------------ */
 
-class List {
+class JobList {
     constructor(main, query) {
         this.filter = Object.fromEntries([...CONDITIONS, "after"].map((name) => [name, query.get(name) ?? ""]));
         this.page = { jobs: [], next: null };
@@ -133,7 +133,7 @@ class List {
                 { class: "head inline" },
                 h("div", null, h("h1", null, "Jobs")),
                 mayChange() &&
-                    h("div", { class: "acts" }, h("a", { class: "button", href: "#/try" }, icon("try"), "New job")),
+                    h("div", { class: "actions" }, h("a", { class: "button", href: "#/try" }, icon("try"), "New job")),
             ),
             h("div", { class: "filters" }, search(), this.filters.controls),
             this.filters.tabs,
@@ -141,15 +141,15 @@ class List {
             h("section", { class: "panel list" }, this.batch, this.table, this.none, this.pager),
         );
         main.keys = (key) => this.key(key);
-        this.again = onMove(() => this.load());
+        this.reload = pollOnActivity(() => this.load());
     }
 
     async load() {
-        const asked = queryOf(this.filter),
+        const query = queryOf(this.filter),
             page = await get(`/jobs?${queryOf({ limit: SIZE, ...this.filter })}`);
-        if (asked !== queryOf(this.filter)) return;
+        if (query !== queryOf(this.filter)) return;
         this.page = page;
-        if (page.next) newer.set(page.next, this.filter.after);
+        if (page.next) previousCursor.set(page.next, this.filter.after);
         this.draw();
     }
 
@@ -157,35 +157,35 @@ class List {
         const { jobs, next } = this.page,
             { after } = this.filter;
         this.table.classList.toggle("one-state", this.filter.state !== "");
-        renew(
+        setChildren(
             this.body,
             jobs.map((job, i) =>
                 row(job, { isHere: i === this.at, isPicked: this.picked.has(job.id), pick: (id) => this.pick(id) }),
             ),
         );
-        this.none.replaceChildren(...(jobs.length ? [] : [this.nothing()]));
+        this.none.replaceChildren(...(jobs.length ? [] : [this.emptyState()]));
         this.pager.hidden = !after && !next;
-        renew(this.batch, this.verbs());
-        renew(
+        setChildren(this.batch, this.batchButtons());
+        setChildren(
             this.pager,
             h("span", { class: "push" }),
             after &&
                 h(
                     "a",
-                    { class: "button small", href: this.to(newer.get(after) ?? "") },
-                    newer.has(after) ? "Newer" : "Newest",
+                    { class: "button small", href: this.hashAfter(previousCursor.get(after) ?? "") },
+                    previousCursor.has(after) ? "Newer" : "Newest",
                 ),
-            next && h("a", { class: "button small", href: this.to(next) }, "Older"),
+            next && h("a", { class: "button small", href: this.hashAfter(next) }, "Older"),
         );
     }
 
-    nothing() {
+    emptyState() {
         if (this.page.next)
             return h(
                 "div",
                 { class: "empty" },
                 h("h2", null, "None so far"),
-                h("p", null, "The gateway has looked at many jobs and found none that fits. There are older ones."),
+                h("p", null, "None of the jobs searched so far matches. There are older ones."),
             );
         const isFiltered = Object.values(this.filter).some(Boolean);
         return h(
@@ -197,8 +197,8 @@ class List {
         );
     }
 
-    /* What can be done with those that are picked: each verb with its own. */
-    verbs() {
+    /* Buttons for the selected jobs. Each applies only to the jobs whose state allows it. */
+    batchButtons() {
         const picked = this.page.jobs.filter((job) => this.picked.has(job.id)),
             verbs = ["cancel", "retry", "forget"];
         if (!picked.length)
@@ -206,9 +206,9 @@ class List {
                 h(
                     "span",
                     { class: "soft" },
-                    `${this.page.jobs.length ? `${many(this.page.jobs.length, "job")}, the newest first. ` : ""}${mayChange() ? "Pick some to cancel or retry them." : ""}`,
+                    `${this.page.jobs.length ? `${plural(this.page.jobs.length, "job")}, the newest first. ` : ""}${mayChange() ? "Pick some to cancel or retry them." : ""}`,
                 ),
-                h("span", { class: "push" }, this.verbsOfAll()),
+                h("span", { class: "push" }, this.bulkButtons()),
             ];
         return [
             h("span", null, h("b", null, String(picked.length)), " picked"),
@@ -232,8 +232,8 @@ class List {
                         ids.length > 0 &&
                         h(
                             "button",
-                            { class: "button small", onclick: () => this.act(verb, ids) },
-                            `${wordOf(verb)} ${ids.length}…`,
+                            { class: "button small", onclick: () => this.runAction(verb, ids) },
+                            `${labelOf(verb)} ${ids.length}…`,
                         )
                     );
                 }),
@@ -241,43 +241,43 @@ class List {
         ];
     }
 
-    /* With all that fit, also those on other pages. */
-    verbsOfAll() {
+    /* Buttons for all matching jobs, including those on other pages. */
+    bulkButtons() {
         const query = queryOf({ ...this.filter, after: "" });
         if (!query || !this.page.jobs.length) return [];
-        return verbsOfAll(this.filter.state).map((verb) =>
+        return bulkVerbsOf(this.filter.state).map((verb) =>
             h(
                 "button",
                 {
                     class: "button small",
                     onclick: async () => {
-                        if (await actOnAll(verb, query)) this.acted();
+                        if (await runBulkAction(verb, query)) this.refresh();
                     },
                 },
-                `${wordOfAll(verb)} all…`,
+                `${bulkLabelOf(verb)} all…`,
             ),
         );
     }
 
-    async act(verb, ids) {
-        if (await act(verb, ids)) this.picked.clear();
-        this.acted();
+    async runAction(verb, ids) {
+        if (await runAction(verb, ids)) this.picked.clear();
+        this.refresh();
     }
 
-    acted() {
-        this.again();
+    refresh() {
+        this.reload();
         this.filters.count();
     }
 
-    to(after) {
-        return address({ ...this.filter, after });
+    hashAfter(after) {
+        return hashOf({ ...this.filter, after });
     }
 
     changed() {
         this.picked.clear();
         this.at = -1;
-        history.replaceState(null, "", address(this.filter));
-        this.again();
+        history.replaceState(null, "", hashOf(this.filter));
+        this.reload();
     }
 
     pick(id) {
@@ -323,5 +323,5 @@ function search() {
 }
 
 export const jobs = (main, { query }) => {
-    new List(main, query);
+    new JobList(main, query);
 };

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* live.js - what keeps a view up to date: events of the gateway, and calls that are repeated. A hidden tab does nothing.
+/* live.js - keeps views up to date, by the gateway's events and by polling. A hidden tab does nothing.
  *
- * isFrame, where a function takes it: the task belongs to the frame and outlives the view. */
+ * The parameter isFrame marks a task or listener that outlives the current view. */
 import { Problem } from "./api.js";
-import { h, notice, renew } from "./dom.js";
+import { h, notice, setChildren } from "./dom.js";
 import { subscribe } from "./stream.js";
-import { clock } from "./format.js";
+import { timeOfDay } from "./format.js";
 
-const CALM_MS = 10000; /* between two calls while no job moves: records also expire, and groups are made */
-const THRIFT = 10; /* a gateway that takes long has much to do: a pause is so many times as long as the call */
+const IDLE_MS = 10000; /* poll interval while no job is active: records still expire, and groups are created */
+const PAUSE_FACTOR = 10; /* a pause lasts at least this many times as long as the call, to spare a busy gateway */
 const RETRY_MS = 3000;
-const FRESH_MS = 3000; /* a new view begins with an event that is no older */
+const FRESH_MS = 3000; /* a new listener gets the last event if it is younger than this */
 
 const tasks = new Set(),
     listeners = new Set(),
@@ -30,43 +30,42 @@ const resubscribe = () => subscribe([...new Set([...listeners].map(({ type }) =>
 
 function onEvent(type, data) {
     if (type === "trouble" && data.status === 401) return document.dispatchEvent(new Event("signed-out"));
-    if (type === "trouble") return note("stream", new Problem(data));
+    if (type === "trouble") return setProblem("stream", new Problem(data));
     if (type === "status" && !data.jobs)
-        return note("stream", new Problem({ detail: `${data.health.detail}, so no new job is accepted.` }));
+        return setProblem("stream", new Problem({ detail: `${data.health.detail}, so no new job is accepted.` }));
     if (type === "status") onStatus(data.jobs, latest.get(type)?.data.jobs);
     latest.set(type, { data, at: Date.now() });
     for (const listener of listeners) if (listener.type === type) queueMicrotask(() => listener.f(data));
 }
 
 function onStatus(jobs, before) {
-    const hasMoved = jobs["in-progress"] > 0 || Object.keys(jobs).some((name) => jobs[name] !== before?.[name]);
-    note("stream", null);
+    const isActive = jobs["in-progress"] > 0 || Object.keys(jobs).some((name) => jobs[name] !== before?.[name]);
+    setProblem("stream", null);
     for (const task of tasks) {
-        task.isStale ||= hasMoved;
+        task.isStale ||= isActive;
         if (task.followsJobs && task.isStale && !task.isRunning && performance.now() >= task.earliest) run(task);
     }
 }
 
-/* ---- calls ------------------------------------------------------------------------------- */
+/* ---- polling ----------------------------------------------------------------------------- */
 
-function begin(task) {
+function startTask(task) {
     tasks.add(task);
     run(task);
     return () => run(task);
 }
 
-/** Runs f now, and then each time `every` ms after it ended, until it returns true. Returns a function that runs it at
- * once, for after an act. */
-export const live = (f, every = 2000, isFrame = false) => begin({ f, every, isFrame, thrift: THRIFT });
+/** Runs f now, and again `every` ms after each run, until it returns true. Returns a function that runs f at once. */
+export const poll = (f, every = 2000, isFrame = false) => startTask({ f, every, isFrame, pauseFactor: PAUSE_FACTOR });
 
-/** The same for what shows jobs: f runs when an event says that jobs have moved or are running, `every` ms apart at
- * least, and `thrift` times as long as it took. */
-export const onMove = (f, every = 1500, thrift = THRIFT) => begin({ f, every, thrift, followsJobs: true });
+/** Like poll, for views of jobs: f runs when an event shows activity, at least `every` ms apart, or after IDLE_MS. */
+export const pollOnActivity = (f, every = 1500, pauseFactor = PAUSE_FACTOR) =>
+    startTask({ f, every, pauseFactor, followsJobs: true });
 
 async function run(task) {
-    task.isOwed = task.isRunning;
+    task.runsAgain = task.isRunning;
     if (document.hidden || task.isRunning || !tasks.has(task)) return;
-    const begun = performance.now();
+    const started = performance.now();
     let problem = null;
     clearTimeout(task.timer);
     task.isRunning = true;
@@ -75,43 +74,43 @@ async function run(task) {
         if ((await task.f()) === true) tasks.delete(task);
     } catch (error) {
         if (error instanceof Problem) problem = error;
-        else reportError(error); /* a fault of this page */
+        else reportError(error); /* a bug in this page */
     }
     task.isRunning = false;
-    note(task, tasks.has(task) && problem);
-    const pause = Math.max(task.every, (performance.now() - begun) * task.thrift),
-        usual = Math.max(pause, task.followsJobs ? CALM_MS : 0);
+    setProblem(task, tasks.has(task) && problem);
+    const pause = Math.max(task.every, (performance.now() - started) * task.pauseFactor),
+        usual = Math.max(pause, task.followsJobs ? IDLE_MS : 0);
     task.earliest = performance.now() + pause;
-    task.timer = setTimeout(run, task.isOwed ? 0 : problem ? RETRY_MS : usual, task);
+    task.timer = setTimeout(run, task.runsAgain ? 0 : problem ? RETRY_MS : usual, task);
 }
 
-/** A view has gone; isAll: the frame, too. */
-export function rest(isAll = false) {
+/** Stops the current view's tasks and listeners; with isAll also the frame's. */
+export function stopTasks(isAll = false) {
     for (const set of [tasks, listeners])
         for (const each of set)
             if (isAll || !each.isFrame) {
                 set.delete(each);
-                note(each, null);
+                setProblem(each, null);
             }
     queueMicrotask(resubscribe);
 }
 
 document.addEventListener("visibilitychange", () => tasks.forEach(run));
 
-/* ---- what cannot be had ------------------------------------------------------------------ */
+/* ---- the outage notice -------------------------------------------------------------------- */
 
 export const outage = h("div", { class: "outage", role: "status" });
 const problems = new Map();
 let since = 0;
 
-/** Whether a task, or the stream, has a problem now. What is shown stays, with the time since which it is old. */
-function note(whose, problem) {
-    if (problem) problems.set(whose, problem);
-    else problems.delete(whose);
+/** Sets or clears the problem of a task or the stream. The view keeps its data, and a notice says how old that is. */
+function setProblem(source, problem) {
+    if (problem) problems.set(source, problem);
+    else problems.delete(source);
     const first = problems.get("stream") ?? problems.values().next().value,
         isRefusal = first?.status >= 400 && first.status < 500;
     since = first ? since || Date.now() : 0;
-    const more = isRefusal ? "" : `What you see is from ${clock(since)}. This page keeps trying.`,
+    const more = isRefusal ? "" : `What you see is from ${timeOfDay(since)}. This page keeps trying.`,
         fresh = first && notice("bad", "warn", first.message, more);
-    if (outage.textContent !== (fresh?.textContent ?? "")) renew(outage, fresh);
+    if (outage.textContent !== (fresh?.textContent ?? "")) setChildren(outage, fresh);
 }

@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* matrix.js - a product: all of it as a heat map, and a window of its numbers. */
+/* matrix.js - shows a matrix product as a heat map, with a movable window of its numbers. */
 import { json } from "./api.js";
-import { drawn, fit, paint } from "./canvas.js";
+import { autoDraw, prepareCanvas, themeValue } from "./canvas.js";
 import { h, panel } from "./dom.js";
 import { bytes, number } from "./format.js";
 import { download } from "./download.js";
 
-const CELLS = 200; /* of the heat map, on each side at most */
+const CELLS = 200; /* maximum side of the heat map */
 const ROWS = 10; /* of the window */
-const SMALL = 10; /* a product with so many rows and columns is shown by its numbers alone */
+const SMALL = 10; /* a product with at most this many rows and columns gets no heat map */
 
-/* How the numbers of the map were made. */
+/* How the gateway reduced the product for the map. */
 const BY = { mean: "; the map shows means of blocks", sample: "; the map shows one number of each block" };
 
-/* From the least to the greatest number, by the brightness of the ground. */
+/* Colours from the smallest to the largest number, for each theme. */
 const STOPS = {
     light: [
         [246, 248, 240],
@@ -38,8 +38,8 @@ function shade(part) {
     return stops[i].map((value, n) => Math.round(value + (stops[i + 1][n] - value) * (at - i)));
 }
 
-/** Six digits are enough to look at. */
-const show = (value) => {
+/** Rounds to six significant digits. */
+const formatValue = (value) => {
     if (value === null) return "–";
     return Number.isInteger(value) && Math.abs(value) < 1e9 ? number(value) : String(Number(value.toPrecision(6)));
 };
@@ -55,7 +55,7 @@ class Product {
             known.reduce((a, b) => Math.max(a, b), -Infinity),
         ];
         this.at = [0, 0];
-        this.asked = "";
+        this.requested = "";
         this.where = h("p", { class: "soft", "aria-live": "polite" });
         this.table = h("table");
         this.numbers = h("div", { class: "cells", tabindex: 0, role: "region", "aria-label": "Numbers" }, this.table);
@@ -71,12 +71,12 @@ class Product {
     makeMap() {
         const ramp = h("canvas", { "aria-hidden": "true" });
         this.map = h("canvas", { class: "map", tabindex: 0, role: "img", "aria-label": "Heat map, not loaded yet" });
-        this.redraw = drawn(this.map, () => this.drawMap());
-        drawn(ramp, () => {
-            const [c, width, tall] = fit(ramp);
+        this.redraw = autoDraw(this.map, () => this.drawMap());
+        autoDraw(ramp, () => {
+            const [c, width, height] = prepareCanvas(ramp);
             for (let x = 0; x < width; x++) {
                 c.fillStyle = `rgb(${shade(x / width)})`;
-                c.fillRect(x, 0, 1, tall);
+                c.fillRect(x, 0, 1, height);
             }
         });
         const point = (e) => {
@@ -89,7 +89,12 @@ class Product {
         this.map.addEventListener("click", point);
         this.map.addEventListener("pointermove", point);
         this.map.addEventListener("keydown", (e) => this.onKey(e));
-        return h("div", null, this.map, h("div", { class: "ramp" }, show(this.range[0]), ramp, show(this.range[1])));
+        return h(
+            "div",
+            null,
+            this.map,
+            h("div", { class: "ramp" }, formatValue(this.range[0]), ramp, formatValue(this.range[1])),
+        );
     }
 
     drawMap() {
@@ -102,17 +107,17 @@ class Product {
             if (value !== null) image.data.set([...shade(high > low ? (value - low) / (high - low) : 0.5), 255], i * 4);
         });
         small.getContext("2d").putImageData(image, 0, 0);
-        const [c, width, tall] = fit(this.map);
+        const [c, width, height] = prepareCanvas(this.map);
         c.imageSmoothingEnabled = false;
-        c.drawImage(small, 0, 0, width, tall);
-        /* The window is smaller than a pixel would show: a ring says where it is. */
+        c.drawImage(small, 0, 0, width, height);
+        /* The window may be smaller than a pixel, so a fixed-size frame marks it. */
         const x = Math.max(4, Math.min(width - 16, (this.at[1] / this.size[1]) * width - 6)),
-            y = Math.max(4, Math.min(tall - 16, (this.at[0] / this.size[0]) * tall - 6));
+            y = Math.max(4, Math.min(height - 16, (this.at[0] / this.size[0]) * height - 6));
         for (const [color, wide] of [
             ["surface", 5],
             ["text", 2],
         ]) {
-            c.strokeStyle = paint(color);
+            c.strokeStyle = themeValue(color);
             c.lineWidth = wide;
             c.strokeRect(x, y, 12, 12);
         }
@@ -153,10 +158,10 @@ class Product {
             toRow = Math.min(this.size[0], row + ROWS),
             toColumn = Math.min(this.size[1], column + this.columns()),
             name = `rows=${row}:${toRow}&cols=${column}:${toColumn}`;
-        if (name === this.asked || !this.numbers.clientWidth) return;
-        this.asked = name;
+        if (name === this.requested || !this.numbers.clientWidth) return;
+        this.requested = name;
         const answer = await json("GET", `/jobs/${this.job.id}/result?${name}`).catch((problem) => ({ problem }));
-        if (name !== this.asked) return; /* somebody has moved on */
+        if (name !== this.requested) return; /* the window has moved meanwhile */
         this.where.textContent =
             answer.problem?.message ??
             `Rows ${number(row)} to ${number(toRow - 1)}, columns ${number(column)} to ${number(toColumn - 1)}`;
@@ -188,7 +193,7 @@ class Product {
                         "tr",
                         null,
                         h("th", { scope: "row" }, number(row + i)),
-                        line.map((value) => h("td", null, show(value))),
+                        line.map((value) => h("td", null, formatValue(value))),
                     ),
                 ),
             ),
@@ -218,7 +223,7 @@ export function matrix(job) {
             box,
             h(
                 "div",
-                { class: "gets" },
+                { class: "buttons" },
                 download(job, "application/x-npy", `.npy, ${bytes(job.result.size)}`),
                 download(job, "application/json", "JSON"),
                 download(job, "text/csv", "CSV"),

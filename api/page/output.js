@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* output.js - what the program of a job prints, while it runs and afterwards. */
+/* output.js - the panel with a job's output, during and after its run. */
 import { json, urlOf } from "./api.js";
-import { live } from "./live.js";
-import { h, icon, panel, tell } from "./dom.js";
+import { poll } from "./live.js";
+import { h, icon, panel, setText } from "./dom.js";
 
-/* It asks, because an answer that waits would hold one of the browser's six connections for each window. */
+/* A short poll, because a long poll in each tab would hold one of the browser's six connections. */
 const EVERY_MS = 500;
-const SHOWN = 262144; /* characters: the last ones */
-const CALLS = 8; /* in one round: a program may print faster than anybody reads */
+const SHOWN = 262144; /* the last characters that are kept */
+const CALLS = 8; /* requests per round: a program may print without end */
 
-/* Colours and movements of a cursor are left out, a line that is written over shows its last form, and other control
- * characters become visible. */
+/* Strips ANSI escapes, keeps the last version of an overwritten line, and makes other control characters visible. */
 const readable = (text) =>
     text
         .replace(/\x1b\[[0-?]*[ -/]*[@-~]/g, "")
@@ -25,7 +24,7 @@ class Output {
         this.next = 0;
         this.attempt = 1;
         this.length = 0;
-        this.open = ""; /* the last line, which may be written over yet */
+        this.partialLine = ""; /* a carriage return may still overwrite it */
         this.tail = document.createTextNode("");
         this.note = h("p");
         this.box = h(
@@ -40,16 +39,16 @@ class Output {
             "Download",
         );
         this.el = panel("Output", [this.note, this.link], this.box);
-        live(() => this.load().catch((problem) => this.refused(problem)), EVERY_MS);
+        poll(() => this.load().catch((problem) => this.onError(problem)), EVERY_MS);
     }
 
-    /** True when there is no more to do. */
+    /** Returns true when polling can stop. */
     async load() {
         for (let i = 0; i < CALLS; i++) {
             const found = await json("GET", `${this.path}?after=${this.next}`, {
                 headers: { Accept: "application/json" },
             });
-            this.take(found);
+            this.append(found);
             if (found.ended || (this.wasShown && !this.el.isConnected)) return true;
             this.wasShown = this.el.isConnected;
             if (!found.pieces.length) break;
@@ -57,14 +56,14 @@ class Output {
         return false;
     }
 
-    refused(problem) {
+    onError(problem) {
         if (problem.status !== 404 && problem.status !== 410) throw problem;
-        tell(this.note, "no longer kept");
+        setText(this.note, "no longer kept");
         return true;
     }
 
-    /* Who has scrolled up to read stays there. */
-    take({ pieces, next, ended, live: isLive }) {
+    /* Scrolls to the end unless the user has scrolled up. */
+    append({ pieces, next, ended, live: isLive }) {
         const { box } = this,
             isAtEnd = box.scrollHeight - box.scrollTop - box.clientHeight < 24;
         for (const { attempt, at, text } of pieces) {
@@ -77,26 +76,26 @@ class Output {
         this.next = next;
         this.link.hidden = !next;
         if (isAtEnd) box.scrollTop = box.scrollHeight;
-        if (!isLive) tell(this.note, "its worker shows none");
-        else if (ended) tell(this.note, next ? "" : "it printed nothing");
-        else tell(this.note, next ? "live" : "nothing yet");
+        if (!isLive) setText(this.note, "its worker shows none");
+        else if (ended) setText(this.note, next ? "" : "it printed nothing");
+        else setText(this.note, next ? "live" : "nothing yet");
     }
 
-    /* Ours, in a form that no program can print. */
+    /* Inserts a note of the page, in a style that no program's output can imitate. */
     mark(words) {
-        if (this.open) this.write("\n");
-        this.keep(h("span", null, words));
+        if (this.partialLine) this.write("\n");
+        this.addNode(h("span", null, words));
     }
 
     write(text) {
-        const all = this.open + text,
+        const all = this.partialLine + text,
             end = all.lastIndexOf("\n") + 1;
-        if (end) this.keep(document.createTextNode(readable(all.slice(0, end))));
-        this.open = all.slice(end).slice(-SHOWN);
-        this.tail.data = readable(this.open);
+        if (end) this.addNode(document.createTextNode(readable(all.slice(0, end))));
+        this.partialLine = all.slice(end).slice(-SHOWN);
+        this.tail.data = readable(this.partialLine);
     }
 
-    keep(node) {
+    addNode(node) {
         this.tail.before(node);
         this.length += node.textContent.length;
         while (this.length - this.box.firstChild.textContent.length > SHOWN) {

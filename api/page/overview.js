@@ -1,52 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* overview.js - is all well, what waits, and who works? */
+/* overview.js - the start view: the fleet's health, backlog, workers and rates. */
 import { curl, pause, resume } from "./actions.js";
 import { get } from "./api.js";
-import { drawn } from "./canvas.js";
-import { deadCount, failures, troubles } from "./health.js";
-import { live, on } from "./live.js";
-import { choice, code, colour, h, icon, kind, notice, panel, renew, tell } from "./dom.js";
-import { drawLine, drawPast, prepare, rate } from "./charts.js";
+import { autoDraw } from "./canvas.js";
+import { deadCount, failureNotices, healthNotices } from "./health.js";
+import { poll, on } from "./live.js";
+import { choice, code, colour, h, icon, kind, notice, panel, setChildren, setText } from "./dom.js";
+import { drawSparkline, drawHistory, prepareHistory, rate } from "./charts.js";
 import { mayOperate, maySeeAll } from "./roles.js";
-import { times, within } from "./histograms.js";
-import { bytes, capital, clock, many, number, span, sum } from "./format.js";
+import { fetchHistograms, quantile } from "./histograms.js";
+import { bytes, capitalize, timeOfDay, plural, number, duration, sum } from "./format.js";
 
-/* ---- one sentence for somebody who was woken up ------------------------------------------- */
+/* ---- the headline -------------------------------------------------------------------------- */
 
 function sentence(stats, ready) {
     const waiting = stats.jobs.pending,
         isRunning = stats.jobs["in-progress"] > 0,
-        busy = Math.max(stats.workers.busy, isRunning ? 1 : 0); /* workers tell it once a second */
+        busy = Math.max(stats.workers.busy, isRunning ? 1 : 0); /* workers report only once a second */
     if (!ready.ready) return "No new job is accepted.";
     if (ready.accepts_by === "outbox") return "RabbitMQ is away. Jobs are accepted and wait.";
     if (!stats.workers.count)
-        return waiting ? `${many(waiting, "job")} waiting, and no worker is running.` : "No worker is running.";
+        return waiting ? `${plural(waiting, "job")} waiting, and no worker is running.` : "No worker is running.";
     if (!waiting && !busy) return "Nothing is waiting, nothing is running.";
-    return `${waiting ? many(waiting, "job") : "No jobs"} waiting, ${many(busy, "worker")} busy.`;
+    return `${waiting ? plural(waiting, "job") : "No jobs"} waiting, ${plural(busy, "worker")} busy.`;
 }
 
 function detail(stats, ready) {
     const oldest = Math.max(...Object.values(stats.queues).map((q) => q.oldest_seconds));
-    const outbox = `${many(stats.outbox.count, "job")} (${bytes(stats.outbox.bytes)}) ${stats.outbox.count === 1 ? "is" : "are"} kept in Redis`;
-    if (!ready.ready) return `${capital(ready.detail)}.`;
+    const outbox = `${plural(stats.outbox.count, "job")} (${bytes(stats.outbox.bytes)}) ${stats.outbox.count === 1 ? "is" : "are"} kept in Redis`;
+    if (!ready.ready) return `${capitalize(ready.detail)}.`;
     if (ready.accepts_by === "outbox") return `${outbox} and will be sent when RabbitMQ is back. Running jobs go on.`;
-    return `${oldest >= 1 ? `The oldest has waited ${span(oldest)}. ` : ""}RabbitMQ and Redis are healthy.`;
+    return `${oldest >= 1 ? `The oldest has waited ${duration(oldest)}. ` : ""}RabbitMQ and Redis are healthy.`;
 }
 
-/* ---- the past hours ---------------------------------------------------------------------------- */
+/* ---- history ------------------------------------------------------------------------------------ */
 
 const HOURS = { "15 min": 0.25, "1 h": 1, "6 h": 6, "24 h": 24 };
 const isKnown = (value) => value !== null && value !== undefined;
-const show = (value) => (isKnown(value) ? number(Math.round(value)) : "–");
+const formatCount = (value) => (isKnown(value) ? number(Math.round(value)) : "–");
 
-/** The picture of backlog and workers, with the numbers of now, or of the time that somebody points at, beside it. */
-class Past {
+/** The chart of backlog and workers, next to the numbers for now or for the time under the cursor. */
+class HistoryChart {
     constructor() {
         this.hours = 1;
         this.canvas = h("canvas", { tabindex: 0, role: "img", "aria-label": "Backlog and workers, not loaded yet" });
-        this.readout = h("p", { class: "unseen", "aria-live": "polite" });
+        this.readout = h("p", { class: "sr-only", "aria-live": "polite" });
         this.numbers = h("div", { class: "now" });
-        this.again = drawn(this.canvas, () => this.draw());
+        this.redraw = autoDraw(this.canvas, () => this.draw());
         const hours = choice(
             Object.keys(HOURS),
             "1 h",
@@ -70,14 +70,14 @@ class Past {
 
     async load() {
         const { hours } = this,
-            found = prepare(await get(`/history?hours=${Math.ceil(hours)}`, 5000), hours);
+            found = prepareHistory(await get(`/history?hours=${Math.ceil(hours)}`, 5000), hours);
         if (hours === this.hours) this.data = found;
-        this.again();
+        this.redraw();
     }
 
     set(stats) {
         this.stats = stats;
-        this.tell();
+        this.update();
     }
 
     move(at) {
@@ -96,16 +96,16 @@ class Past {
 
     draw() {
         if (!this.data) return;
-        this.find = drawPast(this.canvas, this.data, this.at);
-        this.tell();
+        this.find = drawHistory(this.canvas, this.data, this.at);
+        this.update();
     }
 
-    /* One moment: of the past, or now. */
+    /* Returns the numbers at the cursor, or the current ones. */
     moment() {
         const { data, at, stats } = this;
         if (at !== undefined)
             return {
-                when: `at ${clock(data.time[at], false)}`,
+                when: `at ${timeOfDay(data.time[at], false)}`,
                 kinds: data.kinds.map(([name, values]) => [name, values[at]]),
                 waiting: data.waiting[at],
                 busy: data.busy[at],
@@ -122,20 +122,20 @@ class Past {
         };
     }
 
-    tell() {
+    update() {
         if (!this.stats) return;
         const m = this.moment();
         this.canvas.setAttribute(
             "aria-label",
-            `${capital(m.when)}: ${show(m.waiting)} jobs waiting, ${show(m.busy)} of ${show(m.slots)} slots busy, ${show(m.workers)} workers. Arrow keys move through time.`,
+            `${capitalize(m.when)}: ${formatCount(m.waiting)} jobs waiting, ${formatCount(m.busy)} of ${formatCount(m.slots)} slots busy, ${formatCount(m.workers)} workers. Arrow keys move through time.`,
         );
-        renew(
+        setChildren(
             this.numbers,
             h(
                 "div",
                 null,
                 h("h3", null, `Waiting ${m.when}`),
-                h("a", { class: "big", href: "#/jobs?state=pending" }, show(m.waiting)),
+                h("a", { class: "big", href: "#/jobs?state=pending" }, formatCount(m.waiting)),
                 h(
                     "ul",
                     null,
@@ -149,7 +149,7 @@ class Past {
                                     "a",
                                     { href: `#/jobs?state=pending&kind=${name}` },
                                     kind(name),
-                                    h("b", null, show(n)),
+                                    h("b", null, formatCount(n)),
                                 ),
                             ),
                         ),
@@ -162,8 +162,8 @@ class Past {
                 h(
                     maySeeAll() ? "a" : "span",
                     { class: "big", href: "#/running" },
-                    show(m.busy),
-                    h("small", null, ` of ${show(m.slots)}`),
+                    formatCount(m.busy),
+                    h("small", null, ` of ${formatCount(m.slots)}`),
                 ),
                 h(
                     "ul",
@@ -171,7 +171,12 @@ class Past {
                     h(
                         "li",
                         null,
-                        h(maySeeAll() ? "a" : "span", { href: "#/workers" }, "Workers", h("b", null, show(m.workers))),
+                        h(
+                            maySeeAll() ? "a" : "span",
+                            { href: "#/workers" },
+                            "Workers",
+                            h("b", null, formatCount(m.workers)),
+                        ),
                     ),
                 ),
             ),
@@ -187,7 +192,7 @@ const RATES = [
     ["failed", "fail", "?state=failed"],
 ];
 
-/* Failures are few: they are counted by the minute. */
+/* Failures are rare, so their rate is per minute. */
 function perTime(name, perSecond) {
     const value = name === "failed" ? perSecond * 60 : perSecond;
     return [
@@ -196,16 +201,16 @@ function perTime(name, perSecond) {
     ];
 }
 
-function rates(past) {
-    const rows = RATES.map(([name, ink, query]) => {
+function rates(chart) {
+    const rows = RATES.map(([name, stroke, query]) => {
         const canvas = h("canvas", { "aria-hidden": "true" }),
             big = h("a", { class: "big", href: `#/jobs${query}` }, "–");
-        const draw = drawn(canvas, () => past.data && drawLine(canvas, past.data[name], ink));
+        const draw = autoDraw(canvas, () => chart.data && drawSparkline(canvas, chart.data[name], stroke));
         return {
-            el: h("div", null, h("h3", null, capital(name)), big, canvas),
-            tell: () => {
-                const found = rate(past.data, name);
-                renew(big, found === null ? "–" : perTime(name, found));
+            el: h("div", null, h("h3", null, capitalize(name)), big, canvas),
+            update: () => {
+                const found = rate(chart.data, name);
+                setChildren(big, found === null ? "–" : perTime(name, found));
                 draw();
             },
         };
@@ -216,24 +221,25 @@ function rates(past) {
             { class: "panel rates", "aria-label": "Rates" },
             rows.map(({ el }) => el),
         ),
-        tell: () => rows.forEach((each) => each.tell()),
+        update: () => rows.forEach((each) => each.update()),
     };
 }
 
 /* ---- kinds ------------------------------------------------------------------------------------------ */
 
-/* The fleet counts times in steps, so it is known within which of them they came. */
+/* A histogram gives only the upper bound of a quantile's bucket. */
 const bound = (buckets, part) => {
-    const found = within(buckets, part);
-    return found === undefined ? h("span", { class: "soft" }, "–") : found === Infinity ? "over 1 h" : span(found);
+    const found = quantile(buckets, part);
+    return found === undefined ? h("span", { class: "soft" }, "–") : found === Infinity ? "over 1 h" : duration(found);
 };
 
 /** A dot at 50 % and a line to 95 %, on one scale for all kinds: from 1 ms to 1 h, logarithmic. */
-function spread(buckets, ink) {
-    const at = (part) => `${Math.max(0, Math.min(1, Math.log(within(buckets, part) * 1000) / Math.log(3.6e6))) * 100}%`;
+function quantileBar(buckets, stroke) {
+    const at = (part) =>
+        `${Math.max(0, Math.min(1, Math.log(quantile(buckets, part) * 1000) / Math.log(3.6e6))) * 100}%`;
     return (
-        within(buckets, 1) !== undefined &&
-        h("div", { class: "spread", "--from": at(0.5), "--to": at(0.95), "--c": ink })
+        quantile(buckets, 1) !== undefined &&
+        h("div", { class: "spread", "--from": at(0.5), "--to": at(0.95), "--c": stroke })
     );
 }
 
@@ -264,7 +270,7 @@ const pauseButton = (name, since) =>
         h("span", { class: "word" }, since ? "Resume" : "Pause"),
     );
 
-/** Kinds of which no job starts, and since when. */
+/** A notice for each paused kind. */
 const pauses = (queues) =>
     Object.entries(queues)
         .filter(([, queue]) => queue.paused)
@@ -272,25 +278,25 @@ const pauses = (queues) =>
             notice(
                 "warn",
                 "pause",
-                `${capital(name)} is paused`,
-                `since ${clock(queue.paused)}. ${many(queue.pending, "job")} of it wait${queue.pending === 1 ? "s" : ""}.`,
+                `${capitalize(name)} is paused`,
+                `since ${timeOfDay(queue.paused)}. ${plural(queue.pending, "job")} of it wait${queue.pending === 1 ? "s" : ""}.`,
                 pauseButton(name, queue.paused),
             ),
         );
 
-function row([name, queue], took) {
-    const { wait, run } = took[name] ?? {},
+function row([name, queue], histograms) {
+    const { wait, run } = histograms[name] ?? {},
         cells = [
             h("a", { href: `#/jobs?kind=${name}` }, kind(name)),
             number(queue.pending),
             number(queue.unacknowledged),
-            queue.oldest_seconds >= 0.001 ? span(queue.oldest_seconds) : h("span", { class: "soft" }, "none"),
+            queue.oldest_seconds >= 0.001 ? duration(queue.oldest_seconds) : h("span", { class: "soft" }, "none"),
             bound(wait, 0.5),
             bound(wait, 0.95),
-            spread(wait, "var(--wait)"),
+            quantileBar(wait, "var(--wait)"),
             bound(run, 0.5),
             bound(run, 0.95),
-            spread(run, colour(name)),
+            quantileBar(run, colour(name)),
             pauseButton(name, queue.paused),
         ];
     return h(
@@ -300,19 +306,19 @@ function row([name, queue], took) {
     );
 }
 
-/** The table, and what tells it how long the queues are. */
+/** Returns the table of kinds, and a setter for its queue numbers. */
 function kinds() {
     const rows = h("tbody"),
-        names = COLUMNS.map(([name, look]) => h("th", { class: look }, name));
-    let took = {},
+        names = COLUMNS.map(([name, className]) => h("th", { class: className }, name));
+    let histograms = {},
         queues = {};
     const draw = () =>
-        renew(
+        setChildren(
             rows,
-            Object.entries(queues).map((queue) => row(queue, took)),
+            Object.entries(queues).map((queue) => row(queue, histograms)),
         );
-    live(async () => {
-        took = await times();
+    poll(async () => {
+        histograms = await fetchHistograms();
         draw();
     }, 30000);
     const note = h(
@@ -338,7 +344,7 @@ function kinds() {
 
 /* ---- the view ------------------------------------------------------------------------------------------ */
 
-const first = () =>
+const firstJobPanel = () =>
     panel(
         "No job yet",
         null,
@@ -347,18 +353,18 @@ const first = () =>
             { class: "body first" },
             h("p", null, "Send the first one from a shell, or from this page."),
             code(curl('-d \'{"A":[[1,2],[3,4]],"B":[[5,6],[7,8]]}\'', "/matrix_multiplication")),
-            h("div", { class: "gets" }, h("a", { class: "button main", href: "#/try" }, "Try it")),
+            h("div", { class: "buttons" }, h("a", { class: "button main", href: "#/try" }, "Try it")),
         ),
     );
 
-/** What failed in the last hour, and messages that are no jobs. */
-function wrong() {
+/** Notices about the last hour's failures and about dead messages. */
+function failureBox() {
     const box = h("div", { class: "notices" });
-    live(async () => {
+    poll(async () => {
         const [{ series }, count] = await Promise.all([get("/history?hours=1", 5000), deadCount()]);
-        renew(
+        setChildren(
             box,
-            failures(
+            failureNotices(
                 Object.entries(series.kinds).map(([name, lists]) => [name, sum(lists.failed)]),
                 count,
             ),
@@ -369,30 +375,30 @@ function wrong() {
 
 export function overview(main) {
     const title = h("h1"),
-        more = h("p"),
+        summary = h("p"),
         notices = h("div", { class: "notices" }),
-        start = h("div", { class: "notices", hidden: true }, first());
-    const past = new Past(),
-        speeds = rates(past),
+        start = h("div", { class: "notices", hidden: true }, firstJobPanel());
+    const chart = new HistoryChart(),
+        speeds = rates(chart),
         table = kinds();
     main.append(
-        h("div", { class: "head" }, h("div", null, title, more)),
+        h("div", { class: "head" }, h("div", null, title, summary)),
         notices,
-        wrong(),
+        failureBox(),
         start,
-        h("div", { class: "wide" }, past.el, speeds.el, table.el),
+        h("div", { class: "wide" }, chart.el, speeds.el, table.el),
     );
     on("status", (stats) => {
         const ready = stats.health;
-        tell(title, sentence(stats, ready));
-        tell(more, detail(stats, ready));
-        renew(notices, ...pauses(stats.queues), ...troubles(ready));
+        setText(title, sentence(stats, ready));
+        setText(summary, detail(stats, ready));
+        setChildren(notices, ...pauses(stats.queues), ...healthNotices(ready));
         start.hidden = stats.jobs.accepted > 0;
         table.set(stats.queues);
-        past.set(stats);
+        chart.set(stats);
     });
-    live(async () => {
-        await past.load();
-        speeds.tell();
+    poll(async () => {
+        await chart.load();
+        speeds.update();
     }, 10000);
 }

@@ -1,25 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* result.js - what came of a job: numbers, a picture, text, or a file to download. */
+/* result.js - shows a job's result as numbers, an image, text, or a download link. */
 import { call, json, urlOf } from "./api.js";
-import { download, extension, plain } from "./download.js";
+import { download, extension, mediaType } from "./download.js";
 import { code, h, panel } from "./dom.js";
 import { bytes } from "./format.js";
 import { matrix } from "./matrix.js";
 
-const TEXT_BYTES = 65536; /* of a text, what is shown of it */
+const TEXT_BYTES = 65536; /* how much of a text is shown */
 
 const isPicture = (type) => /^image\/(png|jpeg|webp|gif|avif|svg\+xml)$/.test(type);
 const isText = (type) => /^text\/|[/+](json|xml|yaml|javascript)$/.test(type);
-
-/* ---- each sort of result ---------------------------------------------------------------------- */
 
 function picture(job) {
     const note = h("p");
     const img = h("img", { src: urlOf(`/jobs/${job.id}/result`), alt: `The picture that this job made` });
     img.addEventListener("load", () => {
-        note.textContent = `${img.naturalWidth} × ${img.naturalHeight} pixels, ${extension(plain(job.result.content_type))}`;
+        note.textContent = `${img.naturalWidth} × ${img.naturalHeight} pixels, ${extension(mediaType(job.result.content_type))}`;
     });
-    let tries = 3; /* the rate of the key may be the reason, and a picture is not told so */
+    let tries = 3; /* the cause may be a 429, which an img element does not report */
     img.addEventListener("error", () => {
         if (tries-- > 0) setTimeout(() => img.setAttribute("src", img.src), 1500);
         note.textContent = "The browser cannot show this file.";
@@ -31,7 +29,7 @@ function picture(job) {
             "div",
             { class: "body" },
             h("div", { class: "checker" }, img),
-            h("div", { class: "gets" }, download(job, plain(job.result.content_type))),
+            h("div", { class: "buttons" }, download(job, mediaType(job.result.content_type))),
         ),
     );
 }
@@ -54,7 +52,12 @@ function text(job) {
     return panel(
         "Result",
         h("p", null, isCut ? `the first ${bytes(TEXT_BYTES)} of ${bytes(size)}` : job.result.content_type),
-        h("div", { class: "body" }, box, h("div", { class: "gets" }, download(job, plain(job.result.content_type)))),
+        h(
+            "div",
+            { class: "body" },
+            box,
+            h("div", { class: "buttons" }, download(job, mediaType(job.result.content_type))),
+        ),
     );
 }
 
@@ -73,12 +76,12 @@ const file = (job) =>
     panel(
         "Result",
         h("p", null, job.result.content_type),
-        h("div", { class: "body" }, download(job, plain(job.result.content_type))),
+        h("div", { class: "body" }, download(job, mediaType(job.result.content_type))),
     );
 
 /** The panel of a job that has completed. */
 export function result(job) {
-    const type = plain(job.result?.content_type ?? "");
+    const type = mediaType(job.result?.content_type ?? "");
     if (job.result?.removed)
         return panel(
             "Result",

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* roles.js - what the key may do that has opened this page, so that nothing is offered which the gateway refuses. */
+/* roles.js - what the signed-in key's role allows, so that the page offers nothing that the gateway would refuse. */
 
-/* One without a role may do all, and so may who needs no key. */
+/* A key without a role, or a gateway without keys, allows everything. */
 let role = "admin";
 export const setRole = (name) => {
     role = name ?? "admin";
 };
 
-/** The jobs of all, the workers, and what became no job. */
+/** Other senders' jobs, the workers, and dead messages. */
 export const maySeeAll = () => role !== "submit";
 export const mayChange = () => role !== "read";
 export const mayOperate = () => role === "admin";

@@ -1,35 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* running.js - what each slot does: a lane for each, a bar for each job.
+/* running.js - the timeline of running jobs: a lane for each slot, a bar for each job.
  *
- * The gateway says what runs now, and the records of ended jobs say in which slot they ran. The page remembers what it
- * has seen, and asks once how a job ended. */
+ * The event `workers` has the current jobs, and the records of ended jobs name their slots. The page remembers the runs
+ * that it has seen, and asks once how each ended. */
 import { get } from "./api.js";
-import { drawn, fit, paint, paintKind, write } from "./canvas.js";
-import { missing } from "./health.js";
-import { on, onMove } from "./live.js";
-import { h, icon, kind, middle, panel, renew, state, tell, tipAt, tipOff } from "./dom.js";
-import { isOver, many, named, now, number, seconds, short, span, sum } from "./format.js";
+import { autoDraw, prepareCanvas, themeValue, kindColour, drawText } from "./canvas.js";
+import { noWorkerNotice } from "./health.js";
+import { on, pollOnActivity } from "./live.js";
+import { h, icon, kind, ellipsize, panel, setChildren, state, setText, showTip, hideTip } from "./dom.js";
+import { hasEnded, plural, withNames, now, number, seconds, shortId, duration, sum } from "./format.js";
 import { noWorker } from "./workers.js";
 
 const PAST_S = 180; /* on a wide screen */
 const ROW = 15; /* pixels of a lane, with the gap below it */
-const MOST_LANES = 24; /* workers: beyond it, all that take the same are one band */
-const BANDS =
+const WORKERS_MAX = 24; /* with more workers, those with the same kinds share one band */
+const BANDS_NOTE =
     "Workers that take the same kinds share a band: it shows what their slots run, since you opened this page.";
-const ASKED_MOST = 12; /* ended jobs whose end is asked for in one round */
+const LOOKUPS_MAX = 12; /* ended jobs that are looked up per update */
 
 /* Hashes may share a slot. */
 const bySlot = (worker) => Map.groupBy(worker.jobs ?? [], (job) => job.slot);
 
-const still = matchMedia("(prefers-reduced-motion: reduce)");
+const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
-/* ---- what has been seen ------------------------------------------------------------------- */
+/* ---- the log of runs ----------------------------------------------------------------------- */
 
 /** Runs by the name of their slot, WORKER-SLOT: {id, kind, start, end, state}; end is 0 while it runs. */
-class Memory {
+class RunLog {
     constructor() {
         this.lanes = new Map();
-        this.unsure = [];
+        this.unresolved = [];
     }
 
     lane(name) {
@@ -37,8 +37,8 @@ class Memory {
         return this.lanes.get(name);
     }
 
-    /** Reads the records of jobs that have ended: also those that were too short to be seen. */
-    async recall(limit) {
+    /** Reads the records of ended jobs, which include runs that were too short to appear in an event. */
+    async loadEnded(limit) {
         const pages = await Promise.all(
             ["completed", "failed"].map((name) => get(`/jobs?state=${name}&limit=${limit}`)),
         );
@@ -55,22 +55,22 @@ class Memory {
         lane.splice(known < 0 ? lane.length : known, known < 0 ? 0 : 1, run);
     }
 
-    see(workers) {
+    update(workers) {
         for (const worker of workers) {
             const running = bySlot(worker);
             for (let slot = 0; slot < worker.slots; slot++)
-                this.turn(this.lane(`${worker.id}-${slot}`), running.get(slot) ?? []);
+                this.updateLane(this.lane(`${worker.id}-${slot}`), running.get(slot) ?? []);
         }
     }
 
-    /** Of several jobs in a slot, the lane follows one to its end. */
-    turn(lane, jobs) {
+    /** If several jobs share the slot, the lane follows one of them to its end. */
+    updateLane(lane, jobs) {
         const last = lane.find((run) => !run.end),
             job = jobs.find(({ id }) => id === last?.id) ?? jobs[0],
             start = job && Date.parse(job.since);
         if (last && (last.id !== job?.id || last.start !== start)) {
             last.end = start || now();
-            this.unsure.push(last);
+            this.unresolved.push(last);
         }
         if (job && !lane.some((run) => !run.end))
             lane.push({ id: job.id, kind: job.kind, start, end: 0, state: "in-progress" });
@@ -79,13 +79,13 @@ class Memory {
             lane.splice(0, lane.length, ...lane.filter((run) => !run.end || run.end > old));
     }
 
-    /** How they ended: those that ran longest first, for they are seen best. */
-    async settle() {
-        const asked = this.unsure.sort((a, b) => b.end - b.start - (a.end - a.start)).slice(0, ASKED_MOST);
-        this.unsure = [];
+    /** Looks up how runs ended, the longest first because their bars are the most visible. */
+    async resolveEnds() {
+        const asked = this.unresolved.sort((a, b) => b.end - b.start - (a.end - a.start)).slice(0, LOOKUPS_MAX);
+        this.unresolved = [];
         for (const run of asked) {
             const job = await get(`/jobs/${run.id}`).catch(() => null);
-            run.state = !job || isOver(job.state) ? (job?.state ?? "completed") : "retrying";
+            run.state = !job || hasEnded(job.state) ? (job?.state ?? "completed") : "retrying";
             if (job?.finished) run.end = Date.parse(job.finished);
         }
     }
@@ -98,40 +98,40 @@ const scale = (width) => {
     return { past, per: width / past / 1000, x: (time) => width - ((now() - time) * width) / past / 1000 };
 };
 
-function drawRun(c, run, y, { x }, width, dim) {
+function drawRun(c, run, y, { x }, width, focusKind) {
     const from = Math.max(0, x(run.start)),
         to = run.end ? x(run.end) : width,
         wide = Math.max(1, to - from - (run.end ? 0.8 : 0)),
-        isDim = dim && dim !== run.kind;
+        isDim = focusKind && focusKind !== run.kind;
     if (to < 0) return;
     c.globalAlpha = isDim ? 0.1 : run.end ? 0.5 : 0.8;
-    c.fillStyle = paintKind(run.kind);
+    c.fillStyle = kindColour(run.kind);
     c.fillRect(from, y, wide, ROW - 2);
     c.globalAlpha = 1;
     if (run.state === "failed" || run.state === "retrying") {
-        c.fillStyle = paint(run.state === "failed" ? "fail" : "retry");
+        c.fillStyle = themeValue(run.state === "failed" ? "fail" : "retry");
         c.fillRect(Math.max(from, to - 4), y, Math.min(4, wide), ROW - 2);
     }
-    if (!isDim && wide > c.measureText(run.kind).width + 10) write(c, run.kind, from + 5, y + 10.5, "text");
+    if (!isDim && wide > c.measureText(run.kind).width + 10) drawText(c, run.kind, from + 5, y + 10.5, "text");
 }
 
-/** One worker: its canvas, and what stands beside it. */
-class Lanes {
-    constructor(worker, memory, view) {
-        this.memory = memory;
+/** One worker: its name, status and lanes. */
+class WorkerRow {
+    constructor(worker, log, view) {
+        this.log = log;
         this.view = view;
-        this.of = h("p", { class: "of" });
+        this.status = h("p", { class: "of" });
         this.canvas = h("canvas", { role: "img" });
         this.el = h(
             "div",
             { class: "worker" },
-            h("div", null, h("p", { class: "name" }, middle(worker.name)), this.of),
+            h("div", null, h("p", { class: "name" }, ellipsize(worker.name)), this.status),
             h("div", null, this.canvas),
         );
         this.canvas.addEventListener("pointermove", (e) => this.point(e));
-        this.canvas.addEventListener("pointerleave", tipOff);
+        this.canvas.addEventListener("pointerleave", hideTip);
         this.canvas.addEventListener("click", (e) => {
-            const run = this.under(e);
+            const run = this.runAt(e);
             if (run) location.hash = `#/jobs/${run.id}`;
         });
         this.set(worker);
@@ -140,29 +140,29 @@ class Lanes {
     set(worker) {
         this.worker = worker;
         const busy = `${worker.busy} of ${worker.slots} busy`;
-        this.of.classList.toggle("is-leaving", Boolean(worker.draining));
-        tell(
-            this.of,
+        this.status.classList.toggle("is-leaving", Boolean(worker.draining));
+        setText(
+            this.status,
             worker.draining ? `stopping, ${worker.busy ? `${worker.busy} to finish` : "nothing to finish"}` : busy,
         );
         this.canvas.setAttribute("aria-label", `Jobs on ${worker.name} in the last minutes, ${busy}`);
     }
 
     lane(slot) {
-        return this.memory.lane(`${this.worker.id}-${slot}`);
+        return this.log.lane(`${this.worker.id}-${slot}`);
     }
 
     draw() {
-        const [c, width] = fit(this.canvas, this.worker.slots * ROW - 2),
+        const [c, width] = prepareCanvas(this.canvas, this.worker.slots * ROW - 2),
             at = scale(width);
         for (let slot = 0; slot < this.worker.slots; slot++) {
-            c.fillStyle = paint("sunken");
+            c.fillStyle = themeValue("sunken");
             c.fillRect(0, slot * ROW, width, ROW - 2);
-            for (const run of this.lane(slot)) drawRun(c, run, slot * ROW, at, width, this.view.dim);
+            for (const run of this.lane(slot)) drawRun(c, run, slot * ROW, at, width, this.view.focusKind);
         }
     }
 
-    under(e) {
+    runAt(e) {
         const { x } = scale(this.canvas.clientWidth);
         return this.lane(Math.floor(e.offsetY / ROW)).find(
             (run) => x(run.start) <= e.offsetX + 1 && (!run.end || x(run.end) >= e.offsetX - 1),
@@ -170,29 +170,29 @@ class Lanes {
     }
 
     point(e) {
-        const run = this.under(e);
-        if (!run) return tipOff();
-        tipAt(
+        const run = this.runAt(e);
+        if (!run) return hideTip();
+        showTip(
             e,
-            h("div", { class: "row" }, kind(run.kind), h("b", null, span(seconds(run.start, run.end || now())))),
-            h("div", { class: "soft mono" }, short(run.id)),
+            h("div", { class: "row" }, kind(run.kind), h("b", null, duration(seconds(run.start, run.end || now())))),
+            h("div", { class: "soft mono" }, shortId(run.id)),
             state(run.state),
         );
     }
 }
 
-/** Many workers that take the same: how many slots each kind has had since the page looks; what is idle stays empty. */
+/** Workers with the same kinds: the share of their slots that each kind has used since the view was opened. */
 class Band {
     constructor(kinds, view) {
         this.kinds = kinds;
         this.view = view;
         this.seen = [];
-        this.of = h("p", { class: "of" });
+        this.status = h("p", { class: "of" });
         this.canvas = h("canvas", { role: "img" });
         this.el = h(
             "div",
             { class: "worker" },
-            h("div", null, h("p", { class: "name" }, kinds.join(", ")), this.of),
+            h("div", null, h("p", { class: "name" }, kinds.join(", ")), this.status),
             h("div", null, this.canvas),
         );
     }
@@ -204,24 +204,24 @@ class Band {
         for (const worker of workers)
             for (const [job] of bySlot(worker).values()) counts[job.kind] = (counts[job.kind] ?? 0) + 1;
         this.seen = [...this.seen.filter(({ time }) => now() - time < PAST_S * 1000), { time: now(), counts, slots }];
-        tell(this.of, `${many(workers.length, "worker")}, ${number(busy)} of ${number(slots)} slots busy`);
-        this.canvas.setAttribute("aria-label", this.of.textContent);
+        setText(this.status, `${plural(workers.length, "worker")}, ${number(busy)} of ${number(slots)} slots busy`);
+        this.canvas.setAttribute("aria-label", this.status.textContent);
     }
 
     draw() {
-        const [c, width, tall] = fit(this.canvas, 52),
+        const [c, width, height] = prepareCanvas(this.canvas, 52),
             { x } = scale(width);
-        c.fillStyle = paint("sunken");
-        c.fillRect(0, 0, width, tall);
+        c.fillStyle = themeValue("sunken");
+        c.fillRect(0, 0, width, height);
         this.seen.forEach(({ time, counts, slots }, i) => {
             const from = Math.max(0, x(time)),
                 to = i + 1 < this.seen.length ? x(this.seen[i + 1].time) : width;
-            let y = tall;
+            let y = height;
             for (const name of this.kinds) {
-                const high = ((counts[name] ?? 0) / slots) * tall;
+                const high = ((counts[name] ?? 0) / slots) * height;
                 y -= high;
-                c.globalAlpha = this.view.dim && this.view.dim !== name ? 0.1 : 0.62;
-                c.fillStyle = paintKind(name);
+                c.globalAlpha = this.view.focusKind && this.view.focusKind !== name ? 0.1 : 0.62;
+                c.fillStyle = kindColour(name);
                 c.fillRect(from, y, to - from, high);
             }
         });
@@ -229,23 +229,23 @@ class Band {
 }
 
 function drawAxis(canvas) {
-    const [c, width, tall] = fit(canvas, 28),
+    const [c, width, height] = prepareCanvas(canvas, 28),
         { past, x } = scale(width),
         step = 30;
     for (let ago = past - step; ago > 0; ago -= step)
-        write(c, `${span(ago)} ago`, x(now() - ago * 1000), tall - 9, "text-3", "center");
-    write(c, "now", width, tall - 9, "text", "right");
+        drawText(c, `${duration(ago)} ago`, x(now() - ago * 1000), height - 9, "text-3", "center");
+    drawText(c, "now", width, height - 9, "text", "right");
 }
 
 /* ---- the view -------------------------------------------------------------------------------------- */
 
 class Running {
     constructor(main) {
-        this.memory = new Memory();
-        this.dim = null;
+        this.log = new RunLog();
+        this.focusKind = null;
         this.rows = new Map();
         this.title = h("h1");
-        this.more = h("p");
+        this.summary = h("p");
         this.legend = h("div", { class: "legend" });
         this.axis = h("canvas", { "aria-hidden": "true" });
         this.note = h("span");
@@ -291,31 +291,37 @@ class Running {
             h(
                 "div",
                 { class: "head" },
-                h("div", null, this.title, this.more),
-                h("div", { class: "acts" }, h("a", { class: "button", href: "#/workers" }, "Workers")),
+                h("div", null, this.title, this.summary),
+                h("div", { class: "actions" }, h("a", { class: "button", href: "#/workers" }, "Workers")),
             ),
             this.notices,
             this.box,
         );
-        drawn(this.axis, () => this.draw());
-        on("workers", ({ workers }) => this.set(named(workers)));
-        on("status", ({ health }) => renew(this.notices, missing(health)));
-        onMove(() => this.recall(), 4500);
-        this.glide();
+        autoDraw(this.axis, () => this.draw());
+        on("workers", ({ workers }) => this.set(withNames(workers)));
+        on("status", ({ health }) => setChildren(this.notices, noWorkerNotice(health)));
+        pollOnActivity(() => this.loadEnded(), 4500);
+        this.animate();
     }
 
-    /* Bands show no single jobs, so nothing is asked about those. */
-    async recall() {
-        if (!this.isMany) await this.memory.recall(this.isRecalled ? 50 : 300);
-        this.isRecalled = true;
+    /* Bands show no single jobs, so they need no records. */
+    async loadEnded() {
+        if (!this.usesBands) await this.log.loadEnded(this.hasLoaded ? 50 : 300);
+        this.hasLoaded = true;
     }
 
     set(workers) {
-        this.isMany = workers.length > MOST_LANES;
+        this.usesBands = workers.length > WORKERS_MAX;
         const slots = sum(workers.map((w) => w.slots)),
             busy = sum(workers.map((w) => w.busy));
-        tell(this.title, workers.length ? `${number(busy)} of ${many(slots, "slot")} busy` : "No worker is running");
-        tell(this.more, this.isMany ? BANDS : workers.length ? "A lane for each slot, a bar for each job." : "");
+        setText(
+            this.title,
+            workers.length ? `${number(busy)} of ${plural(slots, "slot")} busy` : "No worker is running",
+        );
+        setText(
+            this.summary,
+            this.usesBands ? BANDS_NOTE : workers.length ? "A lane for each slot, a bar for each job." : "",
+        );
         if (!workers.length) {
             this.box.replaceChildren(noWorker());
             return;
@@ -324,21 +330,21 @@ class Running {
         this.setRows(workers);
         this.setLegend(workers);
         this.setLongest(workers);
-        tell(this.note, many(workers.length, "worker"));
+        setText(this.note, plural(workers.length, "worker"));
         this.draw();
-        this.memory.settle();
+        this.log.resolveEnds();
     }
 
-    /* Workers come and go: their rows are kept, so that a pointer over one stays where it is. */
+    /* Existing rows are reused, so that a row under the pointer is not replaced. */
     setRows(workers) {
-        const { isMany } = this,
+        const { usesBands } = this,
             wanted = new Map();
-        const alone = workers.filter((w) => !isMany || w.draining).slice(0, MOST_LANES);
-        this.memory.see(alone);
-        if (isMany)
+        const alone = workers.filter((w) => !usesBands || w.draining).slice(0, WORKERS_MAX);
+        this.log.update(alone);
+        if (usesBands)
             for (const [name, like] of Map.groupBy(workers, (w) => [...w.kinds].sort().join(" ")))
                 wanted.set(name, [like, () => new Band(like[0].kinds, this)]);
-        for (const worker of alone) wanted.set(worker.id, [worker, () => new Lanes(worker, this.memory, this)]);
+        for (const worker of alone) wanted.set(worker.id, [worker, () => new WorkerRow(worker, this.log, this)]);
         const rows = new Map([...wanted].map(([name, [, make]]) => [name, this.rows.get(name) ?? make()]));
         for (const [name, [what]] of wanted) rows.get(name).set(what);
         if ([...rows.keys()].join() !== [...this.rows.keys()].join())
@@ -348,17 +354,17 @@ class Running {
 
     setLegend(workers) {
         const kinds = [...new Set(workers.flatMap((w) => w.kinds))].sort();
-        renew(
+        setChildren(
             this.legend,
             kinds.map((name) =>
                 h(
                     "button",
                     {
                         class: "link",
-                        "aria-pressed": String(this.dim === name),
+                        "aria-pressed": String(this.focusKind === name),
                         "aria-label": `Only ${name}`,
                         onclick: () => {
-                            this.dim = this.dim === name ? null : name;
+                            this.focusKind = this.focusKind === name ? null : name;
                             this.setLegend(workers);
                             this.draw();
                         },
@@ -376,17 +382,17 @@ class Running {
             .flatMap((w) => (w.jobs ?? []).map((job) => ({ ...job, host: w.name })))
             .sort((a, b) => a.since.localeCompare(b.since))
             .slice(0, 8);
-        renew(
+        setChildren(
             this.longest,
             jobs.length
                 ? jobs.map((job) =>
                       h(
                           "tr",
                           null,
-                          h("td", null, h("a", { class: "mono", href: `#/jobs/${job.id}` }, short(job.id))),
+                          h("td", null, h("a", { class: "mono", href: `#/jobs/${job.id}` }, shortId(job.id))),
                           h("td", null, kind(job.kind)),
                           h("td", { class: "narrow-off soft" }, job.host),
-                          h("td", { class: "right" }, span(seconds(job.since))),
+                          h("td", { class: "right" }, duration(seconds(job.since))),
                       ),
                   )
                 : h("tr", null, h("td", { colspan: 4, class: "soft" }, "Nothing runs.")),
@@ -399,12 +405,12 @@ class Running {
         for (const row of this.rows.values()) row.draw();
     }
 
-    /* While they are seen, lanes move; once a second for those who prefer less motion. */
-    glide(last = 0) {
+    /* Scrolls the lanes smoothly. With reduced motion they move only on each event, once a second. */
+    animate(last = 0) {
         requestAnimationFrame((time) => {
-            const isDue = time - last > 50 && !still.matches && this.axis.isConnected;
+            const isDue = time - last > 50 && !reducedMotion.matches && this.axis.isConnected;
             if (isDue) this.draw();
-            if (this.box.isConnected) this.glide(isDue ? time : last);
+            if (this.box.isConnected) this.animate(isDue ? time : last);
         });
     }
 }

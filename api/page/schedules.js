@@ -1,50 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* schedules.js - jobs that are made again and again: when, what came of it last, and the next one. */
-import { once } from "./actions.js";
+/* schedules.js - the view of schedules, with their last and next runs. */
+import { confirmAndCall } from "./actions.js";
 import { get } from "./api.js";
-import { live } from "./live.js";
-import { empty, h, kind, notice, renew, table } from "./dom.js";
+import { poll } from "./live.js";
+import { empty, h, kind, notice, setChildren, table } from "./dom.js";
 import { mayChange } from "./roles.js";
-import { ago, clock, many, number, seconds, short, span } from "./format.js";
+import { ago, timeOfDay, plural, number, seconds, shortId, duration } from "./format.js";
 
-const nameOf = (schedule) => schedule.name || `Schedule ${short(schedule.id)}`;
+const nameOf = (schedule) => schedule.name || `Schedule ${shortId(schedule.id)}`;
 
-/* What can be done with a schedule: method, what follows its path, and what is asked and told. */
-const ACTS = {
+/* Actions on a schedule: method, path suffix, and the texts of the dialog and the toast. */
+const ACTIONS = {
     run: {
         method: "POST",
         path: "/run",
-        title: "Make its job now?",
-        text: "The next one comes when it is due, all the same.",
-        keep: "Not now",
-        act: "Run now",
+        title: "Submit its job now?",
+        text: "The next scheduled run is not affected.",
+        cancelLabel: "Not now",
+        okLabel: "Run now",
         done: "The job is on its way.",
     },
     pause: {
         method: "POST",
         path: "/pause",
         title: "Pause this schedule?",
-        text: "It makes no jobs until somebody resumes it.",
-        keep: "Let it go on",
-        act: "Pause",
+        text: "It submits no jobs until it is resumed.",
+        cancelLabel: "Keep it active",
+        okLabel: "Pause",
         done: "The schedule is paused.",
     },
     resume: {
         method: "POST",
         path: "/resume",
         title: "Resume this schedule?",
-        text: "What was due in the pause is not made up for.",
-        keep: "Leave it",
-        act: "Resume",
-        done: "The schedule goes on.",
+        text: "Runs that were due during the pause are skipped.",
+        cancelLabel: "Leave it",
+        okLabel: "Resume",
+        done: "The schedule is resumed.",
     },
     remove: {
         method: "DELETE",
         path: "",
         title: "Delete this schedule?",
-        text: "Jobs that were made of it stay.",
-        keep: "Keep it",
-        act: "Delete",
+        text: "Its existing jobs are kept.",
+        cancelLabel: "Keep it",
+        okLabel: "Delete",
         done: "The schedule is gone.",
         isDanger: true,
     },
@@ -54,7 +54,7 @@ const last = ({ last_job: job, last_at: at, note }) =>
     note
         ? h("span", { class: "is-failed", title: note }, note)
         : job
-          ? h("a", { class: "mono", href: `#/jobs/${job}`, title: job }, short(job))
+          ? h("a", { class: "mono", href: `#/jobs/${job}`, title: job }, shortId(job))
           : at
             ? ago(at)
             : h("span", { class: "soft" }, "not yet");
@@ -62,17 +62,17 @@ const last = ({ last_job: job, last_at: at, note }) =>
 const warning = (schedule) =>
     notice("warn", "warn", `${nameOf(schedule)} may not run when you expect.`, schedule.warning);
 
-function row(schedule, again) {
+function row(schedule, reload) {
     const button = (verb) => {
-        const { path, ...question } = ACTS[verb];
+        const { path, ...question } = ACTIONS[verb];
         const act = async () => {
-            await once({ ...question, path: `/schedules/${schedule.id}${path}` });
-            again();
+            await confirmAndCall({ ...question, path: `/schedules/${schedule.id}${path}` });
+            reload();
         };
         return h(
             "button",
-            { class: "button small", "aria-label": `${question.act}: ${nameOf(schedule)}`, onclick: act },
-            `${question.act}…`,
+            { class: "button small", "aria-label": `${question.okLabel}: ${nameOf(schedule)}`, onclick: act },
+            `${question.okLabel}…`,
         );
     };
     const isPaused = schedule.state === "paused";
@@ -84,8 +84,8 @@ function row(schedule, again) {
         h("td", { class: "keep s soft" }, h("code", null, schedule.cron), ` ${schedule.zone ?? "UTC"}`),
         h(
             "td",
-            { class: "right keep t", title: schedule.next && clock(schedule.next) },
-            isPaused ? "paused" : schedule.next && `in ${span(-seconds(schedule.next))}`,
+            { class: "right keep t", title: schedule.next && timeOfDay(schedule.next) },
+            isPaused ? "paused" : schedule.next && `in ${duration(-seconds(schedule.next))}`,
         ),
         h("td", { class: "clip" }, last(schedule)),
         h("td", { class: "right soft" }, number(schedule.runs)),
@@ -112,20 +112,18 @@ export function schedules(main) {
         rows = h("tbody"),
         warnings = h("div"),
         box = h("div");
-    const listing = h("section", { class: "panel list still" }, table(COLUMNS, rows));
+    const listing = h("section", { class: "panel list inert-rows" }, table(COLUMNS, rows));
     main.append(h("div", { class: "head" }, h("div", null, title)), warnings, box);
-    const again = live(async () => {
+    const reload = poll(async () => {
         const { schedules: all } = await get("/schedules");
-        title.textContent = all.length ? many(all.length, "schedule") : "Schedules";
-        renew(warnings, all.filter((schedule) => schedule.warning).map(warning));
-        renew(
+        title.textContent = all.length ? plural(all.length, "schedule") : "Schedules";
+        setChildren(warnings, all.filter((schedule) => schedule.warning).map(warning));
+        setChildren(
             rows,
-            all.map((schedule) => row(schedule, again)),
+            all.map((schedule) => row(schedule, reload)),
         );
         if (!all.length)
-            box.replaceChildren(
-                empty("None", "POST /schedules has a job made again and again, such as each working day at six."),
-            );
+            box.replaceChildren(empty("None", "POST /schedules creates a recurring job, such as each weekday at six."));
         else if (!listing.isConnected) box.replaceChildren(listing);
     }, 2000);
 }

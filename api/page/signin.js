@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* signin.js - signing in, and why the page stays closed. */
+/* signin.js - the sign-in form, and the notice of a closed page. */
 import { call } from "./api.js";
-import { h, wheel } from "./dom.js";
+import { h, logo } from "./dom.js";
 
-const brand = () => h("h1", { class: "brand" }, wheel(28), "Millrace");
+const brand = () => h("h1", { class: "brand" }, logo(28), "Millrace");
 
-/** Asks for a key until the gateway knows it; done: what follows. */
-export function door(done) {
+/** Asks for a key until the gateway accepts one, then calls done. */
+export function signInForm(done) {
     const key = h("input", {
         class: "field",
         type: "password",
@@ -16,21 +16,21 @@ export function door(done) {
         "aria-describedby": "hint",
     });
     const user = h("input", {
-        class: "unseen",
+        class: "sr-only",
         autocomplete: "username",
         value: "Millrace",
         tabindex: -1,
         "aria-hidden": "true",
     }); // for password managers
-    const wrong = h("p", { class: "wrong", role: "alert" });
+    const error = h("p", { class: "form-error", role: "alert" });
     const enter = async (event) => {
         event.preventDefault();
-        wrong.replaceChildren();
+        error.replaceChildren();
         try {
             await signIn(key.value);
             done();
         } catch (problem) {
-            wrong.textContent = problem.status === 401 ? "This gateway does not know that key." : problem.message;
+            error.textContent = problem.status === 401 ? "This gateway does not know that key." : problem.message;
             key.select();
         }
     };
@@ -38,7 +38,7 @@ export function door(done) {
     document.body.replaceChildren(
         h(
             "main",
-            { class: "door" },
+            { class: "signin" },
             h(
                 "form",
                 { onsubmit: enter },
@@ -50,7 +50,7 @@ export function door(done) {
                     h("label", { for: "key" }, "Key"),
                     key,
                     h("p", { class: "soft", id: "hint" }, "One of those in the gateway's key file."),
-                    wrong,
+                    error,
                 ),
                 h("button", { class: "button main" }, "Sign in"),
             ),
@@ -59,7 +59,7 @@ export function door(done) {
     key.focus();
 }
 
-/* The key travels in a header, as programs send it, so that it stands in no address. */
+/* The key is sent in a header, so that it never appears in a URL. */
 function signIn(key) {
     const isSendable = /^[\x21-\x7e]+$/.test(key);
     return isSendable
@@ -67,13 +67,13 @@ function signIn(key) {
         : Promise.reject({ status: 401 });
 }
 
-/** A gateway without keys that others can reach. */
-export function closed() {
+/** For a gateway that has no keys and is reachable from the network. */
+export function closedPage() {
     document.title = "Closed · Millrace";
     document.body.replaceChildren(
         h(
             "main",
-            { class: "door" },
+            { class: "signin" },
             h(
                 "div",
                 null,

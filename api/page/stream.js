@@ -1,34 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stream.js - one GET /events for all tabs: a browser has six connections for a host.
+/* stream.js - one GET /events for all tabs, because a browser allows only six connections per host.
  *
- * Each tab that is seen tells the others once a second which events it wants. The one that has been seen longest reads
- * the stream and passes every event on. A hidden tab takes no part, so it does not matter when the browser freezes it.
- * Web Locks would elect one only over HTTPS, and browsers of phones lack shared workers. */
+ * Once a second, each visible tab broadcasts which events it wants. The tab that has been visible longest is the
+ * leader: it reads the stream and forwards every event. Hidden tabs take no part, so the browser may freeze them. Web
+ * Locks would need HTTPS, and mobile browsers lack shared workers. */
 import { Problem, call, urlOf } from "./api.js";
 
 const BEAT_MS = 1000;
-const GREETING_MS = 50; /* for the others to answer a new tab, before it reads the stream itself */
-const GONE_MS = 3500; /* a tab that is silent for so long has crashed */
-const SILENT_MS = 10000; /* a stream that is silent for so long is lost: `status` comes each second */
+const ELECTION_MS = 50; /* time for other tabs to answer a new tab */
+const GONE_MS = 3500; /* a tab that is silent for this long has crashed */
+const SILENT_MS = 10000; /* a stream that is silent for this long is lost: `status` comes each second */
 
 const channel = new BroadcastChannel(urlOf("/events")); /* one host may serve several fleets */
 const others = new Map(); /* by rank: {types, at} */
 
 let wanted = [],
     deliver,
-    rank = 0; /* since when this tab takes part; 0: it does not */
-let reading = null; /* {types, stop, at, latest}, in the tab that reads */
+    rank = 0; /* when this tab joined; 0 while it takes no part */
+let leader = null; /* {types, stop, at, latest} if this tab is the leader */
 
-/** From now on f(type, data) gets these events, and "trouble" with the fields of a Problem. */
+/** Calls f(type, data) for these event types, and for "trouble" with the fields of a Problem. */
 export function subscribe(types, f) {
     deliver = f;
     if (types.join() === wanted.join()) return;
     wanted = types;
-    beat(true);
+    heartbeat(true);
 }
 
-/** To this tab and all others. */
-export function spread(type, data) {
+/** Delivers an event to this tab and all others. */
+export function broadcast(type, data) {
     channel.postMessage({ type, data });
     deliver(type, data);
 }
@@ -48,40 +48,40 @@ async function* events(types, signal) {
     }
 }
 
-/* Not by EventSource, which does not say why it was refused. The next beat begins anew what has ended. */
+/* Uses fetch, because EventSource hides the reason for a refusal. The next heartbeat reopens an ended stream. */
 async function read(types) {
-    const own = (reading = { types, stop: new AbortController(), at: Date.now(), latest: new Map() });
+    const own = (leader = { types, stop: new AbortController(), at: Date.now(), latest: new Map() });
     try {
         for await (const [type, data] of events(types, own.stop.signal)) {
             own.at = Date.now();
             own.latest.set(type, data);
-            spread(type, data);
+            broadcast(type, data);
         }
     } catch (error) {
-        if (error instanceof Problem) spread("trouble", { status: error.status, detail: error.message });
+        if (error instanceof Problem) broadcast("trouble", { status: error.status, detail: error.message });
     }
     own.stop.abort();
-    if (reading === own) reading = null;
+    if (leader === own) leader = null;
 }
 
 function stop() {
-    reading?.stop.abort();
-    reading = null;
+    leader?.stop.abort();
+    leader = null;
 }
 
-/* ---- who reads -------------------------------------------------------------------------- */
+/* ---- leader election -------------------------------------------------------------------- */
 
 function elect() {
     for (const [other, { at }] of others) if (Date.now() - at > GONE_MS) others.delete(other);
     const isFirst = rank && [...others.keys()].every((other) => other > rank),
         types = [...new Set([...wanted, ...[...others.values()].flatMap((tab) => tab.types)])].sort().join();
-    if (isFirst && reading?.types === types) return;
+    if (isFirst && leader?.types === types) return;
     stop();
     if (isFirst) read(types);
 }
 
-/** isNew: the others answer at once, and the reader repeats the latest events. */
-function beat(isNew) {
+/** isNew: the other tabs answer at once, and the leader repeats the latest events. */
+function heartbeat(isNew) {
     if (document.hidden || !wanted.length) {
         if (rank) channel.postMessage({ rank, types: [] });
         rank = 0;
@@ -90,11 +90,11 @@ function beat(isNew) {
     }
     rank ||= Date.now() + Math.random();
     channel.postMessage({ rank, types: wanted, isNew });
-    if (reading && Date.now() - reading.at > SILENT_MS) {
+    if (leader && Date.now() - leader.at > SILENT_MS) {
         stop();
-        spread("trouble", { detail: "The gateway does not answer." });
+        broadcast("trouble", { detail: "The gateway does not answer." });
     }
-    setTimeout(elect, GREETING_MS);
+    setTimeout(elect, ELECTION_MS);
 }
 
 channel.onmessage = ({ data: message }) => {
@@ -102,9 +102,9 @@ channel.onmessage = ({ data: message }) => {
     if (message.type) return deliver(message.type, message.data);
     if (message.types.length) others.set(message.rank, { types: message.types, at: Date.now() });
     else others.delete(message.rank);
-    if (message.isNew) for (const [type, data] of reading?.latest ?? []) channel.postMessage({ type, data });
-    if (message.isNew || !message.types.length) beat(false);
+    if (message.isNew) for (const [type, data] of leader?.latest ?? []) channel.postMessage({ type, data });
+    if (message.isNew || !message.types.length) heartbeat(false);
 };
 
-document.addEventListener("visibilitychange", () => beat(true));
-setInterval(beat, BEAT_MS, false);
+document.addEventListener("visibilitychange", () => heartbeat(true));
+setInterval(heartbeat, BEAT_MS, false);

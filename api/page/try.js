@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* try.js - a first job from the page, with the line that does the same from a shell. */
+/* try.js - forms that submit a first job, each with the equivalent shell command. */
 import { curl } from "./actions.js";
 import { get, json } from "./api.js";
-import { live } from "./live.js";
+import { poll } from "./live.js";
 import { code, h, head, state } from "./dom.js";
 import { result } from "./result.js";
-import { isOver, now, seconds, short, span } from "./format.js";
+import { hasEnded, now, seconds, shortId, duration } from "./format.js";
 
-/* What has been sent from here: it stays while the page is open. */
+/* The jobs submitted here. The list lasts until the page is closed. */
 const sent = h("ol", { class: "sent" });
 
 /* ---- the forms ----------------------------------------------------------------------------- */
 
-function field(label, note, value, say) {
-    const input = h("input", { class: "field", value, autocomplete: "off", spellcheck: "false", oninput: say });
+function field(label, note, value, onChange) {
+    const input = h("input", { class: "field", value, autocomplete: "off", spellcheck: "false", oninput: onChange });
     return { input, el: h("label", null, h("span", null, label, " ", note && h("small", null, note)), input) };
 }
 
 /** A file, chosen or dropped. */
-function file(what, types, say) {
+function file(what, types, onChange) {
     const input = h("input", {
         type: "file",
-        class: "unseen",
+        class: "sr-only",
         accept: types,
         "aria-label": what,
         onchange: () => set(input.files[0]),
@@ -31,7 +31,7 @@ function file(what, types, say) {
     const set = (chosen) => {
         box.file = chosen ?? box.file;
         name.textContent = box.file ? `${box.file.name} · ` : name.textContent;
-        say();
+        onChange();
     };
     box.addEventListener("dragover", (e) => {
         e.preventDefault();
@@ -48,72 +48,72 @@ function file(what, types, say) {
 
 const quoted = (text) => `'${text.replaceAll("'", "'\\''")}'`;
 
-/* Each makes its form; line: the same for a shell; order: what is sent, or a sentence that says what is missing. */
+/* Each returns its elements, command() for the shell, and request(): the arguments of json(), or an error message. */
 const FORMS = {
-    Multiply: (say) => {
-        const a = field("A", "rows of numbers", "[[1,2],[3,4]]", say),
-            b = field("B", "", "[[5,6],[7,8]]", say);
+    Multiply: (onChange) => {
+        const a = field("A", "rows of numbers", "[[1,2],[3,4]]", onChange),
+            b = field("B", "", "[[5,6],[7,8]]", onChange);
         const body = () => `{"A":${a.input.value},"B":${b.input.value}}`;
         return {
             els: [h("div", { class: "row two-up" }, a.el, b.el)],
-            line: () => curl(`-d ${quoted(body())}`, "/matrix_multiplication"),
-            order: () => [
+            command: () => curl(`-d ${quoted(body())}`, "/matrix_multiplication"),
+            request: () => [
                 "POST",
                 "/matrix_multiplication",
                 { body: body(), headers: { "Content-Type": "application/json" } },
             ],
         };
     },
-    "Hash a file": (say) => {
-        const chosen = file("a file", "", say),
-            times = field("Iterations", "of SHA-512", "100000", say),
+    "Hash a file": (onChange) => {
+        const chosen = file("a file", "", onChange),
+            times = field("Iterations", "of SHA-512", "100000", onChange),
             path = () => `/enqueue?iterations=${encodeURIComponent(times.input.value)}`;
         return {
             els: [chosen, times.el],
-            line: () => curl(`-T ${quoted(chosen.file?.name ?? "FILE")}`, path()),
-            order: () => (chosen.file ? ["PUT", path(), { body: chosen.file }] : "Choose a file first."),
+            command: () => curl(`-T ${quoted(chosen.file?.name ?? "FILE")}`, path()),
+            request: () => (chosen.file ? ["PUT", path(), { body: chosen.file }] : "Choose a file first."),
         };
     },
-    "Turn a picture": (say) => {
-        const chosen = file("a picture", "image/jpeg,image/png,image/webp,image/tiff,image/gif", say),
-            ops = field("Operations", "in this order, with commas between", "rotate:90,fit:800", say);
+    "Turn a picture": (onChange) => {
+        const chosen = file("a picture", "image/jpeg,image/png,image/webp,image/tiff,image/gif", onChange),
+            ops = field("Operations", "in this order, with commas between", "rotate:90,fit:800", onChange);
         const path = () =>
             `/jobs/image?ops=${encodeURIComponent(ops.input.value).replace(/%(3A|2C)/g, decodeURIComponent)}`;
         return {
             els: [chosen, ops.el],
-            line: () => curl(`-X POST -T ${quoted(chosen.file?.name ?? "PICTURE")}`, path()),
-            order: () => (chosen.file ? ["POST", path(), { body: chosen.file }] : "Choose a picture first."),
+            command: () => curl(`-X POST -T ${quoted(chosen.file?.name ?? "PICTURE")}`, path()),
+            request: () => (chosen.file ? ["POST", path(), { body: chosen.file }] : "Choose a picture first."),
         };
     },
 };
 
-/* ---- what became of it ------------------------------------------------------------------------ */
+/* ---- submitted jobs ---------------------------------------------------------------------------- */
 
-/** A line of the list, which follows its job until it ends. */
+/** Returns a list item that polls its job until the job ends. */
 function follow(id) {
-    const mark = h("span"),
+    const badge = h("span"),
         time = h("span", { class: "soft num" }),
         more = h("div"),
-        begun = now();
+        started = now();
     const el = h(
         "li",
         null,
-        h("div", { class: "line" }, mark, h("a", { class: "mono", href: `#/jobs/${id}` }, short(id)), time),
+        h("div", { class: "line" }, badge, h("a", { class: "mono", href: `#/jobs/${id}` }, shortId(id)), time),
         more,
     );
-    const look = async () => {
+    const check = async () => {
         const job = await get(`/jobs/${id}`, 0).catch((problem) => {
-            if (problem.status !== 404) throw problem; /* no answer is no failure of the job */
+            if (problem.status !== 404) throw problem; /* an outage does not mean that the job failed */
             return { state: "failed", error: { detail: problem.message } };
         });
-        mark.replaceChildren(state(job.state));
-        time.textContent = span(seconds(job.created ?? begun, job.finished ?? now()));
-        if (!isOver(job.state)) return false;
+        badge.replaceChildren(state(job.state));
+        time.textContent = duration(seconds(job.created ?? started, job.finished ?? now()));
+        if (!hasEnded(job.state)) return false;
         const made = job.state === "completed" && result(job);
         more.replaceChildren(made || h("p", { class: "is-failed" }, job.error?.detail ?? ""));
         return true;
     };
-    live(look, 300, true); /* the list outlives the view */
+    poll(check, 300, true); /* the list outlives the view */
     return el;
 }
 
@@ -121,12 +121,12 @@ export function tryIt(main) {
     const tabs = h("div", { class: "tabs", role: "tablist", "aria-label": "Jobs" }),
         body = h("div", { class: "form", role: "tabpanel" }),
         line = h("div"),
-        wrong = h("p", { class: "wrong", role: "alert" });
+        error = h("p", { class: "form-error", role: "alert" });
     const none = h("p", { class: "soft" }, "What you send from here appears here, with its result.");
     let form;
-    const say = () => {
-        wrong.textContent = "";
-        if (form) line.replaceChildren(code(form.line()));
+    const onChange = () => {
+        error.textContent = "";
+        if (form) line.replaceChildren(code(form.command()));
     };
     const open = (name) => {
         tabs.replaceChildren(
@@ -138,23 +138,23 @@ export function tryIt(main) {
                 ),
             ),
         );
-        form = FORMS[name](say);
+        form = FORMS[name](onChange);
         body.replaceChildren(...form.els);
-        say();
+        onChange();
     };
     const send = async (e) => {
-        const order = form.order();
+        const request = form.request();
         e.preventDefault();
-        if (typeof order === "string") {
-            wrong.textContent = order;
+        if (typeof request === "string") {
+            error.textContent = request;
             return;
         }
         try {
-            const { id } = await json(...order);
+            const { id } = await json(...request);
             none.remove();
             sent.prepend(follow(id));
         } catch (problem) {
-            wrong.textContent = problem.message;
+            error.textContent = problem.message;
         }
     };
     open(Object.keys(FORMS)[0]);
@@ -171,8 +171,8 @@ export function tryIt(main) {
                     { class: "body top", onsubmit: send },
                     tabs,
                     body,
-                    wrong,
-                    h("div", { class: "gets" }, h("button", { class: "button main" }, "Send the job")),
+                    error,
+                    h("div", { class: "buttons" }, h("button", { class: "button main" }, "Send the job")),
                     h("div", { class: "line-below" }, line),
                 ),
             ),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* workers.js - who is here, for what, and since when. */
+/* workers.js - the list of workers, with their slots, kinds and uptime. */
 import { on } from "./live.js";
-import { colour, empty, h, middle, renew, table, tell } from "./dom.js";
-import { list, many, named, number, seconds, span, sum } from "./format.js";
+import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.js";
+import { andList, plural, withNames, number, seconds, duration, sum } from "./format.js";
 
 export const noWorker = () =>
     empty(
@@ -11,7 +11,7 @@ export const noWorker = () =>
     );
 
 /** A square for each slot, in the colour of what runs in it. */
-function pips({ slots, busy, jobs }) {
+function slotSquares({ slots, busy, jobs }) {
     const kinds = Array.from(
         { length: slots },
         (_, slot) => jobs?.find((job) => job.slot === slot)?.kind ?? (!jobs && slot < busy ? "unknown" : ""),
@@ -30,34 +30,34 @@ const row = (worker, kindCount) =>
         h(
             "td",
             { class: "keep w" },
-            middle(worker.name),
+            ellipsize(worker.name),
             worker.draining && h("span", { class: "is-retrying" }, "stopping, takes no more jobs"),
         ),
-        h("td", { class: "keep t" }, pips(worker)),
+        h("td", { class: "keep t" }, slotSquares(worker)),
         h(
             "td",
             { class: "keep full soft" },
             worker.kinds.length === kindCount ? "every kind" : worker.kinds.join(", "),
         ),
         h("td", { class: "right soft" }, String(worker.pid)),
-        h("td", { class: "right soft" }, span(seconds(worker.started))),
+        h("td", { class: "right soft" }, duration(seconds(worker.started))),
     );
 
 const COLUMNS = [
     ["Host", 0],
     ["Slots", 220],
-    ["Takes", 260],
+    ["Kinds", 260],
     ["Process", 90, true],
-    ["Here for", 110, true],
+    ["Uptime", 110, true],
 ];
 
 export function workers(main) {
     const title = h("h1"),
-        more = h("p"),
+        summary = h("p"),
         rows = h("tbody"),
         box = h("div");
-    const listing = h("section", { class: "panel list still" }, table(COLUMNS, rows));
-    main.append(h("div", { class: "head" }, h("div", null, title, more)), box);
+    const listing = h("section", { class: "panel list inert-rows" }, table(COLUMNS, rows));
+    main.append(h("div", { class: "head" }, h("div", null, title, summary)), box);
     let kinds = [];
     on("status", ({ queues }) => {
         kinds = Object.keys(queues);
@@ -66,21 +66,21 @@ export function workers(main) {
         const slots = sum(all.map((w) => w.slots)),
             busy = sum(all.map((w) => w.busy)),
             idle = kinds.filter((name) => !all.some((w) => w.kinds.includes(name)));
-        tell(
+        setText(
             title,
             all.length
-                ? `${many(all.length, "worker")}, ${number(busy)} of ${many(slots, "slot")} busy`
+                ? `${plural(all.length, "worker")}, ${number(busy)} of ${plural(slots, "slot")} busy`
                 : "No worker is running",
         );
-        tell(
-            more,
+        setText(
+            summary,
             all.length && idle.length
-                ? `No worker takes jobs of the ${idle.length > 1 ? "kinds" : "kind"} ${list(idle)}.`
+                ? `No worker takes jobs of the ${idle.length > 1 ? "kinds" : "kind"} ${andList(idle)}.`
                 : "",
         );
-        renew(
+        setChildren(
             rows,
-            named(all).map((worker) => row(worker, kinds.length)),
+            withNames(all).map((worker) => row(worker, kinds.length)),
         );
         if (!all.length) box.replaceChildren(noWorker());
         else if (!listing.isConnected) box.replaceChildren(listing);
