@@ -22,8 +22,8 @@
  * when the program has ended, the executor asks for a file (FRAME_ROOM), gets one or none with the answer, writes
  * a tar and says FRAME_KEPT; where nothing is new, it says that at once.
  *
- * Jobs that share a pass (worker/slot/simd.c) may be sent while others of their kind are computed, each for a free seat.
- * They are answered as they end.
+ * Jobs that share a pass (worker/slot/simd.c) may be sent while others of their kind are computed, each for a free
+ * position. They are answered as they end.
  *
  * Either
  * end closing ends the other, and so does a frame that makes no sense, or that comes with another number of descriptors
@@ -53,13 +53,13 @@ enum frame_type { FRAME_HELLO = 10, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAM
 #define HELLO_FDS_MAX (1 + LISTS)
 
 struct frame_hello {
-    uint32_t type;       /* FRAME_HELLO */
-    uint32_t threads;    /* CPUs per task */
-    uint64_t inline_max; /* bytes of largest input; the output may be a page more */
-    uint64_t memory_max; /* data memory limit in bytes */
-    uint64_t ringbuf_bytes;  /* bytes; 0: there is no tape */
-    uint64_t lists;      /* whose descriptors follow: a bit for each enum list_of */
-    uint64_t seats;      /* 1 to SEATS_MAX: the shared memory has its layout so many times */
+    uint32_t type;          /* FRAME_HELLO */
+    uint32_t threads;       /* CPUs per task */
+    uint64_t inline_max;    /* bytes of largest input; the output may be a page more */
+    uint64_t memory_max;    /* data memory limit in bytes */
+    uint64_t ringbuf_bytes; /* bytes; 0: there is no ring buffer */
+    uint64_t lists;         /* whose descriptors follow: a bit for each enum list_of */
+    uint64_t positions;     /* 1 to SEATS_MAX: the shared memory has its layout so many times */
 };
 
 struct frame_ready {
@@ -77,7 +77,7 @@ struct frame_job {
     uint32_t has_output; /* ... and 1: one more, the output */
     uint32_t cores;      /* that the job has asked for; 0: it has not */
     uint32_t batch;      /* > 0: so many jobs lie in the input (kinds/batch.h), and args are nobody's */
-    uint32_t seat;       /* whose part of the shared memory it has */
+    uint32_t position;   /* whose part of the shared memory it has */
     uint64_t blob_bytes[INPUT_BLOBS_MAX];
     uint64_t
         output_max;     /* bytes of the output file, when there is one; of an open-ended kind: of any result, at most */
@@ -107,7 +107,7 @@ struct frame_done {
     int32_t      status;                   /* of a program that ended badly, as of waitpid; else 0 */
     uint32_t     is_continued;             /* there is no result: the job goes on from its state in another attempt */
     uint32_t     is_file;                  /* of an open-ended kind: the result is in the output file, not in the map */
-    uint32_t     seat;                     /* of its job */
+    uint32_t     position;                 /* of its job */
     char         media[RESULT_TYPE_BYTES]; /* of an open-ended kind: its content type, "": the kind's own */
     char         sum[CHECKSUM_BYTES];
     char         verified[VERIFIED_BYTES];

@@ -67,7 +67,7 @@ static void stop_slots(struct worker *w, bool is_forced)
     for (struct slot *s = w->slots; s; s = s->next)
         slot_stop(s, is_forced);
     if (is_forced)
-        bundles_give_back(w);
+        bundles_requeue(w);
     worker_check_end(w);
 }
 
@@ -86,7 +86,7 @@ void worker_stop(struct worker *w)
         w->phase = PHASE_GRACE;
         w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
         consumers_stop(w);
-        hands_shut(w);
+        prefetch_suspend(w);
         stop_slots(w, false);
     } else if (w->phase == PHASE_GRACE) {
         hand_back(w);
@@ -175,14 +175,14 @@ static void on_tick(uv_timer_t *timer)
     struct worker *w = timer->data;
     int64_t        now_ms = mono_ms();
 
-    riders_tick(w, now_ms);
+    simd_tick(w, now_ms);
     for (struct slot *s = w->slots; s; s = s->next) {
         slot_tick(s, now_ms);
-        said_tick(s, now_ms);
+        output_tick(s, now_ms);
     }
     bundles_tick(w, now_ms);
     consumers_tick(w, now_ms);
-    hands_tick(w);
+    prefetch_tick(w);
     successor_tick(w);
     beat_tick(w, now_ms);
     lanes_tick(w, now_ms);
@@ -215,7 +215,7 @@ static void on_store(void *ctx, bool is_up)
     if (!is_up)
         return;
     wake_all(ctx);
-    environments_tell(ctx);
+    environments_report(ctx);
 }
 
 /* Behind the channels of the slots are those of the hands, then those of riders. */
@@ -289,7 +289,7 @@ static const struct store_events store_events = {.state = on_store};
 
 static void on_turn(uv_prepare_t *turn)
 {
-    gather_turn(turn->data);
+    multislot_free_released(turn->data);
     log_flush();
 }
 

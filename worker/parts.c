@@ -113,7 +113,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
             .path = w->programs.path[i],
-            .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.apart) : "",
+            .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.sandbox) : "",
             .lists = i == PROGRAM_command ? w->list_copies : NULL,
             .has_kernel = i == PROGRAM_exec,
             .threads = cpus > w->slot_count ? cpus / w->slot_count : 1,
@@ -122,13 +122,13 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .recycle_jobs = settings->recycle_jobs,
             .rest_ms = settings->rest_s * 1000,
             .ringbuf_bytes = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
-            .seats = 1,
+            .positions = 1,
         };
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
     w->channels = xcalloc((size_t)w->slot_count, sizeof *w->channels);
     consumers_open(w);
     hands_open(w);
-    riders_open(w);
+    simd_open(w);
     for (int i = 0; i < w->slot_count; i++) {
         struct slot *s = &w->slots[i];
         s->worker = w;
@@ -222,7 +222,7 @@ void parts_close_slots(struct worker *w)
             if (s->children[program].config && !s->host)
                 child_close(&s->children[program]);
         goods_drop(&s->goods);
-        keep_end(s);
+        checkpoints_end(s);
         order_free(&s->order);
         delivery_free(s->delivery);
         delivery_free(s->waiting);
@@ -234,9 +234,9 @@ void parts_close_slots(struct worker *w)
 void parts_free(struct worker *w)
 {
     environments_free(w);
-    riders_free(w);
+    simd_free(w);
     free(w->slots);
-    free(w->said_room);
+    free(w->output_buffer);
     free(w->channels);
     hands_free(w);
     lanes_free(w);

@@ -67,28 +67,28 @@ struct channel {
 };
 
 enum step {
-    STEP_FREE,   /* no message */
-    STEP_AWAIT,  /* has a message; waits for the executor to be ready, and for all slots that the job takes */
-    STEP_CLAIM,  /* asks the store for the job */
-    STEP_ASK,    /* the owner may have lost it: asks again in a moment */
-    STEP_FETCH,  /* the job is ours; its blobs are fetched */
-    STEP_RUN,    /* the executor computes */
-    STEP_KEEP,   /* the program has ended; its state is made durable */
-    STEP_SEAL,   /* the result, a blob, is made durable */
-    STEP_RECLAIM, /* fetched results make room for the result */
-    STEP_LIST,   /* looks for results of members that are there already */
-    STEP_SPLIT,  /* the store makes the members of a group */
-    STEP_FINISH, /* the result goes to the store */
-    STEP_PAUSE,  /* the program wants to be continued: the job is pending again */
-    STEP_FAIL,   /* the fault goes to the store */
-    STEP_COPY,   /* a successor goes to a delay queue */
-    STEP_BURY,   /* the message goes to the dead queue */
-    STEP_ACK,    /* nothing is owed to the message any more */
-    STEP_DRAIN,  /* the job goes back: pending */
-    STEP_RETURN, /* the message goes back to its queue */
-    STEP_BUNDLE, /* its executor has jobs of a bundle */
-    STEP_LENT,   /* the job of another slot takes this one, too */
-    STEP_CARRY,  /* its own job has ended; its executor still has those of riders */
+    STEP_FREE,       /* no message */
+    STEP_AWAIT,      /* has a message; waits for the executor to be ready, and for all slots that the job takes */
+    STEP_CLAIM,      /* asks the store for the job */
+    STEP_ASK,        /* the owner may have lost it: asks again in a moment */
+    STEP_FETCH,      /* the job is ours; its blobs are fetched */
+    STEP_RUN,        /* the executor computes */
+    STEP_CHECKPOINT, /* the program has ended; its state is made durable */
+    STEP_SEAL,       /* the result, a blob, is made durable */
+    STEP_RECLAIM,    /* fetched results make room for the result */
+    STEP_LIST,       /* looks for results of members that are there already */
+    STEP_SPLIT,      /* the store makes the members of a group */
+    STEP_FINISH,     /* the result goes to the store */
+    STEP_PAUSE,      /* the program wants to be continued: the job is pending again */
+    STEP_FAIL,       /* the fault goes to the store */
+    STEP_COPY,       /* a successor goes to a delay queue */
+    STEP_BURY,       /* the message goes to the dead queue */
+    STEP_ACK,        /* nothing is owed to the message any more */
+    STEP_DRAIN,      /* the job goes back: pending */
+    STEP_RETURN,     /* the message goes back to its queue */
+    STEP_BUNDLE,     /* its executor has jobs of a bundle */
+    STEP_RESERVED,   /* the job of another slot takes this one, too */
+    STEP_CARRY,      /* its own job has ended; its executor still has those of riders */
     STEP_COUNT
 };
 
@@ -113,7 +113,7 @@ struct hand {
 };
 
 /* output.c: what the program of the last attempt has printed, and how much of it the store has. */
-struct said {
+struct output {
     const struct child *child;  /* borrowed: of its executor; NULL: there is nothing to tell */
     int64_t             number; /* of the attempt in this slot */
     char                id[JOB_ID_BYTES];
@@ -124,7 +124,7 @@ struct said {
 };
 
 /* checkpoint.c: the state of the program in a slot. */
-struct keep {
+struct checkpoints {
     int64_t             fence;   /* of the attempt; 0: none runs that has one */
     int64_t             number;  /* of the last one that was begun */
     int64_t             sealing; /* number of the one that is made durable; 0: none is */
@@ -171,8 +171,8 @@ struct slot {
     struct delivery  *waiting;     /* owned; BUNDLE: came to the slot's own channel meanwhile, and is next */
     int64_t           waiting_ms;  /* mono: since when */
     struct bundle    *bundle;      /* BUNDLE: which; it is in the worker's list */
-    struct slot      *lent_to;     /* LENT: whose job takes it; NULL: that is over */
-    int64_t           offer_ms;    /* mono: AWAIT, while it gathers slots: its message goes back then */
+    struct slot       *reserved_by; /* LENT: whose job takes it; NULL: that is over */
+    int64_t            requeue_ms;  /* mono: AWAIT, while it gathers slots: its message goes back then */
     bool              is_ackable;  /* the channel that brought the delivery still stands */
     bool              is_detached; /* the broker has given up our delivery; the store is told */
     bool              is_second;   /* of the claim */
@@ -194,9 +194,9 @@ struct slot {
     int64_t           limit_ms;    /* mono: the attempt's time limit */
     int64_t           renewed_ms;  /* mono */
     bool              is_renewing;
-    struct said       said;
+    struct output      output;
     struct usage      usage;
-    struct keep       keep;
+    struct checkpoints checkpoints;
     struct pass       pass;
     struct ride       ride;
     struct meter      meter;
@@ -249,7 +249,7 @@ struct worker {
     int                  hand_count;
     struct riders       *riders;     /* owned; NULL: no jobs share a pass here */
     int                  door_count; /* their channels, behind those of the hands */
-    bool                 are_hands_shut;
+    bool                    is_prefetch_suspended;
     uv_timer_t           hold_timer;
     struct bundle       *bundles;           /* owned: all that are not settled */
     int64_t              bundle_turns;      /* how many there have been */
@@ -257,11 +257,11 @@ struct worker {
     int64_t              ready[KIND_COUNT]; /* waiting messages as last heard, less those taken since; -1: unknown */
     int64_t             *depths;            /* owned: the same by queue; 0: none, or not looked at */
     struct lanes        *lanes;             /* owned, by kind */
-    bool                 are_lanes_asked;
+    bool                    is_reporting_lanes;
     int64_t              lanes_ms; /* mono: when the store is told of them next */
     bool                 is_paused[KIND_COUNT];
     int64_t              heard_ms[KIND_COUNT]; /* mono: when that was */
-    struct slot         *gatherer;             /* in AWAIT: each slot that becomes free is lent to it; NULL: none */
+    struct slot            *reserver;             /* in AWAIT: each slot that becomes free is lent to it; NULL: none */
     bool                 has_returned;         /* some slots in LENT are lent to nobody any more */
     int64_t              held_ms[KIND_COUNT];  /* mono: the last step of a message; beat.c */
     uv_timer_t           poll_timer;
@@ -281,7 +281,7 @@ struct worker {
     struct metrics      *metrics;      /* with it */
     struct pod          *pod;          /* NULL: not in a cluster */
     struct rescue       *rescues;      /* successors of messages whose queue is gone */
-    char                *said_room;    /* owned: for output.c; NULL: not needed yet */
+    char                   *output_buffer; /* owned: for output.c; NULL: not needed yet */
     unsigned short       dice[3];
 };
 
@@ -339,7 +339,7 @@ extern const struct child_events attempt_child_events;
 const struct kind_spec *attempt_kind(const struct slot *s);
 enum step               attempt_fetch(struct slot *s);
 enum step               attempt_run(struct slot *s);
-enum step               attempt_keep(struct slot *s);
+enum step               attempt_checkpoint(struct slot *s);
 enum step               attempt_seal(struct slot *s);
 enum step               attempt_list(struct slot *s);
 /* Whether it is at work: the lease is renewed, time limit and cancel are obeyed. */
@@ -365,14 +365,14 @@ enum step space_after_failure(struct slot *s);  /* s->fault is set: FAIL, or REC
 enum step space_reclaim(struct slot *s);
 
 /* ---- output.c ---- */
-void said_begin(struct slot *s, const struct child *c); /* the attempt begins to run */
-void said_end(struct slot *s);                          /* before it is settled; again is the same */
-void said_tick(struct slot *s, int64_t now_ms);
+void output_begin(struct slot *s, const struct child *c); /* the attempt begins to run */
+void output_end(struct slot *s);                          /* before it is settled; again is the same */
+void output_tick(struct slot *s, int64_t now_ms);
 
 /* ---- usage.c ---- */
 void usage_begin(struct slot *s, const struct child *c); /* just before it gets the job */
 /* Notes in the lease what was used so far, if it runs for a second by now. */
-void usage_look(struct slot *s);
+void usage_sample(struct slot *s);
 /* It ends without a result: the lease has a report from now on. status: as of waitpid; 0: nobody ended by it. */
 void usage_report(struct slot *s, int status);
 /* CPU time of an executor and of the programs that it has run; 0: it is gone. */
@@ -380,17 +380,17 @@ int64_t usage_cpu_us(const struct child *c);
 
 /* ---- checkpoint.c ---- */
 /* The blob with the state that the job goes on from; "" without. Borrowed from the lease. */
-const char *keep_name(const struct slot *s);
-void        keep_begin(struct slot *s); /* just before the executor gets the job */
-void        keep_tick(struct slot *s, int64_t now_ms);
-int         keep_room(struct slot *s);                                   /* as child_events.room */
-void        keep_written(struct slot *s, const struct frame_kept *kept); /* as child_events.kept */
-bool        keep_is_sealing(const struct slot *s); /* slot_go(STEP_KEEP) follows when it is not any more */
-bool        keep_is_whole(const struct slot *s);   /* the last one that was begun can be gone on from */
-void        keep_tell(struct slot *s);             /* the lease is being renewed, with its name; */
-void        keep_on_told(struct slot *s);          /* it was */
-void        keep_forget(struct slot *s);           /* the job has ended: nobody needs them */
-void        keep_end(struct slot *s);              /* the attempt has; again is the same */
+const char *checkpoints_blob(const struct slot *s);
+void        checkpoints_begin(struct slot *s); /* just before the executor gets the job */
+void        checkpoints_tick(struct slot *s, int64_t now_ms);
+int         checkpoints_create(struct slot *s);                                    /* as child_events.room */
+void        checkpoints_on_written(struct slot *s, const struct frame_kept *kept); /* as child_events.kept */
+bool        checkpoints_is_sealing(const struct slot *s); /* slot_go(STEP_CHECKPOINT) follows when it is not any more */
+bool        checkpoints_is_sealed(const struct slot *s);  /* the last one that was begun can be gone on from */
+void        checkpoints_on_renew(struct slot *s);         /* the lease is being renewed, with its name; */
+void        checkpoints_on_stored(struct slot *s);        /* it was */
+void        checkpoints_delete(struct slot *s);           /* the job has ended: nobody needs them */
+void        checkpoints_end(struct slot *s);              /* the attempt has; again is the same */
 
 /* ---- successor.c ---- */
 /* A copy of the message for another publish, owned: new mark; epoch: of a store that had the record;
@@ -426,7 +426,7 @@ void consumers_on_depths(void *ctx, const int64_t *ready);
 void lanes_open(struct worker *w);
 void lanes_free(struct worker *w);
 void lanes_tick(struct worker *w, int64_t now_ms);
-bool lanes_are_many(const struct worker *w, int kind); /* whether owners have queues of their own */
+bool lanes_in_use(const struct worker *w, int kind); /* whether owners have queues of their own */
 /* What a message from the channel of a slot is: a job of this kind, or a bundle of such. */
 int  lanes_kind(const struct worker *w, const struct delivery *d);
 bool lanes_is_bundle(const struct worker *w, const struct delivery *d);
@@ -444,13 +444,14 @@ void lanes_charge_slot(struct slot *s, int64_t now_ms);
 
 /* ---- prefetch.c ---- */
 void hands_open(struct worker *w);
-void hands_shut(struct worker *w);               /* all that they hold goes back, until a slot is free */
+void prefetch_suspend(struct worker *w);         /* all that they hold goes back, until a slot is free */
 void hands_deal(struct worker *w);               /* a message came */
-void hands_tick(struct worker *w);               /* those that may consume again do */
+void prefetch_tick(struct worker *w);            /* those that may consume again do */
 void hands_abandon(struct worker *w, int queue); /* it was deleted, and its consumers may be served no more */
-void hands_want(struct worker *w, int kind, int64_t run_ms); /* a single job of this kind has run for so long */
-void hands_pause(struct worker *w, int kind, bool is_paused);
-void hands_slot_is_free(struct worker *w); /* the same, and they open if they were shut */
+void prefetch_on_job_end(struct worker *w, int kind,
+                         int64_t run_ms); /* a single job of this kind has run for so long */
+void prefetch_pause(struct worker *w, int kind, bool is_paused);
+void prefetch_resume(struct worker *w); /* the same, and they open if they were shut */
 void hands_on_ready(struct worker *w, int hand);
 void hands_on_lost(struct worker *w, int hand);
 void hands_on_confirmed(struct worker *w, int hand);
@@ -461,25 +462,25 @@ int  hands_count_held(const struct worker *w, int kind); /* jobs that wait for a
 void hands_free(struct worker *w);
 
 /* ---- simd.c ---- */
-void      riders_open(struct worker *w); /* before the executors */
-void      riders_free(struct worker *w);
-void      riders_tick(struct worker *w, int64_t now_ms);
-void      riders_stir(struct slot *s);                    /* its pass may have begun, or have room now */
-void      riders_share_time(struct slot *s);              /* before it begins or ends to run */
-enum step riders_await(struct slot *s);                   /* where the message of a rider leads */
+void      simd_open(struct worker *w); /* before the executors */
+void      simd_free(struct worker *w);
+void      simd_tick(struct worker *w, int64_t now_ms);
+void      simd_schedule(struct slot *s);                  /* its pass may have begun, or have room now */
+void      simd_share_time(struct slot *s);                /* before it begins or ends to run */
+enum step simd_await(struct slot *s);                     /* where the message of a rider leads */
 void      riders_queue_gone(struct worker *w, int queue); /* the broker tells only consumers */
-void      riders_on_depths(struct worker *w);
+void      simd_on_depths(struct worker *w);
 void      riders_on_ready(struct worker *w, int door);
 void      riders_on_lost(struct worker *w, int door);
 void      riders_on_got(struct worker *w, int door, struct delivery *taken); /* NULL: the queue was empty */
 
 /* ---- multislot.c ---- */
 /* Where a message leads whose executor is ready: CLAIM when it has all slots that its job takes. */
-enum step gather_slots(struct slot *s);
-bool      gather_takes(struct slot *s); /* one that becomes free is lent */
-void      gather_lent(struct worker *w);
-void      gather_end(struct slot *s);    /* its job needs them no more */
-void      gather_turn(struct worker *w); /* they are free */
+enum step multislot_reserve(struct slot *s);
+bool      multislot_offer(struct slot *s); /* one that becomes free is lent */
+void      multislot_on_reserved(struct worker *w);
+void      multislot_release(struct slot *s);         /* its job needs them no more */
+void      multislot_free_released(struct worker *w); /* they are free */
 
 /* ---- bundle.c ---- */
 void bundle_run(struct slot *s, int kind, struct delivery *taken); /* on a free slot whose executor is ready */
@@ -487,7 +488,7 @@ void bundle_on_done(struct slot *s, const struct frame_done *done);
 void bundle_on_ended(struct slot *s, const struct child *c); /* an executor of the slot */
 void bundles_channel_lost(struct worker *w, int channel);
 void bundles_tick(struct worker *w, int64_t now_ms);
-void bundles_give_back(struct worker *w);
+void bundles_requeue(struct worker *w);
 int  bundles_count_held(const struct worker *w, int kind);
 void bundles_free(struct worker *w);
 /* ---- pause.c ---- */
@@ -512,7 +513,7 @@ void beat_ready_file(struct worker *w);
 
 /* ---- environments.c ---- */
 void environments_open(struct worker *w);
-void environments_tell(struct worker *w);  /* what is known of them; the store is up */
+void environments_report(struct worker *w); /* what is known of them; the store is up */
 void environments_close(struct worker *w); /* before the loop's last round */
 void environments_free(struct worker *w);  /* behind it */
 

@@ -6,34 +6,34 @@
 
 struct pass {
     const struct server *server;
-    struct seat {
+    struct position {
         struct frame_job job; /* task points into this frame */
         struct task      task;
         bool             is_used;
-    } seats[SEATS_MAX];
+    } positions[SEATS_MAX];
 };
 
-static void finish_job(const struct pass *p, struct seat *seat, enum err e)
+static void finish_job(const struct pass *p, struct position *position, enum err e)
 {
-    seat->is_used = false;
-    serve_answer(p->server, &seat->job, &seat->task, e);
+    position->is_used = false;
+    serve_answer(p->server, &position->job, &position->task, e);
 }
 
 static void join_pass(struct pass *p, const struct frame_job *job, const int *fds)
 {
     const struct server *x = p->server;
-    struct seat         *seat = &p->seats[job->seat];
+    struct position     *position = &p->positions[job->position];
     enum err             e;
 
-    if (seat->is_used || job->batch || job->kind != x->pass->kind)
-        serve_die(x->program, "protocol", "expected a job for a free seat");
-    seat->job = *job;
-    seat->task = serve_describe(x, &seat->job, fds);
-    seat->is_used = true;
-    e = x->pass->begin(&seat->task);
+    if (position->is_used || job->batch || job->kind != x->pass->kind)
+        serve_die(x->program, "protocol", "expected a job for a free position");
+    position->job = *job;
+    position->task = serve_describe(x, &position->job, fds);
+    position->is_used = true;
+    e = x->pass->begin(&position->task);
     serve_close_files(job, fds);
     if (e)
-        finish_job(p, seat, e);
+        finish_job(p, position, e);
 }
 
 /* Reports finished and dropped jobs to the worker. Fills `tasks` with the others and returns their number. */
@@ -41,15 +41,15 @@ static int collect_running(struct pass *p, struct task *tasks[SEATS_MAX])
 {
     int count = 0;
 
-    for (uint32_t i = 0; i < p->server->hello.seats; i++) {
-        struct seat *seat = &p->seats[i];
+    for (uint32_t i = 0; i < p->server->hello.positions; i++) {
+        struct position *position = &p->positions[i];
 
-        if (!seat->is_used)
+        if (!position->is_used)
             continue;
-        if (seat->task.output_len || atomic_load(&serve_seat(p->server, i)->is_dropped))
-            finish_job(p, seat, ERR_OK);
+        if (position->task.output_len || atomic_load(&serve_position(p->server, i)->is_dropped))
+            finish_job(p, position, ERR_OK);
         else
-            tasks[count++] = &seat->task;
+            tasks[count++] = &position->task;
     }
     return count;
 }

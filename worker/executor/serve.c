@@ -115,11 +115,11 @@ void serve_greet(struct server *x, const char *program)
         serve_die(program, "start", why.detail);
     fd_count = receive(x, &x->hello, sizeof(x->hello), fds);
     if (fd_count < 1 || fd_count > HELLO_FDS_MAX || x->hello.type != FRAME_HELLO || !x->hello.threads ||
-        !x->hello.seats || x->hello.seats > SEATS_MAX)
+        !x->hello.positions || x->hello.positions > SEATS_MAX)
         serve_die(program, "protocol", "expected hello with its descriptors");
     for (int i = 0, next = 1; i < LISTS; i++)
         x->lists[i] = x->hello.lists >> i & 1 && next < fd_count ? fds[next++] : -1;
-    x->map = mmap(NULL, x->hello.seats * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes),
+    x->map = mmap(NULL, x->hello.positions * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes),
                   PROT_READ | PROT_WRITE, MAP_SHARED, fds[0], 0);
     if (x->map == MAP_FAILED)
         serve_die(program, "mmap", strerror(errno));
@@ -177,21 +177,22 @@ struct task serve_task(const struct server *x, const struct args *args)
                          .memory_max = x->hello.memory_max,
                          .threads = (int)x->hello.threads,
                          .crew = x->crew,
-                         .ringbuf = x->hello.ringbuf_bytes ? (void *)(x->map + frame_ringbuf_at(x->hello.inline_max)) : NULL,
+                         .ringbuf =
+                             x->hello.ringbuf_bytes ? (void *)(x->map + frame_ringbuf_at(x->hello.inline_max)) : NULL,
                          .ringbuf_bytes = x->hello.ringbuf_bytes,
                          .progress = &x->shared->progress};
 }
 
-struct frame_shared *serve_seat(const struct server *x, uint32_t seat)
+struct frame_shared *serve_position(const struct server *x, uint32_t position)
 {
-    return (void *)(x->map + seat * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes));
+    return (void *)(x->map + position * frame_map_bytes(x->hello.inline_max, x->hello.ringbuf_bytes));
 }
 
 struct task serve_describe(const struct server *x, const struct frame_job *job, const int *fds)
 {
     struct task          task = serve_task(x, &job->args);
     bool                 is_open_ended = kinds[job->kind]->is_open_ended;
-    struct frame_shared *shared = serve_seat(x, job->seat);
+    struct frame_shared *shared = serve_position(x, job->position);
 
     task.input = (char *)shared + frame_input_at();
     task.input_len = job->input_len;
@@ -224,7 +225,7 @@ void serve_close_files(const struct frame_job *job, const int *fds)
 
 void serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e)
 {
-    struct frame_done done = {.type = FRAME_DONE, .err = e, .seat = job->seat};
+    struct frame_done done = {.type = FRAME_DONE, .err = e, .position = job->position};
 
     if (e) {
         done.why = task->why;
@@ -243,9 +244,9 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
 
 static void run_job(const struct server *x, const struct frame_job *job, const int *fds)
 {
-    struct task   task = serve_describe(x, job, fds);
+    struct task             task = serve_describe(x, job, fds);
     struct checkpoint_files checkpoint_files = describe_checkpoint(x, job, fds);
-    enum err      e;
+    enum err                e;
 
     task.checkpoint_files = &checkpoint_files;
     atomic_store_explicit(task.progress, 0.0, memory_order_relaxed);
@@ -333,7 +334,7 @@ static bool is_for_pass(const struct server *x, const struct frame_job *job)
 static bool makes_sense(const struct server *x, const struct frame_job *job, int fd_count)
 {
     return job->type == FRAME_JOB && job->kind < KIND_COUNT && task_runs[job->kind] &&
-           job->seat < (is_for_pass(x, job) ? x->hello.seats : 1) && job->input_len <= x->hello.inline_max &&
+           job->position < (is_for_pass(x, job) ? x->hello.positions : 1) && job->input_len <= x->hello.inline_max &&
            job->blob_count <= INPUT_BLOBS_MAX && job->has_state <= 1 && job->has_output <= 1 &&
            fd_count == (int)(job->blob_count + job->has_state + job->has_output) && (!job->batch || !fd_count) &&
            memchr(job->refs, '\0', sizeof(job->refs)) && memchr(job->state_sum, '\0', sizeof(job->state_sum));

@@ -46,7 +46,7 @@ _Noreturn void serve_die(const char *program, const char *what, const char *deta
 
 /* ---- between serve.c and pass.c ---- */
 void                 serve_receive(const struct server *x, struct frame_job *job, int fds[FRAME_FDS]);
-struct frame_shared *serve_seat(const struct server *x, uint32_t seat);
+struct frame_shared *serve_position(const struct server *x, uint32_t position);
 struct task serve_describe(const struct server *x, const struct frame_job *job, const int *fds); /* borrows job */
 void        serve_close_files(const struct frame_job *job, const int *fds);
 void        serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e);

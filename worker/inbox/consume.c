@@ -48,7 +48,7 @@ static const struct consume_view *look(struct slot *s, struct outlook *out)
     return &out->view;
 }
 
-static bool has_choice(const struct worker *w) { return w->kind_count > 1 || lanes_are_many(w, 0); }
+static bool has_choice(const struct worker *w) { return w->kind_count > 1 || lanes_in_use(w, 0); }
 
 static bool is_covered(const struct worker *w)
 {
@@ -56,7 +56,7 @@ static bool is_covered(const struct worker *w)
 
     count_waiting(w, NULL, waiting);
     for (int i = 0; i < w->kind_count; i++)
-        if ((waiting[i] == 0 || lanes_are_many(w, i)) && !w->is_paused[i])
+        if ((waiting[i] == 0 || lanes_in_use(w, i)) && !w->is_paused[i])
             return false;
     return true;
 }
@@ -208,7 +208,7 @@ void consumers_after(struct slot *s)
     int             next;
     int64_t         now_ms = mono_ms();
     /* To its riders, or to what the hands had to give back: the next message would come before that. */
-    bool is_promised = s->pass.aboard || w->are_hands_shut;
+    bool is_promised = s->pass.aboard || w->is_prefetch_suspended;
 
     if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
         return;
@@ -370,5 +370,5 @@ void consumers_on_depths(void *ctx, const int64_t *ready)
         if (ready[queue] == BROKER_NO_QUEUE)
             riders_queue_gone(w, queue);
     spread(w);
-    riders_on_depths(w);
+    simd_on_depths(w);
 }

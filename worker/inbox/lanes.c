@@ -64,7 +64,7 @@ int lanes_kind(const struct worker *w, const struct delivery *d)
     return kind;
 }
 
-bool lanes_are_many(const struct worker *w, int kind) { return w->lanes[kind].is_many; }
+bool lanes_in_use(const struct worker *w, int kind) { return w->lanes[kind].is_many; }
 
 /* ---- owners with a limit ------------------------------------------------------------- */
 
@@ -79,7 +79,7 @@ static int count_his(const struct worker *w, const char *owner, const struct slo
     int count = 0;
 
     for (const struct slot *s = w->slots; s; s = s->next) {
-        const struct slot    *user = s->lent_to ? s->lent_to : s;
+        const struct slot    *user = s->reserved_by ? s->reserved_by : s;
         const struct channel *c = s->channel;
         const char           *whose = user->delivery ? user->delivery->msg->options[JOB_OPTION_sender] : NULL;
 
@@ -161,7 +161,7 @@ void lanes_on_depths(struct worker *w, const int64_t *ready)
         if (ready[queue] != BROKER_NOT_KNOWN)
             w->depths[queue] = ready[queue];
     for (int kind = 0; kind < w->kind_count; kind++) {
-        int64_t sum = lanes_are_many(w, kind) ? lanes_ready(w, kind, false) + lanes_ready(w, kind, true) : 0;
+        int64_t sum = lanes_in_use(w, kind) ? lanes_ready(w, kind, false) + lanes_ready(w, kind, true) : 0;
 
         w->ready[kind] = sum > 0 ? sum : w->depths[kind];
     }
@@ -195,7 +195,7 @@ void lanes_charge(struct worker *w, int kind, int lane, int64_t ms)
 
 void lanes_charge_slot(struct slot *s, int64_t now_ms)
 {
-    const struct slot *user = s->lent_to ? s->lent_to : s;
+    const struct slot *user = s->reserved_by ? s->reserved_by : s;
 
     if (user->delivery)
         lanes_charge(s->worker, user->delivery->kind, user->delivery->msg->lane, now_ms - s->charged_ms);
@@ -231,7 +231,7 @@ static bool take_lanes(struct worker *w, int kind, const struct lane said[BROKER
     memcpy(l->each, said, sizeof l->each);
     if (is_many != l->is_many) {
         l->is_many = is_many;
-        hands_pause(w, kind, is_many);
+        prefetch_pause(w, kind, is_many);
     }
     for (int lane = 0; lane < BROKER_LANES; lane++)
         add_spent(l, lane, l->fresh_ms[lane]);
@@ -273,7 +273,7 @@ static void on_told(void *ctx, const struct store_reply *reply)
     struct lane    said[KIND_COUNT][BROKER_LANES] = {{{0}}};
     bool           is_new = false;
 
-    w->are_lanes_asked = false;
+    w->is_reporting_lanes = false;
     for (int kind = 0; kind < w->kind_count; kind++)
         for (int lane = 0; lane < BROKER_LANES; lane++) {
             if (reply->answer != STORE_OK)
@@ -306,7 +306,7 @@ void lanes_tick(struct worker *w, int64_t now_ms)
 
     for (struct slot *s = w->slots; s; s = s->next)
         lanes_charge_slot(s, now_ms);
-    if (now_ms < w->lanes_ms || w->are_lanes_asked || w->phase != PHASE_SERVING || !store_is_up(w->store))
+    if (now_ms < w->lanes_ms || w->is_reporting_lanes || w->phase != PHASE_SERVING || !store_is_up(w->store))
         return;
     w->lanes_ms = now_ms + (worker_busy(w) ? 0 : TELL_MS);
     for (int kind = 0; kind < w->kind_count; kind++) {
@@ -321,7 +321,7 @@ void lanes_tick(struct worker *w, int64_t now_ms)
                 told[count++] = (struct store_lane){w->kind_names[kind], lane, l->told_ms[lane], waiting};
         }
     }
-    w->are_lanes_asked = true;
+    w->is_reporting_lanes = true;
     store_lanes_report(w->store, w->id, w->slot_count, told, count, on_told, w);
 }
 

@@ -25,7 +25,7 @@ void consumers_pause(struct worker *w, int kind, bool is_paused)
     w->is_paused[kind] = is_paused;
     if (is_paused)
         leave_queue(w, kind);
-    hands_pause(w, kind, is_paused);
+    prefetch_pause(w, kind, is_paused);
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
         consumers_slot(s);
     if (!is_paused && broker_consumer_is_up(w->broker))

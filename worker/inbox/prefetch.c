@@ -61,8 +61,8 @@ static void reach_out(struct worker *w, struct hand *h)
 {
     bool is_wanted = h->is_single ? h->is_wanted : h->number < count_open(w) + SPARE;
 
-    if (h->state != CHANNEL_IDLE || !is_wanted || w->are_hands_shut || w->phase != PHASE_SERVING ||
-        w->is_paused[h->kind] || lanes_are_many(w, h->kind) || mono_ms() < h->rest_ms)
+    if (h->state != CHANNEL_IDLE || !is_wanted || w->is_prefetch_suspended || w->phase != PHASE_SERVING ||
+        w->is_paused[h->kind] || lanes_in_use(w, h->kind) || mono_ms() < h->rest_ms)
         return;
     h->state = CHANNEL_STARTING;
     broker_consume(w->broker, channel_of(w, h), h->is_single ? h->kind : w->bundle_queues[h->kind]);
@@ -89,9 +89,9 @@ static void give_back(struct worker *w, struct hand *h)
     h->is_wanted = false;
 }
 
-void hands_shut(struct worker *w)
+void prefetch_suspend(struct worker *w)
 {
-    w->are_hands_shut = true;
+    w->is_prefetch_suspended = true;
     uv_timer_stop(&w->hold_timer);
     for (int i = 0; i < w->hand_count; i++)
         give_back(w, &w->hands[i]);
@@ -99,18 +99,18 @@ void hands_shut(struct worker *w)
         consumers_put_back(&w->slots[i]);
 }
 
-void hands_tick(struct worker *w)
+void prefetch_tick(struct worker *w)
 {
     for (struct hand *h = w->hands; h < w->hands + w->hand_count; h++)
         reach_out(w, h);
 }
 
-void hands_pause(struct worker *w, int kind, bool is_paused)
+void prefetch_pause(struct worker *w, int kind, bool is_paused)
 {
     for (struct hand *h = w->hands; h < w->hands + w->hand_count; h++)
         if (h->kind == kind && is_paused)
             give_back(w, h);
-    hands_tick(w);
+    prefetch_tick(w);
 }
 
 void hands_abandon(struct worker *w, int queue)
@@ -122,7 +122,7 @@ void hands_abandon(struct worker *w, int queue)
 
 /* Hands for single jobs move to where short ones are. One that has just had a message stays. Each short job calls one
  * hand only: so a long job sends no more messages back than short ones have left the queue since the last. */
-void hands_want(struct worker *w, int kind, int64_t run_ms)
+void prefetch_on_job_end(struct worker *w, int kind, int64_t run_ms)
 {
     int64_t now_ms = mono_ms();
 
@@ -217,12 +217,12 @@ void hands_deal(struct worker *w)
         uv_timer_start(&w->hold_timer, on_held_long, HOLD_MS, 0);
 }
 
-void hands_slot_is_free(struct worker *w)
+void prefetch_resume(struct worker *w)
 {
     if (w->phase != PHASE_SERVING)
         return;
-    w->are_hands_shut = false;
-    hands_tick(w);
+    w->is_prefetch_suspended = false;
+    prefetch_tick(w);
     hands_deal(w);
 }
 
@@ -257,7 +257,7 @@ static void on_held_long(uv_timer_t *timer)
     for (struct hand *h = w->hands; h < w->hands + w->hand_count; h++)
         is_late = is_late || (h->held && h->held_ms <= before_ms);
     if (is_late && !has_free) {
-        hands_shut(w);
+        prefetch_suspend(w);
         return;
     }
     for (struct slot *s = w->slots; s < w->slots + w->slot_count && is_late; s++)

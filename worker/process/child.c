@@ -43,7 +43,7 @@ static const char *const passed_names[] = {
  * another thread of the executor has work for. */
 #define SLEEP_AT_ONCE "OPENBLAS_THREAD_TIMEOUT=4"
 
-static size_t seat_bytes(const struct child_config *config)
+static size_t position_bytes(const struct child_config *config)
 {
     return frame_map_bytes(config->inline_max, config->ringbuf_bytes);
 }
@@ -51,7 +51,7 @@ static size_t seat_bytes(const struct child_config *config)
 enum err child_open(struct child *c, const struct child_config *config, const struct child_events *events, void *ctx,
                     struct fault *why)
 {
-    size_t bytes = (size_t)config->seats * seat_bytes(config);
+    size_t bytes = (size_t)config->positions * position_bytes(config);
 
     *c = (struct child){.config = config, .events = events, .ctx = ctx, .fd = -1, .memfd = -1};
     c->memfd = memfd_create("millrace-job", MFD_CLOEXEC | MFD_ALLOW_SEALING);
@@ -90,7 +90,7 @@ void child_close(struct child *c)
     c->pid = 0;
     disconnect(c);
     if (c->shared)
-        munmap(c->shared, (size_t)c->config->seats * seat_bytes(c->config));
+        munmap(c->shared, (size_t)c->config->positions * position_bytes(c->config));
     if (c->memfd >= 0)
         close(c->memfd);
     c->shared = NULL;
@@ -166,7 +166,9 @@ static bool has_job(const struct child *c) { return c && (c->state == CHILD_BUSY
 
 static void take_done(struct child *process, const struct frame_done *done)
 {
-    struct child *c = done->seat == 0 ? process : done->seat < SEATS_MAX ? process->guests[done->seat] : NULL;
+    struct child *c = done->position == 0          ? process
+                      : done->position < SEATS_MAX ? process->sharers[done->position]
+                                                   : NULL;
     struct fault  why;
 
     if (!has_job(c)) {
@@ -227,7 +229,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* ---- what it is told ---------------------------------------------------- */
 
-/* One frame with its descriptors, at most FRAME_FDS. Room in the socket is certain: one frame for each seat. */
+/* One frame with its descriptors, at most FRAME_FDS. Room in the socket is certain: one frame for each position. */
 static bool send_frame(struct child *c, const void *frame, size_t len, const int *fds, int fd_count)
 {
     union {
@@ -257,7 +259,7 @@ static bool send_hello(struct child *c)
                                 .inline_max = c->config->inline_max,
                                 .memory_max = c->config->memory_max,
                                 .ringbuf_bytes = c->config->ringbuf_bytes,
-                                .seats = (uint64_t)c->config->seats};
+                                .positions = (uint64_t)c->config->positions};
     int                fds[HELLO_FDS_MAX] = {c->memfd}, count = 1;
 
     for (int i = 0; c->config->lists && i < LISTS; i++)
@@ -378,35 +380,35 @@ bool child_is_at_hand(const struct child *c) { return c->state == CHILD_READY ||
 
 bool child_is_up(const struct child *c) { return c->state == CHILD_READY || has_job(c); }
 
-/* ---- guests --------------------------------------------------------------- */
+/* ---- sharers --------------------------------------------------------------- */
 
-void child_board(struct child *c, struct child *host, int seat, void *ctx)
+void child_join(struct child *c, struct child *carrier, int position, void *ctx)
 {
-    *c = (struct child){.config = host->config,
-                        .events = host->events,
+    *c = (struct child){.config = carrier->config,
+                        .events = carrier->events,
                         .ctx = ctx,
                         .state = CHILD_READY,
-                        .host = host,
-                        .seat = seat,
-                        .shared = (char *)host->shared + (size_t)seat * seat_bytes(host->config)};
-    host->guests[seat] = c;
-    host->guest_count++;
+                        .carrier = carrier,
+                        .position = position,
+                        .shared = (char *)carrier->shared + (size_t)position * position_bytes(carrier->config)};
+    carrier->sharers[position] = c;
+    carrier->sharer_count++;
 }
 
-void child_alight(struct child *c)
+void child_leave(struct child *c)
 {
-    c->host->guests[c->seat] = NULL;
-    c->host->guest_count--;
+    c->carrier->sharers[c->position] = NULL;
+    c->carrier->sharer_count--;
     *c = (struct child){0};
 }
 
-pid_t child_pid(const struct child *c) { return c->host ? c->host->pid : c->pid; }
+pid_t child_pid(const struct child *c) { return c->carrier ? c->carrier->pid : c->pid; }
 
-/* The process is gone. They have no seat in the next one. */
-static void end_guests(const struct child *host, int status)
+/* The process is gone. They have no position in the next one. */
+static void end_sharers(const struct child *carrier, int status)
 {
-    for (int seat = 1; seat < SEATS_MAX; seat++) {
-        struct child *c = host->guests[seat];
+    for (int position = 1; position < SEATS_MAX; position++) {
+        struct child *c = carrier->sharers[position];
         struct fault  why;
 
         if (!c)
@@ -431,7 +433,7 @@ static bool lend_limits(struct child *c, const struct child_job *job)
         return true;
     for (int i = 0; i < job->blob_count; i++)
         mapped += MAPPINGS_PER_BLOB * frame_room(job->blob_bytes[i]);
-    if (c->guest_count && mapped <= c->mapped)
+    if (c->sharer_count && mapped <= c->mapped)
         return true; /* one that was sent before may not have read its input yet */
     c->is_lent = is_lent;
     c->mapped = mapped;
@@ -466,7 +468,7 @@ void child_run_batch(struct child *c, enum kind_id kind, uint32_t count, uint64_
 void child_run(struct child *c, const struct child_job *job)
 {
     struct frame_shared *shared = c->shared;
-    struct child        *process = c->host ? c->host : c;
+    struct child        *process = c->carrier ? c->carrier : c;
     int                  fds[FRAME_FDS], fd_count = 0;
     struct frame_job     frame = {.type = FRAME_JOB,
                                   .kind = (uint32_t)job->kind,
@@ -476,7 +478,7 @@ void child_run(struct child *c, const struct child_job *job)
                                   .has_output = job->output_fd >= 0,
                                   .output_max = job->output_max,
                                   .cores = (uint32_t)job->cores,
-                                  .seat = (uint32_t)c->seat,
+                                  .position = (uint32_t)c->position,
                                   .memory = job->memory,
                                   .args = *job->args};
 
@@ -565,7 +567,7 @@ void child_end_job(struct child *c, enum kill_reason reason)
 {
     struct frame_shared *shared = c->shared;
 
-    if (!c->host && !c->guest_count) {
+    if (!c->carrier && !c->sharer_count) {
         child_kill(c, reason);
     } else if (c->state == CHILD_BUSY) {
         c->state = CHILD_LEAVING;
@@ -579,7 +581,7 @@ void child_recycle(struct child *c, int64_t now_ms)
 {
     int64_t rss;
 
-    if (c->state != CHILD_READY || c->host || c->guest_count)
+    if (c->state != CHILD_READY || c->carrier || c->sharer_count)
         return;
     if (c->jobs < c->config->recycle_jobs) {
         if (c->jobs - c->looked_jobs < LOOK_JOBS && now_ms - c->looked_ms < LOOK_MS)
@@ -598,7 +600,7 @@ void child_recycle(struct child *c, int64_t now_ms)
 
 void child_rest(struct child *c, int64_t now_ms)
 {
-    if (c->state != CHILD_READY || c->host || c->guest_count || now_ms - c->needed_ms < c->config->rest_ms)
+    if (c->state != CHILD_READY || c->carrier || c->sharer_count || now_ms - c->needed_ms < c->config->rest_ms)
         return;
     log_event(EVENT_EXECUTOR_RESTS, LOG_INT("executor_pid", c->pid), LOG_TEXT("path", c->config->path),
               LOG_INT("jobs", c->jobs));
@@ -626,7 +628,7 @@ void child_reap(struct child *c, int64_t now_ms)
         log_event(was_starting ? EVENT_EXECUTOR_BROKEN : EVENT_EXECUTOR_DIED, LOG_INT("executor_pid", c->pid),
                   LOG_TEXT("path", c->config->path), LOG_INT("again_ms", restart_ms), LOG_TEXT("reason", why.detail));
     c->pid = 0;
-    end_guests(c, status);
+    end_sharers(c, status);
     c->events->ended(c->ctx, c, &why, restart_ms);
 }
 

@@ -11,8 +11,8 @@
  * slot, so a result outlives the executor that computed it; the process is
  * replaced after a number of jobs, on growth, and after every end of its own.
  *
- * A guest is a struct child without a process: a seat in that of its host. While a process has guests, a job is not
- * ended by a signal but dropped: BUSY -> LEAVING -> READY.
+ * A sharer is a struct child without a process: a position in that of its carrier. While a process has sharers, a job
+ * is not ended by a signal but dropped: BUSY -> LEAVING -> READY.
  */
 #ifndef MILLRACE_CHILD_H
 #define MILLRACE_CHILD_H
@@ -41,9 +41,9 @@ struct child_config {
     uint64_t    inline_max; /* bytes of largest input */
     uint64_t    memory_max;
     int64_t     recycle_jobs;
-    int64_t     rest_ms;   /* without a job for so long it may go to sleep */
+    int64_t     rest_ms;       /* without a job for so long it may go to sleep */
     size_t      ringbuf_bytes; /* for what its programs print; 0: nothing is wanted of it */
-    int         seats;     /* jobs that it may have at once, 1 to SEATS_MAX */
+    int         positions;     /* jobs that it may have at once, 1 to SEATS_MAX */
 };
 
 /* What an executor is to compute. Borrowed for the call. */
@@ -101,12 +101,12 @@ struct child {
     uint64_t                   space;     /* its limit of addresses between jobs, bytes; UINT64_MAX: none */
     bool                       is_lent;   /* its limits are those of a job with blobs */
     int64_t                    looked_ms, looked_jobs;
-    int64_t                    needed_ms;         /* when it became ready, or last got a job */
-    uint64_t                   mapped;            /* addresses that it was lent for blobs, bytes */
-    struct child              *host;              /* of a guest; else NULL */
-    int                        seat;              /* of a guest, from 1 */
-    struct child              *guests[SEATS_MAX]; /* borrowed, by seat; NULL: free */
-    int                        guest_count;
+    int64_t                    needed_ms;          /* when it became ready, or last got a job */
+    uint64_t                   mapped;             /* addresses that it was lent for blobs, bytes */
+    struct child              *carrier;            /* of a sharer; else NULL */
+    int                        position;           /* of a sharer, from 1 */
+    struct child              *sharers[SEATS_MAX]; /* borrowed, by position; NULL: free */
+    int                        sharer_count;
 };
 
 /* Makes the shared memory; the executor is asleep. ERR_IO with why. */
@@ -132,9 +132,9 @@ bool child_is_at_hand(const struct child *c);
 /* Whether its process takes jobs, or has some. */
 bool child_is_up(const struct child *c);
 
-/* Makes c the guest in a free seat of a host that is up; and takes it away again, when it has no job. */
-void child_board(struct child *c, struct child *host, int seat, void *ctx);
-void child_alight(struct child *c);
+/* Makes c the sharer in a free position of a carrier that is up; and takes it away again, when it has no job. */
+void child_join(struct child *c, struct child *carrier, int position, void *ctx);
+void child_leave(struct child *c);
 
 /* Of the process that computes for it; 0: there is none. */
 pid_t child_pid(const struct child *c);
@@ -156,8 +156,8 @@ double      child_progress(const struct child *c); /* 0 to 1 */
 /* How far the job has come, also when the process has ended. False, and out is as it was: nothing is known of that. */
 bool child_checkpoint(const struct child *c, struct checkpoint *out);
 
-/* What the program of the last job has printed: ringbuf_read, of half the room. 0 without a tape. Stays until the next
- * job, also when the process has ended. */
+/* What the program of the last job has printed: ringbuf_read, of half the room. 0 without a ring buffer. Stays until
+ * the next job, also when the process has ended. */
 size_t child_printed(const struct child *c, uint64_t *from, char *out);
 
 /* Of that the last bytes, `most` of them, which is at most half the room. */

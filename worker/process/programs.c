@@ -93,10 +93,10 @@ static bool choose_rooms(const struct settings *settings, struct programs *progr
 {
     struct fault why;
 
-    programs->apart = sandbox_mode_find(&why);
-    if (programs->apart == SANDBOX_LANDLOCK)
+    programs->sandbox = sandbox_mode_find(&why);
+    if (programs->sandbox == SANDBOX_LANDLOCK)
         log_event(EVENT_LANDLOCK, LOG_TEXT("reason", why.detail));
-    if (programs->apart != SANDBOX_NONE)
+    if (programs->sandbox != SANDBOX_NONE)
         return true;
     if (!find_sender(settings->environments_file, programs->sender))
         return false;

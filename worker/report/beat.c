@@ -133,7 +133,7 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
             quiet_ms = 0;
     }
     /* An older gateway does not know of lanes, and must not take what waits there for lost. */
-    if (held || lanes_are_many(w, kind))
+    if (held || lanes_in_use(w, kind))
         quiet_ms = 0;
     buf_printf(out, "%s\"%s\":{\"consumers\":%d,\"quiet_ms\":%" PRId64 ",\"held\":%d}", kind ? "," : "",
                w->kind_names[kind], consumers, quiet_ms, held);

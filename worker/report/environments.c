@@ -33,7 +33,7 @@ struct environments {
 
 static void on_told(void *ctx, const struct store_reply *reply) { (void)ctx, (void)reply; }
 
-void environments_tell(struct worker *w)
+void environments_report(struct worker *w)
 {
     struct environments *all = w->environments;
 
@@ -51,7 +51,7 @@ static void conclude(struct question *q)
 
     if (json_is_object(doc)) {
         found->versions = json_dumps(doc, JSON_COMPACT);
-        environments_tell(q->all->worker);
+        environments_report(q->all->worker);
     } else {
         buf_append(&q->complaint, "", 1);
         log_event(EVENT_ENVIRONMENT_BROKEN, LOG_TEXT("environment", q->environment->name),

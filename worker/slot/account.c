@@ -8,7 +8,7 @@
 
 static struct meter read_meter(struct slot *s, const struct child *c)
 {
-    riders_share_time(s);
+    simd_share_time(s);
     return (struct meter){c, child_pid(c), usage_cpu_us(c), mono_ms(), s->others_ms};
 }
 

@@ -42,9 +42,9 @@ void attempt_stop(struct slot *s, enum kill_reason reason)
 {
     if (s->step != STEP_RUN)
         return;
-    usage_look(s);
+    usage_sample(s);
     child_end_job(slot_child(s, s->delivery->kind), reason);
-    said_end(s);
+    output_end(s);
     usage_report(s, 0);
 }
 
@@ -81,17 +81,17 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
     if (reply->answer == STORE_STALE) {
         log_event(EVENT_JOB_TAKEN_OVER, SLOT_JOB(s), LOG_INT("run_ms", mono_ms() - s->claimed_ms));
         attempt_stop(s, KILL_JOB);
-        keep_end(s);
+        checkpoints_end(s);
         s->claimed_ms = 0;
         slot_go(s, STEP_AWAIT);
     } else if (reply->answer == STORE_OK) {
-        keep_on_told(s);
+        checkpoints_on_stored(s);
     } else if (reply->answer == STORE_CANCELLED ||
                (reply->answer == STORE_GONE && reply->epoch == s->lease.claim_epoch)) {
         log_event(reply->answer == STORE_GONE ? EVENT_JOB_GONE : EVENT_JOB_STOPPED, SLOT_JOB(s),
                   LOG_INT("run_ms", mono_ms() - s->claimed_ms));
         attempt_stop(s, KILL_JOB);
-        keep_forget(s);
+        checkpoints_delete(s);
         slot_go(s, STEP_ACK);
     }
 }
@@ -101,12 +101,12 @@ void attempt_renew(struct slot *s, int64_t now_ms)
     bool   has_run = s->step >= STEP_RUN && s->step <= STEP_SEAL; /* else it is the progress of another job */
     double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
 
-    usage_look(s);
+    usage_sample(s);
     if (has_run && now_ms - s->claimed_ms >= CHECKPOINT_MS)
         (void)child_checkpoint(slot_child(s, s->delivery->kind), &s->lease.checkpoint);
     s->renewed_ms = now_ms;
     s->is_renewing = true;
-    keep_tell(s);
+    checkpoints_on_renew(s);
     store_renew(s->worker->store, &s->lease, progress, s->is_detached, on_renewed, s);
 }
 
@@ -115,7 +115,7 @@ void attempt_tick(struct slot *s, int64_t now_ms)
     struct fault why;
 
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
-        usage_look(s);
+        usage_sample(s);
         child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
     } else if (now_ms >= s->limit_ms) {
         outcome_of_end(0, KILL_TIMEOUT, s->order.limit_s, &why);
@@ -124,7 +124,7 @@ void attempt_tick(struct slot *s, int64_t now_ms)
     }
     if (now_ms - s->renewed_ms >= RENEW_MS && !s->is_renewing)
         attempt_renew(s, now_ms);
-    keep_tick(s, now_ms);
+    checkpoints_tick(s, now_ms);
 }
 
 /* ---- steps -------------------------------------------------------------------- */
@@ -196,9 +196,9 @@ enum step attempt_fetch(struct slot *s)
     if (s->order.member_count > 1)
         return STEP_LIST;
     beat_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
-    if (s->order.job.blob_count == 0 && !*keep_name(s))
+    if (s->order.job.blob_count == 0 && !*checkpoints_blob(s))
         return STEP_RUN;
-    goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, keep_name(s), on_goods, s);
+    goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s);
     return STEP_FETCH;
 }
 
@@ -236,7 +236,7 @@ enum step attempt_run(struct slot *s)
     if (create_result(s, &why))
         return fail(s, &why);
     usage_begin(s, c);
-    keep_begin(s);
+    checkpoints_begin(s);
     child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],
                                      .args = &s->order.job.args,
                                      .input = m->body,
@@ -254,15 +254,15 @@ enum step attempt_run(struct slot *s)
                                      .from = has_state ? &(struct checkpoint){0} : &s->lease.checkpoint,
                                      .cores = s->order.cores,
                                      .memory = s->order.memory});
-    said_begin(s, c);
-    riders_stir(s);
+    output_begin(s, c);
+    simd_schedule(s);
     return STEP_RUN;
 }
 
 /* What the executor's answer means, when all that it has brought is there. */
 static enum step conclude(struct slot *s);
 
-enum step attempt_keep(struct slot *s) { return keep_is_sealing(s) ? STEP_KEEP : conclude(s); }
+enum step attempt_checkpoint(struct slot *s) { return checkpoints_is_sealing(s) ? STEP_CHECKPOINT : conclude(s); }
 
 enum step attempt_seal(struct slot *s)
 {
@@ -299,7 +299,7 @@ static void on_child_ready(void *ctx, struct child *c, const char *kernel)
     else
         consumers_slot(s);
     if (s->step == STEP_FREE)
-        hands_slot_is_free(s->worker);
+        prefetch_resume(s->worker);
 }
 
 /* Redis' memory is for records: a result of some size that came in memory moves to a blob. What does not work out stays
@@ -324,7 +324,7 @@ static enum step conclude(struct slot *s)
                                    .is_open_ended = attempt_kind(s)->is_open_ended};
     struct fault         why = {0};
 
-    if (s->done.is_continued && keep_is_whole(s))
+    if (s->done.is_continued && checkpoints_is_sealed(s))
         return STEP_PAUSE;
     if (s->done.is_continued)
         return fail(s, &(struct fault){ERR_IO, "the state that the program left could not be kept"});
@@ -352,13 +352,13 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     }
     if (s->step != STEP_RUN || !is_concerned(s, c))
         return;
-    said_end(s);
-    usage_look(s);
+    output_end(s);
+    usage_sample(s);
     if (s->lease.cpu_ms || s->lease.peak_bytes)
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
     s->done = *done;
     s->ended_by = done->status;
-    slot_go(s, done->err || done->is_continued ? attempt_keep(s) : conclude(s));
+    slot_go(s, done->err || done->is_continued ? attempt_checkpoint(s) : conclude(s));
 }
 
 /* ---- the state of its program ------------------------------------------------------ */
@@ -367,7 +367,7 @@ static int on_child_room(void *ctx, struct child *c)
 {
     struct slot *s = ctx;
 
-    return is_concerned(s, c) ? keep_room(s) : -1;
+    return is_concerned(s, c) ? checkpoints_create(s) : -1;
 }
 
 static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *kept)
@@ -375,18 +375,18 @@ static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *k
     struct slot *s = ctx;
 
     if (is_concerned(s, c))
-        keep_written(s, kept);
+        checkpoints_on_written(s, kept);
 }
 
 static void on_child_ended(void *ctx, struct child *c, const struct fault *why, int64_t restart_ms)
 {
     struct slot *s = ctx;
 
-    riders_stir(s);
+    simd_schedule(s);
     if (restart_ms > 0)
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
     if (s->step == STEP_RUN && is_concerned(s, c)) {
-        said_end(s);
+        output_end(s);
         s->ended_by = c->status;
         attempt_renew(s, mono_ms()); /* the memory with the checkpoint outlives the process */
         slot_go(s, fail(s, why));

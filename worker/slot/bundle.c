@@ -163,7 +163,7 @@ void bundles_tick(struct worker *w, int64_t now_ms)
 }
 
 /* The worker cannot wait for what computes or stalls. The answers to what has been asked come soon. */
-void bundles_give_back(struct worker *w)
+void bundles_requeue(struct worker *w)
 {
     struct bundle *next;
 

@@ -29,7 +29,7 @@ struct errand {
 
 static struct blob_store *blobs_of(const struct slot *s) { return s->worker->blobs; }
 
-const char *keep_name(const struct slot *s)
+const char *checkpoints_blob(const struct slot *s)
 {
     const char *name = (const char *)s->lease.checkpoint.bytes, *id = s->delivery->msg->id;
 
@@ -50,22 +50,22 @@ static void remove_blob(struct slot *s, const char *name)
 
 /* ---- when ------------------------------------------------------------------------- */
 
-void keep_begin(struct slot *s)
+void checkpoints_begin(struct slot *s)
 {
-    struct keep *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
 
-    keep_end(s);
+    checkpoints_end(s);
     if (!attempt_kind(s)->runs_programs || !blobs_of(s))
         return;
-    *k =
-        (struct keep){.fence = s->lease.fence, .number = s->lease.checkpoint.done, .asked_ms = mono_ms(), .took_ms = 0};
-    snprintf(k->known, sizeof k->known, "%s", keep_name(s));
+    *k = (struct checkpoints){
+        .fence = s->lease.fence, .number = s->lease.checkpoint.done, .asked_ms = mono_ms(), .took_ms = 0};
+    snprintf(k->known, sizeof k->known, "%s", checkpoints_blob(s));
     snprintf(k->told, sizeof k->told, "%s", k->known);
 }
 
-void keep_tick(struct slot *s, int64_t now_ms)
+void checkpoints_tick(struct slot *s, int64_t now_ms)
 {
-    struct keep *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
     bool         is_near = s->worker->phase != PHASE_SERVING || s->limit_ms - now_ms < NEAR_MS;
     int64_t      every_ms = is_near ? OFTEN_MS : EVERY_MS;
 
@@ -80,9 +80,9 @@ void keep_tick(struct slot *s, int64_t now_ms)
 
 /* ---- a new one ---------------------------------------------------------------------- */
 
-int keep_room(struct slot *s)
+int checkpoints_create(struct slot *s)
 {
-    struct keep *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
     struct fault why;
     char         name[BLOB_NAME_BYTES];
 
@@ -105,7 +105,7 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
 {
     struct errand *r = ctx;
     struct slot   *s = r->slot;
-    struct keep   *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
     bool           is_ours = k->fence == r->fence && attempt_is_at_work(s);
 
     (void)info;
@@ -126,13 +126,13 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
         attempt_renew(s, mono_ms());
     }
     free(r);
-    if (is_ours && s->step == STEP_KEEP && !k->sealing)
-        slot_go(s, STEP_KEEP);
+    if (is_ours && s->step == STEP_CHECKPOINT && !k->sealing)
+        slot_go(s, STEP_CHECKPOINT);
 }
 
-void keep_written(struct slot *s, const struct frame_kept *kept)
+void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
 {
-    struct keep        *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
     struct blob_writer *writer = k->writer;
     struct errand      *r;
 
@@ -153,21 +153,24 @@ void keep_written(struct slot *s, const struct frame_kept *kept)
     blob_seal(writer, NULL, kept->sum, NULL, on_sealed, r);
 }
 
-bool keep_is_sealing(const struct slot *s) { return s->keep.sealing > 0; }
+bool checkpoints_is_sealing(const struct slot *s) { return s->checkpoints.sealing > 0; }
 
-bool keep_is_whole(const struct slot *s) { return s->keep.number > 0 && s->lease.checkpoint.done == s->keep.number; }
+bool checkpoints_is_sealed(const struct slot *s)
+{
+    return s->checkpoints.number > 0 && s->lease.checkpoint.done == s->checkpoints.number;
+}
 
 /* ---- old ones -------------------------------------------------------------------------- */
 
-void keep_tell(struct slot *s)
+void checkpoints_on_renew(struct slot *s)
 {
-    if (s->keep.fence)
-        snprintf(s->keep.told, sizeof s->keep.told, "%s", keep_name(s));
+    if (s->checkpoints.fence)
+        snprintf(s->checkpoints.told, sizeof s->checkpoints.told, "%s", checkpoints_blob(s));
 }
 
-void keep_on_told(struct slot *s)
+void checkpoints_on_stored(struct slot *s)
 {
-    struct keep *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
 
     if (!k->fence || strcmp(k->known, k->told) == 0)
         return;
@@ -175,19 +178,19 @@ void keep_on_told(struct slot *s)
     strcpy(k->known, k->told);
 }
 
-void keep_forget(struct slot *s)
+void checkpoints_delete(struct slot *s)
 {
-    struct keep *k = &s->keep;
+    struct checkpoints *k = &s->checkpoints;
 
     if (!k->fence)
         return;
     remove_blob(s, k->known);
-    if (strcmp(k->known, keep_name(s)) != 0)
-        remove_blob(s, keep_name(s));
+    if (strcmp(k->known, checkpoints_blob(s)) != 0)
+        remove_blob(s, checkpoints_blob(s));
 }
 
-void keep_end(struct slot *s)
+void checkpoints_end(struct slot *s)
 {
-    blob_abort(s->keep.writer);
-    s->keep = (struct keep){0};
+    blob_abort(s->checkpoints.writer);
+    s->checkpoints = (struct checkpoints){0};
 }

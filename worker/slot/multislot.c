@@ -35,7 +35,7 @@ static int count_held(const struct slot *s)
     int                  count = 1;
 
     for (const struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
-        count += other->step == STEP_LENT && other->lent_to == s;
+        count += other->step == STEP_RESERVED && other->reserved_by == s;
     return count;
 }
 
@@ -45,11 +45,11 @@ static int take_free(struct slot *s, int missing)
     struct worker *w = s->worker;
 
     for (struct slot *other = w->slots; other < w->slots + w->slot_count && missing > 0; other++) {
-        if (other == s || !(other->step == STEP_FREE || (other->step == STEP_LENT && !other->lent_to)))
+        if (other == s || !(other->step == STEP_FREE || (other->step == STEP_RESERVED && !other->reserved_by)))
             continue;
-        other->lent_to = s;
+        other->reserved_by = s;
         if (other->step == STEP_FREE)
-            slot_go(other, STEP_LENT);
+            slot_go(other, STEP_RESERVED);
         missing--;
     }
     return missing;
@@ -62,7 +62,7 @@ static bool fits_here(struct slot *s, int count)
     const struct msg    *m = s->delivery->msg;
     const char          *sender = m->options[JOB_OPTION_sender], *kind = attempt_kind(s)->name;
 
-    if (w->programs.apart == SANDBOX_NONE && attempt_kind(s) == kinds[KIND_ID_run] &&
+    if (w->programs.sandbox == SANDBOX_NONE && attempt_kind(s) == kinds[KIND_ID_run] &&
         (!sender || strcmp(sender, w->programs.sender) != 0)) {
         log_event(EVENT_JOB_OF_OTHER_OWNER, LOG_JOB(m->id, kind, 0), LOG_TEXT("worker", w->id),
                   LOG_TEXT("sender", sender));
@@ -87,19 +87,19 @@ static void on_looked(void *ctx, const struct store_reply *reply)
     struct slot   *s = ctx;
     struct worker *w = s->worker;
 
-    if (w->phase == PHASE_ENDED || w->gatherer != s || reply->answer != STORE_OK ||
+    if (w->phase == PHASE_ENDED || w->reserver != s || reply->answer != STORE_OK ||
         !job_state_is_terminal(reply->record->state) || strcmp(reply->record->id, s->delivery->msg->id) != 0)
         return;
-    w->gatherer = NULL;
+    w->reserver = NULL;
     slot_go(s, STEP_CLAIM);
 }
 
-enum step gather_slots(struct slot *s)
+enum step multislot_reserve(struct slot *s)
 {
     struct worker *w = s->worker;
     int            count = slots_of(w, s->delivery->msg), missing;
     int64_t        now_ms, age_ms;
-    bool           has_begun = w->gatherer == s;
+    bool           has_begun = w->reserver == s;
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
@@ -108,59 +108,59 @@ enum step gather_slots(struct slot *s)
     if (count == 1)
         return STEP_CLAIM;
     missing = count - count_held(s);
-    if (missing > 0 && w->gatherer && !has_begun)
+    if (missing > 0 && w->reserver && !has_begun)
         return STEP_RETURN;
-    w->gatherer = NULL; /* while it takes them itself */
+    w->reserver = NULL; /* while it takes them itself */
     if (take_free(s, missing) <= 0)
         return STEP_CLAIM;
     now_ms = mono_ms();
-    if (has_begun && now_ms >= s->offer_ms)
+    if (has_begun && now_ms >= s->requeue_ms)
         return STEP_RETURN;
     if (!has_begun) {
         age_ms = wall_ms() - s->delivery->msg->created_ms;
-        s->offer_ms = now_ms + OFFER_MS + (age_ms > 0 ? age_ms : 0);
+        s->requeue_ms = now_ms + OFFER_MS + (age_ms > 0 ? age_ms : 0);
     }
-    w->gatherer = s;
-    s->again_ms = now_ms + LOOK_MS < s->offer_ms ? now_ms + LOOK_MS : s->offer_ms;
+    w->reserver = s;
+    s->again_ms = now_ms + LOOK_MS < s->requeue_ms ? now_ms + LOOK_MS : s->requeue_ms;
     if (has_begun)
         store_get(w->store, s->delivery->msg->id, false, on_looked, s);
     return STEP_AWAIT;
 }
 
-bool gather_takes(struct slot *s)
+bool multislot_offer(struct slot *s)
 {
-    s->lent_to = s->worker->phase == PHASE_SERVING ? s->worker->gatherer : NULL;
-    return s->lent_to != NULL;
+    s->reserved_by = s->worker->phase == PHASE_SERVING ? s->worker->reserver : NULL;
+    return s->reserved_by != NULL;
 }
 
-void gather_lent(struct worker *w)
+void multislot_on_reserved(struct worker *w)
 {
-    struct slot *s = w->gatherer;
+    struct slot *s = w->reserver;
 
     if (s && count_held(s) >= slots_of(w, s->delivery->msg))
         slot_go(s, STEP_AWAIT);
 }
 
-void gather_end(struct slot *s)
+void multislot_release(struct slot *s)
 {
     struct worker *w = s->worker;
 
-    if (w->gatherer == s)
-        w->gatherer = NULL;
+    if (w->reserver == s)
+        w->reserver = NULL;
     for (struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
-        if (other->step == STEP_LENT && other->lent_to == s) {
-            other->lent_to = NULL;
+        if (other->step == STEP_RESERVED && other->reserved_by == s) {
+            other->reserved_by = NULL;
             w->has_returned = true;
         }
 }
 
 /* Not at once: s is in the middle of a step, and may get the next message by what a free slot does. */
-void gather_turn(struct worker *w)
+void multislot_free_released(struct worker *w)
 {
     if (!w->has_returned)
         return;
     w->has_returned = false;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (s->step == STEP_LENT && !s->lent_to)
+        if (s->step == STEP_RESERVED && !s->reserved_by)
             slot_go(s, STEP_FREE);
 }

@@ -19,14 +19,14 @@
 /* One call on its way. */
 struct telling {
     struct slot *slot;
-    int64_t      number; /* of the attempt, as in struct said */
+    int64_t      number; /* of the attempt, as in struct output */
     uint64_t     end;
 };
 
 static void on_told(void *ctx, const struct store_reply *reply)
 {
     struct telling *t = ctx;
-    struct said    *said = &t->slot->said;
+    struct output  *said = &t->slot->output;
 
     if (t->number == said->number) {
         said->is_asked = false;
@@ -43,9 +43,9 @@ static void on_told(void *ctx, const struct store_reply *reply)
 static void tell(struct slot *s)
 {
     struct worker  *w = s->worker;
-    struct said    *said = &s->said;
+    struct output  *said = &s->output;
     uint64_t        from = said->from;
-    size_t          len = child_printed(said->child, &from, w->said_room);
+    size_t          len = child_printed(said->child, &from, w->output_buffer);
     struct telling *t;
 
     if (!len) {
@@ -62,36 +62,36 @@ static void tell(struct slot *s)
                                                      .fence = said->fence,
                                                      .attempt = said->attempt,
                                                      .from = from,
-                                                     .bytes = w->said_room,
+                                                     .bytes = w->output_buffer,
                                                      .len = len,
                                                      .job_max = w->settings->output_max,
                                                      .all_max = w->settings->output_live_max},
                         on_told, t);
 }
 
-void said_begin(struct slot *s, const struct child *c)
+void output_begin(struct slot *s, const struct child *c)
 {
-    struct said *said = &s->said;
+    struct output *said = &s->output;
 
-    *said = (struct said){.number = said->number + 1,
-                          .child = c->config->ringbuf_bytes ? c : NULL,
-                          .fence = s->lease.fence,
-                          .attempt = s->lease.attempt};
+    *said = (struct output){.number = said->number + 1,
+                            .child = c->config->ringbuf_bytes ? c : NULL,
+                            .fence = s->lease.fence,
+                            .attempt = s->lease.attempt};
     memcpy(said->id, s->delivery->msg->id, sizeof said->id);
-    if (said->child && !s->worker->said_room)
-        s->worker->said_room = xmalloc(c->config->ringbuf_bytes / 2);
+    if (said->child && !s->worker->output_buffer)
+        s->worker->output_buffer = xmalloc(c->config->ringbuf_bytes / 2);
 }
 
-void said_end(struct slot *s)
+void output_end(struct slot *s)
 {
-    if (!s->said.child || s->said.has_ended)
+    if (!s->output.child || s->output.has_ended)
         return;
-    s->said.has_ended = true;
+    s->output.has_ended = true;
     tell(s);
 }
 
-void said_tick(struct slot *s, int64_t now_ms)
+void output_tick(struct slot *s, int64_t now_ms)
 {
-    if (s->said.child && !s->said.is_asked && now_ms >= s->said.due_ms)
+    if (s->output.child && !s->output.is_asked && now_ms >= s->output.due_ms)
         tell(s);
 }

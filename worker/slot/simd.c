@@ -51,7 +51,7 @@ static bool is_running(const struct slot *s)
 
 /* ---- time ------------------------------------------------------------------------------ */
 
-void riders_share_time(struct slot *s)
+void simd_share_time(struct slot *s)
 {
     struct pass *p = s->host ? &s->host->pass : &s->pass;
     int64_t      now_ms = mono_ms();
@@ -172,7 +172,7 @@ static void ask_for_rider(struct slot *host, int queue)
 
     s->ride = (struct ride){.is_aboard = true, .queue = queue, .asked = ++w->riders->asked};
     host->pass.aboard++;
-    child_board(seat_of(s), seat_of(host), seat, s);
+    child_join(seat_of(s), seat_of(host), seat, s);
     w->riders->allowed--;
     lanes_taken(w, queue);
     broker_get(w->broker, channel_of(w, door_of(host)), queue);
@@ -185,7 +185,7 @@ static void board_all(struct worker *w)
     bool                 is_needed = count_waiting(w, false) > 0;
     struct slot         *host;
 
-    if (w->phase != PHASE_SERVING || w->is_paused[r->kind] || w->gatherer ||
+    if (w->phase != PHASE_SERVING || w->is_paused[r->kind] || w->reserver ||
         (!is_nobody_else && mono_ms() - r->backlog_ms < FOUND_MS))
         return;
     while (r->allowed > 0 && (host = find_host(w, is_needed))) {
@@ -198,7 +198,7 @@ static void board_all(struct worker *w)
 }
 
 /* The same message twice in one slot would be one owner to the store. */
-enum step riders_await(struct slot *s)
+enum step simd_await(struct slot *s)
 {
     const struct child *c = seat_of(s);
     const struct msg   *m = s->delivery->msg;
@@ -229,7 +229,7 @@ static void on_stirred(uv_timer_t *timer)
             continue;
         s->ride.is_aboard = false;
         s->host->pass.aboard--;
-        child_alight(seat_of(s));
+        child_leave(seat_of(s));
     }
     board_all(w);
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
@@ -237,7 +237,7 @@ static void on_stirred(uv_timer_t *timer)
             slot_go(s, STEP_FREE);
 }
 
-void riders_stir(struct slot *s)
+void simd_schedule(struct slot *s)
 {
     struct riders *r = s->worker->riders;
 
@@ -268,7 +268,7 @@ static void on_idle_slots(void *ctx, const struct store_reply *reply)
         }
 }
 
-void riders_tick(struct worker *w, int64_t now_ms)
+void simd_tick(struct worker *w, int64_t now_ms)
 {
     struct riders *r = w->riders;
     bool           has_host = false, is_crowded = false;
@@ -277,7 +277,7 @@ void riders_tick(struct worker *w, int64_t now_ms)
         return;
     for (struct slot *s = w->slots; s; s = s->next) {
         if (!s->host)
-            riders_share_time(s);
+            simd_share_time(s);
         has_host = has_host || s->ride.is_aboard || has_long_job(s);
         is_crowded = is_crowded || may_leave(s, now_ms);
     }
@@ -294,7 +294,7 @@ void riders_tick(struct worker *w, int64_t now_ms)
 
 /* ---- what the broker says ------------------------------------------------------------------- */
 
-void riders_on_depths(struct worker *w)
+void simd_on_depths(struct worker *w)
 {
     struct riders *r = w->riders;
     int64_t        waiting;
@@ -320,7 +320,7 @@ void riders_on_got(struct worker *w, int door, struct delivery *taken)
         return;
     }
     first->ride.asked = 0;
-    riders_stir(first);
+    simd_schedule(first);
     if (taken)
         slot_deliver(first, taken);
     else
@@ -343,13 +343,13 @@ void riders_on_lost(struct worker *w, int door)
         if (door_of(s) == door)
             s->ride.asked = 0;
         slot_channel_lost(s, channel_of(w, door));
-        riders_stir(s);
+        simd_schedule(s);
     }
 }
 
 /* ---- life -------------------------------------------------------------------------------------- */
 
-void riders_open(struct worker *w)
+void simd_open(struct worker *w)
 {
     int kind = 0, capacity;
 
@@ -364,14 +364,14 @@ void riders_open(struct worker *w)
     w->riders->kind = w->riders->no_channel.kind = kind;
     w->riders->capacity = capacity;
     w->door_count = w->slot_count < DOORS_MAX ? w->slot_count : DOORS_MAX;
-    w->child_configs[kind_programs[w->kind_ids[kind]]].seats = SEATS_MAX;
+    w->child_configs[kind_programs[w->kind_ids[kind]]].positions = SEATS_MAX;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
         s->pass.seats[0] = s;
     uv_timer_init(w->loop, &w->riders->timer);
     w->riders->timer.data = w;
 }
 
-void riders_free(struct worker *w)
+void simd_free(struct worker *w)
 {
     for (int i = 0; w->riders && i < w->slot_count; i++)
         for (int seat = 1; seat < SEATS_MAX; seat++)

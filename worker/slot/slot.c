@@ -112,11 +112,11 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
 static void settle_state(struct slot *s, enum store_answer answer)
 {
     if (answer == STORE_CANCELLED || (answer == STORE_OK && s->step == STEP_FINISH))
-        keep_forget(s);
+        checkpoints_delete(s);
     else if (answer == STORE_OK || answer == STORE_RETRYING || answer == STORE_FAILED)
-        keep_on_told(s);
+        checkpoints_on_stored(s);
     else if (answer == STORE_STALE)
-        keep_end(s);
+        checkpoints_end(s);
 }
 
 /* Every answer about the attempt but that of renew comes through here. */
@@ -185,29 +185,29 @@ static enum step enter_free(struct slot *s)
     s->delivery = NULL;
     s->is_ackable = s->is_detached = s->is_second = s->is_dead = s->is_split = s->is_paused = s->is_astray = false;
     s->claimed_ms = 0;
-    keep_end(s);
+    checkpoints_end(s);
     order_free(&s->order);
     s->order = (struct order){0};
-    riders_stir(s);
+    simd_schedule(s);
     if (s->host || s->pass.aboard)
         return s->host ? STEP_FREE : STEP_CARRY;
-    gather_end(s);
+    multislot_release(s);
     s->channel->idle_ms = mono_ms();
-    if (gather_takes(s))
-        return STEP_LENT;
+    if (multislot_offer(s))
+        return STEP_RESERVED;
     consumers_slot(s);
     worker_check_end(s->worker);
-    hands_slot_is_free(s->worker); /* and may have a message that came in the meantime */
+    prefetch_resume(s->worker); /* and may have a message that came in the meantime */
     return STEP_FREE;
 }
 
 /* Nothing to do here: bundle.c drives it, or simd.c. */
 static enum step stay(struct slot *s) { return s->step; }
 
-static enum step enter_lent(struct slot *s)
+static enum step enter_reserved(struct slot *s)
 {
-    gather_lent(s->worker);
-    return STEP_LENT;
+    multislot_on_reserved(s->worker);
+    return STEP_RESERVED;
 }
 
 /* The job is claimed when its executor is ready, which may have to be started first. */
@@ -221,12 +221,12 @@ static enum step enter_await(struct slot *s)
         return STEP_RETURN;
     s->is_second = false;
     if (s->host)
-        return riders_await(s);
+        return simd_await(s);
     if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
         return STEP_RETURN;
     }
-    return c->state == CHILD_READY ? gather_slots(s) : STEP_AWAIT;
+    return c->state == CHILD_READY ? multislot_reserve(s) : STEP_AWAIT;
 }
 
 /* From the properties alone: a body that kills us must have been counted before it is looked at. */
@@ -364,7 +364,7 @@ static enum step enter_ack(struct slot *s)
         return STEP_BURY;
     child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
     if (s->claimed_ms && !s->host && !s->pass.aboard)
-        hands_want(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
+        prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
         worker_stop(s->worker);
     consumers_after(s); /* first: behind the ack the next message comes at once */
@@ -399,17 +399,28 @@ static const struct {
     enum step again;                    /* where again_ms leads */
     bool      has_goods;                /* blobs are held on to */
 } steps[STEP_COUNT] = {
-    [STEP_FREE] = {enter_free, STEP_FREE, false},     [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
-    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},  [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
-    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true}, [STEP_RUN] = {attempt_run, STEP_RUN, true},
-    [STEP_KEEP] = {attempt_keep, STEP_KEEP, true},    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
-    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},    [STEP_LIST] = {attempt_list, STEP_LIST, true},
-    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},   [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
-    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},     [STEP_COPY] = {enter_copy, STEP_COPY, false},
-    [STEP_BURY] = {enter_bury, STEP_BURY, false},     [STEP_ACK] = {enter_ack, STEP_ACK, false},
-    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},  [STEP_RETURN] = {enter_return, STEP_RETURN, false},
-    [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},       [STEP_LENT] = {enter_lent, STEP_LENT, false},
-    [STEP_CARRY] = {stay, STEP_CARRY, false},         [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
+    [STEP_FREE] = {enter_free, STEP_FREE, false},
+    [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
+    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},
+    [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
+    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},
+    [STEP_RUN] = {attempt_run, STEP_RUN, true},
+    [STEP_CHECKPOINT] = {attempt_checkpoint, STEP_CHECKPOINT, true},
+    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
+    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},
+    [STEP_LIST] = {attempt_list, STEP_LIST, true},
+    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},
+    [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
+    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},
+    [STEP_COPY] = {enter_copy, STEP_COPY, false},
+    [STEP_BURY] = {enter_bury, STEP_BURY, false},
+    [STEP_ACK] = {enter_ack, STEP_ACK, false},
+    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},
+    [STEP_RETURN] = {enter_return, STEP_RETURN, false},
+    [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},
+    [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, false},
+    [STEP_CARRY] = {stay, STEP_CARRY, false},
+    [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
 };
 
 void slot_go(struct slot *s, enum step step)
@@ -421,7 +432,7 @@ void slot_go(struct slot *s, enum step step)
     do {
         step = next;
         if (s->step == STEP_RUN || step == STEP_RUN)
-            riders_share_time(s);
+            simd_share_time(s);
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);

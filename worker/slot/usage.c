@@ -40,7 +40,7 @@ void usage_begin(struct slot *s, const struct child *c)
     account_begin(s, c, s->delivery->msg);
 }
 
-void usage_look(struct slot *s)
+void usage_sample(struct slot *s)
 {
     struct usage *u = &s->usage;
     int64_t       cpu_ms, bytes;
@@ -50,7 +50,7 @@ void usage_look(struct slot *s)
     if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !proctree_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
-    riders_share_time(s);
+    simd_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
 }
