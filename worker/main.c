@@ -3,11 +3,8 @@
  * executors, and settles them in Redis. It never computes itself, so leases
  * and heartbeats go on while all its CPUs are busy.
  */
-#include "worker/worker.h"
-
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/wait.h>
@@ -15,17 +12,28 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/store/tally.h"
 #include "common/net/health.h"
-#include "common/log.h"
+#include "common/store/tally.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/inbox/prefetch.h"
+#include "worker/parts.h"
+#include "worker/report/beat.h"
+#include "worker/report/environments.h"
+#include "worker/report/watch.h"
+#include "worker/slot/bundle.h"
+#include "worker/slot/memory.h"
+#include "worker/slot/multislot.h"
+#include "worker/slot/output.h"
+#include "worker/slot/simd.h"
+#include "worker/slot/slot.h"
+#include "worker/slot/successor.h"
 
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
 #define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
 #define LEAVE_MS 3500
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
-
-double worker_dice(struct worker *w) { return erand48(w->dice); }
 
 /* ---- the end ------------------------------------------------------------------- */
 
@@ -39,15 +47,6 @@ static void on_left(void *ctx, const struct store_reply *reply)
 {
     (void)reply;
     finish(ctx);
-}
-
-int worker_busy(const struct worker *w)
-{
-    int busy = 0;
-
-    for (int i = 0; i < w->slot_count; i++)
-        busy += w->slots[i].step != STEP_FREE;
-    return busy;
 }
 
 void worker_check_end(struct worker *w)
@@ -91,30 +90,6 @@ void worker_stop(struct worker *w)
     } else if (w->phase == PHASE_GRACE) {
         hand_back(w);
     }
-}
-
-/* ---- the kernel ------------------------------------------------------------------ */
-
-/* Trials take their time, and nothing else happens meanwhile: no slot has a job of the main program before that was
- * ready, and the leases of others last longer. */
-bool worker_see_kernel(struct worker *w, const char *name)
-{
-    if (w->has_seen_kernel)
-        return false;
-    w->has_seen_kernel = true;
-    if (!kernel_is_doubtful(name)) {
-        log_event(EVENT_KERNEL, LOG_TEXT("name", name), LOG_TEXT("reason", "known to suit this CPU"));
-        return false;
-    }
-    kernel_choose(w->programs.path[PROGRAM_exec], name, kernel_class_of_cpu(), &w->kernel);
-    log_event(w->kernel.is_warning ? EVENT_KERNEL_SLOW : EVENT_KERNEL, LOG_TEXT("name", name),
-              LOG_TEXT("setting", w->kernel.setting), LOG_TEXT("reason", w->kernel.sentence));
-    if (!w->kernel.setting[0])
-        return false;
-    w->child_configs[PROGRAM_exec].variable = w->kernel.setting;
-    for (int i = 0; i < w->slot_count; i++)
-        child_kill(&w->slots[i].children[PROGRAM_exec], KILL_RECYCLE);
-    return true;
 }
 
 /* ---- what comes in --------------------------------------------------------------- */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* parts.c - what a worker is put together of: its kinds and commands, a name,
  * slots with their executors, blobs, and the connections. main.c has the order. */
+#include "worker/parts.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,11 +11,18 @@
 #include <unistd.h>
 
 #include "common/buf.h"
-#include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
 #include "common/textfile.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/inbox/prefetch.h"
 #include "worker/process/cpus.h"
-#include "worker/worker.h"
+#include "worker/report/environments.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/bundle.h"
+#include "worker/slot/checkpoint.h"
+#include "worker/slot/simd.h"
 
 /* Those of the kinds, and behind them those of the bundles of kinds that have small jobs. */
 static void name_queues(struct worker *w)

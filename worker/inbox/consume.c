@@ -7,13 +7,16 @@
  * consume_pick.c decides. A consumer that moves is cancelled before the ack of
  * its last message, so that no other message comes in between.
  */
-#include "worker/worker.h"
+#include "worker/inbox/consume.h"
 
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/log.h"
 #include "worker/inbox/consume_pick.h"
+#include "worker/inbox/lanes.h"
+#include "worker/inbox/prefetch.h"
+#include "worker/slot/simd.h"
+#include "worker/slot/slot.h"
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
@@ -114,8 +117,7 @@ static void set_served(struct worker *w, struct channel *c, bool is_served)
     if (c->is_served == is_served)
         return;
     c->is_served = is_served;
-    w->served_count += is_served ? 1 : -1;
-    beat_ready_file(w);
+    worker_set_served(w, w->served_count + (is_served ? 1 : -1));
 }
 
 /* Takes the consumer away; the channel's kind is where it goes next. */

@@ -9,13 +9,16 @@
  * An owner may have a limit of slots. The claim enforces it; here his lanes are left alone while he is at it, so that
  * claims are refused only where two workers went for the same room.
  */
+#include "worker/inbox/lanes.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
+#include "worker/inbox/consume.h"
 #include "worker/inbox/consume_pick.h"
-#include "worker/worker.h"
+#include "worker/inbox/prefetch.h"
 
 #define TELL_MS 400 /* while no slot is busy; else with each tick, as a new owner waits for this and one job */
 #define SENDER_BYTES 129

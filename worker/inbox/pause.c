@@ -3,9 +3,12 @@
  *
  * A worker hears of it with the answer to its beat, or when a claim is refused for that reason.
  */
+#include "worker/inbox/pause.h"
+
 #include <string.h>
 
-#include "worker/worker.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/prefetch.h"
 
 /* What a channel holds of the kind goes on; it gets nothing more. Its slot stays ready: it waits for the resume. */
 static void leave_queue(struct worker *w, int kind)

@@ -11,12 +11,17 @@
  * HOLD_MS goes back, and where all slots run something longer the hands shut until one is free. So no job waits behind
  * a long one while another worker idles.
  */
-#include "worker/worker.h"
+#include "worker/inbox/prefetch.h"
 
 #include <stdlib.h>
 
-#include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/slot/bundle.h"
+#include "worker/slot/slot.h"
+#include "worker/slot/successor.h"
 
 #define HOLD_MS 20
 #define REST_MS 1000 /* between two tries of a kind that has no executor now */
@@ -81,7 +86,7 @@ static void give_back(struct worker *w, struct hand *h)
 {
     withdraw(w, h);
     if (h->held) {
-        beat_held(w, h->kind);
+        worker_touch(w, h->kind);
         broker_nack(w->broker, h->held, true);
     }
     delivery_free(h->held);
@@ -321,7 +326,7 @@ void hands_on_delivery(struct worker *w, int hand, struct delivery *taken)
 {
     struct hand *h = &w->hands[hand];
 
-    beat_held(w, h->kind);
+    worker_touch(w, h->kind);
     if (w->phase != PHASE_SERVING || h->state == CHANNEL_STOPPING || h->held) {
         broker_nack(w->broker, taken, true);
         delivery_free(taken);

@@ -1,89 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* beat.c - once a second: who this worker is and what it measured, and the
- * ready file that tells an orchestrator that it consumes.
+/* beat.c - once a second: who this worker is and what it measured.
  *
- * Samples are summed up here and told by their difference; those of a beat
+ * Samples are told by their difference; those of a beat
  * without an answer are told again with the next one.
  */
-#include "worker/worker.h"
+#include "worker/report/beat.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/log.h"
+#include "worker/inbox/lanes.h"
+#include "worker/inbox/pause.h"
+#include "worker/inbox/prefetch.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/bundle.h"
 
 #define BEAT_MS 1000
 #define WORKERS_MAX 10000 /* more slots would make no other tiles */
 
-struct histogram {
-    int64_t buckets[METRICS_BUCKETS + 1];
-    double  sum;
-};
-
-struct numbers {
-    struct histogram wait[KIND_COUNT], run[KIND_COUNT];
-    double           shared[KIND_COUNT]; /* seconds of those runs that went to others in the same pass */
-    int64_t          dead, unverified;
-};
-
 struct beat {
-    struct numbers fresh, told; /* told: with the beat under way */
+    struct counters told; /* with the beat under way */
     bool           is_asked;
     int64_t        beat_ms;
     struct buf     json, samples, slots, bundles;
 };
-
-/* ---- samples ----------------------------------------------------------------- */
-
-static void observe(struct histogram *h, double seconds)
-{
-    int i = 0;
-
-    while (i < METRICS_BUCKETS && seconds > metrics_bounds[i])
-        i++;
-    h->buckets[i]++;
-    h->sum += seconds;
-}
-
-void beat_wait(struct worker *w, int kind, double seconds)
-{
-    observe(&w->beat->fresh.wait[kind], seconds > 0 ? seconds : 0);
-}
-
-void beat_run(struct worker *w, int kind, double seconds) { observe(&w->beat->fresh.run[kind], seconds); }
-
-void beat_shared(struct worker *w, int kind, double seconds) { w->beat->fresh.shared[kind] += seconds; }
-
-void beat_dead(struct worker *w) { w->beat->fresh.dead++; }
-
-void beat_unverified(struct worker *w) { w->beat->fresh.unverified++; }
-
-void beat_held(struct worker *w, int kind) { w->held_ms[kind] = mono_ms(); }
-
-static void add_histogram(struct histogram *to, const struct histogram *from)
-{
-    for (int i = 0; i <= METRICS_BUCKETS; i++)
-        to->buckets[i] += from->buckets[i];
-    to->sum += from->sum;
-}
-
-static void add_numbers(struct numbers *to, const struct numbers *from)
-{
-    for (int i = 0; i < KIND_COUNT; i++) {
-        add_histogram(&to->wait[i], &from->wait[i]);
-        add_histogram(&to->run[i], &from->run[i]);
-        to->shared[i] += from->shared[i];
-    }
-    to->dead += from->dead;
-    to->unverified += from->unverified;
-}
 
 /* ---- a beat -------------------------------------------------------------------- */
 
@@ -104,7 +47,7 @@ static void write_count(struct buf *out, const char *what, int64_t count)
         buf_printf(out, "%s[\"%s\",\"count\",%" PRId64 "],", out->len ? "" : "[", what, count);
 }
 
-static void write_samples(const struct worker *w, const struct numbers *n, struct buf *out)
+static void write_samples(const struct worker *w, const struct counters *n, struct buf *out)
 {
     out->len = 0;
     for (int i = 0; i < w->kind_count; i++) {
@@ -124,7 +67,7 @@ static void write_samples(const struct worker *w, const struct numbers *n, struc
  * many jobs wait here or are in bundles, without a claim. */
 static void write_queue(const struct worker *w, int kind, struct buf *out)
 {
-    int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->held_ms[kind];
+    int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->active_ms[kind];
     int     consumers = hands_consuming(w, kind), held = hands_count_held(w, kind) + bundles_count_held(w, kind);
 
     for (const struct slot *s = w->slots; s; s = s->next) {
@@ -194,12 +137,11 @@ static void on_told(void *ctx, const struct store_reply *reply)
 
     b->is_asked = false;
     if (reply->answer != STORE_OK)
-        add_numbers(&b->fresh, &b->told);
+        counters_add(&w->counters, &b->told);
     else if (reply->workers > 0)
         w->share.slots = w->slot_count * (int)(reply->workers < WORKERS_MAX ? reply->workers : WORKERS_MAX);
     if (reply->answer == STORE_OK && w->phase == PHASE_SERVING)
         consumers_heard_paused(w, reply->data);
-    memset(&b->told, 0, sizeof b->told);
 }
 
 void beat_tick(struct worker *w, int64_t now_ms)
@@ -209,8 +151,8 @@ void beat_tick(struct worker *w, int64_t now_ms)
     if (now_ms < b->beat_ms || b->is_asked || w->phase >= PHASE_LEAVING || !store_is_up(w->store))
         return;
     b->beat_ms = now_ms + BEAT_MS;
-    b->told = b->fresh;
-    memset(&b->fresh, 0, sizeof b->fresh);
+    b->told = w->counters;
+    w->counters = (struct counters){0};
     write_self(w, &b->json);
     write_samples(w, &b->told, &b->samples);
     write_slots(w, &b->slots);
@@ -221,35 +163,15 @@ void beat_tick(struct worker *w, int64_t now_ms)
 
 /* ---- life ------------------------------------------------------------------------ */
 
-void beat_ready_file(struct worker *w)
-{
-    const char *path = w->settings->ready_file;
-    int         fd;
-
-    if (!path[0])
-        return;
-    if (w->served_count == 0) {
-        if (unlink(path) != 0 && errno != ENOENT)
-            log_event(EVENT_READY_FILE, LOG_TEXT("path", path), LOG_TEXT("reason", strerror(errno)));
-        return;
-    }
-    fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-    if (fd < 0)
-        log_event(EVENT_READY_FILE, LOG_TEXT("path", path), LOG_TEXT("reason", strerror(errno)));
-    else
-        close(fd);
-}
-
 void beat_open(struct worker *w)
 {
     w->beat = xcalloc(1, sizeof *w->beat);
-    beat_ready_file(w); /* one that a killed predecessor left says nothing */
+    worker_set_served(w, 0); /* a ready file that a killed predecessor left says nothing */
 }
 
 void beat_close(struct worker *w)
 {
-    w->served_count = 0;
-    beat_ready_file(w);
+    worker_set_served(w, 0);
     if (!w->beat)
         return;
     buf_free(&w->beat->json);

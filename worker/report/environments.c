@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* environments.c - asks the interpreter of each environment for its versions, once, and tells the store: clients want
  * to know them before they send a program. */
+#include "worker/report/environments.h"
+
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +10,6 @@
 
 #include "common/buf.h"
 #include "kinds/command/spec/language.h"
-#include "worker/worker.h"
 
 #define ANSWER_MAX (64 << 10) /* bytes of what an interpreter prints */
 #define NICE 10               /* jobs go first */

@@ -2,11 +2,10 @@
 /* watch.c - what this worker shows of itself to its surroundings: a port with
  * probes and metrics, and in a cluster how dear its pod is to delete. Both are
  * off unless the settings ask for them. */
-#include <stdio.h>
+#include "worker/report/watch.h"
 
 #include "worker/report/pod.h"
 #include "worker/report/probe.h"
-#include "worker/worker.h"
 
 static int busy_for_long(const struct worker *w, int64_t now_ms)
 {
@@ -42,19 +41,6 @@ static void write_metrics(void *ctx, struct buf *out)
         set(w, METRIC_POD_PATCHES, "result=\"failed\"", (double)numbers.failed);
     }
     metrics_render(w->metrics, out);
-}
-
-void watch_settled(struct worker *w, int kind, bool is_finished, double seconds)
-{
-    char labels[128];
-
-    if (!w->probe)
-        return;
-    snprintf(labels, sizeof labels, "kind=\"%s\"", w->kind_names[kind]);
-    series_add(metrics_series(w->metrics, METRIC_WORKER_SECONDS, labels), seconds);
-    snprintf(labels, sizeof labels, "kind=\"%s\",outcome=\"%s\"", w->kind_names[kind],
-             is_finished ? "finished" : "failed");
-    series_add(metrics_series(w->metrics, METRIC_WORKER_ATTEMPTS, labels), 1);
 }
 
 /* ---- life ------------------------------------------------------------------------- */

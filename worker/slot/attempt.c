@@ -11,10 +11,19 @@
  * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods. Where the disk is
  * short, RECLAIM comes before RUN or FAIL (space.c).
  */
-#include "worker/worker.h"
+#include "worker/slot/attempt.h"
 
 #include "common/clock.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/prefetch.h"
 #include "worker/process/outcome.h"
+#include "worker/slot/bundle.h"
+#include "worker/slot/checkpoint.h"
+#include "worker/slot/output.h"
+#include "worker/slot/simd.h"
+#include "worker/slot/slot.h"
+#include "worker/slot/space.h"
+#include "worker/slot/usage.h"
 
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
@@ -32,13 +41,14 @@ static enum step fail(struct slot *s, const struct fault *why)
     s->fault = *why;
     usage_report(s, s->ended_by);
     if (why->err == ERR_UNVERIFIED)
-        beat_unverified(s->worker);
+        s->worker->counters.unverified++;
     s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
                            worker_dice(s->worker));
     return space_after_failure(s);
 }
 
-void attempt_stop(struct slot *s, enum kill_reason reason)
+/* Ends the work at once. The caller then leaves the step, which drops the blobs. */
+static void attempt_stop(struct slot *s, enum kill_reason reason)
 {
     if (s->step != STEP_RUN)
         return;
@@ -195,7 +205,7 @@ enum step attempt_fetch(struct slot *s)
         attempt_renew(s, now_ms);
     if (s->order.member_count > 1)
         return STEP_LIST;
-    beat_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
+    counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
     if (s->order.job.blob_count == 0 && !*checkpoints_blob(s))
         return STEP_RUN;
     goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s);

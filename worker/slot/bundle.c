@@ -15,8 +15,10 @@
 
 #include <stdlib.h>
 
-#include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
+#include "worker/inbox/consume.h"
+#include "worker/slot/slot.h"
 
 #define STALL_MS 250
 
@@ -44,7 +46,7 @@ static void bundle_drop(struct bundle *b)
     while (*at != b)
         at = &(*at)->next;
     *at = b->next;
-    beat_held(b->worker, b->kind);
+    worker_touch(b->worker, b->kind);
     bundle_release(b);
 }
 

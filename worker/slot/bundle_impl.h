@@ -5,7 +5,7 @@
 #ifndef MILLRACE_BUNDLE_IMPL_H
 #define MILLRACE_BUNDLE_IMPL_H
 
-#include "worker/worker.h"
+#include "worker/slot/bundle.h"
 
 enum bundle_step { BUNDLE_BEGIN, BUNDLE_RUN, BUNDLE_FINISH, BUNDLE_ALONE, BUNDLE_BURY };
 

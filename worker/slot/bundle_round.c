@@ -5,9 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
 #include "kinds/batch.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/slot/slot.h"
+#include "worker/slot/usage.h"
 
 #define LIMIT_S INT64_C(5) /* for one round of jobs that take milliseconds */
 

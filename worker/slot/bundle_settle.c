@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/unbundle/unbundle.h"
+#include "worker/slot/usage.h"
 
 /* ---- those that go on alone -------------------------------------------------------- */
 
@@ -54,7 +55,7 @@ static void on_buried(void *ctx, enum broker_outcome outcome)
         bundle_stall(b);
         return;
     }
-    beat_dead(b->worker);
+    b->worker->counters.dead++;
     log_event(EVENT_MESSAGE_DEAD, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("worker", b->worker->id),
               LOG_TEXT("reason", b->delivery->bad.detail));
     bundle_ack(b);
@@ -83,9 +84,8 @@ static void tell_finished(const struct bundle *b, const char *letters)
         if (letters[i] != STORE_JOB_DONE && letters[i] != STORE_JOB_OWN)
             continue;
         account_end(w, m, b->results[i].len);
-        beat_wait(w, b->kind, (double)wait_ms / 1000);
-        beat_run(w, b->kind, seconds);
-        watch_settled(w, b->kind, true, seconds);
+        counters_wait(w, b->kind, (double)wait_ms / 1000);
+        counters_run(w, b->kind, true, seconds, 0);
         log_event(EVENT_JOB_STARTED, LOG_JOB(m->id, m->kind, 1), LOG_TEXT("worker", w->id),
                   LOG_INT("slot", b->slot_index), LOG_INT("wait_ms", wait_ms > 0 ? wait_ms : 0),
                   LOG_TEXT("group", m->group));

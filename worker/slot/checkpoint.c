@@ -8,12 +8,15 @@
  * job, its number and the fence, so it is needed as long as the job's record is there; the one that the record names
  * goes only when the store has the name of the next one.
  */
+#include "worker/slot/checkpoint.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
-#include "worker/worker.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/slot.h"
 
 #define EVERY_MS 5000 /* what a lost worker costs at most, and the time that a program takes for a state .. */
 #define SHARE 20      /* .. unless it takes long: then so many times that */

@@ -4,7 +4,7 @@
  * On a node with cgroup v2 the kernel would kill all processes of the container, the worker and the jobs of its other
  * slots among them. Without a limit there is nothing to do here: then the kernel ends one process alone.
  */
-#include "worker/worker.h"
+#include "worker/slot/memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +13,7 @@
 
 #include "common/clock.h"
 #include "common/sys/proctree.h"
+#include "worker/slot/attempt.h"
 
 #define FOLDER "/sys/fs/cgroup" /* a container sees its own group as the top */
 #define LOOK_MS 50

@@ -10,12 +10,14 @@
  * for long have to end some time. A worker that has too few slots at all passes the message on by a delay queue,
  * and so does one that serves another owner alone (programs.h).
  */
-#include "worker/worker.h"
+#include "worker/slot/multislot.h"
 
 #include <string.h>
 
 #include "common/clock.h"
 #include "common/job/retry.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/slot.h"
 
 #define OFFER_MS 5000   /* and as long as the job is old */
 #define LOOK_MS 3000    /* between two looks whether the job has ended: nobody tells of a cancel before the claim */

@@ -7,11 +7,12 @@
  * knows. The last call goes out before the attempt is settled, on the same connection: who hears of the end finds all
  * of it. What the store did not take by then is tried until the slot has another job.
  */
+#include "worker/slot/output.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
-#include "worker/worker.h"
 
 #define SECOND_BYTES INT64_C(262144) /* of one slot */
 #define AGAIN_MS 2000                /* after a refusal */

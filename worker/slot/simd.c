@@ -10,7 +10,7 @@
  * - They begin when jobs have waited for longer than an idle slot needs to find them.
  * - They leave, with their checkpoints, when slots of the fleet have become idle.
  */
-#include "worker/worker.h"
+#include "worker/slot/simd.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +18,9 @@
 #include "common/clock.h"
 #include "common/job/retry.h"
 #include "worker/inbox/consume_pick.h"
+#include "worker/inbox/lanes.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/slot.h"
 
 #define LONG_US 5000     /* of work: a shorter job is over before a rider is there */
 #define FOUND_MS 350     /* an idle slot looks at all queues within this time */

@@ -17,7 +17,7 @@
  * step stalls: result and message are held, and the step is done again when they
  * are back.
  */
-#include "worker/worker.h"
+#include "worker/slot/slot.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +25,17 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/job/retry.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/inbox/pause.h"
+#include "worker/inbox/prefetch.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/checkpoint.h"
+#include "worker/slot/multislot.h"
+#include "worker/slot/simd.h"
+#include "worker/slot/space.h"
+#include "worker/slot/successor.h"
+#include "worker/slot/usage.h"
 
 #define ASK_MS 400   /* between the two questions about an owner that may have lost its message */
 #define STALL_MS 250 /* a stalled step is tried again after so long, or when things come up */
@@ -120,7 +131,7 @@ static void settle_state(struct slot *s, enum store_answer answer)
 }
 
 /* Every answer about the attempt but that of renew comes through here. */
-void slot_on_answer(void *ctx, const struct store_reply *reply)
+static void on_answer(void *ctx, const struct store_reply *reply)
 {
     struct slot       *s = ctx;
     const struct move *move = moves;
@@ -166,13 +177,9 @@ void slot_on_answer(void *ctx, const struct store_reply *reply)
     if (move->event == EVENT_JOB_COMPLETED || move->event == EVENT_JOB_FAILED)
         account_end(s->worker, s->delivery->msg, s->step == STEP_FINISH ? s->done.output_len : 0);
     s->lease_epoch = reply->epoch;
-    if (s->claimed_ms && (s->step == STEP_FINISH || s->step == STEP_FAIL)) {
-        double seconds = (double)(mono_ms() - s->claimed_ms) / 1000;
-
-        beat_run(s->worker, s->delivery->kind, seconds);
-        beat_shared(s->worker, s->delivery->kind, s->others_ms / 1000);
-        watch_settled(s->worker, s->delivery->kind, s->step == STEP_FINISH, seconds - s->others_ms / 1000);
-    }
+    if (s->claimed_ms && (s->step == STEP_FINISH || s->step == STEP_FAIL))
+        counters_run(s->worker, s->delivery->kind, s->step == STEP_FINISH, (double)(mono_ms() - s->claimed_ms) / 1000,
+                     s->others_ms / 1000);
     slot_go(s, move->next);
 }
 
@@ -234,7 +241,7 @@ static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
     s->is_asked = true;
-    store_claim(s->worker->store, &s->lease, s->is_second, slot_on_answer, s);
+    store_claim(s->worker->store, &s->lease, s->is_second, on_answer, s);
     return STEP_CLAIM;
 }
 
@@ -270,7 +277,7 @@ static enum step enter_split(struct slot *s)
               LOG_INT("sealed", (int64_t)s->goods.sealed_count), LOG_TEXT("params", params.data));
     s->is_asked = true;
     store_split(s->worker->store, &lease, o->member_count, params.data, o->layout.data, (int64_t)o->result_max,
-                kind->result_type, s->goods.sealed, s->goods.sealed_count, slot_on_answer, s);
+                kind->result_type, s->goods.sealed, s->goods.sealed_count, on_answer, s);
     buf_free(&params);
     msg_free(kept);
     return STEP_SPLIT;
@@ -290,14 +297,14 @@ static enum step enter_finish(struct slot *s)
                                         .content_type = s->done.media[0] ? s->done.media : kind->result_type,
                                         .verified = s->done.verified,
                                         .with_pull = kind->is_pulled},
-                 slot_on_answer, s);
+                 on_answer, s);
     return STEP_FINISH;
 }
 
 static enum step enter_fail(struct slot *s)
 {
     s->is_asked = true;
-    store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, slot_on_answer, s);
+    store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, on_answer, s);
     return STEP_FAIL;
 }
 
@@ -328,7 +335,7 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
         return;
     }
     if (s->step == STEP_BURY) {
-        beat_dead(s->worker);
+        s->worker->counters.dead++;
         log_death(s);
     }
     s->is_dead = false;
@@ -376,14 +383,14 @@ static enum step enter_ack(struct slot *s)
 static enum step enter_drain(struct slot *s)
 {
     s->is_asked = true;
-    store_drain(s->worker->store, &s->lease, false, slot_on_answer, s);
+    store_drain(s->worker->store, &s->lease, false, on_answer, s);
     return STEP_DRAIN;
 }
 
 static enum step enter_pause(struct slot *s)
 {
     s->is_asked = s->is_paused = true;
-    store_drain(s->worker->store, &s->lease, true, slot_on_answer, s);
+    store_drain(s->worker->store, &s->lease, true, on_answer, s);
     return STEP_PAUSE;
 }
 
@@ -428,7 +435,7 @@ void slot_go(struct slot *s, enum step step)
     enum step next = step;
 
     if (s->delivery)
-        beat_held(s->worker, s->delivery->kind);
+        worker_touch(s->worker, s->delivery->kind);
     do {
         step = next;
         if (s->step == STEP_RUN || step == STEP_RUN)
@@ -441,8 +448,6 @@ void slot_go(struct slot *s, enum step step)
         next = steps[step].enter(s);
     } while (next != step);
 }
-
-struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_programs[s->worker->kind_ids[kind]]]; }
 
 /* ---- what happens to it ------------------------------------------------------ */
 
@@ -482,7 +487,7 @@ void slot_deliver(struct slot *s, struct delivery *taken)
     struct worker *w = s->worker;
     struct slot   *owner;
 
-    beat_held(w, lanes_kind(w, taken));
+    worker_touch(w, lanes_kind(w, taken));
     if (w->phase != PHASE_SERVING || s->waiting) {
         broker_nack(w->broker, taken, true);
         delivery_free(taken);

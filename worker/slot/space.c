@@ -7,10 +7,13 @@
  * The second way is for results whose size nobody knows beforehand: a write of the executor cannot be repeated, so the
  * job runs again, without spending an attempt. A worker without the shared directory leaves all this to the gateway
  * that takes its results. */
+#include "worker/slot/space.h"
+
 #include <stdlib.h>
 
 #include "common/reclaim/reclaim.h"
-#include "worker/worker.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/slot.h"
 
 #define GAIN_SHARE 8 /* a job runs again only if it gets this part more room, so that it cannot do so for ever */
 

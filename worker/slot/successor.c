@@ -5,12 +5,11 @@
  * must reach the queue made anew even if its slot is long done by then (a
  * message of an ended job is acked and forgotten, so one too many is harmless).
  */
-#include "worker/worker.h"
+#include "worker/slot/successor.h"
 
 #include <stdlib.h>
 
 #include "common/buf.h"
-#include "common/log.h"
 
 struct rescue {
     struct worker *worker;
@@ -39,7 +38,7 @@ static void drop(struct rescue *r)
         at = &(*at)->next;
     *at = r->next;
     for (int i = 0; i < r->worker->kind_count; i++)
-        beat_held(r->worker, i);
+        worker_touch(r->worker, i);
     msg_free(r->msg);
     free(r);
 }

@@ -5,20 +5,24 @@
  * one is looked at with each renewal of its lease, and once more before it ends. What ends without a result leaves a
  * report: a JSON object that the store keeps with the attempt.
  */
+#include "worker/slot/usage.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/clock.h"
+#include "common/store/tally.h"
 #include "common/sys/proctree.h"
-#include "worker/worker.h"
+#include "worker/slot/simd.h"
 
 #define SHORT_MS 1000
 #define SAID_BYTES 256 /* of the last lines that a program has printed */
 #define SAID_LINES 3
 
-int64_t usage_cpu_us(const struct child *c)
+/* CPU time of an executor and of the programs that it has run; 0 if it is gone. */
+static int64_t usage_cpu_us(const struct child *c)
 {
     struct timespec used;
     clockid_t       clock;
@@ -29,6 +33,42 @@ int64_t usage_cpu_us(const struct child *c)
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
     return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
+}
+
+static struct meter read_meter(struct slot *s, const struct child *c)
+{
+    simd_share_time(s);
+    return (struct meter){c, child_pid(c), usage_cpu_us(c), mono_ms(), s->others_ms};
+}
+
+void account_begin(struct slot *s, const struct child *c, const struct msg *job)
+{
+    s->meter = job->options[JOB_OPTION_sender] && child_pid(c) ? read_meter(s, c) : (struct meter){0};
+}
+
+void account_cpu(struct slot *s, const struct msg *job)
+{
+    struct meter before = s->meter, now;
+    double       used;
+
+    if (!before.child || child_pid(before.child) != before.pid)
+        return;
+    now = read_meter(s, before.child);
+    used = (double)(now.cpu_us - before.cpu_us);
+    if (used <= 0) /* a reading can miss a process that is just ending */
+        return;
+    if (now.read_ms > before.read_ms)
+        used -= used * (now.others_ms - before.others_ms) / (double)(now.read_ms - before.read_ms);
+    s->meter = now;
+    store_tally(s->worker->store, job->options[JOB_OPTION_sender], USE_CPU_US, (int64_t)used);
+}
+
+void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes)
+{
+    const char *owner = job->options[JOB_OPTION_sender];
+
+    store_tally(w->store, owner, USE_JOBS, !*job->parent || !job->member); /* the first tile stands for its product */
+    store_tally(w->store, owner, USE_RESULT_BYTES, (int64_t)result_bytes);
 }
 
 void usage_begin(struct slot *s, const struct child *c)

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* beat.h - the worker's heartbeat in the store, with its counters. */
+#ifndef MILLRACE_BEAT_H
+#define MILLRACE_BEAT_H
+
+#include "worker/worker.h"
+
+void beat_open(struct worker *w);
+void beat_tick(struct worker *w, int64_t now_ms);
+void beat_close(struct worker *w);
+
+#endif

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* multislot.h - reserves further slots for a job whose options cores or memory need several. */
+#ifndef MILLRACE_MULTISLOT_H
+#define MILLRACE_MULTISLOT_H
+
+#include "worker/worker.h"
+
+/* For a message whose executor is ready. Returns CLAIM once the job has all its slots, else AWAIT, RETURN or COPY. */
+enum step multislot_reserve(struct slot *s);
+bool      multislot_offer(struct slot *s);           /* s becomes free; true if a waiting job reserves it */
+void      multislot_on_reserved(struct worker *w);   /* that job continues if it has enough slots now */
+void      multislot_release(struct slot *s);         /* the job of s has ended */
+void      multislot_free_released(struct worker *w); /* never from inside a step */
+
+#endif

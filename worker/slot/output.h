@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* output.h - appends what a job's program prints to the store, while the job runs. */
+#ifndef MILLRACE_OUTPUT_H
+#define MILLRACE_OUTPUT_H
+
+#include "worker/worker.h"
+
+void output_begin(struct slot *s, const struct child *c);
+void output_tick(struct slot *s, int64_t now_ms);
+void output_end(struct slot *s); /* before the attempt is settled; idempotent */
+
+#endif

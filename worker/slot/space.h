@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* space.h - deletes fetched results when the disk is too full for a new one. */
+#ifndef MILLRACE_SPACE_H
+#define MILLRACE_SPACE_H
+
+#include "worker/worker.h"
+
+bool      space_is_short(const struct slot *s); /* true if RECLAIM has to come before RUN */
+enum step space_after_failure(struct slot *s);  /* s->fault is set: returns FAIL, or RECLAIM for a full disk */
+enum step space_reclaim(struct slot *s);
+
+#endif

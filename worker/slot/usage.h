@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* usage.h - the CPU time and memory of an attempt, for its record and for its sender's account. */
+#ifndef MILLRACE_USAGE_H
+#define MILLRACE_USAGE_H
+
+#include "worker/worker.h"
+
+void usage_begin(struct slot *s, const struct child *c); /* just before the executor gets the job */
+void usage_sample(struct slot *s);                       /* updates the account and the lease */
+/* Adds a report to the lease of an attempt that ends without a result. status: of waitpid, or 0. */
+void usage_report(struct slot *s, int status);
+
+/* Only jobs with a sender are accounted. For a bundle, pass its first job to the first two. */
+void account_begin(struct slot *s, const struct child *c, const struct msg *job);
+void account_cpu(struct slot *s, const struct msg *job); /* charges the time since the last call */
+void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes); /* the job has ended */
+
+#endif

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* worker.c - small operations on the shared state. */
+#include "worker/worker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+
+double worker_dice(struct worker *w) { return erand48(w->dice); }
+
+int worker_busy(const struct worker *w)
+{
+    int busy = 0;
+
+    for (int i = 0; i < w->slot_count; i++)
+        busy += w->slots[i].step != STEP_FREE;
+    return busy;
+}
+
+struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_programs[s->worker->kind_ids[kind]]]; }
+
+void worker_touch(struct worker *w, int kind) { w->active_ms[kind] = mono_ms(); }
+
+void worker_set_served(struct worker *w, int count)
+{
+    const char *path = w->settings->ready_file;
+    int         fd;
+
+    w->served_count = count;
+    if (!path[0] || (count == 0 && (unlink(path) == 0 || errno == ENOENT)))
+        return;
+    fd = count ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644) : -1;
+    if (fd < 0)
+        log_event(EVENT_READY_FILE, LOG_TEXT("path", path), LOG_TEXT("reason", strerror(errno)));
+    else
+        close(fd);
+}
+
+/* Trials take their time, and nothing else happens meanwhile: no slot has a job of the main program before that was
+ * ready, and the leases of others last longer. */
+bool worker_see_kernel(struct worker *w, const char *name)
+{
+    if (w->has_seen_kernel)
+        return false;
+    w->has_seen_kernel = true;
+    if (!kernel_is_doubtful(name)) {
+        log_event(EVENT_KERNEL, LOG_TEXT("name", name), LOG_TEXT("reason", "known to suit this CPU"));
+        return false;
+    }
+    kernel_choose(w->programs.path[PROGRAM_exec], name, kernel_class_of_cpu(), &w->kernel);
+    log_event(w->kernel.is_warning ? EVENT_KERNEL_SLOW : EVENT_KERNEL, LOG_TEXT("name", name),
+              LOG_TEXT("setting", w->kernel.setting), LOG_TEXT("reason", w->kernel.sentence));
+    if (!w->kernel.setting[0])
+        return false;
+    w->child_configs[PROGRAM_exec].variable = w->kernel.setting;
+    for (int i = 0; i < w->slot_count; i++)
+        child_kill(&w->slots[i].children[PROGRAM_exec], KILL_RECYCLE);
+    return true;
+}
