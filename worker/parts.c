@@ -137,7 +137,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
     w->channels = xcalloc((size_t)w->slot_count, sizeof *w->channels);
     consumers_open(w);
     hands_open(w);
-    simd_open(w);
+    w->door_count = simd_open(w);
     for (int i = 0; i < w->slot_count; i++) {
         struct slot *s = &w->slots[i];
         s->worker = w;
@@ -228,7 +228,7 @@ void parts_close_slots(struct worker *w)
 {
     for (struct slot *s = w->slots; s; s = s->next) {
         for (int program = 0; program < PROGRAM_COUNT; program++)
-            if (s->children[program].config && !s->host)
+            if (s->children[program].config && !simd_is_virtual(s))
                 child_close(&s->children[program]);
         goods_drop(&s->goods);
         checkpoints_end(s);

@@ -137,24 +137,16 @@ struct meter {
     double              others_ms; /* of the slot then */
 };
 
-/* simd.c: who shares the executor of a slot. */
-struct pass {
-    struct slot *seats[SEATS_MAX]; /* the slot itself, then its riders: owned; NULL: not needed yet */
-    int          aboard;           /* riders */
-    int64_t      shared_ms;        /* mono: the time until then is shared out */
-};
-
-/* simd.c: one of them. */
-struct ride {
-    bool    is_aboard;
-    bool    is_resumed; /* its job came with a checkpoint */
-    int     queue;      /* where its message is from */
-    int64_t asked;      /* > 0: the broker has not answered yet */
+/* Why STEP_COPY publishes a successor. */
+enum copy_reason {
+    COPY_DELAY,   /* retry or duplicate: through a delay queue */
+    COPY_TILED,   /* the job was split: the same, and the copy carries the tile sizes */
+    COPY_RESUME,  /* the job continues from its checkpoint: straight to the work queue */
+    COPY_REROUTE, /* the sender is at its slot limit: a gateway picks the lane again */
 };
 
 struct slot {
-    struct slot      *next; /* from the worker's first on: all slots and their riders */
-    struct slot      *host; /* of a rider; else NULL */
+    struct slot       *next; /* from the worker's first on: all slots and their riders */
     struct worker    *worker;
     int               index;
     char              owner[OWNER_BYTES + 16];
@@ -173,9 +165,8 @@ struct slot {
     bool              is_detached; /* the broker has given up our delivery; the store is told */
     bool              is_second;   /* of the claim */
     bool              is_dead;     /* a copy is owed to the dead queue */
-    bool              is_split;    /* COPY: by the parent of a group, and this is its cut: the successor says it */
-    bool              is_paused;   /* COPY: by a program that wants to be continued: the successor is due at once */
-    bool              is_astray;   /* COPY: to the waiting room, from where a gateway sends it to its owner's lane */
+    bool               is_resumed;  /* the attempt began with a checkpoint */
+    enum copy_reason   copy_reason;
     struct lease      lease;
     int64_t           lease_epoch; /* of the store that last knew the record: for the successor */
     int               rung;        /* of the successor */
@@ -193,8 +184,9 @@ struct slot {
     struct output      output;
     struct usage      usage;
     struct checkpoints checkpoints;
-    struct pass       pass;
-    struct ride       ride;
+    struct simd_slot  *simd;       /* owned; NULL if w->simd is */
+    int                get_queue;  /* virtual: of its last basic.get */
+    int64_t            get_number; /* > 0 while that is pending; the order of the answers */
     struct meter      meter;
     double            others_ms; /* of the present attempt: the share of others in the same pass */
     int               ended_by;  /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
@@ -243,7 +235,7 @@ struct worker {
     struct channel      *channels; /* as many */
     struct hand         *hands;    /* their channels are behind those of the slots */
     int                  hand_count;
-    struct riders       *riders;     /* owned; NULL: no jobs share a pass here */
+    struct simd            *simd;       /* owned; NULL: no jobs share a pass here */
     int                  door_count; /* their channels, behind those of the hands */
     bool                    is_prefetch_suspended;
     uv_timer_t           hold_timer;

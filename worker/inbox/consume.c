@@ -162,7 +162,7 @@ void consumers_slot(struct slot *s)
         return; /* again when an executor is ready */
     c->state = CHANNEL_STARTING;
     c->idle_ms = mono_ms();
-    queue = lanes_next(s, kind, CONSUME_TURN_MS);
+    queue = lanes_next(s, kind, CONSUME_TURN_MS, true);
     if (queue != c->queue) /* else its turn goes on: hands that shut again and again would make it last for ever */
         c->since_ms = 0;
     c->queue = queue;
@@ -202,7 +202,7 @@ void consumers_adopt(struct slot *s, int channel)
     consumers_slot(other);
 }
 
-void consumers_after(struct slot *s)
+void consumers_after(struct slot *s, bool is_carrying)
 {
     struct worker  *w = s->worker;
     struct channel *c = s->channel;
@@ -210,13 +210,13 @@ void consumers_after(struct slot *s)
     int             next;
     int64_t         now_ms = mono_ms();
     /* To its riders, or to what the hands had to give back: the next message would come before that. */
-    bool is_promised = s->pass.aboard || w->is_prefetch_suspended;
+    bool is_promised = is_carrying || w->is_prefetch_suspended;
 
     if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
         return;
     lanes_charge_slot(s, now_ms);
     next = consume_pick_after(look(s, &outlook), c->kind, now_ms - c->since_ms);
-    if (is_promised || next != c->kind || lanes_next(s, next, now_ms - c->since_ms) != c->queue)
+    if (is_promised || next != c->kind || lanes_next(s, next, now_ms - c->since_ms, true) != c->queue)
         leave(w, c, next);
     else if (s->claimed_ms && now_ms - s->claimed_ms >= CONSUME_TURN_MS)
         poll_soon(w); /* what is known is as old as the job was long */
@@ -329,7 +329,7 @@ static void spread(struct worker *w)
             if (s->step != STEP_FREE || c->state != CHANNEL_CONSUMING || (!is_any && view->waiting[c->kind] == 0))
                 continue;
             next = consume_pick_idle(view, c->kind, now_ms - c->idle_ms);
-            if (next == c->kind && lanes_next(s, next, 0) == c->queue)
+            if (next == c->kind && lanes_next(s, next, 0, true) == c->queue)
                 continue;
             leave(w, c, next);
             c->idle_ms = now_ms;

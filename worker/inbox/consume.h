@@ -8,7 +8,7 @@
 void consumers_open(struct worker *w);
 void consumers_slot(struct slot *s); /* puts a consumer on a free slot's idle channel, if it may have one */
 void consumers_taken(struct worker *w, int channel); /* it brought a message */
-void consumers_after(struct slot *s);                /* just before its ack: maybe another kind is next */
+void consumers_after(struct slot *s, bool is_carrying); /* just before its ack: maybe another kind is next */
 /* The slot has a message of this channel. If that is of another slot, the two exchange theirs: it brings nothing more
  * before the ack, and the other slot would idle for as long as the job runs. */
 void consumers_adopt(struct slot *s, int channel);

@@ -88,8 +88,8 @@ static int count_his(const struct worker *w, const char *owner, const struct slo
 
         if (is_listening(s) && c->queue != queue && c->queue >= w->queue_count)
             whose = w->lanes[c->kind].each[c->queue / w->queue_count].owner;
-        if (s->ride.asked)
-            whose = w->lanes[c->kind].each[s->ride.queue / w->queue_count].owner;
+        if (s->get_number)
+            whose = w->lanes[c->kind].each[s->get_queue / w->queue_count].owner;
         count += user != but && whose && strcmp(whose, owner) == 0;
     }
     return count;
@@ -109,26 +109,20 @@ static int64_t count_ready(const struct worker *w, int kind, int place, const st
     return ready > 0 ? ready : 0;
 }
 
-enum step lanes_refused(struct slot *s, int64_t epoch)
+bool lanes_on_limit(struct worker *w, const struct delivery *d)
 {
-    const struct msg *m = s->delivery->msg;
-    const char       *sender = m->options[JOB_OPTION_sender];
-    struct lane      *lane = &s->worker->lanes[s->delivery->kind].each[m->lane];
+    const char  *sender = d->msg->options[JOB_OPTION_sender];
+    struct lane *lane = &w->lanes[d->kind].each[d->msg->lane];
 
-    if (m->lane && sender && strcmp(lane->owner, sender) == 0) {
-        lane->allowed = 0;  /* until the store says more */
-        consumers_after(s); /* before the message goes back, or it would come again */
-        return STEP_RETURN;
-    }
-    s->is_astray = true;
-    s->rung = 0;
-    s->lease_epoch = epoch;
-    return STEP_COPY;
+    if (!d->msg->lane || !sender || strcmp(lane->owner, sender) != 0)
+        return false;
+    lane->allowed = 0; /* until the store's next answer */
+    return true;
 }
 
 /* ---- the next one ------------------------------------------------------------------ */
 
-int lanes_next(const struct slot *s, int kind, int64_t served_ms)
+int lanes_next(const struct slot *s, int kind, int64_t served_ms, bool with_bundles)
 {
     const struct worker *w = s->worker;
     const struct lanes  *l = &w->lanes[kind];
@@ -140,7 +134,7 @@ int lanes_next(const struct slot *s, int kind, int64_t served_ms)
     if (!l->is_many)
         return kind;
     for (int place = 0; place < CONSUME_PLACES; place++)
-        ready[place] = s->host && place % 2 ? 0 : count_ready(w, kind, place, s); /* a rider takes no bundle */
+        ready[place] = with_bundles || place % 2 == 0 ? count_ready(w, kind, place, s) : 0;
     for (const struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
         if (other != s && is_listening(other) && other->channel->kind == kind)
             waiting[place_of(w, other->channel->queue)]++;

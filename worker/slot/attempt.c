@@ -188,7 +188,7 @@ enum step attempt_fetch(struct slot *s)
     s->ended_by = 0;
     s->others_ms = 0;
     s->space = SPACE_UNCHECKED;
-    s->ride.is_resumed = s->lease.checkpoint.done > 0;
+    s->is_resumed = s->lease.checkpoint.done > 0;
     s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
     if (s->wait_ms < 0)
         s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */

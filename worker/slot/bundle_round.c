@@ -26,7 +26,7 @@ void bundle_leave_slot(struct bundle *b)
     b->slot = NULL;
     s->bundle = NULL;
     child_recycle(slot_child(s, b->kind), mono_ms());
-    consumers_after(s); /* kinds take turns, also with this one */
+    consumers_after(s, false); /* kinds take turns, also with this one */
     slot_go(s, STEP_FREE);
 }
 

@@ -15,7 +15,6 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/job/retry.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
@@ -76,13 +75,6 @@ static bool fits_here(struct slot *s, int count)
     return count <= w->slot_count;
 }
 
-static enum step pass_on(struct slot *s)
-{
-    s->rung = retry_rung_within(PASS_ON_MS);
-    s->lease_epoch = s->delivery->msg->epoch;
-    return STEP_COPY;
-}
-
 /* The claim of a job that has ended does what is left to do. */
 static void on_looked(void *ctx, const struct store_reply *reply)
 {
@@ -106,7 +98,7 @@ enum step multislot_reserve(struct slot *s)
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
     if (!fits_here(s, count))
-        return pass_on(s);
+        return slot_defer(s, PASS_ON_MS);
     if (count == 1)
         return STEP_CLAIM;
     missing = count - count_held(s);

@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* simd.c - jobs that share the pass of a slot: with wide vectors one core advances many hashes at once.
+/* simd.c - decides when jobs join and leave a SIMD pass.
  *
- * A slot that runs a long job of such a kind is a host. While more of them wait, it takes riders. A rider is a struct
- * slot without a core: it has its own message, claim and lease, and goes the way of slot.c, but its executor is a seat
- * in that of its host. A host whose own job has ended carries on until its last rider has left.
- *
- * A job is slower in a pass than alone, so riders take only what nobody else would:
- * - They do not consume, they ask for one message. The broker has one only if no idle consumer wanted it.
- * - They begin when jobs have waited for longer than an idle slot needs to find them.
- * - They leave, with their checkpoints, when slots of the fleet have become idle.
+ * A job is slower in a pass than alone, so a pass takes only jobs that no idle slot would take:
+ * - Virtual slots use basic.get. The broker has a ready message only if no idle consumer wanted it.
+ * - Jobs join when the backlog has lasted longer than an idle slot needs to find it.
+ * - Jobs leave, with their checkpoints, when slots of the fleet become idle.
  */
 #include "worker/slot/simd.h"
 
@@ -16,56 +12,72 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/job/retry.h"
 #include "worker/inbox/consume_pick.h"
 #include "worker/inbox/lanes.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
-#define LONG_US 5000     /* of work: a shorter job is over before a rider is there */
-#define FOUND_MS 350     /* an idle slot looks at all queues within this time */
-#define STAY_MS 5000     /* a rider leaves for an idle slot no sooner; and so often they are looked for */
-#define TWIN_MS 1000     /* a second message of a job that is aboard comes back behind so long */
-#define RESUMED_MS 60000 /* one that has moved before stays so much longer */
-#define DOORS_MAX 16     /* channels for riders; more slots share them */
+#define LONG_US 5000      /* a job with less work ends before another can join */
+#define BACKLOG_MS 350    /* an idle slot polls all queues within this time */
+#define STAY_MS 5000      /* least time in a pass, and the interval of checks for idle slots */
+#define RESUMED_MS 60000  /* a job that has moved before stays this much longer */
+#define DUPLICATE_MS 1000 /* delay for a second delivery of a message that is in the pass */
+#define GET_CHANNELS 16   /* at most; further slots share them */
 
-struct riders {
-    int            kind;     /* of the worker's */
+struct simd {
+    int            kind;
     int            capacity; /* jobs in a pass */
-    bool           is_door_open[DOORS_MAX];
-    int64_t        asked;      /* messages so far: a channel answers in this order */
+    bool           is_door_open[GET_CHANNELS];
+    int64_t        asked;
     int64_t        backlog_ms; /* mono: since when jobs wait; 0: none do */
-    int64_t        allowed;    /* of those our share, until the next look at the queues */
-    int64_t        idle_ms;    /* mono: when the store is asked for idle slots next */
+    int64_t        allowed;    /* this worker's share of these jobs, until the next depths */
+    int64_t        idle_ms;    /* mono: the next check for idle slots */
     uv_timer_t     timer;
-    struct channel no_channel; /* of all riders: never open, so consume.c leaves them alone */
+    struct channel no_channel;
 };
 
-static int door_of(const struct slot *host) { return host->index % DOORS_MAX; }
+struct simd_slot {
+    struct slot *carrier;              /* NULL in a real slot */
+    bool         is_joined;            /* virtual: has a position in the carrier's executor */
+    struct slot *positions[SEATS_MAX]; /* real: itself, then its virtual slots (owned; NULL until needed) */
+    int          joined;               /* real: how many of these have joined */
+    int64_t      shared_ms;            /* real, mono: the time until then has been divided */
+};
+
+static int door_of(const struct slot *s) { return s->index % GET_CHANNELS; }
 
 static int channel_of(const struct worker *w, int door) { return w->slot_count + w->hand_count + door; }
 
-static struct child *seat_of(struct slot *s) { return slot_child(s, s->worker->riders->kind); }
+bool simd_is_virtual(const struct slot *s) { return s->simd && s->simd->carrier; }
+
+bool simd_is_carrying(const struct slot *s) { return s->simd && s->simd->joined; }
+
+static struct child *executor_of(struct slot *s) { return slot_child(s, s->worker->simd->kind); }
 
 static bool is_running(const struct slot *s)
 {
-    return s && s->step == STEP_RUN && s->delivery->kind == s->worker->riders->kind;
+    return s && s->step == STEP_RUN && s->delivery->kind == s->worker->simd->kind;
 }
 
-/* ---- time ------------------------------------------------------------------------------ */
+static int count_running(const struct simd_slot *pass)
+{
+    int count = 0;
 
+    for (int i = 0; i < SEATS_MAX; i++)
+        count += is_running(pass->positions[i]);
+    return count;
+}
+
+/* Time that went to other jobs counts neither for a job's lane nor against its time limit. */
 void simd_share_time(struct slot *s)
 {
-    struct pass *p = s->host ? &s->host->pass : &s->pass;
-    int64_t      now_ms = mono_ms();
-    double       ms = (double)(now_ms - p->shared_ms);
-    int          count = 0;
+    struct simd_slot *pass = simd_is_virtual(s) ? s->simd->carrier->simd : s->simd;
+    int64_t           now_ms = mono_ms();
+    int               count = pass && pass->joined ? count_running(pass) : 0;
 
-    p->shared_ms = now_ms;
-    for (int i = 0; i < SEATS_MAX && p->aboard; i++)
-        count += is_running(p->seats[i]);
     for (int i = 0; i < SEATS_MAX && count > 1; i++) {
-        struct slot *one = p->seats[i];
+        struct slot *one = pass->positions[i];
+        double       ms = (double)(now_ms - pass->shared_ms);
         int64_t      before_ms;
 
         if (!is_running(one))
@@ -75,188 +87,180 @@ void simd_share_time(struct slot *s)
         one->charged_ms += (int64_t)one->others_ms - before_ms;
         one->limit_ms += (int64_t)one->others_ms - before_ms;
     }
+    if (pass)
+        pass->shared_ms = now_ms;
 }
 
-/* ---- boarding ---------------------------------------------------------------------------- */
+/* ---- joining ---- */
 
 static bool has_long_job(const struct slot *s)
 {
     return is_running(s) && attempt_kind(s)->work_us(&s->order.job.args, &(struct input){.refs = ""}) >= LONG_US;
 }
 
-/* Messages that may start now: those that can ride, or all others. */
-static int64_t count_waiting(const struct worker *w, bool can_ride)
+/* True if messages wait that cannot join a pass: bundles, or jobs of other kinds. */
+static bool has_other_work(const struct worker *w)
 {
-    int     ours = w->riders->kind;
-    int64_t count = 0;
-
-    if (can_ride)
-        return lanes_ready(w, ours, false);
     for (int kind = 0; kind < w->kind_count; kind++)
-        if (!w->is_paused[kind])
-            count += lanes_ready(w, kind, true) + (kind == ours ? 0 : lanes_ready(w, kind, false));
-    return count;
+        if (!w->is_paused[kind] &&
+            (lanes_ready(w, kind, true) || (kind != w->simd->kind && lanes_ready(w, kind, false))))
+            return true;
+    return false;
 }
 
-/* Behind its own job a host takes none if it has to become free: for others, or to get a consumer or a new executor. */
-static bool takes_riders(struct slot *s, bool is_needed)
+/* After its own job a carrier takes no more if it must become free: for other work, a consumer or a new executor. */
+static bool can_carry(struct slot *s, bool is_needed)
 {
-    const struct riders *r = s->worker->riders;
-    const struct child  *c = seat_of(s);
+    const struct child *c = executor_of(s);
 
-    if (!child_is_up(c) || s->pass.aboard > r->capacity || !r->is_door_open[door_of(s)])
+    if (!child_is_up(c) || s->simd->joined > s->worker->simd->capacity || !s->worker->simd->is_door_open[door_of(s)])
         return false;
     return has_long_job(s) ||
            (s->step == STEP_CARRY && !is_needed && s->channel->is_served && c->jobs < c->config->recycle_jobs);
 }
 
-/* The one with the fewest jobs. */
-static struct slot *find_host(struct worker *w, bool is_needed)
+/* Returns the carrier with the fewest jobs, or NULL. */
+static struct slot *find_carrier(struct worker *w, bool is_needed)
 {
     struct slot *best = NULL;
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (takes_riders(s, is_needed) &&
-            (!best || s->pass.aboard + is_running(s) < best->pass.aboard + is_running(best)))
+        if (can_carry(s, is_needed) &&
+            (!best || s->simd->joined + is_running(s) < best->simd->joined + is_running(best)))
             best = s;
     return best;
 }
 
-/* Whether a job of this queue is in any pass. */
-static bool is_served(const struct worker *w, int queue)
+static bool is_in_any_pass(const struct worker *w, int queue)
 {
     for (const struct slot *s = w->slots; s; s = s->next)
-        if (s->host ? s->ride.is_aboard && s->ride.queue == queue
-                    : is_running(s) && s->delivery->msg->lane == queue / w->queue_count)
+        if (s->simd->carrier ? s->simd->is_joined && s->get_queue == queue
+                             : is_running(s) && s->delivery->msg->lane == queue / w->queue_count)
             return true;
     return false;
 }
 
-/* One seat beyond the capacity is for an owner who would else wait for a whole pass of others. */
-static bool has_room(const struct slot *host, int queue)
+/* One position beyond the capacity is for a sender that would otherwise wait for a whole pass of other senders. */
+static bool has_capacity(const struct slot *carrier, int queue)
 {
-    int count = host->pass.aboard + (host->step != STEP_CARRY), capacity = host->worker->riders->capacity;
+    int count = carrier->simd->joined + (carrier->step != STEP_CARRY), capacity = carrier->worker->simd->capacity;
 
-    return count < capacity || (count == capacity && !is_served(host->worker, queue));
+    return count < capacity || (count == capacity && !is_in_any_pass(carrier->worker, queue));
 }
 
-/* Riders are made when they are first needed, and stay: an answer of the store may be on its way to one. */
-static struct slot *rider_at(struct slot *host, int seat)
+/* A virtual slot lives as long as the worker, because an answer of the store may be in flight to it. */
+static struct slot *virtual_slot(struct slot *carrier, int position)
 {
-    struct slot *s = host->pass.seats[seat];
+    struct slot *s = carrier->simd->positions[position];
 
     if (s)
         return s;
-    s = host->pass.seats[seat] = xcalloc(1, sizeof *s);
-    s->worker = host->worker;
-    s->host = host;
-    s->index = host->index;
-    s->channel = &host->worker->riders->no_channel;
-    memcpy(s->owner, host->owner, sizeof s->owner);
-    s->next = host->next;
-    host->next = s;
+    s = carrier->simd->positions[position] = xcalloc(1, sizeof *s);
+    s->simd = xcalloc(1, sizeof *s->simd);
+    s->simd->carrier = carrier;
+    s->worker = carrier->worker;
+    s->index = carrier->index;
+    s->channel = &carrier->worker->simd->no_channel;
+    memcpy(s->owner, carrier->owner, sizeof s->owner);
+    s->next = carrier->next;
+    carrier->next = s;
     return s;
 }
 
-static int free_seat(struct slot *host)
+/* Requests a message for a free position. Returns false if no job can join. */
+static bool join_one(struct slot *carrier)
 {
-    int seat = 1;
+    struct worker *w = carrier->worker;
+    struct slot   *s;
+    int            position = 1, queue;
 
-    while (rider_at(host, seat)->ride.is_aboard)
-        seat++;
-    return seat;
-}
-
-static void ask_for_rider(struct slot *host, int queue)
-{
-    struct worker *w = host->worker;
-    int            seat = free_seat(host);
-    struct slot   *s = rider_at(host, seat);
-
-    s->ride = (struct ride){.is_aboard = true, .queue = queue, .asked = ++w->riders->asked};
-    host->pass.aboard++;
-    child_join(seat_of(s), seat_of(host), seat, s);
-    w->riders->allowed--;
+    while ((s = virtual_slot(carrier, position))->simd->is_joined)
+        position++;
+    queue = lanes_next(s, w->simd->kind, CONSUME_TURN_MS, false);
+    if (w->depths[queue] <= 0 || !has_capacity(carrier, queue))
+        return false;
+    s->simd->is_joined = true;
+    carrier->simd->joined++;
+    child_join(executor_of(s), executor_of(carrier), position, s);
     lanes_taken(w, queue);
-    broker_get(w->broker, channel_of(w, door_of(host)), queue);
+    s->get_queue = queue;
+    s->get_number = ++w->simd->asked;
+    broker_get(w->broker, channel_of(w, door_of(s)), queue);
+    return true;
 }
 
-static void board_all(struct worker *w)
+static void fill_passes(struct worker *w)
 {
-    const struct riders *r = w->riders;
-    bool                 is_nobody_else = w->share.slots == w->slot_count && worker_busy(w) == w->slot_count;
-    bool                 is_needed = count_waiting(w, false) > 0;
-    struct slot         *host;
+    bool         is_fleet_busy = w->share.slots == w->slot_count && worker_busy(w) == w->slot_count;
+    bool         is_needed = has_other_work(w);
+    struct slot *carrier;
 
-    if (w->phase != PHASE_SERVING || w->is_paused[r->kind] || w->reserver ||
-        (!is_nobody_else && mono_ms() - r->backlog_ms < FOUND_MS))
+    if (w->phase != PHASE_SERVING || w->is_paused[w->simd->kind] || w->reserver ||
+        (!is_fleet_busy && mono_ms() - w->simd->backlog_ms < BACKLOG_MS))
         return;
-    while (r->allowed > 0 && (host = find_host(w, is_needed))) {
-        int queue = lanes_next(rider_at(host, free_seat(host)), r->kind, CONSUME_TURN_MS);
-
-        if (w->depths[queue] <= 0 || !has_room(host, queue))
-            break;
-        ask_for_rider(host, queue);
-    }
+    while (w->simd->allowed > 0 && (carrier = find_carrier(w, is_needed)) && join_one(carrier))
+        w->simd->allowed--;
 }
 
-/* The same message twice in one slot would be one owner to the store. */
+void simd_on_depths(struct worker *w)
+{
+    int64_t waiting;
+
+    if (!w->simd)
+        return;
+    waiting = lanes_ready(w, w->simd->kind, false);
+    if (!waiting || !w->simd->backlog_ms)
+        w->simd->backlog_ms = waiting ? mono_ms() : 0;
+    w->simd->allowed = (waiting * w->slot_count + w->share.slots - 1) / w->share.slots;
+    fill_passes(w);
+}
+
+/* All jobs of a pass have one owner name, so the store could not distinguish two deliveries of one message. */
 enum step simd_await(struct slot *s)
 {
-    const struct child *c = seat_of(s);
+    const struct child *c = executor_of(s);
     const struct msg   *m = s->delivery->msg;
 
     if (c->state != CHILD_READY)
         return c->state == CHILD_LEAVING ? STEP_AWAIT : STEP_RETURN;
     for (int i = 0; i < SEATS_MAX; i++) {
-        const struct slot *other = s->host->pass.seats[i];
+        const struct slot *other = s->simd->carrier->simd->positions[i];
 
-        if (other && other != s && other->delivery && strcmp(other->delivery->msg->id, m->id) == 0 &&
-            strcmp(other->delivery->msg->copy, m->copy) == 0) {
-            s->rung = retry_rung_within(TWIN_MS);
-            s->lease_epoch = m->epoch;
-            return STEP_COPY;
-        }
+        if (other && other != s && slot_has_message(other, m))
+            return slot_defer(s, DUPLICATE_MS);
     }
     return STEP_CLAIM;
 }
 
-/* ---- leaving -------------------------------------------------------------------------------- */
+/* ---- leaving ---- */
 
-static void on_stirred(uv_timer_t *timer)
+static void on_timer(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
 
     for (struct slot *s = w->slots; s; s = s->next) {
-        if (!s->ride.is_aboard || s->ride.asked || s->step != STEP_FREE || seat_of(s)->state == CHILD_LEAVING)
+        if (!s->simd->is_joined || s->get_number || s->step != STEP_FREE || executor_of(s)->state == CHILD_LEAVING)
             continue;
-        s->ride.is_aboard = false;
-        s->host->pass.aboard--;
-        child_leave(seat_of(s));
+        s->simd->is_joined = false;
+        s->simd->carrier->simd->joined--;
+        child_leave(executor_of(s));
     }
-    board_all(w);
+    fill_passes(w);
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (s->step == STEP_CARRY && !s->pass.aboard)
+        if (s->step == STEP_CARRY && !s->simd->joined)
             slot_go(s, STEP_FREE);
 }
 
 void simd_schedule(struct slot *s)
 {
-    struct riders *r = s->worker->riders;
-
-    if (r && (s->host || s->pass.aboard || has_long_job(s)))
-        uv_timer_start(&r->timer, on_stirred, 0, 0);
+    if (s->simd && (s->simd->carrier || s->simd->joined || has_long_job(s)))
+        uv_timer_start(&s->worker->simd->timer, on_timer, 0, 0);
 }
 
 static bool may_leave(const struct slot *s, int64_t now_ms)
 {
-    int count = 0;
-
-    if (!s->host || !is_running(s) || now_ms - s->claimed_ms < STAY_MS + (s->ride.is_resumed ? RESUMED_MS : 0))
-        return false;
-    for (int i = 0; i < SEATS_MAX; i++)
-        count += is_running(s->host->pass.seats[i]);
-    return count > 1;
+    return s->simd->carrier && is_running(s) && now_ms - s->claimed_ms >= STAY_MS + (s->is_resumed ? RESUMED_MS : 0) &&
+           count_running(s->simd->carrier->simd) > 1;
 }
 
 static void on_idle_slots(void *ctx, const struct store_reply *reply)
@@ -273,42 +277,26 @@ static void on_idle_slots(void *ctx, const struct store_reply *reply)
 
 void simd_tick(struct worker *w, int64_t now_ms)
 {
-    struct riders *r = w->riders;
-    bool           has_host = false, is_crowded = false;
+    struct simd *simd = w->simd;
+    bool         has_carrier = false, can_shed = false;
 
-    if (!r)
+    if (!simd)
         return;
     for (struct slot *s = w->slots; s; s = s->next) {
-        if (!s->host)
+        if (!s->simd->carrier)
             simd_share_time(s);
-        has_host = has_host || s->ride.is_aboard || has_long_job(s);
-        is_crowded = is_crowded || may_leave(s, now_ms);
+        has_carrier = has_carrier || s->simd->is_joined || has_long_job(s);
+        can_shed = can_shed || may_leave(s, now_ms);
     }
-    if (!has_host || w->phase != PHASE_SERVING || w->is_paused[r->kind] || !broker_consumer_is_up(w->broker)) {
-        r->backlog_ms = r->allowed = 0;
+    if (!has_carrier || w->phase != PHASE_SERVING || w->is_paused[simd->kind] || !broker_consumer_is_up(w->broker)) {
+        simd->backlog_ms = simd->allowed = 0;
         return;
     }
     broker_ask_depths(w->broker);
-    if (is_crowded && !r->backlog_ms && now_ms >= r->idle_ms) {
-        r->idle_ms = now_ms + STAY_MS;
-        store_idle_slots(w->store, w->kind_names[r->kind], on_idle_slots, w);
+    if (can_shed && !simd->backlog_ms && now_ms >= simd->idle_ms) {
+        simd->idle_ms = now_ms + STAY_MS;
+        store_idle_slots(w->store, w->kind_names[simd->kind], on_idle_slots, w);
     }
-}
-
-/* ---- what the broker says ------------------------------------------------------------------- */
-
-void simd_on_depths(struct worker *w)
-{
-    struct riders *r = w->riders;
-    int64_t        waiting;
-
-    if (!r)
-        return;
-    waiting = count_waiting(w, true);
-    if (!waiting || !r->backlog_ms)
-        r->backlog_ms = waiting ? mono_ms() : 0;
-    r->allowed = (waiting * w->slot_count + w->share.slots - 1) / w->share.slots;
-    board_all(w);
 }
 
 void riders_on_got(struct worker *w, int door, struct delivery *taken)
@@ -316,68 +304,76 @@ void riders_on_got(struct worker *w, int door, struct delivery *taken)
     struct slot *first = NULL;
 
     for (struct slot *s = w->slots; s; s = s->next)
-        if (s->ride.asked && door_of(s) == door && (!first || s->ride.asked < first->ride.asked))
+        if (s->get_number && door_of(s) == door && (!first || s->get_number < first->get_number))
             first = s;
     if (!first) { /* of a channel that was lost since */
         delivery_free(taken);
         return;
     }
-    first->ride.asked = 0;
+    first->get_number = 0;
     simd_schedule(first);
     if (taken)
         slot_deliver(first, taken);
     else
-        w->depths[first->ride.queue] = 0;
+        w->depths[first->get_queue] = 0;
 }
 
 void riders_queue_gone(struct worker *w, int queue)
 {
     for (struct slot *s = w->slots; s; s = s->next)
-        if (s->host && s->delivery && s->ride.queue == queue)
+        if (simd_is_virtual(s) && s->delivery && s->get_queue == queue)
             slot_queue_gone(s, s->delivery->channel);
 }
 
-void riders_on_ready(struct worker *w, int door) { w->riders->is_door_open[door] = true; }
+void riders_on_ready(struct worker *w, int door) { w->simd->is_door_open[door] = true; }
 
 void riders_on_lost(struct worker *w, int door)
 {
-    w->riders->is_door_open[door] = false;
+    w->simd->is_door_open[door] = false;
     for (struct slot *s = w->slots; s; s = s->next) {
         if (door_of(s) == door)
-            s->ride.asked = 0;
+            s->get_number = 0;
         slot_channel_lost(s, channel_of(w, door));
         simd_schedule(s);
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------- */
+/* ---- setup ---- */
 
-void simd_open(struct worker *w)
+int simd_open(struct worker *w)
 {
     int kind = 0, capacity;
 
     while (kind < w->kind_count && !w->kinds[kind]->pass_jobs)
         kind++;
     if (kind == w->kind_count || w->is_once)
-        return;
+        return 0;
     capacity = w->settings->pass_jobs ? (int)w->settings->pass_jobs : w->kinds[kind]->pass_jobs();
     if (capacity == 1)
-        return;
-    w->riders = xcalloc(1, sizeof *w->riders);
-    w->riders->kind = w->riders->no_channel.kind = kind;
-    w->riders->capacity = capacity;
-    w->door_count = w->slot_count < DOORS_MAX ? w->slot_count : DOORS_MAX;
+        return 0;
+    w->simd = xcalloc(1, sizeof *w->simd);
+    w->simd->kind = w->simd->no_channel.kind = kind;
+    w->simd->capacity = capacity;
     w->child_configs[kind_programs[w->kind_ids[kind]]].positions = SEATS_MAX;
-    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        s->pass.seats[0] = s;
-    uv_timer_init(w->loop, &w->riders->timer);
-    w->riders->timer.data = w;
+    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
+        s->simd = xcalloc(1, sizeof *s->simd);
+        s->simd->positions[0] = s;
+    }
+    uv_timer_init(w->loop, &w->simd->timer);
+    w->simd->timer.data = w;
+    return w->slot_count < GET_CHANNELS ? w->slot_count : GET_CHANNELS;
 }
 
 void simd_free(struct worker *w)
 {
-    for (int i = 0; w->riders && i < w->slot_count; i++)
-        for (int seat = 1; seat < SEATS_MAX; seat++)
-            free(w->slots[i].pass.seats[seat]);
-    free(w->riders);
+    for (int i = 0; w->simd && i < w->slot_count; i++) {
+        struct simd_slot *pass = w->slots[i].simd;
+
+        for (int position = 1; position < SEATS_MAX && pass->positions[position]; position++) {
+            free(pass->positions[position]->simd);
+            free(pass->positions[position]);
+        }
+        free(pass);
+    }
+    free(w->simd);
 }

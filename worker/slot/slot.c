@@ -130,6 +130,19 @@ static void settle_state(struct slot *s, enum store_answer answer)
         checkpoints_end(s);
 }
 
+/* The claim was refused, because the sender is at its limit of slots. */
+static enum step after_limit(struct slot *s, int64_t epoch)
+{
+    if (lanes_on_limit(s->worker, s->delivery)) {
+        consumers_after(s, simd_is_carrying(s)); /* before the requeue, or the message would come again */
+        return STEP_RETURN;
+    }
+    s->copy_reason = COPY_REROUTE;
+    s->rung = 0;
+    s->lease_epoch = epoch;
+    return STEP_COPY;
+}
+
 /* Every answer about the attempt but that of renew comes through here. */
 static void on_answer(void *ctx, const struct store_reply *reply)
 {
@@ -145,7 +158,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         return;
     }
     if (reply->is_limited) {
-        slot_go(s, lanes_refused(s, reply->epoch));
+        slot_go(s, after_limit(s, reply->epoch));
         return;
     }
     while (move < moves + MOVE_COUNT && (move->at != s->step || move->answer != reply->answer))
@@ -164,7 +177,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         if (s->step == STEP_SPLIT) {
             s->rung = retry_rung_within(reply->wait_ms);
             s->claimed_ms = 0; /* the job is its members' from here */
-            s->is_split = !reply->is_other_cut;
+            s->copy_reason = reply->is_other_cut ? COPY_DELAY : COPY_TILED;
         }
         break;
     case STORE_STALE:
@@ -190,14 +203,17 @@ static enum step enter_free(struct slot *s)
     lanes_charge_slot(s, mono_ms());
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_ackable = s->is_detached = s->is_second = s->is_dead = s->is_split = s->is_paused = s->is_astray = false;
+    s->is_ackable = s->is_detached = s->is_second = s->is_dead = false;
+    s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
     checkpoints_end(s);
     order_free(&s->order);
     s->order = (struct order){0};
     simd_schedule(s);
-    if (s->host || s->pass.aboard)
-        return s->host ? STEP_FREE : STEP_CARRY;
+    if (simd_is_virtual(s))
+        return STEP_FREE;
+    if (simd_is_carrying(s))
+        return STEP_CARRY;
     multislot_release(s);
     s->channel->idle_ms = mono_ms();
     if (multislot_offer(s))
@@ -227,7 +243,7 @@ static enum step enter_await(struct slot *s)
     if (s->worker->phase != PHASE_SERVING)
         return STEP_RETURN;
     s->is_second = false;
-    if (s->host)
+    if (simd_is_virtual(s))
         return simd_await(s);
     if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
@@ -344,16 +360,19 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
 
 static enum step enter_copy(struct slot *s)
 {
-    enum broker_target later = s->is_astray ? BROKER_TO_DUE : BROKER_TO_DELAY;
-    struct msg        *copy;
+    static const enum broker_target targets[] = {[COPY_DELAY] = BROKER_TO_DELAY,
+                                                 [COPY_TILED] = BROKER_TO_DELAY,
+                                                 [COPY_RESUME] = BROKER_TO_WORK,
+                                                 [COPY_REROUTE] = BROKER_TO_DUE};
+    struct msg                     *copy;
 
     if (!s->claimed_ms && !s->is_ackable)
         return STEP_FREE; /* not ours, and the broker delivers it again anyway */
     copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
-    if (s->is_split)
+    if (s->copy_reason == COPY_TILED)
         tell_cut(s, copy);
     s->is_asked = true;
-    broker_publish(s->worker->broker, copy, s->is_paused ? BROKER_TO_WORK : later, s->rung, CONFIRM_MS, on_copied, s);
+    broker_publish(s->worker->broker, copy, targets[s->copy_reason], s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);
     return STEP_COPY;
 }
@@ -370,11 +389,11 @@ static enum step enter_ack(struct slot *s)
     if (s->is_dead)
         return STEP_BURY;
     child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
-    if (s->claimed_ms && !s->host && !s->pass.aboard)
+    if (s->claimed_ms && !simd_is_virtual(s) && !simd_is_carrying(s))
         prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
         worker_stop(s->worker);
-    consumers_after(s); /* first: behind the ack the next message comes at once */
+    consumers_after(s, simd_is_carrying(s)); /* first: behind the ack the next message comes at once */
     if (s->is_ackable)
         broker_ack(s->worker->broker, s->delivery);
     return STEP_FREE;
@@ -389,7 +408,8 @@ static enum step enter_drain(struct slot *s)
 
 static enum step enter_pause(struct slot *s)
 {
-    s->is_asked = s->is_paused = true;
+    s->is_asked = true;
+    s->copy_reason = COPY_RESUME;
     store_drain(s->worker->store, &s->lease, true, on_answer, s);
     return STEP_PAUSE;
 }
@@ -449,17 +469,27 @@ void slot_go(struct slot *s, enum step step)
     } while (next != step);
 }
 
+enum step slot_defer(struct slot *s, int64_t wait_ms)
+{
+    s->rung = retry_rung_within(wait_ms);
+    s->lease_epoch = s->delivery->msg->epoch;
+    return STEP_COPY;
+}
+
+bool slot_has_message(const struct slot *s, const struct msg *m)
+{
+    return s->delivery && strcmp(s->delivery->msg->id, m->id) == 0 && strcmp(s->delivery->msg->copy, m->copy) == 0;
+}
+
 /* ---- what happens to it ------------------------------------------------------ */
 
 /* The slot that still runs the job of this message, and has lost the channel that brought it. A rider has no channel
  * to give for that of a slot. */
 static struct slot *find_owner(const struct worker *w, const struct delivery *d)
 {
-    const struct msg *m = d->msg;
-
     for (struct slot *s = w->slots; s; s = s->next)
-        if (s->is_detached && !s->is_ackable && (!s->host || d->channel >= w->slot_count + w->hand_count) &&
-            strcmp(s->delivery->msg->id, m->id) == 0 && strcmp(s->delivery->msg->copy, m->copy) == 0)
+        if (s->is_detached && !s->is_ackable && (!simd_is_virtual(s) || d->channel >= w->slot_count + w->hand_count) &&
+            slot_has_message(s, d->msg))
             return s;
     return NULL;
 }
@@ -566,7 +596,7 @@ static void tick_children(struct slot *s, int64_t now_ms)
 
 void slot_tick(struct slot *s, int64_t now_ms)
 {
-    if (s->worker->phase == PHASE_SERVING || s->host)
+    if (s->worker->phase == PHASE_SERVING || simd_is_virtual(s))
         tick_children(s, now_ms);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);

@@ -7,6 +7,10 @@
 
 /* Enters a step, and the following ones until one has to wait. */
 void slot_go(struct slot *s, enum step step);
+/* Returns STEP_COPY, prepared to send the unclaimed message through a delay queue. */
+enum step slot_defer(struct slot *s, int64_t wait_ms);
+bool      slot_has_message(const struct slot *s, const struct msg *m); /* the same job and copy header */
+
 void slot_deliver(struct slot *s, struct delivery *taken);
 void slot_channel_lost(struct slot *s, int channel);
 void slot_queue_gone(struct slot *s, int channel);
