@@ -29,8 +29,11 @@ LAYERS = {
     ],
     "worker": [
         "main parts",
-        "report/ executor/",
+        "dispatch report/ executor/",
+        "slot/",
+        "inbox/",
         "*",
+        "process/",
         "frame",
     ],
     "cli": [

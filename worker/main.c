@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/net/health.h"
 #include "common/store/tally.h"
+#include "worker/dispatch.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/inbox/prefetch.h"
@@ -23,7 +24,6 @@
 #include "worker/report/watch.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/memory.h"
-#include "worker/slot/multislot.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -49,7 +49,7 @@ static void on_left(void *ctx, const struct store_reply *reply)
     finish(ctx);
 }
 
-void worker_check_end(struct worker *w)
+static void check_end(struct worker *w)
 {
     if (w->phase != PHASE_GRACE && w->phase != PHASE_HANDBACK)
         return;
@@ -61,35 +61,13 @@ void worker_check_end(struct worker *w)
     store_leave(w->store, w->id, on_left, w);
 }
 
-static void stop_slots(struct worker *w, bool is_forced)
-{
-    for (struct slot *s = w->slots; s; s = s->next)
-        slot_stop(s, is_forced);
-    if (is_forced)
-        bundles_requeue(w);
-    worker_check_end(w);
-}
-
 static void hand_back(struct worker *w)
 {
     log_event(EVENT_WORKER_HANDS_BACK, LOG_TEXT("worker", w->id));
     w->phase = PHASE_HANDBACK;
     w->phase_end_ms = mono_ms() + HANDBACK_MS;
-    stop_slots(w, true);
-}
-
-void worker_stop(struct worker *w)
-{
-    if (w->phase == PHASE_SERVING) {
-        log_event(EVENT_WORKER_STOPS, LOG_TEXT("worker", w->id), LOG_INT("grace_s", w->settings->grace_s));
-        w->phase = PHASE_GRACE;
-        w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
-        consumers_stop(w);
-        prefetch_suspend(w);
-        stop_slots(w, false);
-    } else if (w->phase == PHASE_GRACE) {
-        hand_back(w);
-    }
+    slots_stop(w, true);
+    bundles_requeue(w);
 }
 
 /* ---- what comes in --------------------------------------------------------------- */
@@ -120,7 +98,9 @@ static void on_signal(uv_signal_t *handle, int number)
     struct worker *w = handle->data;
 
     if (number != SIGCHLD) {
-        worker_stop(w);
+        if (w->phase == PHASE_GRACE)
+            hand_back(w);
+        slots_drain(w);
         return;
     }
     for (int i = 0; i < w->slot_count; i++)
@@ -169,102 +149,29 @@ static void on_tick(uv_timer_t *timer)
         finish(w);
 }
 
-static void wake_all(struct worker *w)
-{
-    for (struct slot *s = w->slots; s; s = s->next)
-        slot_wake(s);
-}
-
-static void on_publisher(void *ctx, bool is_up)
-{
-    struct worker *w = ctx;
-
-    if (!is_up)
-        return;
-    wake_all(w);
-    successor_tick(w);
-}
-
 static void on_store(void *ctx, bool is_up)
 {
     if (!is_up)
         return;
-    wake_all(ctx);
+    slots_wake(ctx);
     environments_report(ctx);
 }
 
-/* Behind the channels of the slots are those of the hands, then those of riders. */
-static int hand_of(const struct worker *w, int channel) { return channel - w->slot_count; }
-
-static int door_of(const struct worker *w, int channel) { return hand_of(w, channel) - w->hand_count; }
-
-static void on_channel_ready(void *ctx, int channel)
-{
-    if (hand_of(ctx, channel) < 0)
-        consumers_on_ready(ctx, channel);
-    else if (door_of(ctx, channel) >= 0)
-        riders_on_ready(ctx, door_of(ctx, channel));
-    else
-        hands_on_ready(ctx, hand_of(ctx, channel));
-}
-
-static void on_channel_lost(void *ctx, int channel)
-{
-    if (hand_of(ctx, channel) < 0)
-        consumers_on_lost(ctx, channel);
-    else if (door_of(ctx, channel) >= 0)
-        riders_on_lost(ctx, door_of(ctx, channel));
-    else
-        hands_on_lost(ctx, hand_of(ctx, channel));
-}
-
-static void on_consuming(void *ctx, int channel, int queue)
-{
-    if (hand_of(ctx, channel) < 0)
-        consumers_on_confirmed(ctx, channel, queue);
-    else
-        hands_on_confirmed(ctx, hand_of(ctx, channel));
-}
-
-static void on_idle(void *ctx, int channel, bool by_broker)
-{
-    if (hand_of(ctx, channel) < 0)
-        consumers_on_idle(ctx, channel, by_broker);
-    else if (door_of(ctx, channel) >= 0)
-        riders_on_got(ctx, door_of(ctx, channel), NULL);
-    else
-        hands_on_idle(ctx, hand_of(ctx, channel), by_broker);
-}
-
-static void on_delivery(void *ctx, struct delivery *taken)
-{
-    struct worker *w = ctx;
-
-    if (hand_of(w, taken->channel) < 0)
-        slot_deliver(w->channels[taken->channel].slot, taken);
-    else if (door_of(w, taken->channel) >= 0)
-        riders_on_got(w, door_of(w, taken->channel), taken);
-    else
-        hands_on_delivery(w, hand_of(w, taken->channel), taken);
-}
-
-static const struct broker_events broker_events = {
-    .publisher = on_publisher,
-    .consumer = consumers_on_up,
-    .channel_ready = on_channel_ready,
-    .channel_lost = on_channel_lost,
-    .consuming = on_consuming,
-    .idle = on_idle,
-    .delivery = on_delivery,
-    .depths = consumers_on_depths,
-};
 static const struct store_events store_events = {.state = on_store};
 
 /* ---- the start -------------------------------------------------------------------- */
 
-static void on_turn(uv_prepare_t *turn)
+/* After the poll, so that a claim leaves in one write with the calls that freed its slot. */
+static void after_poll(uv_check_t *handle)
 {
-    multislot_free_released(turn->data);
+    dispatch_run(handle->data);
+    check_end(handle->data);
+}
+
+static void before_poll(uv_prepare_t *handle)
+{
+    dispatch_run(handle->data);
+    check_end(handle->data);
     log_flush();
 }
 
@@ -279,9 +186,11 @@ static void start_signals_and_tick(struct worker *w)
         w->signals[i].data = w;
         uv_signal_start(&w->signals[i], on_signal, numbers[i]);
     }
-    uv_prepare_init(w->loop, &w->turn);
-    w->turn.data = w;
-    uv_prepare_start(&w->turn, on_turn);
+    uv_check_init(w->loop, &w->check);
+    uv_prepare_init(w->loop, &w->prepare);
+    w->check.data = w->prepare.data = w;
+    uv_check_start(&w->check, after_poll);
+    uv_prepare_start(&w->prepare, before_poll);
     uv_timer_init(w->loop, &w->tick_timer);
     w->tick_timer.data = w;
     uv_timer_start(&w->tick_timer, on_tick, TICK_MS, TICK_MS);
@@ -301,6 +210,7 @@ static enum err start(struct worker *w, struct fault *why)
     if (getrandom(w->dice, sizeof w->dice, 0) != (ssize_t)sizeof w->dice)
         return fault_set(why, ERR_IO, "no random numbers");
     beat_open(w);
+    dispatch_open(w);
     start_signals_and_tick(w);
     memory_open(w);
     environments_open(w);
@@ -313,7 +223,7 @@ static enum err start(struct worker *w, struct fault *why)
     e = parts_connect_store(w, &store_events, why);
     if (e)
         return e;
-    e = parts_connect_broker(w, &broker_events, why);
+    e = parts_connect_broker(w, &dispatch_broker_events, why);
     return e ? e : watch_open(w, why);
 }
 

@@ -14,9 +14,9 @@
 #include "common/clock.h"
 #include "common/job/bundle.h"
 #include "common/textfile.h"
+#include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
-#include "worker/inbox/prefetch.h"
 #include "worker/process/cpus.h"
 #include "worker/report/environments.h"
 #include "worker/slot/attempt.h"
@@ -134,10 +134,8 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .positions = 1,
         };
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
-    w->channels = xcalloc((size_t)w->slot_count, sizeof *w->channels);
     consumers_open(w);
-    hands_open(w);
-    w->door_count = simd_open(w);
+    channels_open(w, simd_open(w));
     for (int i = 0; i < w->slot_count; i++) {
         struct slot *s = &w->slots[i];
         s->worker = w;
@@ -218,7 +216,7 @@ enum err parts_connect_broker(struct worker *w, const struct broker_events *even
           .kind_count = w->queue_count,
           .is_quorum = w->settings->queue_type == QUEUE_TYPE_QUORUM,
           .heartbeat_s = (int)w->settings->heartbeat_s,
-          .channels = w->slot_count + w->hand_count + w->door_count,
+          .channels = w->channel_count,
     };
 
     return broker_start(w->loop, &config, events, w, &w->broker, why);
@@ -234,7 +232,6 @@ void parts_close_slots(struct worker *w)
         checkpoints_end(s);
         order_free(&s->order);
         delivery_free(s->delivery);
-        delivery_free(s->waiting);
         buf_free(&s->usage.report);
     }
     bundles_free(w);
@@ -246,8 +243,7 @@ void parts_free(struct worker *w)
     simd_free(w);
     free(w->slots);
     free(w->output_buffer);
-    free(w->channels);
-    hands_free(w);
+    channels_free(w);
     lanes_free(w);
     for (int i = 0; i < LISTS; i++) {
         commands_free(w->lists[i]);

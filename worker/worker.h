@@ -42,15 +42,29 @@ enum channel_state {
     CHANNEL_STOPPING,  /* broker_unconsume was called */
 };
 
+enum channel_role {
+    CHANNEL_SLOT,   /* a slot's own consumer (consume.c) */
+    CHANNEL_BUNDLE, /* prefetches a bundle (prefetch.c) */
+    CHANNEL_SINGLE, /* prefetches a single job */
+    CHANNEL_GET,    /* has no consumer: virtual slots send basic.get (simd.c) */
+};
+
 struct channel {
     int                number;
+    enum channel_role  role;
     enum channel_state state;
-    bool               is_served; /* had a confirmed consumer and is not meant to stop: counts as ready */
-    int                kind;      /* consumed, about to be, or last */
-    int                queue;     /* of that kind, as the broker numbers them; lanes.c */
-    int64_t            since_ms;  /* when its first consumer in a row at this queue was confirmed, mono; 0: none yet */
-    int64_t            idle_ms;   /* since when its slot has nothing to do, mono */
-    struct slot       *slot;
+    int                kind;       /* the current, next or last one */
+    int                queue;      /* of the last consumer, as the broker numbers queues */
+    struct delivery   *held;       /* owned; waits for a slot */
+    int64_t            held_ms;    /* mono: when the last one arrived */
+    struct slot       *slot;       /* SLOT, else NULL */
+    bool               is_served;  /* SLOT: had a confirmed consumer and is not meant to stop */
+    int64_t            since_ms;   /* SLOT, mono: the start of its turn at this queue; 0: not confirmed yet */
+    int64_t            idle_ms;    /* SLOT, mono: since when its slot is free */
+    int                rank;       /* BUNDLE: its index among those of its kind */
+    bool               is_enabled; /* SINGLE: by a short job */
+    int64_t            retry_ms;   /* BUNDLE, SINGLE, mono: no consumer before then */
+    int64_t            gets;       /* GET: requests so far */
 };
 
 enum step {
@@ -85,18 +99,6 @@ enum space {
     SPACE_CHECKED,  /* room was made, as far as the size is known */
     SPACE_HOPELESS, /* all fetched results would not be enough */
     SPACE_MISSED,   /* the attempt has found the disk full */
-};
-
-/* prefetch.c: a channel beside those of the slots. */
-struct hand {
-    enum channel_state state;
-    int                kind;
-    int                number;    /* of those for bundles of this kind */
-    bool               is_single; /* for messages of single jobs, else for bundles */
-    bool               is_wanted; /* is_single: the kind has short ones */
-    struct delivery   *held;      /* owned: waits for a slot */
-    int64_t            held_ms;   /* mono */
-    int64_t            rest_ms;   /* mono: no consumer before */
 };
 
 /* output.c: what the program of the last attempt has printed, and how much of it the store has. */
@@ -155,13 +157,10 @@ struct slot {
     enum step         step;
     bool              is_asked;    /* an answer of the store or the broker is under way for this step */
     int64_t           again_ms;    /* > 0: the step is to be done again then (mono), or sooner when things come up */
-    struct delivery  *delivery;    /* owned; NULL while FREE and BUNDLE */
-    struct delivery  *waiting;     /* owned; BUNDLE: came to the slot's own channel meanwhile, and is next */
-    int64_t           waiting_ms;  /* mono: since when */
+    struct delivery   *delivery;    /* owned; NULL while FREE and BUNDLE */
     struct bundle    *bundle;      /* BUNDLE: which; it is in the worker's list */
     struct slot       *reserved_by; /* LENT: whose job takes it; NULL: that is over */
     int64_t            requeue_ms;  /* mono: AWAIT, while it gathers slots: its message goes back then */
-    bool              is_ackable;  /* the channel that brought the delivery still stands */
     bool              is_detached; /* the broker has given up our delivery; the store is told */
     bool              is_second;   /* of the claim */
     bool              is_dead;     /* a copy is owed to the dead queue */
@@ -232,11 +231,10 @@ struct worker {
     int                  queue_count;
     int                  slot_count;
     struct slot         *slots;
-    struct channel      *channels; /* as many */
-    struct hand         *hands;    /* their channels are behind those of the slots */
-    int                  hand_count;
-    struct simd            *simd;       /* owned; NULL: no jobs share a pass here */
-    int                  door_count; /* their channels, behind those of the hands */
+    struct channel         *channels; /* by role; the first slot_count are those of the slots */
+    int                     channel_count;
+    bool                    needs_dispatch; /* a slot or an executor may have become free */
+    struct simd            *simd;           /* owned; NULL: no jobs share a pass here */
     bool                    is_prefetch_suspended;
     uv_timer_t           hold_timer;
     struct bundle       *bundles;           /* owned: all that are not settled */
@@ -247,16 +245,15 @@ struct worker {
     struct lanes        *lanes;             /* owned, by kind */
     bool                    is_reporting_lanes;
     int64_t              lanes_ms; /* mono: when the store is told of them next */
-    bool                 is_paused[KIND_COUNT];
-    int64_t              heard_ms[KIND_COUNT]; /* mono: when that was */
-    struct slot            *reserver;             /* in AWAIT: each slot that becomes free is lent to it; NULL: none */
-    bool                 has_returned;         /* some slots in LENT are lent to nobody any more */
+    bool                    is_paused[KIND_COUNT];
+    struct slot            *reserver;              /* in AWAIT: each slot that becomes free is lent to it; NULL: none */
     int64_t                 active_ms[KIND_COUNT]; /* mono: the last worker_touch */
     uv_timer_t           poll_timer;
     int64_t              poll_ms;
     int64_t              check_ms; /* mono: the depths are asked for then at the latest */
     uv_timer_t           tick_timer;
-    uv_prepare_t         turn; /* of the loop */
+    uv_prepare_t            prepare;
+    uv_check_t              check;
     uv_timer_t           memory_timer;
     int64_t              memory_limit; /* bytes that the container may take; not above 0: it has no limit */
     uv_signal_t          signals[3];
@@ -288,9 +285,5 @@ void worker_set_served(struct worker *w, int count);
 
 /* Checks the BLAS kernel that the first executor reports. True: all executors are restarted with a better one. */
 bool worker_see_kernel(struct worker *w, const char *name);
-
-/* main.c */
-void worker_stop(struct worker *w);
-void worker_check_end(struct worker *w);
 
 #endif

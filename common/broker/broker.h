@@ -141,7 +141,10 @@ void broker_get(struct broker *b, int channel, int queue);
  * come before the idle event. */
 void broker_unconsume(struct broker *b, int channel);
 
-/* Settles the delivery with the broker; d is borrowed. */
+/* False once the channel that delivered d is gone, which can be just before the event channel_lost. */
+bool broker_can_ack(const struct broker *b, const struct delivery *d);
+
+/* Settles the delivery with the broker, if it can be acked; d is borrowed. */
 void broker_ack(struct broker *b, const struct delivery *d);
 void broker_nack(struct broker *b, const struct delivery *d, bool requeue);
 

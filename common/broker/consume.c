@@ -386,12 +386,18 @@ void consume_end(struct broker *b, int channel)
     ch->state = CHAN_STOPPING;
 }
 
-/* Nothing is sent if the channel that delivered d is gone. */
+bool broker_can_ack(const struct broker *b, const struct delivery *d)
+{
+    const struct chan *ch = &b->consumer.chans[d->channel];
+
+    return d->generation == ch->generation && ch->state != CHAN_CLOSED && ch->state != CHAN_OPENING;
+}
+
 static void settle(struct broker *b, const struct delivery *d, amqp_method_number_t method, void *decoded)
 {
     struct chan *ch = &b->consumer.chans[d->channel];
 
-    if (d->generation != ch->generation || ch->state == CHAN_CLOSED || ch->state == CHAN_OPENING)
+    if (!broker_can_ack(b, d))
         return;
     if (d->tag == ch->held_tag)
         ch->held_tag = 0;

@@ -12,16 +12,14 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "worker/inbox/channel.h"
 #include "worker/inbox/consume_pick.h"
 #include "worker/inbox/lanes.h"
 #include "worker/inbox/prefetch.h"
-#include "worker/slot/simd.h"
-#include "worker/slot/slot.h"
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
-#define CHECK_MS 4000  /* also without a choice: by the depths a consumer is found that the broker has forgotten */
-#define SILENT_MS 5000 /* a queue that does not say its length for so long may have nobody to serve it */
+#define CHECK_MS 4000 /* also without a choice: by the depths a consumer is found that the broker has forgotten */
 
 /* ---- what is known ------------------------------------------------------------ */
 
@@ -64,14 +62,6 @@ static bool is_covered(const struct worker *w)
     return true;
 }
 
-static bool is_all_busy(const struct worker *w)
-{
-    for (const struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (s->step == STEP_FREE)
-            return false;
-    return true;
-}
-
 /* ---- asking for depths ----------------------------------------------------------- */
 
 static void on_poll(uv_timer_t *timer);
@@ -89,7 +79,7 @@ static void on_poll(uv_timer_t *timer)
 
     if (w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) || is_covered(w))
         return; /* started again by the next message, or when the broker is back */
-    if (is_all_busy(w))
+    if (worker_busy(w) == w->slot_count)
         w->poll_ms = POLL_CAP_MS;
     broker_ask_depths(w->broker);
     poll_in(w, w->poll_ms);
@@ -98,7 +88,8 @@ static void on_poll(uv_timer_t *timer)
 
 void consumers_tick(struct worker *w, int64_t now_ms)
 {
-    if (now_ms < w->check_ms || w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) || is_all_busy(w))
+    if (now_ms < w->check_ms || w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) ||
+        worker_busy(w) == w->slot_count)
         return;
     w->check_ms = now_ms + CHECK_MS;
     broker_ask_depths(w->broker);
@@ -112,27 +103,17 @@ static void poll_soon(struct worker *w)
 
 /* ---- channels ---------------------------------------------------------------------- */
 
-static void set_served(struct worker *w, struct channel *c, bool is_served)
-{
-    if (c->is_served == is_served)
-        return;
-    c->is_served = is_served;
-    worker_set_served(w, w->served_count + (is_served ? 1 : -1));
-}
-
 /* Takes the consumer away; the channel's kind is where it goes next. */
 static void leave(struct worker *w, struct channel *c, int next)
 {
-    c->state = CHANNEL_STOPPING;
+    channel_cancel(w, c);
     c->kind = next;
-    broker_unconsume(w->broker, c->number);
 }
 
 static void stop(struct worker *w, struct channel *c)
 {
-    if (c->state == CHANNEL_STARTING || c->state == CHANNEL_CONSUMING)
-        leave(w, c, c->kind);
-    set_served(w, c, false);
+    channel_cancel(w, c);
+    channel_set_served(w, c, false);
 }
 
 void consumers_open(struct worker *w)
@@ -140,10 +121,6 @@ void consumers_open(struct worker *w)
     lanes_open(w);
     for (int i = 0; i < w->kind_count; i++)
         w->ready[i] = BROKER_NOT_KNOWN;
-    for (int i = 0; i < w->slot_count; i++) {
-        w->channels[i] = (struct channel){.number = i, .kind = i % w->kind_count, .slot = &w->slots[i]};
-        w->slots[i].channel = &w->channels[i];
-    }
     uv_timer_init(w->loop, &w->poll_timer);
     w->poll_timer.data = w;
 }
@@ -155,28 +132,26 @@ void consumers_slot(struct slot *s)
     struct outlook  outlook;
     int             kind, queue;
 
-    if (c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING)
+    if (c->role != CHANNEL_SLOT || c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING)
         return;
     kind = consume_pick_first(look(s, &outlook), c->kind);
     if (kind < 0 || !child_is_at_hand(slot_child(s, kind)))
         return; /* again when an executor is ready */
-    c->state = CHANNEL_STARTING;
     c->idle_ms = mono_ms();
     queue = lanes_next(s, kind, CONSUME_TURN_MS, true);
-    if (queue != c->queue) /* else its turn goes on: hands that shut again and again would make it last for ever */
+    if (queue != c->queue) /* else its turn goes on: repeated suspends of the prefetch would make it endless */
         c->since_ms = 0;
-    c->queue = queue;
     c->kind = kind;
-    broker_consume(w->broker, c->number, c->queue);
+    channel_consume(w, c, queue);
 }
 
 void consumers_taken(struct worker *w, int channel)
 {
+    const struct channel *c = &w->channels[channel];
+
     if (!has_choice(w))
         return;
-    if (channel < w->slot_count) {
-        const struct channel *c = &w->channels[channel];
-
+    if (c->role == CHANNEL_SLOT) {
         w->ready[c->kind] -= w->ready[c->kind] > 0;
         lanes_taken(w, c->queue);
     }
@@ -186,19 +161,15 @@ void consumers_taken(struct worker *w, int channel)
 
 void consumers_adopt(struct slot *s, int channel)
 {
-    struct worker   *w = s->worker;
-    struct slot     *other = channel < w->slot_count ? w->channels[channel].slot : s;
-    struct delivery *waiting = other->waiting;
+    struct channel *c = &s->worker->channels[channel];
+    struct slot    *other = c->slot;
 
-    if (other == s)
+    if (!other || other == s)
         return;
     other->channel = s->channel;
     other->channel->slot = other;
-    other->waiting = s->waiting;
-    other->waiting_ms = s->waiting_ms;
-    s->channel = &w->channels[channel];
-    s->channel->slot = s;
-    s->waiting = waiting;
+    s->channel = c;
+    c->slot = s;
     consumers_slot(other);
 }
 
@@ -209,7 +180,7 @@ void consumers_after(struct slot *s, bool is_carrying)
     struct outlook  outlook;
     int             next;
     int64_t         now_ms = mono_ms();
-    /* To its riders, or to what the hands had to give back: the next message would come before that. */
+    /* The next message must not pass shared jobs, or messages that the prefetch had to requeue. */
     bool is_promised = is_carrying || w->is_prefetch_suspended;
 
     if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
@@ -233,19 +204,6 @@ void consumers_suspend(struct slot *s, const struct child *c)
         poll_soon(w);
 }
 
-void consumers_put_back(struct slot *s)
-{
-    struct channel *c = s->channel;
-
-    if (!s->waiting)
-        return;
-    if (c->state == CHANNEL_STARTING || c->state == CHANNEL_CONSUMING)
-        leave(s->worker, c, c->kind);
-    broker_nack(s->worker->broker, s->waiting, true);
-    delivery_free(s->waiting);
-    s->waiting = NULL;
-}
-
 void consumers_stop(struct worker *w)
 {
     uv_timer_stop(&w->poll_timer);
@@ -253,9 +211,7 @@ void consumers_stop(struct worker *w)
         stop(w, &w->channels[i]);
 }
 
-/* ---- what the broker says ------------------------------------------------------------ */
-
-void consumers_look(struct worker *w)
+void consumers_poll(struct worker *w)
 {
     broker_ask_depths(w->broker);
     poll_soon(w);
@@ -264,59 +220,11 @@ void consumers_look(struct worker *w)
 void consumers_on_up(void *ctx, bool is_up)
 {
     if (is_up && has_choice(ctx))
-        consumers_look(ctx); /* before the first consumer: it should go where work waits */
+        consumers_poll(ctx); /* before the first consumer: it should go where work waits */
 }
 
-void consumers_on_ready(void *ctx, int channel)
-{
-    struct worker *w = ctx;
-
-    w->channels[channel].state = CHANNEL_IDLE;
-    consumers_slot(w->channels[channel].slot);
-}
-
-void consumers_on_lost(void *ctx, int channel)
-{
-    struct worker  *w = ctx;
-    struct channel *c = &w->channels[channel];
-
-    c->state = CHANNEL_AWAY;
-    set_served(w, c, false);
-    for (int i = 0; i < w->slot_count; i++)
-        slot_channel_lost(&w->slots[i], channel);
-}
-
-void consumers_on_confirmed(void *ctx, int channel, int queue)
-{
-    struct worker  *w = ctx;
-    struct channel *c = &w->channels[channel];
-
-    if (c->state != CHANNEL_STARTING)
-        return; /* it is to stop already */
-    c->state = CHANNEL_CONSUMING;
-    c->queue = queue;
-    c->since_ms = c->since_ms ? c->since_ms : mono_ms();
-    set_served(w, c, true);
-}
-
-void consumers_on_idle(void *ctx, int channel, bool by_broker)
-{
-    struct worker  *w = ctx;
-    struct channel *c = &w->channels[channel];
-
-    c->state = CHANNEL_IDLE;
-    if (by_broker) {
-        log_event(EVENT_QUEUE_GONE, LOG_TEXT("kind", w->kind_names[c->kind]), LOG_INT("channel", channel));
-        set_served(w, c, false);
-        for (int i = 0; i < w->slot_count; i++)
-            slot_queue_gone(&w->slots[i], channel);
-        riders_queue_gone(w, c->queue);
-    }
-    consumers_slot(c->slot);
-}
-
-/* Moves idle consumers to where work waits; first those that another idle slot can stand in for. */
-static void spread(struct worker *w)
+/* First moves the consumers that another idle slot can stand in for. */
+void consumers_spread(struct worker *w)
 {
     struct outlook outlook;
     int            next;
@@ -337,40 +245,32 @@ static void spread(struct worker *w)
         }
 }
 
-/* A queue that was deleted, and is declared again before the broker finds the time to cancel its consumers, never has
- * them cancelled nor served (seen with quorum queues of 3.10): so no consumer is left on it, and what was delivered
- * from it is rescued. */
-static void abandon(struct worker *w, int kind)
+/* ---- paused kinds ---- */
+
+/* Running jobs continue, and the channels stay served: the worker is ready while it waits for the resume. */
+void consumers_pause(struct worker *w, int kind, bool is_paused)
 {
-    for (int i = 0; i < w->slot_count; i++) {
-        struct channel *c = &w->channels[i];
-        if (c->queue == kind && c->state == CHANNEL_CONSUMING)
-            leave(w, c, kind);
-        if (c->slot->delivery && c->slot->delivery->kind == kind)
-            slot_queue_gone(c->slot, c->slot->delivery->channel);
-    }
+    if (w->is_paused[kind] == is_paused)
+        return;
+    w->is_paused[kind] = is_paused;
+    for (struct channel *c = w->channels; c < w->channels + w->slot_count; c++)
+        if (is_paused && c->kind == kind)
+            channel_cancel(w, c);
+    prefetch_pause(w, kind, is_paused);
+    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+        consumers_slot(s);
+    consumers_on_up(w, !is_paused && broker_consumer_is_up(w->broker)); /* idle consumers may move to this kind */
 }
 
-void consumers_on_depths(void *ctx, const int64_t *ready)
+void consumers_set_paused(struct worker *w, const char *names)
 {
-    struct worker *w = ctx;
-    int64_t        now_ms = mono_ms();
+    for (int i = 0; i < w->kind_count; i++) {
+        size_t      len = strlen(w->kind_names[i]);
+        const char *at = names;
+        bool        is_named = false;
 
-    lanes_on_depths(w, ready);
-    for (int kind = 0; kind < w->kind_count; kind++) {
-        if (ready[kind] != BROKER_NOT_KNOWN)
-            w->heard_ms[kind] = now_ms;
-        else if (now_ms - w->heard_ms[kind] > SILENT_MS) /* before, a busy queue is not taken for an empty one */
-            w->ready[kind] = w->depths[kind] = 0;
-        if (ready[kind] == BROKER_NO_QUEUE)
-            abandon(w, kind);
+        for (; *at && !is_named; at += strcspn(at, " "), at += strspn(at, " "))
+            is_named = strcspn(at, " ") == len && memcmp(at, w->kind_names[i], len) == 0;
+        consumers_pause(w, i, is_named);
     }
-    for (int queue = 0; queue < w->queue_count; queue++)
-        if (ready[queue] == BROKER_NO_QUEUE)
-            hands_abandon(w, queue);
-    for (int queue = 0; queue < w->queue_count * BROKER_LANES; queue++)
-        if (ready[queue] == BROKER_NO_QUEUE)
-            riders_queue_gone(w, queue);
-    spread(w);
-    simd_on_depths(w);
 }

@@ -16,11 +16,13 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/consume_pick.h"
 #include "worker/inbox/prefetch.h"
 
 #define TELL_MS 400 /* while no slot is busy; else with each tick, as a new owner waits for this and one job */
+#define SILENT_MS 5000 /* a queue that reports no length for this long counts as empty: it may have no leader */
 #define SENDER_BYTES 129
 
 struct lane {                /* as the store said last */
@@ -37,6 +39,7 @@ struct lanes {
     struct lane_spent spent[BROKER_LANES];    /* as the store said last, and ours since */
     int64_t           fresh_ms[BROKER_LANES]; /* ours that it was not told */
     int64_t           told_ms[BROKER_LANES];  /* with the call under way */
+    int64_t           depth_ms;               /* mono: when lane 0 last reported its length */
 };
 
 /* ---- queues ---------------------------------------------------------------------- */
@@ -54,27 +57,11 @@ static int place_of(const struct worker *w, int queue)
 
 static bool has_place(const struct worker *w, int kind, int place) { return place % 2 == 0 || w->kinds[kind]->work_us; }
 
-bool lanes_is_bundle(const struct worker *w, const struct delivery *d) { return d->kind >= w->kind_count; }
-
-int lanes_kind(const struct worker *w, const struct delivery *d)
-{
-    int kind = 0;
-
-    if (!lanes_is_bundle(w, d))
-        return d->kind;
-    while (!w->kinds[kind]->work_us || w->bundle_queues[kind] != d->kind)
-        kind++;
-    return kind;
-}
-
 bool lanes_in_use(const struct worker *w, int kind) { return w->lanes[kind].is_many; }
 
 /* ---- owners with a limit ------------------------------------------------------------- */
 
-static bool is_listening(const struct slot *s)
-{
-    return s->step == STEP_FREE && (s->channel->state == CHANNEL_STARTING || s->channel->state == CHANNEL_CONSUMING);
-}
+static bool is_listening(const struct slot *s) { return s->step == STEP_FREE && channel_has_consumer(s->channel); }
 
 /* Our slots, without `but`, that have a job of this owner, or wait for one at another queue than this. */
 static int count_his(const struct worker *w, const char *owner, const struct slot *but, int queue)
@@ -161,6 +148,10 @@ void lanes_on_depths(struct worker *w, const int64_t *ready)
         int64_t sum = lanes_in_use(w, kind) ? lanes_ready(w, kind, false) + lanes_ready(w, kind, true) : 0;
 
         w->ready[kind] = sum > 0 ? sum : w->depths[kind];
+        if (ready[kind] != BROKER_NOT_KNOWN)
+            w->lanes[kind].depth_ms = mono_ms();
+        else if (mono_ms() - w->lanes[kind].depth_ms > SILENT_MS)
+            w->ready[kind] = w->depths[kind] = 0;
     }
 }
 
@@ -283,7 +274,7 @@ static void on_told(void *ctx, const struct store_reply *reply)
     for (int kind = 0; kind < w->kind_count; kind++)
         is_new = take_lanes(w, kind, said[kind]) || is_new;
     if (is_new)
-        consumers_look(w);
+        consumers_poll(w);
 }
 
 static int64_t waiting_in(const struct worker *w, int kind, int lane)

@@ -9,9 +9,6 @@ void lanes_open(struct worker *w);
 void lanes_free(struct worker *w);
 void lanes_tick(struct worker *w, int64_t now_ms);
 bool lanes_in_use(const struct worker *w, int kind); /* whether owners have queues of their own */
-/* What a message from the channel of a slot is: a job of this kind, or a bundle of such. */
-int  lanes_kind(const struct worker *w, const struct delivery *d);
-bool lanes_is_bundle(const struct worker *w, const struct delivery *d);
 /* The queue of this kind for the slot's consumer, which was at its present one for served_ms. */
 int lanes_next(const struct slot *s, int kind, int64_t served_ms, bool with_bundles);
 /* Messages that may start now, in all lanes: bundles, or single jobs. */

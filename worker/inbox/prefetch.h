@@ -1,26 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* prefetch.h - prefetch channels. */
+/* prefetch.h - extra consumers that have the next message ready when a slot becomes free.
+ *
+ * On its own channel a slot waits a round trip to the broker between two messages, which is longer than a short job.
+ * Prefetch channels always consume bundles, and single jobs only after short ones.
+ */
 #ifndef MILLRACE_PREFETCH_H
 #define MILLRACE_PREFETCH_H
 
 #include "worker/worker.h"
 
-void hands_open(struct worker *w);
-void prefetch_suspend(struct worker *w);         /* all that they hold goes back, until a slot is free */
-void hands_deal(struct worker *w);               /* a message came */
-void prefetch_tick(struct worker *w);            /* those that may consume again do */
-void hands_abandon(struct worker *w, int queue); /* it was deleted, and its consumers may be served no more */
-void prefetch_on_job_end(struct worker *w, int kind,
-                         int64_t run_ms); /* a single job of this kind has run for so long */
+#define HOLD_MS 20 /* a message that no slot takes within this time is requeued; a shorter job is "short" */
+
+void prefetch_consume(struct worker *w, struct channel *c); /* starts a consumer if c is idle and may have one */
+void prefetch_tick(struct worker *w);                       /* the same for all */
+void prefetch_suspend(struct worker *w);                    /* requeues all held messages, and stops prefetching .. */
+void prefetch_resume(struct worker *w);                     /* .. until a slot is free */
 void prefetch_pause(struct worker *w, int kind, bool is_paused);
-void prefetch_resume(struct worker *w); /* the same, and they open if they were shut */
-void hands_on_ready(struct worker *w, int hand);
-void hands_on_lost(struct worker *w, int hand);
-void hands_on_confirmed(struct worker *w, int hand);
-void hands_on_idle(struct worker *w, int hand, bool by_broker);
-void hands_on_delivery(struct worker *w, int hand, struct delivery *taken);
-int  hands_consuming(const struct worker *w, int kind);
-int  hands_count_held(const struct worker *w, int kind); /* jobs that wait for a slot, at most */
-void hands_free(struct worker *w);
+void prefetch_on_job_end(struct worker *w, int kind, int64_t run_ms); /* of a single job */
 
 #endif

@@ -12,9 +12,10 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
+#include "worker/inbox/channel.h"
+#include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
-#include "worker/inbox/pause.h"
-#include "worker/inbox/prefetch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 
@@ -68,13 +69,16 @@ static void write_samples(const struct worker *w, const struct counters *n, stru
 static void write_queue(const struct worker *w, int kind, struct buf *out)
 {
     int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->active_ms[kind];
-    int     consumers = hands_consuming(w, kind), held = hands_count_held(w, kind) + bundles_count_held(w, kind);
+    int     consumers = 0, held = bundles_count_held(w, kind);
 
-    for (const struct slot *s = w->slots; s; s = s->next) {
-        consumers += s->channel->state == CHANNEL_CONSUMING && s->channel->kind == kind;
+    for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++) {
+        consumers += c->state == CHANNEL_CONSUMING && c->kind == kind;
+        if (c->held && delivery_kind(w, c->held) == kind) /* a held bundle is unread, and counts as a full one */
+            held += delivery_is_bundle(w, c->held) ? BUNDLE_JOBS_MAX : 1;
+    }
+    for (const struct slot *s = w->slots; s; s = s->next)
         if (s->delivery && s->delivery->kind == kind && !attempt_is_at_work(s))
             quiet_ms = 0;
-    }
     /* An older gateway does not know of lanes, and must not take what waits there for lost. */
     if (held || lanes_in_use(w, kind))
         quiet_ms = 0;
@@ -123,10 +127,10 @@ static void write_slots(const struct worker *w, struct buf *out)
 static void write_bundles(const struct worker *w, struct buf *out)
 {
     out->len = 0;
-    for (int i = 0; i < w->hand_count; i++)
-        if (w->phase == PHASE_SERVING && w->hands[i].state != CHANNEL_AWAY &&
-            (i == 0 || w->hands[i].kind != w->hands[i - 1].kind))
-            buf_printf(out, "%s ", w->kind_names[w->hands[i].kind]);
+    for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
+        if (w->phase == PHASE_SERVING && channel_is_prefetch(c) && c->state != CHANNEL_AWAY &&
+            (c[-1].role == CHANNEL_SLOT || c->kind != c[-1].kind))
+            buf_printf(out, "%s ", w->kind_names[c->kind]);
     buf_append(out, "", 1);
 }
 
@@ -141,7 +145,7 @@ static void on_told(void *ctx, const struct store_reply *reply)
     else if (reply->workers > 0)
         w->share.slots = w->slot_count * (int)(reply->workers < WORKERS_MAX ? reply->workers : WORKERS_MAX);
     if (reply->answer == STORE_OK && w->phase == PHASE_SERVING)
-        consumers_heard_paused(w, reply->data);
+        consumers_set_paused(w, reply->data);
 }
 
 void beat_tick(struct worker *w, int64_t now_ms)

@@ -410,7 +410,7 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
     child_tick(c, mono_ms());
     consumers_slot(s);
     if (s->step == STEP_FREE && c->state == CHILD_READY) /* it has only dropped the job */
-        hands_deal(s->worker);
+        s->worker->needs_dispatch = true;
 }
 
 const struct child_events attempt_child_events = {on_child_room, on_child_kept, on_child_ready, on_child_done,

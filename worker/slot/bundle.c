@@ -52,31 +52,22 @@ static void bundle_drop(struct bundle *b)
 
 void bundle_ack(struct bundle *b)
 {
-    struct worker *w = b->worker;
-
-    if (!b->is_lost)
-        broker_ack(w->broker, b->delivery);
+    broker_ack(b->worker->broker, b->delivery);
     bundle_drop(b);
-    worker_check_end(w);
 }
 
-/* It comes again, elsewhere. */
-static void give_back(struct bundle *b)
+static void requeue(struct bundle *b)
 {
-    struct worker *w = b->worker;
-
-    if (!b->is_lost)
-        broker_nack(w->broker, b->delivery, true);
+    broker_nack(b->worker->broker, b->delivery, true);
     if (b->slot)
         bundle_leave_slot(b);
     bundle_drop(b);
-    worker_check_end(w);
 }
 
 void bundle_stall(struct bundle *b)
 {
     if (b->worker->phase >= PHASE_HANDBACK)
-        give_back(b);
+        requeue(b);
     else
         b->again_ms = mono_ms() + STALL_MS;
 }
@@ -134,12 +125,6 @@ void bundle_run(struct slot *s, int kind, struct delivery *taken)
 
 /* ---- what happens to them ----------------------------------------------------------------- */
 
-void bundles_channel_lost(struct worker *w, int channel)
-{
-    for (struct bundle *b = w->bundles; b; b = b->next)
-        b->is_lost = b->is_lost || b->delivery->channel == channel;
-}
-
 static void again(struct bundle *b)
 {
     static void (*const steps[])(struct bundle *) = {[BUNDLE_BEGIN] = step_begin,
@@ -174,7 +159,7 @@ void bundles_requeue(struct worker *w)
         if (b->step == BUNDLE_RUN)
             child_kill(slot_child(b->slot, b->kind), KILL_END);
         if (b->step == BUNDLE_RUN || b->again_ms)
-            give_back(b);
+            requeue(b);
     }
 }
 

@@ -18,7 +18,6 @@ struct bundle {
     struct slot       *slot;  /* BEGIN, RUN: which computes it */
     const char        *owner; /* borrowed: the slot's name, when it has computed it */
     int                slot_index;
-    bool               is_lost; /* the channel that brought it is gone: it comes again, here or elsewhere */
     struct msg       **jobs;    /* owned */
     size_t             count;
     size_t             next_job; /* the first that no round had */

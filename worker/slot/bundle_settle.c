@@ -36,7 +36,7 @@ void bundle_send_alone(struct bundle *b)
 
     b->step = BUNDLE_ALONE;
     b->again_ms = 0;
-    if (!b->alone_count || b->is_lost) {
+    if (!b->alone_count || !broker_can_ack(b->worker->broker, b->delivery)) { /* a lost bundle is redelivered */
         bundle_ack(b);
         return;
     }

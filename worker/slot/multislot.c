@@ -144,16 +144,13 @@ void multislot_release(struct slot *s)
     for (struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
         if (other->step == STEP_RESERVED && other->reserved_by == s) {
             other->reserved_by = NULL;
-            w->has_returned = true;
+            w->needs_dispatch = true;
         }
 }
 
 /* Not at once: s is in the middle of a step, and may get the next message by what a free slot does. */
 void multislot_free_released(struct worker *w)
 {
-    if (!w->has_returned)
-        return;
-    w->has_returned = false;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
         if (s->step == STEP_RESERVED && !s->reserved_by)
             slot_go(s, STEP_FREE);

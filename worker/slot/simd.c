@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "worker/inbox/channel.h"
 #include "worker/inbox/consume_pick.h"
 #include "worker/inbox/lanes.h"
 #include "worker/slot/attempt.h"
@@ -26,14 +27,12 @@
 
 struct simd {
     int            kind;
-    int            capacity; /* jobs in a pass */
-    bool           is_door_open[GET_CHANNELS];
-    int64_t        asked;
+    int            capacity;   /* jobs in a pass */
     int64_t        backlog_ms; /* mono: since when jobs wait; 0: none do */
     int64_t        allowed;    /* this worker's share of these jobs, until the next depths */
     int64_t        idle_ms;    /* mono: the next check for idle slots */
+    int            channel_count;
     uv_timer_t     timer;
-    struct channel no_channel;
 };
 
 struct simd_slot {
@@ -44,15 +43,18 @@ struct simd_slot {
     int64_t      shared_ms;            /* real, mono: the time until then has been divided */
 };
 
-static int door_of(const struct slot *s) { return s->index % GET_CHANNELS; }
-
-static int channel_of(const struct worker *w, int door) { return w->slot_count + w->hand_count + door; }
-
 bool simd_is_virtual(const struct slot *s) { return s->simd && s->simd->carrier; }
 
 bool simd_is_carrying(const struct slot *s) { return s->simd && s->simd->joined; }
 
 static struct child *executor_of(struct slot *s) { return slot_child(s, s->worker->simd->kind); }
+
+static struct channel *get_channel(const struct slot *carrier)
+{
+    const struct worker *w = carrier->worker;
+
+    return &w->channels[w->channel_count - w->simd->channel_count + carrier->index % GET_CHANNELS];
+}
 
 static bool is_running(const struct slot *s)
 {
@@ -113,7 +115,7 @@ static bool can_carry(struct slot *s, bool is_needed)
 {
     const struct child *c = executor_of(s);
 
-    if (!child_is_up(c) || s->simd->joined > s->worker->simd->capacity || !s->worker->simd->is_door_open[door_of(s)])
+    if (!child_is_up(c) || s->simd->joined > s->worker->simd->capacity || get_channel(s)->state == CHANNEL_AWAY)
         return false;
     return has_long_job(s) ||
            (s->step == STEP_CARRY && !is_needed && s->channel->is_served && c->jobs < c->config->recycle_jobs);
@@ -160,7 +162,8 @@ static struct slot *virtual_slot(struct slot *carrier, int position)
     s->simd->carrier = carrier;
     s->worker = carrier->worker;
     s->index = carrier->index;
-    s->channel = &carrier->worker->simd->no_channel;
+    s->channel = get_channel(carrier);
+    s->channel->kind = s->worker->simd->kind;
     memcpy(s->owner, carrier->owner, sizeof s->owner);
     s->next = carrier->next;
     carrier->next = s;
@@ -183,9 +186,7 @@ static bool join_one(struct slot *carrier)
     carrier->simd->joined++;
     child_join(executor_of(s), executor_of(carrier), position, s);
     lanes_taken(w, queue);
-    s->get_queue = queue;
-    s->get_number = ++w->simd->asked;
-    broker_get(w->broker, channel_of(w, door_of(s)), queue);
+    channel_get(s, queue);
     return true;
 }
 
@@ -299,45 +300,6 @@ void simd_tick(struct worker *w, int64_t now_ms)
     }
 }
 
-void riders_on_got(struct worker *w, int door, struct delivery *taken)
-{
-    struct slot *first = NULL;
-
-    for (struct slot *s = w->slots; s; s = s->next)
-        if (s->get_number && door_of(s) == door && (!first || s->get_number < first->get_number))
-            first = s;
-    if (!first) { /* of a channel that was lost since */
-        delivery_free(taken);
-        return;
-    }
-    first->get_number = 0;
-    simd_schedule(first);
-    if (taken)
-        slot_deliver(first, taken);
-    else
-        w->depths[first->get_queue] = 0;
-}
-
-void riders_queue_gone(struct worker *w, int queue)
-{
-    for (struct slot *s = w->slots; s; s = s->next)
-        if (simd_is_virtual(s) && s->delivery && s->get_queue == queue)
-            slot_queue_gone(s, s->delivery->channel);
-}
-
-void riders_on_ready(struct worker *w, int door) { w->simd->is_door_open[door] = true; }
-
-void riders_on_lost(struct worker *w, int door)
-{
-    w->simd->is_door_open[door] = false;
-    for (struct slot *s = w->slots; s; s = s->next) {
-        if (door_of(s) == door)
-            s->get_number = 0;
-        slot_channel_lost(s, channel_of(w, door));
-        simd_schedule(s);
-    }
-}
-
 /* ---- setup ---- */
 
 int simd_open(struct worker *w)
@@ -352,8 +314,9 @@ int simd_open(struct worker *w)
     if (capacity == 1)
         return 0;
     w->simd = xcalloc(1, sizeof *w->simd);
-    w->simd->kind = w->simd->no_channel.kind = kind;
+    w->simd->kind = kind;
     w->simd->capacity = capacity;
+    w->simd->channel_count = w->slot_count < GET_CHANNELS ? w->slot_count : GET_CHANNELS;
     w->child_configs[kind_programs[w->kind_ids[kind]]].positions = SEATS_MAX;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
         s->simd = xcalloc(1, sizeof *s->simd);
@@ -361,7 +324,7 @@ int simd_open(struct worker *w)
     }
     uv_timer_init(w->loop, &w->simd->timer);
     w->simd->timer.data = w;
-    return w->slot_count < GET_CHANNELS ? w->slot_count : GET_CHANNELS;
+    return w->simd->channel_count;
 }
 
 void simd_free(struct worker *w)

@@ -22,9 +22,4 @@ void      simd_schedule(struct slot *s);   /* s has changed: jobs may join or le
 void      simd_share_time(struct slot *s); /* updates others_ms in the pass; call before s enters or leaves RUN */
 enum step simd_await(struct slot *s);      /* the step AWAIT of a virtual slot */
 
-void riders_queue_gone(struct worker *w, int queue);
-void riders_on_ready(struct worker *w, int door);
-void riders_on_lost(struct worker *w, int door);
-void riders_on_got(struct worker *w, int door, struct delivery *taken);
-
 #endif

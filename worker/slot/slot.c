@@ -27,7 +27,6 @@
 #include "common/job/retry.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
-#include "worker/inbox/pause.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/checkpoint.h"
@@ -198,12 +197,14 @@ static void on_answer(void *ctx, const struct store_reply *reply)
 
 /* ---- steps ------------------------------------------------------------------ */
 
+static bool can_ack(const struct slot *s) { return broker_can_ack(s->worker->broker, s->delivery); }
+
 static enum step enter_free(struct slot *s)
 {
     lanes_charge_slot(s, mono_ms());
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_ackable = s->is_detached = s->is_second = s->is_dead = false;
+    s->is_detached = s->is_second = s->is_dead = false;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
     checkpoints_end(s);
@@ -219,8 +220,7 @@ static enum step enter_free(struct slot *s)
     if (multislot_offer(s))
         return STEP_RESERVED;
     consumers_slot(s);
-    worker_check_end(s->worker);
-    prefetch_resume(s->worker); /* and may have a message that came in the meantime */
+    prefetch_resume(s->worker);
     return STEP_FREE;
 }
 
@@ -238,7 +238,7 @@ static enum step enter_await(struct slot *s)
 {
     struct child *c = slot_child(s, s->delivery->kind);
 
-    if (!s->is_ackable)
+    if (!can_ack(s))
         return STEP_FREE; /* the broker delivers it to somebody anyway */
     if (s->worker->phase != PHASE_SERVING)
         return STEP_RETURN;
@@ -366,7 +366,7 @@ static enum step enter_copy(struct slot *s)
                                                  [COPY_REROUTE] = BROKER_TO_DUE};
     struct msg                     *copy;
 
-    if (!s->claimed_ms && !s->is_ackable)
+    if (!s->claimed_ms && !can_ack(s))
         return STEP_FREE; /* not ours, and the broker delivers it again anyway */
     copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
     if (s->copy_reason == COPY_TILED)
@@ -392,10 +392,9 @@ static enum step enter_ack(struct slot *s)
     if (s->claimed_ms && !simd_is_virtual(s) && !simd_is_carrying(s))
         prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
-        worker_stop(s->worker);
+        slots_drain(s->worker);
     consumers_after(s, simd_is_carrying(s)); /* first: behind the ack the next message comes at once */
-    if (s->is_ackable)
-        broker_ack(s->worker->broker, s->delivery);
+    broker_ack(s->worker->broker, s->delivery);
     return STEP_FREE;
 }
 
@@ -416,8 +415,7 @@ static enum step enter_pause(struct slot *s)
 
 static enum step enter_return(struct slot *s)
 {
-    if (s->is_ackable)
-        broker_nack(s->worker->broker, s->delivery, true);
+    broker_nack(s->worker->broker, s->delivery, true);
     return STEP_FREE;
 }
 
@@ -483,74 +481,40 @@ bool slot_has_message(const struct slot *s, const struct msg *m)
 
 /* ---- what happens to it ------------------------------------------------------ */
 
-/* The slot that still runs the job of this message, and has lost the channel that brought it. A rider has no channel
- * to give for that of a slot. */
-static struct slot *find_owner(const struct worker *w, const struct delivery *d)
+void slot_begin(struct slot *s, struct delivery *taken)
 {
-    for (struct slot *s = w->slots; s; s = s->next)
-        if (s->is_detached && !s->is_ackable && (!simd_is_virtual(s) || d->channel >= w->slot_count + w->hand_count) &&
-            slot_has_message(s, d->msg))
-            return s;
-    return NULL;
-}
-
-/* The owner gets the message back. */
-static void rebind(struct slot *owner, struct delivery *taken)
-{
-    struct worker *w = owner->worker;
-
-    log_event(EVENT_JOB_REBOUND, SLOT_JOB(owner), LOG_TEXT("worker", w->id), LOG_INT("slot", owner->index),
-              LOG_INT("channel", taken->channel));
-    owner->delivery->tag = taken->tag;
-    owner->delivery->generation = taken->generation;
-    owner->delivery->channel = taken->channel;
-    owner->is_ackable = true;
-    owner->is_detached = false;
-    consumers_adopt(owner, taken->channel);
-    delivery_free(taken);
-    if (attempt_is_at_work(owner))
-        attempt_renew(owner, mono_ms());
-}
-
-void slot_deliver(struct slot *s, struct delivery *taken)
-{
-    struct worker *w = s->worker;
-    struct slot   *owner;
-
-    worker_touch(w, lanes_kind(w, taken));
-    if (w->phase != PHASE_SERVING || s->waiting) {
-        broker_nack(w->broker, taken, true);
-        delivery_free(taken);
-        return;
-    }
-    owner = find_owner(w, taken);
-    if (owner) {
-        rebind(owner, taken);
-        return;
-    }
-    if (s->step != STEP_FREE || lanes_is_bundle(w, taken)) { /* it has what another channel brought */
-        s->waiting = taken;
-        s->waiting_ms = mono_ms();
-        hands_deal(w);
-        return;
-    }
-    consumers_taken(w, taken->channel);
+    consumers_taken(s->worker, taken->channel);
     consumers_adopt(s, taken->channel);
     s->delivery = taken;
     s->charged_ms = mono_ms();
-    s->is_ackable = true;
     slot_go(s, taken->msg->id[0] ? STEP_AWAIT : STEP_BURY);
 }
 
-void slot_channel_lost(struct slot *s, int channel)
+/* A virtual slot has no channel to swap for that of a real one, so it takes a message only from a get channel. */
+bool slot_rebind(struct worker *w, struct delivery *d)
 {
-    if (s->waiting && s->waiting->channel == channel) {
-        delivery_free(s->waiting);
-        s->waiting = NULL;
-    }
-    if (!s->delivery || s->delivery->channel != channel)
-        return;
-    s->is_ackable = false;
+    bool         is_get = w->channels[d->channel].role == CHANNEL_GET;
+    struct slot *s = w->slots;
+
+    while (s && !(s->is_detached && !can_ack(s) && (is_get || !simd_is_virtual(s)) && slot_has_message(s, d->msg)))
+        s = s->next;
+    if (!s)
+        return false;
+    log_event(EVENT_JOB_REBOUND, SLOT_JOB(s), LOG_TEXT("worker", w->id), LOG_INT("slot", s->index),
+              LOG_INT("channel", d->channel));
+    s->delivery->tag = d->tag;
+    s->delivery->generation = d->generation;
+    s->delivery->channel = d->channel;
+    s->is_detached = false;
+    consumers_adopt(s, d->channel);
+    delivery_free(d);
+    if (attempt_is_at_work(s))
+        attempt_renew(s, mono_ms());
+    return true;
+}
+
+void slot_channel_lost(struct slot *s)
+{
     s->is_detached = true;
     if (s->step == STEP_AWAIT || s->step == STEP_ASK)
         slot_go(s, STEP_FREE);
@@ -558,17 +522,11 @@ void slot_channel_lost(struct slot *s, int channel)
         attempt_renew(s, mono_ms());
 }
 
-void slot_queue_gone(struct slot *s, int channel)
+void slot_queue_gone(struct slot *s)
 {
     bool is_claimed = s->claimed_ms > 0;
 
-    if (s->waiting && s->waiting->channel == channel && !lanes_is_bundle(s->worker, s->waiting)) {
-        successor_rescue(s->worker, s->waiting->msg, s->waiting->msg->epoch, 0);
-        delivery_free(s->waiting);
-        s->waiting = NULL;
-    }
-    if (!s->delivery || s->delivery->channel != channel || s->step == STEP_BURY || s->is_detached ||
-        (s->step == STEP_COPY && is_claimed))
+    if (s->step == STEP_BURY || s->is_detached || (s->step == STEP_COPY && is_claimed))
         return; /* nothing to save, or its successor is under way already */
     s->is_detached = true;
     /* Not the store's present epoch: it may have lost the record since, and such a message makes it anew. */
@@ -605,7 +563,7 @@ void slot_tick(struct slot *s, int64_t now_ms)
     attempt_tick(s, now_ms);
 }
 
-void slot_wake(struct slot *s)
+static void wake(struct slot *s)
 {
     if (s->again_ms > 0 && !s->is_asked && steps[s->step].again == s->step)
         slot_go(s, s->step);
@@ -615,16 +573,34 @@ void slot_wake(struct slot *s)
         attempt_renew(s, mono_ms()); /* the lease may be nearly over, and a new epoch not know that we are detached */
 }
 
-void slot_stop(struct slot *s, bool is_forced)
+void slots_wake(struct worker *w)
 {
-    bool is_stalled = s->again_ms > 0 && !s->is_asked;
+    for (struct slot *s = w->slots; s; s = s->next)
+        wake(s);
+}
 
-    consumers_put_back(s);
-    if (s->step == STEP_AWAIT || s->step == STEP_ASK || (s->step == STEP_CLAIM && is_stalled)) {
-        slot_go(s, STEP_RETURN);
-    } else if (is_forced && attempt_is_at_work(s)) {
-        attempt_hand_back(s);
-    } else if (is_forced && is_stalled) {
-        slot_go(s, STEP_RETURN);
+void slots_stop(struct worker *w, bool is_forced)
+{
+    for (struct slot *s = w->slots; s; s = s->next) {
+        bool is_stalled = s->again_ms > 0 && !s->is_asked;
+
+        if (s->step == STEP_AWAIT || s->step == STEP_ASK || (s->step == STEP_CLAIM && is_stalled))
+            slot_go(s, STEP_RETURN);
+        else if (is_forced && attempt_is_at_work(s))
+            attempt_hand_back(s);
+        else if (is_forced && is_stalled)
+            slot_go(s, STEP_RETURN);
     }
+}
+
+void slots_drain(struct worker *w)
+{
+    if (w->phase != PHASE_SERVING)
+        return;
+    log_event(EVENT_WORKER_STOPS, LOG_TEXT("worker", w->id), LOG_INT("grace_s", w->settings->grace_s));
+    w->phase = PHASE_GRACE;
+    w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
+    consumers_stop(w);
+    prefetch_suspend(w);
+    slots_stop(w, false);
 }

@@ -11,11 +11,15 @@ void slot_go(struct slot *s, enum step step);
 enum step slot_defer(struct slot *s, int64_t wait_ms);
 bool      slot_has_message(const struct slot *s, const struct msg *m); /* the same job and copy header */
 
-void slot_deliver(struct slot *s, struct delivery *taken);
-void slot_channel_lost(struct slot *s, int channel);
-void slot_queue_gone(struct slot *s, int channel);
+void slot_begin(struct slot *s, struct delivery *taken); /* s is free, the message a single job */
+/* If a slot still has this message from a channel that was lost, that slot takes d, and true is returned. */
+bool slot_rebind(struct worker *w, struct delivery *d);
+void slot_channel_lost(struct slot *s); /* the channel that delivered its message */
+void slot_queue_gone(struct slot *s);   /* the queue of its message: publishes a successor */
 void slot_tick(struct slot *s, int64_t now_ms);
-void slot_wake(struct slot *s);                 /* the store or the broker is back: repeats a stalled step */
-void slot_stop(struct slot *s, bool is_forced); /* requeues an unclaimed message; is_forced: a running job too */
+
+void slots_wake(struct worker *w);                 /* the store or the broker is back: repeats stalled steps */
+void slots_drain(struct worker *w);                /* starts the grace period: no new jobs, running ones may finish */
+void slots_stop(struct worker *w, bool is_forced); /* requeues unclaimed messages; is_forced: running jobs too */
 
 #endif

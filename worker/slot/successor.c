@@ -46,13 +46,10 @@ static void drop(struct rescue *r)
 static void on_published(void *ctx, enum broker_outcome outcome)
 {
     struct rescue *r = ctx;
-    struct worker *w = r->worker;
 
     r->is_sent = false;
-    if (outcome != BROKER_CONFIRMED)
-        return; /* the tick sends it again */
-    drop(r);
-    worker_check_end(w);
+    if (outcome == BROKER_CONFIRMED) /* else the tick sends it again */
+        drop(r);
 }
 
 static void send_rescue(struct rescue *r)
