@@ -24,7 +24,7 @@
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/simd.h"
 
-/* Those of the kinds, and behind them those of the bundles of kinds that have small jobs. */
+/* The queues of the kinds, then those of the bundles of kinds that have small jobs. */
 static void name_queues(struct worker *w)
 {
     memcpy(w->queue_names, w->kind_names, sizeof w->kind_names);

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* worker.h - what the parts of the supervisor share.
+/* worker.h - the state that the worker's modules share. One event loop runs all of it.
  *
- * A worker has slots; a slot runs one job at a time and drives one executor
- * (child.h) for each program that its kinds need. A channel is the broker's side of a slot: it brings at most one
- * message. Slot and channel are apart, because a message may come back to
- * another channel than that of the slot which still runs its job: then the two
- * slots exchange their channels. All of it lives on one event loop.
+ * A slot runs one job at a time, with one executor (child.h) for each program that its kinds need. Slots and channels
+ * are separate, because a slot can take a message of another slot's channel; the two then swap channels.
  */
 #ifndef MILLRACE_WORKER_H
 #define MILLRACE_WORKER_H
@@ -30,9 +27,6 @@
 #define HOST_BYTES 128
 #define OWNER_BYTES (HOST_BYTES + 64)
 #define CONFIRM_MS 5000 /* wait for the broker's confirm of a successor */
-
-struct slot;
-struct worker;
 
 enum channel_state {
     CHANNEL_AWAY,      /* not open */
@@ -69,74 +63,72 @@ struct channel {
 
 enum step {
     STEP_FREE,       /* no message */
-    STEP_AWAIT,      /* has a message; waits for the executor to be ready, and for all slots that the job takes */
-    STEP_CLAIM,      /* asks the store for the job */
-    STEP_ASK,        /* the owner may have lost it: asks again in a moment */
-    STEP_FETCH,      /* the job is ours; its blobs are fetched */
+    STEP_AWAIT,      /* has a message; waits for a ready executor, and for all slots that the job needs */
+    STEP_CLAIM,      /* claims the job in the store */
+    STEP_ASK,        /* the owner may have lost the message: claims again in a moment */
+    STEP_FETCH,      /* fetches the input blobs */
     STEP_RUN,        /* the executor computes */
     STEP_CHECKPOINT, /* the program has ended; its state is made durable */
-    STEP_SEAL,       /* the result, a blob, is made durable */
-    STEP_RECLAIM,    /* fetched results make room for the result */
-    STEP_LIST,       /* looks for results of members that are there already */
-    STEP_SPLIT,      /* the store makes the members of a group */
-    STEP_FINISH,     /* the result goes to the store */
-    STEP_PAUSE,      /* the program wants to be continued: the job is pending again */
-    STEP_FAIL,       /* the fault goes to the store */
-    STEP_COPY,       /* a successor goes to a delay queue */
-    STEP_BURY,       /* the message goes to the dead queue */
-    STEP_ACK,        /* nothing is owed to the message any more */
-    STEP_DRAIN,      /* the job goes back: pending */
-    STEP_RETURN,     /* the message goes back to its queue */
-    STEP_BUNDLE,     /* its executor has jobs of a bundle */
-    STEP_RESERVED,   /* the job of another slot takes this one, too */
-    STEP_CARRY,      /* its own job has ended; its executor still has those of riders */
+    STEP_SEAL,       /* the result blob is made durable */
+    STEP_RECLAIM,    /* deletes fetched results to free disk space */
+    STEP_LIST,       /* lists the results of tiles that exist already */
+    STEP_SPLIT,      /* the store creates the tiles of a product */
+    STEP_FINISH,     /* stores the result */
+    STEP_PAUSE,      /* makes the job pending, to continue from its checkpoint */
+    STEP_FAIL,       /* stores the error */
+    STEP_COPY,       /* publishes a successor */
+    STEP_BURY,       /* publishes the message to the dead queue */
+    STEP_ACK,        /* acks the message */
+    STEP_DRAIN,      /* makes the job pending, without counting the attempt */
+    STEP_RETURN,     /* requeues the message */
+    STEP_BUNDLE,     /* the executor computes a bundle */
+    STEP_RESERVED,   /* reserved by the job of another slot */
+    STEP_CARRY,      /* its own job has ended, but its executor still has shared jobs */
     STEP_COUNT
 };
 
-/* space.c: what an attempt knows about room for its result. */
+/* space.c: what an attempt knows about disk space for its result. */
 enum space {
     SPACE_UNCHECKED,
-    SPACE_CHECKED,  /* room was made, as far as the size is known */
-    SPACE_HOPELESS, /* all fetched results would not be enough */
-    SPACE_MISSED,   /* the attempt has found the disk full */
+    SPACE_CHECKED,  /* there is enough, as far as the size is known */
+    SPACE_HOPELESS, /* deleting all fetched results would not be enough */
+    SPACE_MISSED,   /* a write found the disk full */
 };
 
-/* output.c: what the program of the last attempt has printed, and how much of it the store has. */
+/* output.c: how much of the last attempt's output the store has. */
 struct output {
-    const struct child *child;  /* borrowed: of its executor; NULL: there is nothing to tell */
-    int64_t             number; /* of the attempt in this slot */
+    const struct child *child;  /* borrowed; NULL: nothing to send */
+    int64_t             number; /* counts the attempts of this slot */
     char                id[JOB_ID_BYTES];
     int64_t             fence, attempt;
-    uint64_t            from;   /* the store has all before this byte */
-    int64_t             due_ms; /* mono: not before */
-    bool                is_asked, has_ended;
+    uint64_t            from;   /* the store has the bytes before this offset */
+    int64_t             due_ms; /* mono: the next append */
+    bool                is_pending, has_ended;
 };
 
-/* checkpoint.c: the state of the program in a slot. */
+/* checkpoint.c: the checkpoints of a program's attempt. */
 struct checkpoints {
-    int64_t             fence;   /* of the attempt; 0: none runs that has one */
-    int64_t             number;  /* of the last one that was begun */
-    int64_t             sealing; /* number of the one that is made durable; 0: none is */
-    struct blob_writer *writer;  /* owned: the executor writes to it; NULL */
-    bool                is_asked;
-    int64_t             asked_ms, took_ms;                /* mono; how long the last one took */
-    char known[CHECKPOINT_BYTES], told[CHECKPOINT_BYTES]; /* names: of the one that the store has, and is being told */
+    int64_t             fence;   /* of the attempt; 0: it makes no such checkpoints */
+    int64_t             number;  /* of the last one that was started */
+    int64_t             sealing; /* the number of the one that is being sealed, or 0 */
+    struct blob_writer *writer;  /* owned, or NULL; the executor writes to it */
+    bool                is_requested;
+    int64_t             requested_ms, took_ms;             /* of the last one; the first is mono */
+    char stored[CHECKPOINT_BYTES], sent[CHECKPOINT_BYTES]; /* blob names: in the record, in the last renewal */
 };
 
-/* usage.c: what the attempt in a slot takes. */
+/* usage.c: the start of the attempt, and the last reading for the account. */
 struct usage {
-    const struct child *child; /* borrowed: its executor; NULL: it does not run, or has been reported */
+    const struct child *child; /* borrowed; NULL: has not run, or has been reported */
     int64_t             begun_ms, cpu_before_ms;
     struct buf          report; /* owned */
 };
 
-/* usage.c: the last reading for the account. */
 struct meter {
-    const struct child *child;     /* borrowed; NULL: nothing is measured */
-    pid_t               pid;       /* its process then */
-    int64_t             cpu_us;    /* at the last reading */
-    int64_t             read_ms;   /* mono: when that was */
-    double              others_ms; /* of the slot then */
+    const struct child *child; /* borrowed; NULL: nothing is measured */
+    pid_t               pid;
+    int64_t             cpu_us, read_ms; /* the second is mono */
+    double              others_ms;
 };
 
 /* Why STEP_COPY publishes a successor. */
@@ -148,127 +140,124 @@ enum copy_reason {
 };
 
 struct slot {
-    struct slot       *next; /* from the worker's first on: all slots and their riders */
-    struct worker    *worker;
-    int               index;
-    char              owner[OWNER_BYTES + 16];
-    struct channel   *channel;
-    struct child      children[PROGRAM_COUNT]; /* config NULL: of a program that no kind of ours needs */
-    enum step         step;
-    bool              is_asked;    /* an answer of the store or the broker is under way for this step */
-    int64_t           again_ms;    /* > 0: the step is to be done again then (mono), or sooner when things come up */
-    struct delivery   *delivery;    /* owned; NULL while FREE and BUNDLE */
-    struct bundle    *bundle;      /* BUNDLE: which; it is in the worker's list */
-    struct slot       *reserved_by; /* LENT: whose job takes it; NULL: that is over */
-    int64_t            requeue_ms;  /* mono: AWAIT, while it gathers slots: its message goes back then */
-    bool              is_detached; /* the broker has given up our delivery; the store is told */
-    bool              is_second;   /* of the claim */
-    bool              is_dead;     /* a copy is owed to the dead queue */
-    bool               is_resumed;  /* the attempt began with a checkpoint */
+    struct slot       *next; /* links all slots, the virtual ones too (simd.h) */
+    struct worker     *worker;
+    int                index;
+    char               owner[OWNER_BYTES + 16];
+    struct channel    *channel;
+    struct child       children[PROGRAM_COUNT]; /* config is NULL for a program that no kind here needs */
+    enum step          step;
+    bool               is_asked;    /* the step waits for an answer of the store or the broker */
+    int64_t            again_ms;    /* mono; > 0: repeat the step then, or when a server is back */
+    struct delivery   *delivery;    /* owned; NULL in FREE, BUNDLE, RESERVED and CARRY */
+    struct bundle     *bundle;      /* BUNDLE: borrowed from the worker's list */
+    struct slot       *reserved_by; /* RESERVED; NULL: released */
+    int64_t            requeue_ms;  /* AWAIT, mono: when to give up reserving slots */
+    bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
+    bool               is_second;   /* the claim after ASK */
+    bool               is_dead;     /* the message must go to the dead queue before its ack */
     enum copy_reason   copy_reason;
-    struct lease      lease;
-    int64_t           lease_epoch; /* of the store that last knew the record: for the successor */
-    int               rung;        /* of the successor */
-    struct fault      fault;       /* FAIL: why */
-    struct order      order;       /* FETCH to FINISH, COPY of a group's parent: what the message asks for */
-    struct goods      goods;       /* FETCH to FINISH */
-    enum space        space;       /* FETCH to FAIL */
-    struct frame_done done;        /* SEAL, FINISH: the executor's answer */
-    int64_t           claimed_ms;  /* mono; 0: not claimed */
-    int64_t           charged_ms;  /* mono: until then the lane of its delivery has paid for the slot */
-    int64_t           wait_ms;     /* from submit to claim */
-    int64_t           limit_ms;    /* mono: the attempt's time limit */
-    int64_t           renewed_ms;  /* mono */
-    bool              is_renewing;
+    struct lease       lease;
+    int64_t            lease_epoch; /* for the successor: of the store that last had the record */
+    int                rung;        /* for the successor: its delay level */
+    struct fault       fault;       /* FAIL: why */
+    struct order       order;       /* FETCH to FINISH, COPY_TILED: the decoded job */
+    struct goods       goods;       /* FETCH to FINISH: the attempt's blobs */
+    enum space         space;       /* FETCH to FAIL */
+    struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
+    int64_t            claimed_ms;  /* mono; 0: not claimed */
+    int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
+    int64_t            wait_ms;     /* from submit to claim */
+    int64_t            limit_ms;    /* mono: the attempt's time limit */
+    int64_t            renewed_ms;  /* mono */
+    bool               is_renewing;
+    bool               is_resumed; /* the attempt began with a checkpoint */
+    double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
+    int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
     struct output      output;
-    struct usage      usage;
+    struct usage       usage;
+    struct meter       meter;
     struct checkpoints checkpoints;
-    struct simd_slot  *simd;       /* owned; NULL if w->simd is */
-    int                get_queue;  /* virtual: of its last basic.get */
-    int64_t            get_number; /* > 0 while that is pending; the order of the answers */
-    struct meter      meter;
-    double            others_ms; /* of the present attempt: the share of others in the same pass */
-    int               ended_by;  /* of the present attempt: as of waitpid, of what ended badly; 0: nothing did */
+    struct simd_slot  *simd;       /* owned; NULL if the worker's simd is */
+    int                get_queue;  /* virtual: the queue of its last basic.get */
+    int64_t            get_number; /* > 0 while that is pending; answers come in this order */
 };
 
 enum phase {
     PHASE_SERVING,
     PHASE_GRACE,    /* no new jobs, running ones may finish */
-    PHASE_HANDBACK, /* running jobs are handed back */
-    PHASE_LEAVING,  /* all slots are free, the store is told */
+    PHASE_HANDBACK, /* running jobs are requeued */
+    PHASE_LEAVING,  /* all slots are free; the worker deregisters from the store */
     PHASE_ENDED
 };
 
-struct beat; /* numbers not yet told */
-struct environments;
-struct pod;
-struct probe;
-
 struct worker {
-    uv_loop_t              *loop;
-    const struct settings  *settings;
-    struct broker          *broker;
-    struct store           *store;
-    struct blob_store      *blobs; /* NULL: this worker was set up without */
-    int64_t                 sweep_ms;
-    struct share            share; /* what a member may take; all workers are taken to have as many slots as we do */
-    struct programs         programs;
-    struct commands        *lists[LISTS];       /* owned: what the operator lists; NULL: the kind is not served */
-    int                     list_copies[LISTS]; /* owned: for who runs the programs; -1: none */
-    struct child_config     child_configs[PROGRAM_COUNT];
-    bool                    has_seen_kernel; /* it was seen which kernel the executors have */
-    struct kernel_choice    kernel;
-    char                    host[HOST_BYTES];
-    char                    id[OWNER_BYTES]; /* "host-pid-start" */
-    char                    started[32];
-    const struct kind_spec *kinds[KIND_COUNT]; /* those it works on */
+    uv_loop_t             *loop;
+    const struct settings *settings;
+    struct broker         *broker;
+    struct store          *store;
+    struct blob_store     *blobs; /* NULL: not configured */
+    char                   host[HOST_BYTES];
+    char                   id[OWNER_BYTES]; /* "host-pid-start" */
+    char                   started[32];
+    bool                   is_once;
+    enum phase             phase;
+    int64_t                phase_end_ms, sweep_ms; /* mono */
+    uv_timer_t             tick_timer, poll_timer, hold_timer, memory_timer;
+    uv_prepare_t           prepare;
+    uv_check_t             check;
+    uv_signal_t            signals[3];
+    unsigned short         dice[3];
+
+    /* Executors */
+    struct programs      programs;
+    struct commands     *lists[LISTS];       /* owned: the operator's lists; NULL: the kind is not served */
+    int                  list_copies[LISTS]; /* owned descriptors for the executors, or -1 */
+    struct child_config  child_configs[PROGRAM_COUNT];
+    bool                 has_seen_kernel;
+    struct kernel_choice kernel;
+
+    /* The kinds that it serves; a variable `kind` indexes these */
+    const struct kind_spec *kinds[KIND_COUNT];
     const char             *kind_names[KIND_COUNT];
     enum kind_id            kind_ids[KIND_COUNT];
-    int                     kind_count;
-    const char          *queue_names[2 * KIND_COUNT]; /* as the broker is told: of each kind, then of their bundles */
-    char                 bundle_names[KIND_COUNT][KIND_BYTES];
-    int                  bundle_queues[KIND_COUNT]; /* by kind: which queue has its bundles */
-    int                  queue_count;
-    int                  slot_count;
-    struct slot         *slots;
-    struct channel         *channels; /* by role; the first slot_count are those of the slots */
-    int                     channel_count;
-    bool                    needs_dispatch; /* a slot or an executor may have become free */
-    struct simd            *simd;           /* owned; NULL: no jobs share a pass here */
-    bool                    is_prefetch_suspended;
-    uv_timer_t           hold_timer;
-    struct bundle       *bundles;           /* owned: all that are not settled */
-    int64_t              bundle_turns;      /* how many there have been */
-    int                  served_count;      /* channels that are served */
-    int64_t              ready[KIND_COUNT]; /* waiting messages as last heard, less those taken since; -1: unknown */
-    int64_t             *depths;            /* owned: the same by queue; 0: none, or not looked at */
-    struct lanes        *lanes;             /* owned, by kind */
-    bool                    is_reporting_lanes;
-    int64_t              lanes_ms; /* mono: when the store is told of them next */
-    bool                    is_paused[KIND_COUNT];
-    struct slot            *reserver;              /* in AWAIT: each slot that becomes free is lent to it; NULL: none */
-    int64_t                 active_ms[KIND_COUNT]; /* mono: the last worker_touch */
-    uv_timer_t           poll_timer;
-    int64_t              poll_ms;
-    int64_t              check_ms; /* mono: the depths are asked for then at the latest */
-    uv_timer_t           tick_timer;
-    uv_prepare_t            prepare;
-    uv_check_t              check;
-    uv_timer_t           memory_timer;
-    int64_t              memory_limit; /* bytes that the container may take; not above 0: it has no limit */
-    uv_signal_t          signals[3];
-    enum phase           phase;
-    int64_t              phase_end_ms;
-    bool                 is_once;
-    struct counters         counters;
+    const char             *queue_names[2 * KIND_COUNT]; /* of the kinds, then of their bundles */
+    char                    bundle_names[KIND_COUNT][KIND_BYTES];
+    int                     bundle_queues[KIND_COUNT];
+    int                     kind_count, queue_count;
+
+    /* inbox/ */
+    struct channel *channels; /* ordered by role */
+    int             channel_count, served_count;
+    bool            needs_dispatch; /* a slot or an executor may have become free */
+    bool            is_prefetch_suspended, is_reporting_lanes, is_paused[KIND_COUNT];
+    int64_t         ready[KIND_COUNT]; /* the last known depth, less the messages taken since; < 0: unknown */
+    int64_t        *depths;            /* owned: the same by queue; 0 for unused lanes */
+    int64_t         poll_ms;           /* the interval between polls of the depths */
+    int64_t         check_ms;          /* mono: the next poll at the latest */
+    int64_t         lanes_ms;          /* mono: the next report on the lanes */
+    struct lanes   *lanes;             /* owned, by kind */
+
+    /* slot/ */
+    struct slot   *slots;
+    int            slot_count;
+    struct share   share;         /* the resources of a tile; assumes that all workers have slot_count slots */
+    struct slot   *reserver;      /* waits in AWAIT and reserves each slot that becomes free; or NULL */
+    struct simd   *simd;          /* owned; NULL: jobs do not share slots here */
+    struct bundle *bundles;       /* owned: the unsettled ones */
+    int64_t        bundle_turns;  /* bundles so far */
+    struct rescue *rescues;       /* owned: unconfirmed successors of messages whose queue was deleted */
+    char          *output_buffer; /* owned; NULL until output.c needs it */
+    int64_t        memory_limit;  /* bytes of the container; <= 0: none */
+
+    /* report/ */
+    struct counters      counters;
+    int64_t              active_ms[KIND_COUNT]; /* mono: the last worker_touch */
     struct beat         *beat;
     struct environments *environments; /* NULL: none are listed */
-    struct probe        *probe;        /* NULL: nobody asked for a port */
-    struct metrics      *metrics;      /* with it */
-    struct pod          *pod;          /* NULL: not in a cluster */
-    struct rescue       *rescues;      /* successors of messages whose queue is gone */
-    char                   *output_buffer; /* owned: for output.c; NULL: not needed yet */
-    unsigned short       dice[3];
+    struct probe        *probe;        /* NULL without a probe port */
+    struct metrics      *metrics;      /* likewise */
+    struct pod          *pod;          /* NULL outside a cluster */
 };
 
 double worker_dice(struct worker *w);       /* in [0, 1) */

@@ -6,8 +6,9 @@
 
 #include "common/buf.h"
 
-#define SPARE_SINGLES 10 /* prefetch channels beyond one per slot: the broker syncs once for acks that come together   \
-                          */
+#define SPARE_SINGLES                                                                                                  \
+    10 /* prefetch channels beyond one per slot: the broker syncs once for acks that come together                     \
+        */
 
 void channels_open(struct worker *w, int get_count)
 {

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* consume.c - puts consumers on channels and moves them between the kinds, and the lanes of a kind (lanes.c).
+/* consume.c - moves the consumers of slots between kinds, and between the lanes of a kind.
  *
- * With one queue a consumer stays where it is.
- * With more, the broker is asked how much waits (25 ms apart after a find,
- * then up to 250 ms) as long as there is a kind that no idle slot covers, and
- * consume_pick.c decides. A consumer that moves is cancelled before the ack of
- * its last message, so that no other message comes in between.
+ * With several queues, the depths are polled (25 to 250 ms apart) while some kind has no idle slot, and consume_pick.c
+ * decides. A consumer that moves is cancelled before the ack of its last message, so no other message comes in between.
  */
 #include "worker/inbox/consume.h"
 
@@ -19,9 +16,9 @@
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
-#define CHECK_MS 4000 /* also without a choice: by the depths a consumer is found that the broker has forgotten */
+#define CHECK_MS 4000 /* even with one queue: the depths reveal a consumer that the broker has forgotten */
 
-/* ---- what is known ------------------------------------------------------------ */
+/* ---- the view of a slot ---- */
 
 /* What a slot looks at: how many others are idle at each kind, and for which it has no executor. */
 struct outlook {
@@ -62,7 +59,7 @@ static bool is_covered(const struct worker *w)
     return true;
 }
 
-/* ---- asking for depths ----------------------------------------------------------- */
+/* ---- polling the depths ---- */
 
 static void on_poll(uv_timer_t *timer);
 
@@ -101,9 +98,9 @@ static void poll_soon(struct worker *w)
     poll_in(w, POLL_FIRST_MS);
 }
 
-/* ---- channels ---------------------------------------------------------------------- */
+/* ---- consumers ---- */
 
-/* Takes the consumer away; the channel's kind is where it goes next. */
+/* Cancels the consumer; the next one prefers the kind `next`. */
 static void leave(struct worker *w, struct channel *c, int next)
 {
     channel_cancel(w, c);

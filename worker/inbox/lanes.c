@@ -1,14 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lanes.c - the queues of a kind, and which of them a slot serves next.
- *
- * While everybody's jobs travel in lane 0, nothing here changes what a worker does. When the jobs of several owners
- * wait, gateways send them to lanes of their own, and the store tells which. Then slots go where the owner is who has
- * had the least of them, by the time that their jobs took; small ones in bundles count like any other. The hands of
- * such a kind rest, as they would take what is not next.
- *
- * An owner may have a limit of slots. The claim enforces it; here his lanes are left alone while he is at it, so that
- * claims are refused only where two workers went for the same room.
- */
+/* lanes.c - reports slot time by lane to the store, and picks lanes by the fleet's totals that it returns. */
 #include "worker/inbox/lanes.h"
 
 #include <stdio.h>
@@ -21,30 +12,31 @@
 #include "worker/inbox/consume_pick.h"
 #include "worker/inbox/prefetch.h"
 
-#define TELL_MS 400 /* while no slot is busy; else with each tick, as a new owner waits for this and one job */
+#define REPORT_MS 400  /* for an idle worker; a busy one reports at each tick, since a new sender waits for that */
 #define SILENT_MS 5000 /* a queue that reports no length for this long counts as empty: it may have no leader */
 #define SENDER_BYTES 129
 
-struct lane {                /* as the store said last */
-    bool   is_used;          /* somebody's jobs wait there, or come */
-    int    share;            /* the same for lanes that pay together */
-    double cost, inner_cost; /* of a ms */
-    int    allowed;          /* of our slots, for all jobs of its owner; -1: any */
-    char   owner[SENDER_BYTES];
+/* As in the store's last answer. */
+struct lane {
+    bool   is_used;
+    int    share;            /* equal for lanes that are charged together */
+    double cost, inner_cost; /* per ms */
+    int    allowed;          /* this worker's slots that the sender may use; -1: all */
+    char   sender[SENDER_BYTES];
 };
 
 struct lanes {
     struct lane       each[BROKER_LANES];
-    bool              is_many;                /* others are used than lane 0 */
-    struct lane_spent spent[BROKER_LANES];    /* as the store said last, and ours since */
-    int64_t           fresh_ms[BROKER_LANES]; /* ours that it was not told */
-    int64_t           told_ms[BROKER_LANES];  /* with the call under way */
+    bool              is_in_use;
+    struct lane_spent spent[BROKER_LANES];    /* the store's last totals, plus this worker's time since */
+    int64_t           fresh_ms[BROKER_LANES]; /* not reported yet */
+    int64_t           sent_ms[BROKER_LANES];  /* in the report that is in flight */
     int64_t           depth_ms;               /* mono: when lane 0 last reported its length */
 };
 
-/* ---- queues ---------------------------------------------------------------------- */
+/* ---- queues ---- */
 
-/* Where the single jobs of a lane are, or its bundles; as the broker numbers queues. */
+/* A place is 2 x lane for single jobs, one more for bundles. Returns the broker's number of that queue. */
 static int queue_of(const struct worker *w, int kind, int place)
 {
     return place / 2 * w->queue_count + (place % 2 ? w->bundle_queues[kind] : kind);
@@ -57,41 +49,41 @@ static int place_of(const struct worker *w, int queue)
 
 static bool has_place(const struct worker *w, int kind, int place) { return place % 2 == 0 || w->kinds[kind]->work_us; }
 
-bool lanes_in_use(const struct worker *w, int kind) { return w->lanes[kind].is_many; }
+bool lanes_in_use(const struct worker *w, int kind) { return w->lanes[kind].is_in_use; }
 
-/* ---- owners with a limit ------------------------------------------------------------- */
+/* ---- limits of senders ---- */
 
-static bool is_listening(const struct slot *s) { return s->step == STEP_FREE && channel_has_consumer(s->channel); }
+static bool is_idle_consumer(const struct slot *s) { return s->step == STEP_FREE && channel_has_consumer(s->channel); }
 
-/* Our slots, without `but`, that have a job of this owner, or wait for one at another queue than this. */
-static int count_his(const struct worker *w, const char *owner, const struct slot *but, int queue)
+/* Counts the slots besides `but` that have a job of the sender, or wait for one at a queue other than `queue`. */
+static int count_slots_of(const struct worker *w, const char *sender, const struct slot *but, int queue)
 {
     int count = 0;
 
     for (const struct slot *s = w->slots; s; s = s->next) {
         const struct slot    *user = s->reserved_by ? s->reserved_by : s;
         const struct channel *c = s->channel;
-        const char           *whose = user->delivery ? user->delivery->msg->options[JOB_OPTION_sender] : NULL;
+        const char           *job_sender = user->delivery ? user->delivery->msg->options[JOB_OPTION_sender] : NULL;
 
-        if (is_listening(s) && c->queue != queue && c->queue >= w->queue_count)
-            whose = w->lanes[c->kind].each[c->queue / w->queue_count].owner;
+        if (is_idle_consumer(s) && c->queue != queue && c->queue >= w->queue_count)
+            job_sender = w->lanes[c->kind].each[c->queue / w->queue_count].sender;
         if (s->get_number)
-            whose = w->lanes[c->kind].each[s->get_queue / w->queue_count].owner;
-        count += user != but && whose && strcmp(whose, owner) == 0;
+            job_sender = w->lanes[c->kind].each[s->get_queue / w->queue_count].sender;
+        count += user != but && job_sender && strcmp(job_sender, sender) == 0;
     }
     return count;
 }
 
-/* Messages at this place that may start now. s: the slot that would be free for one, or NULL. */
+/* Counts the messages at a place that may start now. s: the slot that would take one, or NULL. */
 static int64_t count_ready(const struct worker *w, int kind, int place, const struct slot *s)
 {
     const struct lane *lane = &w->lanes[kind].each[place / 2];
     int64_t            ready = has_place(w, kind, place) ? w->depths[queue_of(w, kind, place)] : 0;
 
     if (ready > 0 && lane->is_used && lane->allowed >= 0) {
-        int room = lane->allowed - count_his(w, lane->owner, s, queue_of(w, kind, place));
+        int left = lane->allowed - count_slots_of(w, lane->sender, s, queue_of(w, kind, place));
 
-        ready = room < ready ? room : ready;
+        ready = left < ready ? left : ready;
     }
     return ready > 0 ? ready : 0;
 }
@@ -101,13 +93,13 @@ bool lanes_on_limit(struct worker *w, const struct delivery *d)
     const char  *sender = d->msg->options[JOB_OPTION_sender];
     struct lane *lane = &w->lanes[d->kind].each[d->msg->lane];
 
-    if (!d->msg->lane || !sender || strcmp(lane->owner, sender) != 0)
+    if (!d->msg->lane || !sender || strcmp(lane->sender, sender) != 0)
         return false;
     lane->allowed = 0; /* until the store's next answer */
     return true;
 }
 
-/* ---- the next one ------------------------------------------------------------------ */
+/* ---- the next queue ---- */
 
 int lanes_next(const struct slot *s, int kind, int64_t served_ms, bool with_bundles)
 {
@@ -116,19 +108,19 @@ int lanes_next(const struct slot *s, int kind, int64_t served_ms, bool with_bund
     int64_t              ready[CONSUME_PLACES] = {0};
     int                  waiting[CONSUME_PLACES] = {0};
     struct lanes_view    view = {ready, waiting, l->spent};
-    int                  present = s->channel->kind == kind ? place_of(w, s->channel->queue) : 0;
+    int                  current = s->channel->kind == kind ? place_of(w, s->channel->queue) : 0;
 
-    if (!l->is_many)
+    if (!l->is_in_use)
         return kind;
     for (int place = 0; place < CONSUME_PLACES; place++)
         ready[place] = with_bundles || place % 2 == 0 ? count_ready(w, kind, place, s) : 0;
     for (const struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
-        if (other != s && is_listening(other) && other->channel->kind == kind)
+        if (other != s && is_idle_consumer(other) && other->channel->kind == kind)
             waiting[place_of(w, other->channel->queue)]++;
-    return queue_of(w, kind, consume_pick_place(&view, present, served_ms));
+    return queue_of(w, kind, consume_pick_place(&view, current, served_ms));
 }
 
-/* ---- how much waits ------------------------------------------------------------------ */
+/* ---- depths ---- */
 
 int64_t lanes_ready(const struct worker *w, int kind, bool of_bundles)
 {
@@ -161,18 +153,18 @@ void lanes_taken(struct worker *w, int queue)
         w->depths[queue]--;
 }
 
-/* ---- what they have had -------------------------------------------------------------- */
+/* ---- slot time ---- */
 
 static void add_spent(struct lanes *l, int lane, int64_t ms)
 {
-    const struct lane *its = &l->each[lane];
+    const struct lane *entry = &l->each[lane];
 
-    if (!l->is_many || !its->is_used)
+    if (!l->is_in_use || !entry->is_used)
         return;
-    l->spent[lane].inner += (double)ms * its->inner_cost;
+    l->spent[lane].inner += (double)ms * entry->inner_cost;
     for (int other = 0; other < BROKER_LANES; other++)
-        if (l->each[other].is_used && l->each[other].share == its->share)
-            l->spent[other].share += (double)ms * its->cost;
+        if (l->each[other].is_used && l->each[other].share == entry->share)
+            l->spent[other].share += (double)ms * entry->cost;
 }
 
 void lanes_charge(struct worker *w, int kind, int lane, int64_t ms)
@@ -190,7 +182,7 @@ void lanes_charge_slot(struct slot *s, int64_t now_ms)
     s->charged_ms = now_ms;
 }
 
-/* ---- what the store says ---------------------------------------------------------------- */
+/* ---- reports to the store ---- */
 
 static void use_lane(struct worker *w, int kind, int lane, bool is_used)
 {
@@ -203,27 +195,27 @@ static void use_lane(struct worker *w, int kind, int lane, bool is_used)
     }
 }
 
-/* Returns whether other lanes are used than before. */
-static bool take_lanes(struct worker *w, int kind, const struct lane said[BROKER_LANES])
+/* Returns true if the set of used lanes has changed. */
+static bool update_lanes(struct worker *w, int kind, const struct lane answer[BROKER_LANES])
 {
     struct lanes *l = &w->lanes[kind];
-    bool          is_new = false, is_many = false;
+    bool          has_changed = false, is_in_use = false;
 
     for (int lane = 1; lane < BROKER_LANES; lane++) {
-        is_many = is_many || said[lane].is_used;
-        if (said[lane].is_used == l->each[lane].is_used)
+        is_in_use = is_in_use || answer[lane].is_used;
+        if (answer[lane].is_used == l->each[lane].is_used)
             continue;
-        is_new = true;
-        use_lane(w, kind, lane, said[lane].is_used);
+        has_changed = true;
+        use_lane(w, kind, lane, answer[lane].is_used);
     }
-    memcpy(l->each, said, sizeof l->each);
-    if (is_many != l->is_many) {
-        l->is_many = is_many;
-        prefetch_pause(w, kind, is_many);
+    memcpy(l->each, answer, sizeof l->each);
+    if (is_in_use != l->is_in_use) {
+        l->is_in_use = is_in_use;
+        prefetch_pause(w, kind, is_in_use);
     }
     for (int lane = 0; lane < BROKER_LANES; lane++)
         add_spent(l, lane, l->fresh_ms[lane]);
-    return is_new;
+    return has_changed;
 }
 
 static int kind_named(const struct worker *w, const char *name)
@@ -235,45 +227,45 @@ static int kind_named(const struct worker *w, const char *name)
     return kind;
 }
 
-static void read_lanes(struct worker *w, const char *at, struct lane said[KIND_COUNT][BROKER_LANES])
+static void read_lanes(struct worker *w, const char *at, struct lane answer[KIND_COUNT][BROKER_LANES])
 {
-    struct lane       its = {.is_used = true};
+    struct lane       entry = {.is_used = true};
     struct lane_spent spent;
     char              name[KIND_BYTES];
     int               lane, len;
 
-    while (sscanf(at, "%31s %d %d %lf %lf %lf %lf %d%*c%n", name, &lane, &its.share, &spent.share, &its.cost,
-                  &spent.inner, &its.inner_cost, &its.allowed, &len) == 8) {
-        int kind = kind_named(w, name), owner_len = (int)strcspn(at + len, "\n");
+    while (sscanf(at, "%31s %d %d %lf %lf %lf %lf %d%*c%n", name, &lane, &entry.share, &spent.share, &entry.cost,
+                  &spent.inner, &entry.inner_cost, &entry.allowed, &len) == 8) {
+        int kind = kind_named(w, name), sender_len = (int)strcspn(at + len, "\n");
 
-        snprintf(its.owner, sizeof its.owner, "%.*s", owner_len, at + len);
-        at += len + owner_len;
+        snprintf(entry.sender, sizeof entry.sender, "%.*s", sender_len, at + len);
+        at += len + sender_len;
         if (kind == w->kind_count || lane < 0 || lane >= BROKER_LANES)
             continue;
-        said[kind][lane] = its;
+        answer[kind][lane] = entry;
         w->lanes[kind].spent[lane] = spent;
     }
 }
 
-static void on_told(void *ctx, const struct store_reply *reply)
+static void on_reported(void *ctx, const struct store_reply *reply)
 {
     struct worker *w = ctx;
-    struct lane    said[KIND_COUNT][BROKER_LANES] = {{{0}}};
-    bool           is_new = false;
+    struct lane    answer[KIND_COUNT][BROKER_LANES] = {{{0}}};
+    bool           has_changed = false;
 
     w->is_reporting_lanes = false;
     for (int kind = 0; kind < w->kind_count; kind++)
         for (int lane = 0; lane < BROKER_LANES; lane++) {
             if (reply->answer != STORE_OK)
-                w->lanes[kind].fresh_ms[lane] += w->lanes[kind].told_ms[lane];
-            w->lanes[kind].told_ms[lane] = 0;
+                w->lanes[kind].fresh_ms[lane] += w->lanes[kind].sent_ms[lane];
+            w->lanes[kind].sent_ms[lane] = 0;
         }
     if (reply->answer != STORE_OK || w->phase != PHASE_SERVING)
         return;
-    read_lanes(w, reply->data, said);
+    read_lanes(w, reply->data, answer);
     for (int kind = 0; kind < w->kind_count; kind++)
-        is_new = take_lanes(w, kind, said[kind]) || is_new;
-    if (is_new)
+        has_changed = update_lanes(w, kind, answer[kind]) || has_changed;
+    if (has_changed)
         consumers_poll(w);
 }
 
@@ -289,31 +281,31 @@ static int64_t waiting_in(const struct worker *w, int kind, int lane)
 
 void lanes_tick(struct worker *w, int64_t now_ms)
 {
-    struct store_lane told[KIND_COUNT * BROKER_LANES];
+    struct store_lane report[KIND_COUNT * BROKER_LANES];
     size_t            count = 0;
 
     for (struct slot *s = w->slots; s; s = s->next)
         lanes_charge_slot(s, now_ms);
     if (now_ms < w->lanes_ms || w->is_reporting_lanes || w->phase != PHASE_SERVING || !store_is_up(w->store))
         return;
-    w->lanes_ms = now_ms + (worker_busy(w) ? 0 : TELL_MS);
+    w->lanes_ms = now_ms + (worker_busy(w) ? 0 : REPORT_MS);
     for (int kind = 0; kind < w->kind_count; kind++) {
         struct lanes *l = &w->lanes[kind];
 
         for (int lane = 0; lane < BROKER_LANES; lane++) {
-            int64_t waiting = l->is_many ? waiting_in(w, kind, lane) : lane ? 0 : -1;
+            int64_t waiting = l->is_in_use ? waiting_in(w, kind, lane) : lane ? 0 : -1;
 
-            l->told_ms[lane] = l->fresh_ms[lane];
+            l->sent_ms[lane] = l->fresh_ms[lane];
             l->fresh_ms[lane] = 0;
-            if (lane == 0 || l->told_ms[lane] || l->each[lane].is_used)
-                told[count++] = (struct store_lane){w->kind_names[kind], lane, l->told_ms[lane], waiting};
+            if (lane == 0 || l->sent_ms[lane] || l->each[lane].is_used)
+                report[count++] = (struct store_lane){w->kind_names[kind], lane, l->sent_ms[lane], waiting};
         }
     }
     w->is_reporting_lanes = true;
-    store_lanes_report(w->store, w->id, w->slot_count, told, count, on_told, w);
+    store_lanes_report(w->store, w->id, w->slot_count, report, count, on_reported, w);
 }
 
-/* ---- life ------------------------------------------------------------------------------ */
+/* ---- setup ---- */
 
 void lanes_open(struct worker *w)
 {

@@ -24,9 +24,9 @@
 
 struct beat {
     struct counters told; /* with the beat under way */
-    bool           is_asked;
-    int64_t        beat_ms;
-    struct buf     json, samples, slots, bundles;
+    bool            is_asked;
+    int64_t         beat_ms;
+    struct buf      json, samples, slots, bundles;
 };
 
 /* ---- a beat -------------------------------------------------------------------- */

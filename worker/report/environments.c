@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environments.c - asks the interpreter of each environment for its versions, once, and tells the store: clients want
- * to know them before they send a program. */
+/* environments.c - runs each interpreter once to get its versions, which clients need before they send a program. */
 #include "worker/report/environments.h"
 
 #include <jansson.h>
@@ -12,27 +11,27 @@
 #include "kinds/command/spec/language.h"
 
 #define ANSWER_MAX (64 << 10) /* bytes of what an interpreter prints */
-#define NICE 10               /* jobs go first */
+#define NICE 10               /* jobs have priority */
 
-struct question {
+struct query {
     uv_process_t          process;
     uv_pipe_t             out, errors;
     struct environments  *all;
     const struct command *environment;
-    struct buf            said, complaint;
-    int                   open; /* the pipes and the process */
+    struct buf            answer, error_text;
+    int                   open; /* handles: two pipes and the process */
 };
 
 struct environments {
     struct worker         *worker;
     size_t                 count;
-    struct question       *questions; /* owned */
-    struct store_versions *found;     /* owned; versions: owned, NULL: not known */
+    struct query          *queries; /* owned */
+    struct store_versions *found;   /* owned, with their versions; these are NULL until known */
 };
 
-/* ---- the store ---------------------------------------------------------------------- */
+/* ---- the store ---- */
 
-static void on_told(void *ctx, const struct store_reply *reply) { (void)ctx, (void)reply; }
+static void on_stored(void *ctx, const struct store_reply *reply) { (void)ctx, (void)reply; }
 
 void environments_report(struct worker *w)
 {
@@ -40,45 +39,45 @@ void environments_report(struct worker *w)
 
     for (size_t i = 0; all && i < all->count; i++)
         if (all->found[i].versions && w->store && store_is_up(w->store))
-            store_environments(w->store, &all->found[i], 1, on_told, w);
+            store_environments(w->store, &all->found[i], 1, on_stored, w);
 }
 
-/* ---- an interpreter -------------------------------------------------------------------- */
+/* ---- one interpreter ---- */
 
-static void conclude(struct question *q)
+static void conclude(struct query *q)
 {
-    struct store_versions *found = &q->all->found[q - q->all->questions];
-    json_t                *doc = json_loadb(q->said.data ? q->said.data : "", q->said.len, 0, NULL);
+    struct store_versions *found = &q->all->found[q - q->all->queries];
+    json_t                *doc = json_loadb(q->answer.data ? q->answer.data : "", q->answer.len, 0, NULL);
 
     if (json_is_object(doc)) {
         found->versions = json_dumps(doc, JSON_COMPACT);
         environments_report(q->all->worker);
     } else {
-        buf_append(&q->complaint, "", 1);
+        buf_append(&q->error_text, "", 1);
         log_event(EVENT_ENVIRONMENT_BROKEN, LOG_TEXT("environment", q->environment->name),
-                  LOG_TEXT("path", q->environment->argv[0]), LOG_TEXT("reason", q->complaint.data));
+                  LOG_TEXT("path", q->environment->argv[0]), LOG_TEXT("reason", q->error_text.data));
     }
     json_decref(doc);
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-    struct question *q = handle->data;
+    struct query *q = handle->data;
 
     if (--q->open == 0 && q->all->worker->phase != PHASE_ENDED)
         conclude(q);
 }
 
-static void on_room(uv_handle_t *handle, size_t wanted, uv_buf_t *room)
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *buffer)
 {
     (void)handle;
-    *room = uv_buf_init(xmalloc(wanted), (unsigned)wanted);
+    *buffer = uv_buf_init(xmalloc(wanted), (unsigned)wanted);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *bytes)
 {
-    struct question *q = stream->data;
-    struct buf      *out = stream == (uv_stream_t *)&q->out ? &q->said : &q->complaint;
+    struct query *q = stream->data;
+    struct buf   *out = stream == (uv_stream_t *)&q->out ? &q->answer : &q->error_text;
 
     if (got > 0 && out->len < ANSWER_MAX)
         buf_append(out, bytes->base, (size_t)got);
@@ -102,7 +101,7 @@ static size_t count_of(char *const *list)
     return count;
 }
 
-/* The interpreter, its program, and the modules; owned, its texts are not. */
+/* Returns an owned array of borrowed strings: the interpreter, its script and the modules. */
 static char **make_arguments(const struct command *e, const struct language *language)
 {
     char **all = xcalloc(count_of(e->modules) + 4, sizeof *all);
@@ -115,7 +114,7 @@ static char **make_arguments(const struct command *e, const struct language *lan
     return all;
 }
 
-/* What its programs get, too; the same. */
+/* Likewise, the variables that the environment's programs get. */
 static char **make_variables(const struct command *e)
 {
     char **all = xcalloc(count_of(e->environment) + 3, sizeof *all);
@@ -127,7 +126,7 @@ static char **make_variables(const struct command *e)
     return all;
 }
 
-static void ask(struct question *q, const struct language *language)
+static void start_query(struct query *q, const struct language *language)
 {
     const struct command *e = q->environment;
     uv_loop_t            *loop = q->all->worker->loop;
@@ -151,18 +150,18 @@ static void ask(struct question *q, const struct language *language)
     free(options.args);
     free(options.env);
     if (rc) {
-        buf_text(&q->complaint, uv_strerror(rc));
+        buf_text(&q->error_text, uv_strerror(rc));
         uv_close((uv_handle_t *)&q->process, on_closed);
         uv_close((uv_handle_t *)&q->out, on_closed);
         uv_close((uv_handle_t *)&q->errors, on_closed);
         return;
     }
     setpriority(PRIO_PROCESS, (id_t)q->process.pid, NICE);
-    uv_read_start((uv_stream_t *)&q->out, on_room, on_read);
-    uv_read_start((uv_stream_t *)&q->errors, on_room, on_read);
+    uv_read_start((uv_stream_t *)&q->out, on_alloc, on_read);
+    uv_read_start((uv_stream_t *)&q->errors, on_alloc, on_read);
 }
 
-/* ---- life ---------------------------------------------------------------------------------- */
+/* ---- setup ---- */
 
 void environments_open(struct worker *w)
 {
@@ -178,16 +177,16 @@ void environments_open(struct worker *w)
     w->environments = all = xcalloc(1, sizeof *all);
     all->worker = w;
     all->count = count;
-    all->questions = xcalloc(count, sizeof *all->questions);
+    all->queries = xcalloc(count, sizeof *all->queries);
     all->found = xcalloc(count, sizeof *all->found);
     for (size_t at = 0; (c = commands_next(list, &at));) {
         const struct language *language = language_of(c->argv[0]);
 
         all->found[at - 1].name = c->name;
-        all->questions[at - 1].all = all;
-        all->questions[at - 1].environment = c;
+        all->queries[at - 1].all = all;
+        all->queries[at - 1].environment = c;
         if (language)
-            ask(&all->questions[at - 1], language);
+            start_query(&all->queries[at - 1], language);
     }
 }
 
@@ -196,8 +195,8 @@ void environments_close(struct worker *w)
     struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++)
-        if (all->questions[i].open && uv_is_active((uv_handle_t *)&all->questions[i].process))
-            uv_process_kill(&all->questions[i].process, SIGKILL);
+        if (all->queries[i].open && uv_is_active((uv_handle_t *)&all->queries[i].process))
+            uv_process_kill(&all->queries[i].process, SIGKILL);
 }
 
 void environments_free(struct worker *w)
@@ -205,12 +204,12 @@ void environments_free(struct worker *w)
     struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++) {
-        buf_free(&all->questions[i].said);
-        buf_free(&all->questions[i].complaint);
+        buf_free(&all->queries[i].answer);
+        buf_free(&all->queries[i].error_text);
         free((char *)all->found[i].versions);
     }
     if (all) {
-        free(all->questions);
+        free(all->queries);
         free(all->found);
     }
     free(all);

@@ -13,7 +13,7 @@ static int busy_for_long(const struct worker *w, int64_t now_ms)
 
     for (const struct slot *s = w->slots; s; s = s->next)
         count += s->claimed_ms && now_ms - s->claimed_ms >= w->settings->pod_cost_s * 1000;
-    return count < worker_busy(w) ? count : worker_busy(w); /* riders share slots */
+    return count < worker_busy(w) ? count : worker_busy(w); /* shared jobs count as their carrying slot */
 }
 
 /* ---- metrics -------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
  *
  *   FETCH -+---------------> RUN -+---------> FINISH
  *          | blobs fetched        +-> SEAL ---/  the result is a blob
- *          |                      +-> KEEP -> PAUSE or FAIL: the program has left a state
+ *          |                      +-> CHECKPOINT -> PAUSE or FAIL: the program has left a state
  *          +-> LIST -> SPLIT                     it falls into members
  *
  * All the while the lease is renewed, and the time limit, a cancel and a

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle.c - the way of a bundle: several small jobs in one message, computed together without a claim.
+/* bundle.c - the life of a bundle.
  *
- *   [BEGIN] -> RUN -> .. -> RUN -+-> FINISH -+-> ALONE -> ack
- *    came before                 |           +----------> ack
- *                                +-> BURY --------------> ack     no bundle
+ *   [BEGIN, if redelivered] -> RUN -> .. -> RUN -> FINISH -> [ALONE] -> ack
+ *   BURY, if undecodable -> ack
  *
- * A slot is needed for RUN alone; what follows are answers of the servers. A job that fails, that ends the executor or
- * takes too long, and one that is no small job after all, goes on alone: as a message of its own, which is claimed,
- * counted and tried again as any other. The others are not hurt. So a bundle is acked when the store has what was
- * computed and the broker the messages of the rest. Until then it comes again should we end, and then the store knows
- * what is done.
+ * Only BEGIN and RUN occupy a slot. A job that fails, crashes the executor, takes too long or is not small continues
+ * alone: in a message of its own, which is claimed, counted and retried like any other. A bundle is acked when the
+ * store has its results and the broker has confirmed these messages. If it is redelivered, ended jobs stay as they are.
  */
 #include "worker/slot/bundle_impl.h"
 
@@ -22,7 +19,7 @@
 
 #define STALL_MS 250
 
-/* ---- the end ------------------------------------------------------------------- */
+/* ---- the end ---- */
 
 static void bundle_release(struct bundle *b)
 {
@@ -64,6 +61,12 @@ static void requeue(struct bundle *b)
     bundle_drop(b);
 }
 
+void bundle_skip_rest(struct bundle *b)
+{
+    while (b->next_job < b->count)
+        b->alone[b->alone_count++] = b->jobs[b->next_job++];
+}
+
 void bundle_stall(struct bundle *b)
 {
     if (b->worker->phase >= PHASE_HANDBACK)
@@ -72,7 +75,7 @@ void bundle_stall(struct bundle *b)
         b->again_ms = mono_ms() + STALL_MS;
 }
 
-/* ---- the beginning --------------------------------------------------------------------- */
+/* ---- the start ---- */
 
 static void on_begun(void *ctx, const struct store_reply *reply)
 {
@@ -80,9 +83,8 @@ static void on_begun(void *ctx, const struct store_reply *reply)
 
     if (b->worker->phase == PHASE_ENDED)
         return;
-    if (reply->answer == STORE_REFUSED) { /* one of them may end whoever computes it */
-        while (b->next_job < b->count)
-            b->alone[b->alone_count++] = b->jobs[b->next_job++];
+    if (reply->answer == STORE_REFUSED) { /* started too often: one of its jobs may be killing workers */
+        bundle_skip_rest(b);
     } else if (reply->answer != STORE_OK) {
         bundle_stall(b);
         return;
@@ -123,9 +125,9 @@ void bundle_run(struct slot *s, int kind, struct delivery *taken)
         bundle_round(b);
 }
 
-/* ---- what happens to them ----------------------------------------------------------------- */
+/* ---- all bundles ---- */
 
-static void again(struct bundle *b)
+static void repeat_step(struct bundle *b)
 {
     static void (*const steps[])(struct bundle *) = {[BUNDLE_BEGIN] = step_begin,
                                                      [BUNDLE_RUN] = bundle_round,
@@ -143,13 +145,13 @@ void bundles_tick(struct worker *w, int64_t now_ms)
     for (struct bundle *b = w->bundles; b; b = next) {
         next = b->next;
         if (b->again_ms && now_ms >= b->again_ms)
-            again(b);
+            repeat_step(b);
         else if (b->step == BUNDLE_RUN && now_ms >= b->limit_ms)
-            child_kill(slot_child(b->slot, b->kind), KILL_TIMEOUT); /* its end sends them on alone */
+            child_kill(slot_child(b->slot, b->kind), KILL_TIMEOUT); /* the jobs then continue alone */
     }
 }
 
-/* The worker cannot wait for what computes or stalls. The answers to what has been asked come soon. */
+/* A bundle that waits for an answer of a server is left to settle. */
 void bundles_requeue(struct worker *w)
 {
     struct bundle *next;
@@ -169,7 +171,7 @@ int bundles_count_held(const struct worker *w, int kind)
 
     for (const struct bundle *b = w->bundles; b; b = b->next)
         if (b->kind == kind)
-            count += b->count ? (int)b->count : 1; /* one that cannot be read has none */
+            count += b->count ? (int)b->count : 1; /* an undecodable one counts as one job */
     return count;
 }
 

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle_impl.h - one bundle, for the files that lead it: bundle.c (its life), bundle_round.c (its jobs are computed)
- * and bundle_settle.c (what became of them is told).
- */
+/* bundle_impl.h - what bundle.c, bundle_round.c and bundle_settle.c share. */
 #ifndef MILLRACE_BUNDLE_IMPL_H
 #define MILLRACE_BUNDLE_IMPL_H
 
@@ -15,33 +13,26 @@ struct bundle {
     struct delivery   *delivery; /* owned */
     int                kind;
     enum bundle_step   step;
-    struct slot       *slot;  /* BEGIN, RUN: which computes it */
-    const char        *owner; /* borrowed: the slot's name, when it has computed it */
+    struct slot       *slot;  /* in BEGIN and RUN */
+    const char        *owner; /* borrowed: that slot's name, after RUN */
     int                slot_index;
-    struct msg       **jobs;    /* owned */
-    size_t             count;
-    size_t             next_job; /* the first that no round had */
-    struct msg       **round;    /* owned array: those that the executor has */
-    size_t             round_count;
-    struct msg       **done; /* owned arrays: with a result, and what it is */
-    struct store_done *results;
-    size_t             done_count;
-    struct msg       **alone; /* owned array: to be sent on alone */
-    size_t             alone_count;
+    struct msg       **jobs;    /* owned; the next three arrays are owned, and borrow their jobs from it */
+    struct msg       **round;   /* the jobs that the executor has */
+    struct msg       **done;    /* the jobs that have a result */
+    struct msg       **alone;   /* the jobs that continue alone */
+    struct store_done *results; /* owned; parallel to done */
+    size_t             count, round_count, done_count, alone_count;
+    size_t             next_job; /* the first that was in no round */
     int64_t            began_ms, run_ms, limit_ms;
-    int64_t            turn;     /* its number in this worker: a job may be in two, and is told of by one */
-    int64_t            again_ms; /* > 0: a server did not answer, the step is done again then */
+    int64_t            turn;     /* its number in this worker, so that a job in two bundles is logged once */
+    int64_t            again_ms; /* mono; > 0: stalled, repeat the step then */
 };
 
-/* bundle.c */
-void bundle_ack(struct bundle *b);   /* nothing is owed to its jobs any more: acks it, and frees it */
-void bundle_stall(struct bundle *b); /* a server did not answer: the step is done again, or the bundle goes back */
-
-/* bundle_round.c */
-void bundle_round(struct bundle *b); /* the next jobs; when there are none, leaves the slot and settles */
+void bundle_ack(struct bundle *b);       /* also frees b */
+void bundle_skip_rest(struct bundle *b); /* the jobs from next_job on continue alone */
+void bundle_stall(struct bundle *b);     /* a server did not answer: repeats the step later, or requeues b */
+void bundle_round(struct bundle *b);     /* runs the next jobs; after the last, leaves the slot and settles */
 void bundle_leave_slot(struct bundle *b);
-
-/* bundle_settle.c: the steps FINISH, ALONE and BURY. */
 void bundle_finish(struct bundle *b);
 void bundle_send_alone(struct bundle *b);
 void bundle_bury(struct bundle *b);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle_round.c - the executor of a slot computes the jobs of a bundle, as many at once as its memory has room for. */
+/* bundle_round.c - passes a bundle's jobs to the executor in rounds, as many as fit into the shared memory. */
 #include "worker/slot/bundle_impl.h"
 
 #include <stdlib.h>
@@ -26,18 +26,18 @@ void bundle_leave_slot(struct bundle *b)
     b->slot = NULL;
     s->bundle = NULL;
     child_recycle(slot_child(s, b->kind), mono_ms());
-    consumers_after(s, false); /* kinds take turns, also with this one */
+    consumers_after(s, false);
     slot_go(s, STEP_FREE);
 }
 
-/* What the last job of a round asked for. Most have the params of the one before, and JSON is slow to read. */
-struct reading {
+/* The previous job, decoded. Most jobs of a bundle have the same params, and parsing JSON is slow. */
+struct decoded_job {
     struct order order;
-    const char  *params; /* borrowed from that job; NULL: it was no small one */
+    const char  *params; /* borrowed from that job; NULL: not reusable */
 };
 
-/* Whether the job is a small one; then last has its order. */
-static bool read_small(const struct bundle *b, struct msg *job, struct reading *last)
+/* Decodes a job into `last`. Returns true if the job is valid and small. */
+static bool read_small(const struct bundle *b, struct msg *job, struct decoded_job *last)
 {
     struct worker  *w = b->worker;
     struct delivery single = {.msg = job, .kind = b->kind};
@@ -57,17 +57,17 @@ static bool read_small(const struct bundle *b, struct msg *job, struct reading *
     return is_small;
 }
 
-/* Writes one more job for the executor. False: there is no room in this round. */
-static bool put_job(struct bundle *b, struct child *c, struct reading *last, uint64_t *in, uint64_t *out)
+/* Adds the next job to the round, or to those that continue alone. Returns false if the round is full. */
+static bool put_job(struct bundle *b, struct child *c, struct decoded_job *last, uint64_t *in, uint64_t *out)
 {
     struct msg *job = b->jobs[b->next_job];
-    uint64_t    room = c->config->inline_max - *in, bytes = 0, result;
+    uint64_t    capacity = c->config->inline_max - *in, bytes = 0, result;
     bool        is_small = read_small(b, job, last);
 
     result = is_small ? batch_round(sizeof(struct batch_done)) + batch_round(last->order.result_max) : 0;
     is_small = is_small && result <= child_output_max(c);
     if (is_small && *out + result <= child_output_max(c))
-        bytes = batch_put((char *)child_input(c) + *in, room, &last->order.job.args, job->body, job->body_len);
+        bytes = batch_put((char *)child_input(c) + *in, capacity, &last->order.job.args, job->body, job->body_len);
     if (bytes) {
         b->round[b->round_count++] = job;
         *in += bytes;
@@ -76,18 +76,17 @@ static bool put_job(struct bundle *b, struct child *c, struct reading *last, uin
     }
     if (is_small && b->round_count)
         return false;
-    b->alone[b->alone_count++] = job; /* its mistake is found, and told, when it is alone */
+    b->alone[b->alone_count++] = job; /* its own attempt will report any error */
     return true;
 }
 
 static void send_round(struct bundle *b)
 {
-    struct child  *c = slot_child(b->slot, b->kind);
-    struct reading last = {0};
-    uint64_t       in = 0, out = 0;
+    struct child      *c = slot_child(b->slot, b->kind);
+    struct decoded_job last = {0};
+    uint64_t           in = 0, out = 0;
 
     account_begin(b->slot, c, b->jobs[0]);
-    b->round_count = 0;
     while (b->next_job < b->count && put_job(b, c, &last, &in, &out))
         b->next_job++;
     b->limit_ms = mono_ms() + LIMIT_S * 1000;
@@ -99,25 +98,24 @@ void bundle_round(struct bundle *b)
 {
     b->step = BUNDLE_RUN;
     b->again_ms = 0;
-    if (slot_child(b->slot, b->kind)->state != CHILD_READY) { /* it ended meanwhile */
-        while (b->next_job < b->count)
-            b->alone[b->alone_count++] = b->jobs[b->next_job++];
-        b->round_count = 0;
-    } else {
+    b->round_count = 0;
+    if (slot_child(b->slot, b->kind)->state == CHILD_READY)
         send_round(b);
-    }
+    else /* the executor has ended meanwhile */
+        bundle_skip_rest(b);
     if (b->round_count)
         return;
     bundle_leave_slot(b);
     bundle_finish(b);
 }
 
-/* Keeps the result of a job; false: there is none that makes sense. */
-static bool keep_result(struct bundle *b, struct msg *job, const struct batch_done *part, const char *output,
-                        uint64_t room)
+/* Copies a job's result. Returns false if it has no valid one. */
+static bool copy_result(struct bundle *b, struct msg *job, const struct batch_done *part, const char *output,
+                        uint64_t capacity)
 {
     struct frame_done    done = {.output_len = part->output_len};
-    struct result_bounds bounds = {.file_bytes = -1, .room_max = room < BUNDLE_RESULT_MAX ? room : BUNDLE_RESULT_MAX};
+    struct result_bounds bounds = {.file_bytes = -1,
+                                   .room_max = capacity < BUNDLE_RESULT_MAX ? capacity : BUNDLE_RESULT_MAX};
     struct fault         why;
 
     memcpy(done.verified, part->verified, sizeof done.verified);
@@ -147,14 +145,14 @@ void bundle_on_done(struct slot *s, const struct frame_done *done)
         if (len - at >= head)
             memcpy(&part, out + at, sizeof part);
         if (part.bytes < head || part.bytes > len - at ||
-            !keep_result(b, b->round[i], &part, out + at + head, part.bytes - head))
+            !copy_result(b, b->round[i], &part, out + at + head, part.bytes - head))
             b->alone[b->alone_count++] = b->round[i];
         at = part.bytes < head || part.bytes > len - at ? len : at + part.bytes;
     }
     bundle_round(b);
 }
 
-/* Nobody knows which of them it was: all that this round had go on alone, and so does the rest. */
+/* Any job of the round may have ended the executor, so they all continue alone, and so do the later ones. */
 void bundle_on_ended(struct slot *s, const struct child *c)
 {
     struct bundle *b = s->bundle;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle_settle.c - what became of the jobs of a bundle: results to the store, the others on their way alone. */
+/* bundle_settle.c - stores a bundle's results, and publishes the jobs that continue alone. */
 #include "worker/slot/bundle_impl.h"
 
 #include "common/clock.h"
@@ -7,7 +7,7 @@
 #include "common/unbundle/unbundle.h"
 #include "worker/slot/usage.h"
 
-/* ---- those that go on alone -------------------------------------------------------- */
+/* ---- ALONE and BURY ---- */
 
 static void on_sent(void *ctx, bool is_done)
 {
@@ -68,10 +68,10 @@ void bundle_bury(struct bundle *b)
     broker_bury(b->worker->broker, b->delivery, b->delivery->bad.detail, CONFIRM_MS, on_buried, b);
 }
 
-/* ---- finish ------------------------------------------------------------------------- */
+/* ---- FINISH ---- */
 
-/* What is told of the jobs that were completed by this: their share of the time. */
-static void tell_finished(const struct bundle *b, const char *letters)
+/* Logs and counts the jobs that this bundle completed. Each gets an equal share of the bundle's time. */
+static void log_finished(const struct bundle *b, const char *statuses)
 {
     struct worker *w = b->worker;
     double         seconds = (double)b->run_ms / 1000 / (double)b->count;
@@ -81,7 +81,7 @@ static void tell_finished(const struct bundle *b, const char *letters)
         const struct msg *m = b->done[i];
         int64_t           wait_ms = now_ms - b->run_ms - m->created_ms;
 
-        if (letters[i] != STORE_JOB_DONE && letters[i] != STORE_JOB_OWN)
+        if (statuses[i] != STORE_JOB_DONE && statuses[i] != STORE_JOB_OWN)
             continue;
         account_end(w, m, b->results[i].len);
         counters_wait(w, b->kind, (double)wait_ms / 1000);
@@ -105,7 +105,7 @@ static void on_finished(void *ctx, const struct store_reply *reply)
         bundle_stall(b);
         return;
     }
-    tell_finished(b, reply->data);
+    log_finished(b, reply->data);
     bundle_send_alone(b);
 }
 

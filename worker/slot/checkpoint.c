@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* checkpoint.c - the state that a program leaves in a folder, kept for the next attempt.
+/* checkpoint.c - requests, seals and deletes the blobs with a program's state.
  *
- *   tick -> child_wish -> room: a blob is begun -> kept: it is sealed -> the checkpoint is its name, the lease is
- * renewed
+ *   tick -> child_wish -> create a blob -> the executor writes it -> seal -> renew the lease with its name
  *
- * The executor begins at `room` by itself when the program has ended and the job will go on. A blob is called after the
- * job, its number and the fence, so it is needed as long as the job's record is there; the one that the record names
- * goes only when the store has the name of the next one.
+ * The executor also asks for a blob by itself when the program has ended and the job will continue. A blob's name has
+ * the job's id, its number and the fence, so the sweep keeps it while the record exists. The blob that the record names
+ * is deleted only after the store has the name of the next one.
  */
 #include "worker/slot/checkpoint.h"
 
@@ -18,13 +17,13 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
-#define EVERY_MS 5000 /* what a lost worker costs at most, and the time that a program takes for a state .. */
-#define SHARE 20      /* .. unless it takes long: then so many times that */
-#define NEAR_MS 3000  /* an end that is known to be so near .. */
-#define OFTEN_MS 1000 /* .. makes it more often */
+#define EVERY_MS 5000  /* bounds the work that is lost with a worker */
+#define COST_FACTOR 20 /* the interval is at least 20 times the duration of the last checkpoint */
+#define NEAR_MS 3000   /* this close to the time limit, or while the worker stops, .. */
+#define OFTEN_MS 1000  /* .. the interval is shorter */
 
-/* A seal under way: it may outlive its attempt. */
-struct errand {
+/* A seal in flight. It may outlive its attempt. */
+struct seal_call {
     struct slot *slot;
     int64_t      fence, number;
     char         name[CHECKPOINT_BYTES];
@@ -51,7 +50,7 @@ static void remove_blob(struct slot *s, const char *name)
         log_event(EVENT_BLOB_LEFT, LOG_TEXT("blob", name), LOG_TEXT("reason", why.detail));
 }
 
-/* ---- when ------------------------------------------------------------------------- */
+/* ---- when ---- */
 
 void checkpoints_begin(struct slot *s)
 {
@@ -60,34 +59,33 @@ void checkpoints_begin(struct slot *s)
     checkpoints_end(s);
     if (!attempt_kind(s)->runs_programs || !blobs_of(s))
         return;
-    *k = (struct checkpoints){
-        .fence = s->lease.fence, .number = s->lease.checkpoint.done, .asked_ms = mono_ms(), .took_ms = 0};
-    snprintf(k->known, sizeof k->known, "%s", checkpoints_blob(s));
-    snprintf(k->told, sizeof k->told, "%s", k->known);
+    *k = (struct checkpoints){.fence = s->lease.fence, .number = s->lease.checkpoint.done, .requested_ms = mono_ms()};
+    snprintf(k->stored, sizeof k->stored, "%s", checkpoints_blob(s));
+    snprintf(k->sent, sizeof k->sent, "%s", k->stored);
 }
 
 void checkpoints_tick(struct slot *s, int64_t now_ms)
 {
     struct checkpoints *k = &s->checkpoints;
-    bool         is_near = s->worker->phase != PHASE_SERVING || s->limit_ms - now_ms < NEAR_MS;
-    int64_t      every_ms = is_near ? OFTEN_MS : EVERY_MS;
+    bool                is_near = s->worker->phase != PHASE_SERVING || s->limit_ms - now_ms < NEAR_MS;
+    int64_t             every_ms = is_near ? OFTEN_MS : EVERY_MS;
 
-    if (every_ms < SHARE * k->took_ms)
-        every_ms = SHARE * k->took_ms;
-    if (!k->fence || s->step != STEP_RUN || k->is_asked || k->sealing || now_ms - k->asked_ms < every_ms)
+    if (every_ms < COST_FACTOR * k->took_ms)
+        every_ms = COST_FACTOR * k->took_ms;
+    if (!k->fence || s->step != STEP_RUN || k->is_requested || k->sealing || now_ms - k->requested_ms < every_ms)
         return;
-    k->is_asked = true;
-    k->asked_ms = now_ms;
+    k->is_requested = true;
+    k->requested_ms = now_ms;
     child_wish(slot_child(s, s->delivery->kind));
 }
 
-/* ---- a new one ---------------------------------------------------------------------- */
+/* ---- a new checkpoint ---- */
 
 int checkpoints_create(struct slot *s)
 {
     struct checkpoints *k = &s->checkpoints;
-    struct fault why;
-    char         name[BLOB_NAME_BYTES];
+    struct fault        why;
+    char                name[BLOB_NAME_BYTES];
 
     if (!k->fence || s->step != STEP_RUN)
         return -1;
@@ -106,30 +104,30 @@ int checkpoints_create(struct slot *s)
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
 {
-    struct errand *r = ctx;
-    struct slot   *s = r->slot;
+    struct seal_call   *call = ctx;
+    struct slot        *s = call->slot;
     struct checkpoints *k = &s->checkpoints;
-    bool           is_ours = k->fence == r->fence && attempt_is_at_work(s);
+    bool                is_current = k->fence == call->fence && attempt_is_at_work(s);
 
     (void)info;
     if (s->worker->phase == PHASE_ENDED) {
-        free(r);
+        free(call);
         return;
     }
-    if (is_ours && k->sealing == r->number)
+    if (is_current && k->sealing == call->number)
         k->sealing = 0;
     if (e) {
-        log_event(EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", r->name), LOG_TEXT("reason", why->detail));
-    } else if (!is_ours || r->number < s->lease.checkpoint.done) {
-        remove_blob(s, r->name);
+        log_event(EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", call->name), LOG_TEXT("reason", why->detail));
+    } else if (!is_current || call->number < s->lease.checkpoint.done) {
+        remove_blob(s, call->name);
     } else {
-        k->took_ms = mono_ms() - k->asked_ms;
-        s->lease.checkpoint.done = r->number;
-        memcpy(s->lease.checkpoint.bytes, r->name, sizeof r->name);
+        k->took_ms = mono_ms() - k->requested_ms;
+        s->lease.checkpoint.done = call->number;
+        memcpy(s->lease.checkpoint.bytes, call->name, sizeof call->name);
         attempt_renew(s, mono_ms());
     }
-    free(r);
-    if (is_ours && s->step == STEP_CHECKPOINT && !k->sealing)
+    free(call);
+    if (is_current && s->step == STEP_CHECKPOINT && !k->sealing)
         slot_go(s, STEP_CHECKPOINT);
 }
 
@@ -137,9 +135,9 @@ void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
 {
     struct checkpoints *k = &s->checkpoints;
     struct blob_writer *writer = k->writer;
-    struct errand      *r;
+    struct seal_call   *call;
 
-    k->is_asked = false;
+    k->is_requested = false;
     k->writer = NULL;
     if (writer && !kept->is_new)
         log_event(
@@ -149,11 +147,11 @@ void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
         blob_abort(writer);
         return;
     }
-    r = xcalloc(1, sizeof *r);
-    *r = (struct errand){.slot = s, .fence = k->fence, .number = k->number};
-    snprintf(r->name, sizeof r->name, "%s", blob_writer_name(writer));
+    call = xcalloc(1, sizeof *call);
+    *call = (struct seal_call){.slot = s, .fence = k->fence, .number = k->number};
+    snprintf(call->name, sizeof call->name, "%s", blob_writer_name(writer));
     k->sealing = k->number;
-    blob_seal(writer, NULL, kept->sum, NULL, on_sealed, r);
+    blob_seal(writer, NULL, kept->sum, NULL, on_sealed, call);
 }
 
 bool checkpoints_is_sealing(const struct slot *s) { return s->checkpoints.sealing > 0; }
@@ -163,22 +161,22 @@ bool checkpoints_is_sealed(const struct slot *s)
     return s->checkpoints.number > 0 && s->lease.checkpoint.done == s->checkpoints.number;
 }
 
-/* ---- old ones -------------------------------------------------------------------------- */
+/* ---- old checkpoints ---- */
 
 void checkpoints_on_renew(struct slot *s)
 {
     if (s->checkpoints.fence)
-        snprintf(s->checkpoints.told, sizeof s->checkpoints.told, "%s", checkpoints_blob(s));
+        snprintf(s->checkpoints.sent, sizeof s->checkpoints.sent, "%s", checkpoints_blob(s));
 }
 
 void checkpoints_on_stored(struct slot *s)
 {
     struct checkpoints *k = &s->checkpoints;
 
-    if (!k->fence || strcmp(k->known, k->told) == 0)
+    if (!k->fence || strcmp(k->stored, k->sent) == 0)
         return;
-    remove_blob(s, k->known);
-    strcpy(k->known, k->told);
+    remove_blob(s, k->stored);
+    strcpy(k->stored, k->sent);
 }
 
 void checkpoints_delete(struct slot *s)
@@ -187,8 +185,8 @@ void checkpoints_delete(struct slot *s)
 
     if (!k->fence)
         return;
-    remove_blob(s, k->known);
-    if (strcmp(k->known, checkpoints_blob(s)) != 0)
+    remove_blob(s, k->stored);
+    if (strcmp(k->stored, checkpoints_blob(s)) != 0)
         remove_blob(s, checkpoints_blob(s));
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* memory.c - ends the largest job before its container runs out of memory.
+/* memory.c - polls the container's memory.
  *
- * On a node with cgroup v2 the kernel would kill all processes of the container, the worker and the jobs of its other
- * slots among them. Without a limit there is nothing to do here: then the kernel ends one process alone.
+ * With cgroup v2 the kernel would kill all processes of a full container, including the worker and its other jobs.
+ * Without a limit the kernel kills only one process, and this module does nothing.
  */
 #include "worker/slot/memory.h"
 
@@ -15,20 +15,20 @@
 #include "common/sys/proctree.h"
 #include "worker/slot/attempt.h"
 
-#define FOLDER "/sys/fs/cgroup" /* a container sees its own group as the top */
-#define LOOK_MS 50
-#define SETTLE_MS 500               /* behind an end: its memory is given back by then */
-#define ROOM_SHARE 16               /* so much of it is left free: what is taken between two looks .. */
-#define ROOM_MAX (INT64_C(1) << 30) /* .. but no more than this */
+#define CGROUP "/sys/fs/cgroup" /* a container sees its own cgroup as the root */
+#define POLL_MS 50
+#define SETTLE_MS 500   /* after a kill, until its memory is released */
+#define MARGIN_SHARE 16 /* 1/16 of the limit stays free, for growth between two polls */
+#define MARGIN_MAX (INT64_C(1) << 30)
 
-/* The number behind name in a file of the group; -1: there is none, 0 for a word. */
+/* Returns the number after `name` in a file of the cgroup: -1 if it is missing, 0 for a word such as "max". */
 static int64_t read_number(const char *file, const char *name)
 {
     char    path[64], line[128];
     int64_t number = -1;
     FILE   *f;
 
-    snprintf(path, sizeof path, FOLDER "/%s", file);
+    snprintf(path, sizeof path, CGROUP "/%s", file);
     f = fopen(path, "re");
     while (f && number < 0 && fgets(line, sizeof line, f))
         if (strncmp(line, name, strlen(name)) == 0)
@@ -38,7 +38,7 @@ static int64_t read_number(const char *file, const char *name)
     return number;
 }
 
-/* Without what the kernel takes back first: what files have in memory, and what it knows of them. */
+/* Excludes what the kernel can reclaim: the page cache and slab caches. */
 static int64_t bytes_used(void)
 {
     static const char *const parts[] = {"inactive_file ", "active_file ", "slab_reclaimable "};
@@ -68,34 +68,34 @@ static struct slot *find_largest(struct worker *w, uint64_t *most)
     return largest;
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_poll(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
-    int64_t        room = w->memory_limit / ROOM_SHARE < ROOM_MAX ? w->memory_limit / ROOM_SHARE : ROOM_MAX;
+    int64_t        margin = w->memory_limit / MARGIN_SHARE < MARGIN_MAX ? w->memory_limit / MARGIN_SHARE : MARGIN_MAX;
     struct slot   *largest;
     struct fault   why;
     uint64_t       bytes;
 
-    if (!worker_busy(w) || read_number("memory.current", "") < w->memory_limit - room ||
-        bytes_used() < w->memory_limit - room)
+    if (!worker_busy(w) || read_number("memory.current", "") < w->memory_limit - margin ||
+        bytes_used() < w->memory_limit - margin)
         return;
     largest = find_largest(w, &bytes);
-    if (!largest || bytes < (uint64_t)room)
-        return; /* it is not the jobs */
+    if (!largest || bytes < (uint64_t)margin)
+        return; /* the jobs are not the cause */
     fault_set(&why, ERR_MEMORY,
               "the job was ended at %" PRIu64 " MiB of memory: the container of its worker has %" PRId64
               " MiB, and they were nearly used up",
               bytes >> 20, w->memory_limit >> 20);
     attempt_give_up(largest, &why);
-    uv_timer_start(timer, on_look, SETTLE_MS, LOOK_MS);
+    uv_timer_start(timer, on_poll, SETTLE_MS, POLL_MS);
 }
 
 void memory_open(struct worker *w)
 {
-    w->memory_limit = read_number("memory.max", ""); /* "max": none */
+    w->memory_limit = read_number("memory.max", "");
     if (w->memory_limit <= 0)
         return;
     uv_timer_init(w->loop, &w->memory_timer);
     w->memory_timer.data = w;
-    uv_timer_start(&w->memory_timer, on_look, LOOK_MS, LOOK_MS);
+    uv_timer_start(&w->memory_timer, on_poll, POLL_MS, POLL_MS);
 }

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multislot.c - jobs that take several slots: their options cores and memory say how many (common/job/job_options.def).
+/* multislot.c - reserves slots before the claim.
  *
- * The slot that has the message waits in AWAIT until others are lent to it: those that are free, then each one that
- * becomes free, so that small jobs do not keep a large one from running. Only then it claims the job. One job gathers
- * at a time; two would wait for each other.
+ * The slot with the message waits in AWAIT. It reserves the free slots, then each one that becomes free, so small jobs
+ * cannot starve a large one. Only one job reserves at a time, because two would deadlock.
  *
- * Another worker may have as many slots free all the while. So the message goes back now and then, to the head of its
- * queue, where whoever is idle takes it; and later each time, as each time costs a delivery, and as jobs that run here
- * for long have to end some time. A worker that has too few slots at all passes the message on by a delay queue,
- * and so does one that serves another owner alone (programs.h).
+ * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
+ * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
+ * can never run the job sends it through a delay queue.
  */
 #include "worker/slot/multislot.h"
 
@@ -18,11 +16,11 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
-#define OFFER_MS 5000   /* and as long as the job is old */
-#define LOOK_MS 3000    /* between two looks whether the job has ended: nobody tells of a cancel before the claim */
-#define PASS_ON_MS 1000 /* a copy comes back to the queue behind so long */
+#define REQUEUE_MS 5000 /* plus the job's age */
+#define POLL_MS 3000    /* of the job's state: nothing reports a cancel before the claim */
+#define DEFER_MS 1000
 
-static int slots_of(const struct worker *w, const struct msg *m)
+static int slots_needed(const struct worker *w, const struct msg *m)
 {
     const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
     int64_t     count = cores || memory ? job_options_slots(cores, memory, w->settings->memory_max) : 1;
@@ -30,7 +28,7 @@ static int slots_of(const struct worker *w, const struct msg *m)
     return count > w->slot_count ? w->slot_count + 1 : (int)count;
 }
 
-static int count_held(const struct slot *s)
+static int count_reserved(const struct slot *s)
 {
     const struct worker *w = s->worker;
     int                  count = 1;
@@ -40,8 +38,8 @@ static int count_held(const struct slot *s)
     return count;
 }
 
-/* Lends those to s that nobody uses, `missing` of them. Returns how many are still missing. */
-static int take_free(struct slot *s, int missing)
+/* Reserves up to `missing` unused slots for s. Returns how many are still missing. */
+static int reserve_free(struct slot *s, int missing)
 {
     struct worker *w = s->worker;
 
@@ -56,7 +54,7 @@ static int take_free(struct slot *s, int missing)
     return missing;
 }
 
-/* Whether this worker can ever run the job, which takes so many slots. Logs why not. */
+/* Logs why this worker cannot run the job: too few slots, or no sandbox and another sender's program. */
 static bool fits_here(struct slot *s, int count)
 {
     const struct worker *w = s->worker;
@@ -75,8 +73,8 @@ static bool fits_here(struct slot *s, int count)
     return count <= w->slot_count;
 }
 
-/* The claim of a job that has ended does what is left to do. */
-static void on_looked(void *ctx, const struct store_reply *reply)
+/* If the job has ended, the claim finds that out too, and leads to the ack. */
+static void on_polled(void *ctx, const struct store_reply *reply)
 {
     struct slot   *s = ctx;
     struct worker *w = s->worker;
@@ -91,33 +89,33 @@ static void on_looked(void *ctx, const struct store_reply *reply)
 enum step multislot_reserve(struct slot *s)
 {
     struct worker *w = s->worker;
-    int            count = slots_of(w, s->delivery->msg), missing;
+    int            count = slots_needed(w, s->delivery->msg), missing;
     int64_t        now_ms, age_ms;
     bool           has_begun = w->reserver == s;
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
     if (!fits_here(s, count))
-        return slot_defer(s, PASS_ON_MS);
+        return slot_defer(s, DEFER_MS);
     if (count == 1)
         return STEP_CLAIM;
-    missing = count - count_held(s);
+    missing = count - count_reserved(s);
     if (missing > 0 && w->reserver && !has_begun)
         return STEP_RETURN;
-    w->reserver = NULL; /* while it takes them itself */
-    if (take_free(s, missing) <= 0)
+    w->reserver = NULL; /* or reserve_free would re-enter this step */
+    if (reserve_free(s, missing) <= 0)
         return STEP_CLAIM;
     now_ms = mono_ms();
     if (has_begun && now_ms >= s->requeue_ms)
         return STEP_RETURN;
     if (!has_begun) {
         age_ms = wall_ms() - s->delivery->msg->created_ms;
-        s->requeue_ms = now_ms + OFFER_MS + (age_ms > 0 ? age_ms : 0);
+        s->requeue_ms = now_ms + REQUEUE_MS + (age_ms > 0 ? age_ms : 0);
     }
     w->reserver = s;
-    s->again_ms = now_ms + LOOK_MS < s->requeue_ms ? now_ms + LOOK_MS : s->requeue_ms;
+    s->again_ms = now_ms + POLL_MS < s->requeue_ms ? now_ms + POLL_MS : s->requeue_ms;
     if (has_begun)
-        store_get(w->store, s->delivery->msg->id, false, on_looked, s);
+        store_get(w->store, s->delivery->msg->id, false, on_polled, s);
     return STEP_AWAIT;
 }
 
@@ -131,7 +129,7 @@ void multislot_on_reserved(struct worker *w)
 {
     struct slot *s = w->reserver;
 
-    if (s && count_held(s) >= slots_of(w, s->delivery->msg))
+    if (s && count_reserved(s) >= slots_needed(w, s->delivery->msg))
         slot_go(s, STEP_AWAIT);
 }
 
@@ -148,7 +146,6 @@ void multislot_release(struct slot *s)
         }
 }
 
-/* Not at once: s is in the middle of a step, and may get the next message by what a free slot does. */
 void multislot_free_released(struct worker *w)
 {
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)

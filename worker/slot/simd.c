@@ -26,13 +26,13 @@
 #define GET_CHANNELS 16   /* at most; further slots share them */
 
 struct simd {
-    int            kind;
-    int            capacity;   /* jobs in a pass */
-    int64_t        backlog_ms; /* mono: since when jobs wait; 0: none do */
-    int64_t        allowed;    /* this worker's share of these jobs, until the next depths */
-    int64_t        idle_ms;    /* mono: the next check for idle slots */
-    int            channel_count;
-    uv_timer_t     timer;
+    int        kind;
+    int        capacity;   /* jobs in a pass */
+    int64_t    backlog_ms; /* mono: since when jobs wait; 0: none do */
+    int64_t    allowed;    /* this worker's share of these jobs, until the next depths */
+    int64_t    idle_ms;    /* mono: the next check for idle slots */
+    int        channel_count;
+    uv_timer_t timer;
 };
 
 struct simd_slot {

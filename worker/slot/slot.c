@@ -1,21 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* slot.c - the way of one message, from its delivery to its ack.
+/* slot.c - the table of steps, and the store's answers that lead from one to the next.
  *
  *   FREE -> AWAIT -> CLAIM -> (work) -> FINISH ---------> ACK -> FREE
  *                     |  |      | | \-> FAIL --+---------/  |
  *                    ASK |      | |            +-> COPY ----+  a successor is confirmed first
  *                        |      | \-> SPLIT ---+-> BURY ----+
- *                        |    DRAIN -> RETURN -> FREE          the message goes back to its queue
- *                        |    PAUSE -> COPY                    behind all that wait there
+ *                        |    DRAIN -> RETURN -> FREE          the message is requeued
+ *                        |    PAUSE -> COPY                    the successor goes to the end of the queue
  *                        +-> COPY, ACK
  *
- * A step starts something and waits, or names the next one; those that are the
- * work itself (FETCH, RUN, SEAL, LIST) are in attempt.c. The store's answers
- * choose the way by one table. What guards all of it: a message is acked only in
- * ACK, and ACK is reached only when the store said that the job has ended, or when
- * a successor of the message is confirmed. While the store or the broker is away a
- * step stalls: result and message are held, and the step is done again when they
- * are back.
+ * A step starts something and waits, or returns the next step. The steps of the work itself are in attempt.c.
+ * A message is acked only in ACK, and ACK is reached only after the store reported that the job has ended, or the
+ * broker confirmed a successor. While either server is down a step stalls: the slot keeps result and message, and
+ * repeats the step later.
  */
 #include "worker/slot/slot.h"
 
@@ -36,12 +33,12 @@
 #include "worker/slot/successor.h"
 #include "worker/slot/usage.h"
 
-#define ASK_MS 400   /* between the two questions about an owner that may have lost its message */
-#define STALL_MS 250 /* a stalled step is tried again after so long, or when things come up */
+#define ASK_MS 400   /* between the two claims of a job whose owner may have lost its message */
+#define STALL_MS 250 /* a stalled step is repeated after this long, or when a server is back */
 
 /* ---- waiting ---------------------------------------------------------------- */
 
-/* No answer, or none that moves: hold everything and do the step again. */
+/* No answer, or none that is in the table: repeats the step later. */
 static void stall(struct slot *s)
 {
     enum phase phase = s->worker->phase;
@@ -91,7 +88,7 @@ static const struct move {
 };
 #define MOVE_COUNT (sizeof moves / sizeof *moves)
 
-/* reply: a claim says why it ended the job itself. */
+/* The reply has an error if the claim itself ended the job. */
 static void log_move(const struct slot *s, enum log_event event, const struct store_reply *reply)
 {
     bool        is_claimed = s->claimed_ms > 0, has_fault = s->step == STEP_FAIL;
@@ -108,7 +105,6 @@ static void log_move(const struct slot *s, enum log_event event, const struct st
         LOG_TEXT("reason", has_fault ? s->fault.detail : reply->detail));
 }
 
-/* What a move says; most of them the same always. */
 static enum log_event event_of(const struct slot *s, const struct move *move, const struct store_reply *reply)
 {
     if (move->answer == STORE_TERMINAL && reply->code) /* by this very claim: too often lost, too late, or unwanted */
@@ -118,8 +114,7 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
     return move->event;
 }
 
-/* What becomes of the state that a program has left. */
-static void settle_state(struct slot *s, enum store_answer answer)
+static void settle_checkpoints(struct slot *s, enum store_answer answer)
 {
     if (answer == STORE_CANCELLED || (answer == STORE_OK && s->step == STEP_FINISH))
         checkpoints_delete(s);
@@ -175,7 +170,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     case STORE_RETRYING:
         if (s->step == STEP_SPLIT) {
             s->rung = retry_rung_within(reply->wait_ms);
-            s->claimed_ms = 0; /* the job is its members' from here */
+            s->claimed_ms = 0; /* its tiles do the work from here on */
             s->copy_reason = reply->is_other_cut ? COPY_DELAY : COPY_TILED;
         }
         break;
@@ -185,7 +180,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     default:
         break;
     }
-    settle_state(s, move->answer);
+    settle_checkpoints(s, move->answer);
     if (move->event == EVENT_JOB_COMPLETED || move->event == EVENT_JOB_FAILED)
         account_end(s->worker, s->delivery->msg, s->step == STEP_FINISH ? s->done.output_len : 0);
     s->lease_epoch = reply->epoch;
@@ -224,7 +219,7 @@ static enum step enter_free(struct slot *s)
     return STEP_FREE;
 }
 
-/* Nothing to do here: bundle.c drives it, or simd.c. */
+/* bundle.c or simd.c leads the slot out of this step. */
 static enum step stay(struct slot *s) { return s->step; }
 
 static enum step enter_reserved(struct slot *s)
@@ -252,7 +247,7 @@ static enum step enter_await(struct slot *s)
     return c->state == CHILD_READY ? multislot_reserve(s) : STEP_AWAIT;
 }
 
-/* From the properties alone: a body that kills us must have been counted before it is looked at. */
+/* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
 static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
@@ -268,8 +263,8 @@ static enum step enter_ask(struct slot *s)
     return STEP_ASK;
 }
 
-/* From here on the message of a group's parent says how it is cut: so every worker finds the same members. */
-static void tell_cut(const struct slot *s, struct msg *m)
+/* Writes the tile sizes into the parent's message, so that every worker derives the same tiles. */
+static void put_tiling(const struct slot *s, struct msg *m)
 {
     struct buf params = {0};
 
@@ -282,11 +277,11 @@ static enum step enter_split(struct slot *s)
 {
     const struct order     *o = &s->order;
     const struct kind_spec *kind = attempt_kind(s);
-    struct lease            lease = s->lease; /* with what is to be kept for a retry by a person */
+    struct lease            lease = s->lease; /* with the message that is kept for a manual retry */
     struct msg             *kept = msg_dup(s->delivery->msg);
     struct buf              params = {0};
 
-    tell_cut(s, kept);
+    put_tiling(s, kept);
     lease.msg = kept;
     order_member_params(o, kind, &params);
     log_event(o->is_recut ? EVENT_JOB_RECUT : EVENT_JOB_CUT, SLOT_JOB(s), LOG_INT("members", o->member_count),
@@ -370,7 +365,7 @@ static enum step enter_copy(struct slot *s)
         return STEP_FREE; /* not ours, and the broker delivers it again anyway */
     copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
     if (s->copy_reason == COPY_TILED)
-        tell_cut(s, copy);
+        put_tiling(s, copy);
     s->is_asked = true;
     broker_publish(s->worker->broker, copy, targets[s->copy_reason], s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);
@@ -393,7 +388,7 @@ static enum step enter_ack(struct slot *s)
         prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
         slots_drain(s->worker);
-    consumers_after(s, simd_is_carrying(s)); /* first: behind the ack the next message comes at once */
+    consumers_after(s, simd_is_carrying(s)); /* first: after the ack the next message comes at once */
     broker_ack(s->worker->broker, s->delivery);
     return STEP_FREE;
 }
@@ -422,7 +417,7 @@ static enum step enter_return(struct slot *s)
 static const struct {
     enum step (*enter)(struct slot *s); /* returns its own step to wait, else the next */
     enum step again;                    /* where again_ms leads */
-    bool      has_goods;                /* blobs are held on to */
+    bool      has_goods;                /* keeps the attempt's blobs */
 } steps[STEP_COUNT] = {
     [STEP_FREE] = {enter_free, STEP_FREE, false},
     [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
@@ -527,9 +522,9 @@ void slot_queue_gone(struct slot *s)
     bool is_claimed = s->claimed_ms > 0;
 
     if (s->step == STEP_BURY || s->is_detached || (s->step == STEP_COPY && is_claimed))
-        return; /* nothing to save, or its successor is under way already */
+        return; /* nothing to save, or a successor is in flight already */
     s->is_detached = true;
-    /* Not the store's present epoch: it may have lost the record since, and such a message makes it anew. */
+    /* Not the store's current epoch: if the record was lost since, a message of an older epoch recreates it. */
     successor_rescue(s->worker, s->delivery->msg, is_claimed ? s->lease.claim_epoch : s->delivery->msg->epoch,
                      is_claimed ? s->lease.attempt : 0);
     if (attempt_is_at_work(s))
@@ -568,9 +563,9 @@ static void wake(struct slot *s)
     if (s->again_ms > 0 && !s->is_asked && steps[s->step].again == s->step)
         slot_go(s, s->step);
     else if (attempt_is_at_work(s) && s->is_renewing)
-        s->renewed_ms = 0; /* what is under way may get no answer: again with the next tick */
+        s->renewed_ms = 0; /* the renewal in flight may get no answer: repeat it at the next tick */
     else if (attempt_is_at_work(s))
-        attempt_renew(s, mono_ms()); /* the lease may be nearly over, and a new epoch not know that we are detached */
+        attempt_renew(s, mono_ms()); /* the lease may be nearly over, or the store have lost is_detached */
 }
 
 void slots_wake(struct worker *w)

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space.c - fetched results make room for the result of an attempt.
+/* space.c - the step RECLAIM.
  *
- *   RUN, before the executor begins: too little room -> RECLAIM -> RUN
- *   the disk was full after all                      -> RECLAIM -> DRAIN if that helped, else FAIL
+ *   too little space before RUN  -> RECLAIM -> RUN
+ *   the disk became full in RUN  -> RECLAIM -> DRAIN if that helped, else FAIL
  *
- * The second way is for results whose size nobody knows beforehand: a write of the executor cannot be repeated, so the
- * job runs again, without spending an attempt. A worker without the shared directory leaves all this to the gateway
- * that takes its results. */
+ * The second path is for results of unknown size. The executor's write cannot be repeated, so the job runs again,
+ * without counting an attempt. A worker without the shared directory leaves this to the gateway that receives its
+ * results.
+ */
 #include "worker/slot/space.h"
 
 #include <stdlib.h>
@@ -15,14 +16,14 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
-#define GAIN_SHARE 8 /* a job runs again only if it gets this part more room, so that it cannot do so for ever */
+#define GAIN_SHARE 8 /* a job runs again only with 1/8 more space, so it cannot repeat for ever */
 
-/* Outlives an attempt that ends meanwhile. */
-struct space_errand {
+/* A reclaim in flight. It may outlive its attempt. */
+struct reclaim_call {
     struct slot *slot;
     int64_t      fence;
     int64_t      needed;    /* bytes */
-    bool         was_short; /* of these; others may make the room meanwhile */
+    bool         was_short; /* at the start; another process may free the space meanwhile */
 };
 
 static bool shares_directory(const struct worker *w) { return w->blobs && !w->settings->blob_url[0]; }
@@ -46,16 +47,16 @@ enum step space_after_failure(struct slot *s)
 
 static void on_reclaimed(void *ctx, bool has_dropped)
 {
-    struct space_errand errand = *(struct space_errand *)ctx;
-    struct slot        *s = errand.slot;
+    struct reclaim_call call = *(struct reclaim_call *)ctx;
+    struct slot        *s = call.slot;
     bool                fits;
 
     free(ctx);
-    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != errand.fence)
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != call.fence)
         return;
-    fits = !blob_lack(s->worker->blobs, errand.needed).bytes;
+    fits = !blob_lack(s->worker->blobs, call.needed).bytes;
     if (s->space == SPACE_MISSED) {
-        slot_go(s, fits && (has_dropped || errand.was_short) ? STEP_DRAIN : STEP_FAIL);
+        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_DRAIN : STEP_FAIL);
     } else {
         s->space = fits ? SPACE_CHECKED : SPACE_HOPELESS;
         slot_go(s, STEP_RUN);
@@ -65,14 +66,14 @@ static void on_reclaimed(void *ctx, bool has_dropped)
 enum step space_reclaim(struct slot *s)
 {
     struct worker       *w = s->worker;
-    struct space_errand *errand = xcalloc(1, sizeof *errand);
-    int64_t              written = goods_output_bytes(&s->goods); /* still on the disk: as much again is wanted */
+    struct reclaim_call *call = xcalloc(1, sizeof *call);
+    int64_t              written = goods_output_bytes(&s->goods); /* still on the disk; aim for as much again */
     int64_t              needed = written > 0 ? written / GAIN_SHARE : known_bytes(s);
 
-    *errand = (struct space_errand){s, s->lease.fence, needed, blob_lack(w->blobs, needed).bytes > 0};
+    *call = (struct reclaim_call){s, s->lease.fence, needed, blob_lack(w->blobs, needed).bytes > 0};
     if (written > 0)
-        reclaim(w->store, w->blobs, 0, written, on_reclaimed, errand);
+        reclaim(w->store, w->blobs, 0, written, on_reclaimed, call);
     else
-        reclaim(w->store, w->blobs, needed, needed, on_reclaimed, errand);
+        reclaim(w->store, w->blobs, needed, needed, on_reclaimed, call);
     return STEP_RECLAIM;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* usage.c - what an attempt took, and what is known of its end.
+/* usage.c - measures the executor of a slot.
  *
- * An attempt shorter than a second costs one cheap system call here, and its record stays as small as it was. A longer
- * one is looked at with each renewal of its lease, and once more before it ends. What ends without a result leaves a
- * report: a JSON object that the store keeps with the attempt.
+ * An attempt shorter than a second costs one cheap system call, and adds nothing to its record. A longer one is sampled
+ * at each renewal and before its end. The report of a failed attempt is a JSON object that the store keeps with it.
  */
 #include "worker/slot/usage.h"
 
@@ -18,17 +17,17 @@
 #include "worker/slot/simd.h"
 
 #define SHORT_MS 1000
-#define SAID_BYTES 256 /* of the last lines that a program has printed */
-#define SAID_LINES 3
+#define TAIL_BYTES 256 /* of a program's output, in the report */
+#define TAIL_LINES 3
 
 /* CPU time of an executor and of the programs that it has run; 0 if it is gone. */
-static int64_t usage_cpu_us(const struct child *c)
+static int64_t cpu_us_of(const struct child *c)
 {
     struct timespec used;
     clockid_t       clock;
     int64_t         ms;
 
-    if (c->config->lists) /* its programs are processes of their own, and those that have ended count, too */
+    if (c->config->lists) /* it runs programs as child processes; ended ones count too */
         return proctree_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
@@ -38,7 +37,7 @@ static int64_t usage_cpu_us(const struct child *c)
 static struct meter read_meter(struct slot *s, const struct child *c)
 {
     simd_share_time(s);
-    return (struct meter){c, child_pid(c), usage_cpu_us(c), mono_ms(), s->others_ms};
+    return (struct meter){c, child_pid(c), cpu_us_of(c), mono_ms(), s->others_ms};
 }
 
 void account_begin(struct slot *s, const struct child *c, const struct msg *job)
@@ -65,10 +64,10 @@ void account_cpu(struct slot *s, const struct msg *job)
 
 void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes)
 {
-    const char *owner = job->options[JOB_OPTION_sender];
+    const char *sender = job->options[JOB_OPTION_sender];
 
-    store_tally(w->store, owner, USE_JOBS, !*job->parent || !job->member); /* the first tile stands for its product */
-    store_tally(w->store, owner, USE_RESULT_BYTES, (int64_t)result_bytes);
+    store_tally(w->store, sender, USE_JOBS, !*job->parent || !job->member); /* a product counts by its first tile */
+    store_tally(w->store, sender, USE_RESULT_BYTES, (int64_t)result_bytes);
 }
 
 void usage_begin(struct slot *s, const struct child *c)
@@ -76,7 +75,7 @@ void usage_begin(struct slot *s, const struct child *c)
     struct usage *u = &s->usage;
 
     buf_free(&u->report);
-    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = usage_cpu_us(c) / 1000};
+    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = cpu_us_of(c) / 1000};
     account_begin(s, c, s->delivery->msg);
 }
 
@@ -95,30 +94,29 @@ void usage_sample(struct slot *s)
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
 }
 
-/* The last lines of what was printed; an unfinished one counts. */
+/* Returns the offset of the last lines of a text without trailing newlines. */
 static size_t last_lines(const char *text, size_t len)
 {
-    size_t from = len;
+    size_t from;
     int    lines = 0;
 
-    while (len && text[len - 1] == '\n')
-        len--;
-    for (from = len; from > 0 && len - from < SAID_BYTES; from--)
-        if (text[from - 1] == '\n' && ++lines == SAID_LINES)
+    for (from = len; from > 0 && len - from < TAIL_BYTES; from--)
+        if (text[from - 1] == '\n' && ++lines == TAIL_LINES)
             break;
     return from;
 }
 
-static void put_said(struct buf *out, const struct child *c)
+static void put_tail(struct buf *out, const struct child *c)
 {
-    char   text[2 * SAID_BYTES];
-    size_t len = child_last_printed(c, sizeof text, text), from = last_lines(text, len);
+    char   text[2 * TAIL_BYTES];
+    size_t len = child_last_printed(c, sizeof text, text), from;
 
     while (len && text[len - 1] == '\n')
         len--;
+    from = last_lines(text, len);
     if (from >= len)
         return;
-    for (char *zero = text; (zero = memchr(zero, 0, (size_t)(text + len - zero)));) /* it becomes part of a string */
+    for (char *zero = text; (zero = memchr(zero, 0, (size_t)(text + len - zero)));) /* the report is a C string */
         *zero = ' ';
     buf_text(out, ",\"said\":");
     buf_json_bytes(out, text + from, len - from);
@@ -129,11 +127,11 @@ void usage_report(struct slot *s, int status)
     struct usage *u = &s->usage;
 
     if (!u->child)
-        return; /* it never ran */
+        return; /* the attempt never ran */
     u->report.len = 0;
     buf_printf(&u->report, "{\"status\":%d,\"cpu\":%lld,\"peak\":%lld", status, (long long)s->lease.cpu_ms,
                (long long)s->lease.peak_bytes);
-    put_said(&u->report, u->child);
+    put_tail(&u->report, u->child);
     buf_text(&u->report, "}");
     buf_append(&u->report, "", 1);
     u->child = NULL;
