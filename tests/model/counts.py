@@ -208,7 +208,7 @@ def audit_steps(state, scenario, rules):
 def conclude(state, rules):
     """Ends a check. The worker's heartbeat reports its consumers, and whether it has held a message."""
     look, state = state.look, state._replace(look=Look())
-    is_quiet = state.worker == 'away' or not (look.was_held or state.prefetched and 'beat_tells_hands' in rules)
+    is_quiet = state.worker == 'away' or not (look.was_held or state.prefetched and 'beat_reports_held' in rules)
     if not is_quiet or look.consumers != (state.worker == 'open') and 'look_compares_consumers' in rules:
         return 'a consumer may hold a message', state
     ending = look.noted & state.seen if 'look_is_repeated' in rules else look.noted

@@ -18,7 +18,7 @@ The search is breadth first, so the first violation has a shortest history.
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
-hands.py and counts.py are small models with states and properties of their own.
+prefetch.py and counts.py are small models with states and properties of their own.
 """
 
 import argparse
@@ -29,7 +29,7 @@ from types import SimpleNamespace
 from typing import NamedTuple
 
 import counts
-import hands
+import prefetch
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
 from weather import steps
@@ -136,7 +136,7 @@ def describe(world):
 MODELS = {
     Scenario: SimpleNamespace(start=start, steps=lambda world, _, rules: steps(world, rules), is_done=is_done,
                               judge=lambda world, scenario, _: judge(world, scenario), describe=describe),
-    hands.Hands: hands,
+    prefetch.Prefetch: prefetch,
     counts.Counts: counts,
 }
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker has the next short job at hand, and keeps none from anybody while its slots run long ones."""
+"""A worker prefetches short jobs, and requeues them for other workers while its slots run long ones."""
 
 import json
 
@@ -9,11 +9,11 @@ from harness import eventually
 
 
 def short_jobs(fleet, count):
-    """With a deadline they travel alone."""
+    """Jobs with a deadline are not bundled."""
     return [fleet.submit("spin", seconds=0, deadline=3600) for _ in range(count)]
 
 
-def test_a_killed_worker_costs_only_what_had_begun(fleet):
+def test_a_killed_worker_costs_no_loss_for_prefetched_jobs(fleet):
     fleet.start_gateway()
     jobs = short_jobs(fleet, 300)
     worker = fleet.start_worker(MILLRACE_SLOTS=1, wait=False)
@@ -25,30 +25,30 @@ def test_a_killed_worker_costs_only_what_had_begun(fleet):
     assert sum(record["losses"] for record in records) <= 1
 
 
-def test_what_waits_behind_a_long_job_goes_back_once(fleet, servers):
+def test_jobs_held_during_a_long_job_are_requeued_once(fleet, servers):
     fleet.start_gateway()
-    before = short_jobs(fleet, 50)  # the long one may pass some of them, which were in hand
+    before = short_jobs(fleet, 50)  # the long job may overtake some that were prefetched
     long = fleet.submit("spin", seconds=600)
-    behind = short_jobs(fleet, 30)
+    after = short_jobs(fleet, 30)
     fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_GRACE_SECONDS=0)
     eventually(lambda: fleet.job(long).get("progress"), deadline=30)
     with servers.amqp() as connection:
         channel = connection.channel()
-        waiting = sum(fleet.job(job)["state"] == "pending" for job in before + behind)
+        waiting = sum(fleet.job(job)["state"] == "pending" for job in before + after)
         eventually(lambda: channel.queue_declare("millrace.spin", passive=True).method.message_count == waiting > 0,
                    what=f"{waiting} messages that are ready")
         assert channel.basic_get("millrace.spin")[1].headers.get("x-delivery-count", 0) < 10
     fleet.start_worker(MILLRACE_SLOTS=1)
-    assert {fleet.wait_end(job)["losses"] for job in behind} == {0}
+    assert {fleet.wait_end(job)["losses"] for job in after} == {0}
 
 
-def test_a_bundle_has_its_turn_between_long_jobs(fleet):
+def test_a_bundle_runs_between_long_jobs(fleet):
     fleet.start_gateway()
     long = [fleet.submit("spin", seconds=0.2) for _ in range(150)]
     fleet.start_worker(MILLRACE_SLOTS=1)
 
     def bundled_job():
-        """The record of a small job that has ended, if it travelled in a bundle."""
+        """The record of a small job that has ended, if the job was bundled."""
         small = fleet.wait_end(fleet.submit_hash(b"x"), 60)
         return "bundle" in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0] and small
     smalls = [eventually(bundled_job, deadline=60) for _ in range(5)]
@@ -57,8 +57,8 @@ def test_a_bundle_has_its_turn_between_long_jobs(fleet):
     assert max(sum(small["created"] < start < small["finished"] for start in starts) for small in smalls) < 8
 
 
-def test_no_slot_idles_behind_a_message_that_another_has_taken(fleet):
-    """Among short jobs a slot takes what came to the other's channel; here that is a long job."""
+def test_a_slot_keeps_working_when_another_takes_a_message_of_its_channel(fleet):
+    """Among short jobs a slot takes messages of the other slot's channel; here one of them is a long job."""
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_SLOTS=2)
     short = {"kind": "hash", "params": {"iterations": 3000}, "array": "1-300"}
@@ -73,9 +73,10 @@ def test_no_slot_idles_behind_a_message_that_another_has_taken(fleet):
             fleet.call("DELETE", f"/jobs/{job}")
 
 
-@pytest.mark.parametrize(("seconds", "count"), [(0.001, 3000), (0.005, 1200)], ids=["stay full", "shut often"])
-def test_another_kind_has_its_turn_among_short_jobs(fleet, seconds, count):
-    """It is found within 300 ms, and a turn has 100: most of the seconds of work that wait come behind it."""
+@pytest.mark.parametrize(("seconds", "count"), [(0.001, 3000), (0.005, 1200)],
+                         ids=["prefetch stays on", "prefetch is often suspended"])
+def test_short_jobs_do_not_starve_another_kind(fleet, seconds, count):
+    """The hash job is found within 300 ms and a turn lasts 100 ms, so it overtakes most of the queued work."""
     fleet.start_gateway()
     many = {"kind": "spin", "params": {"seconds": seconds}, "array": f"1-{count}"}
     assert fleet.call("POST", "/jobs", data=json.dumps(many) + "\n").ok
@@ -87,7 +88,7 @@ def test_another_kind_has_its_turn_among_short_jobs(fleet, seconds, count):
     assert not worker.events("broker-connection-lost")
 
 
-def test_short_jobs_between_long_ones_send_few_back(fleet, servers):
+def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
     fleet.start_gateway()
     for _ in range(10):
         fleet.submit("spin", seconds=0)

@@ -1,17 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Deliveries that wait in a worker: worker/inbox/prefetch.c, and the slot's own channel in worker/inbox/consume.c.
+"""Messages that a worker holds until a slot is free: worker/dispatch.c and worker/inbox/prefetch.c.
 
-A model of its own, as it needs what world.py leaves out: queues with an order, consumers of prefetch 1, and jobs that
-are short or long. Of the store it needs only whether a job is claimed. A worker has one slot. It is judged by
+This model is separate, because it needs what world.py omits: ordered queues, consumers with a prefetch of 1, and short
+and long jobs. Of the store it needs only whether a job is claimed. A worker has one slot. The properties are
 
-  H  a job loses no worker before a slot has turned to it
-  W  no message waits for the end of a long job while a worker idles
-  D  all single jobs together go back at most once for each short job, bundle or fault; a bundle at most once for
-     each message that is begun or fault, and where there is one worker, once for a whole row of long jobs
+  H  a job counts no loss before a slot has taken its message
+  W  no message waits for the end of a long job while a worker is idle
+  D  all single jobs together are requeued at most once per short job, bundle or fault; a bundle at most once per
+     started message or fault, and with one worker only once during a series of long jobs
   T  as in explore.py
 
-The timer of HOLD_MS may fire at any moment at which the slot is busy. All that takes less than a long job comes to
-rest while one runs: that is where W is judged.
+The timer of HOLD_MS may fire at any moment while the slot is busy. W is checked when only long jobs can still end.
 """
 
 from typing import NamedTuple
@@ -23,9 +22,9 @@ LONG, SHORT, BUNDLE = 'L', 's', 'b'
 OWN, FOR_BUNDLES, FOR_SINGLES = 0, 1, (2, 3)    # the channels of a worker
 
 
-class Hands(NamedTuple):
+class Prefetch(NamedTuple):
     """A scenario."""
-    messages: str                 # as they stand in their queues: LONG, SHORT or BUNDLE each
+    messages: str                 # in queue order: LONG, SHORT or BUNDLE each
     faults: dict[str, int] = {}   # 'crash worker'
     limit: int = 1
     workers: int = 2
@@ -38,17 +37,17 @@ class Delivery(NamedTuple):
 
 class Worker(NamedTuple):
     consumes: frozenset = frozenset({OWN, FOR_BUNDLES})
-    wanted: frozenset = frozenset()     # of FOR_SINGLES
-    is_leaving: bool = False            # the cancel of OWN is not yet confirmed
-    is_shut: bool = False
+    enabled: frozenset = frozenset()    # of FOR_SINGLES
+    is_cancelling: bool = False         # the cancel of OWN is not yet confirmed
+    is_suspended: bool = False
     held: tuple[Delivery, ...] = ()     # the oldest first
     running: Delivery | None = None
 
 
 class State(NamedTuple):
-    records: tuple[str, ...]            # pending, claimed (before its turn), begun, ended
-    ready: frozenset                    # what went back stands where it stood
-    returns: tuple[int, ...]            # nacks, by message
+    records: tuple[str, ...]            # pending, claimed (while held), begun, ended
+    ready: frozenset                    # a requeued message keeps its position
+    requeues: tuple[int, ...]            # nacks, by message
     workers: tuple[Worker, ...]
     spent: tuple[str, ...] = ()
 
@@ -72,37 +71,37 @@ def unacked(me):
 
 # ---- a worker --------------------------------------------------------------
 
-def reach_out(state, w):
+def resume_prefetch(state, w):
     me = state.workers[w]
-    return state if me.is_shut else set_worker(state, w, consumes=me.consumes | me.wanted | {FOR_BUNDLES})
+    return state if me.is_suspended else set_worker(state, w, consumes=me.consumes | me.enabled | {FOR_BUNDLES})
 
 
-def leave(state, w):
+def cancel_own(state, w):
     me = state.workers[w]
-    return set_worker(state, w, consumes=me.consumes - {OWN}, is_leaving=me.is_leaving or OWN in me.consumes)
+    return set_worker(state, w, consumes=me.consumes - {OWN}, is_cancelling=me.is_cancelling or OWN in me.consumes)
 
 
 def nack(state, message):
     return state._replace(ready=state.ready | {message},
-                          returns=put(state.returns, message, state.returns[message] + 1))
+                          requeues=put(state.requeues, message, state.requeues[message] + 1))
 
 
-def shut(state, rules, w):
-    """hands_shut."""
+def suspend(state, rules, w):
+    """prefetch_suspend."""
     me = state.workers[w]
     for delivery in me.held:
         state = nack(state, delivery.message)
-    if 'consumer_goes_first' in rules:
+    if 'cancel_before_requeue' in rules:
         state = set_worker(state, w, consumes=me.consumes & {OWN})
         if any(delivery.channel == OWN for delivery in me.held):
-            state = leave(state, w)
-    state = set_worker(state, w, held=(), is_shut='hands_stay_shut' in rules,
-                       wanted=frozenset() if 'shut_hands_forget' in rules else me.wanted)
-    return reach_out(state, w)          # as the next tick does
+            state = cancel_own(state, w)
+    state = set_worker(state, w, held=(), is_suspended='prefetch_stays_suspended' in rules,
+                       enabled=frozenset() if 'suspend_disables_singles' in rules else me.enabled)
+    return resume_prefetch(state, w)          # as the next tick does
 
 
 def next_held(me):
-    """What came to the slot's own channel goes first."""
+    """channels_next_held: the slot's own channel comes first."""
     return min(me.held, key=lambda delivery: delivery.channel != OWN, default=None)
 
 
@@ -115,25 +114,25 @@ def begin(state, w, delivery):
     return set_record(state, delivery.message, 'begun')
 
 
-def deal(state, w):
+def dispatch(state, w):
     me = state.workers[w]
     return begin(state, w, next_held(me)) if me.held and not me.running else state
 
 
-def open_own(state, w):
+def consume_own(state, w):
     """consumers_slot."""
     me = state.workers[w]
-    return state if me.running or me.is_leaving else set_worker(state, w, consumes=me.consumes | {OWN})
+    return state if me.running or me.is_cancelling else set_worker(state, w, consumes=me.consumes | {OWN})
 
 
-def want(state, rules, w, is_short):
-    """hands_want."""
+def enable_channel(state, rules, w, is_short):
+    """prefetch_on_job_end."""
     me = state.workers[w]
-    if not is_short and 'long_opens_no_hand' in rules:
+    if not is_short and 'long_enables_no_channel' in rules:
         return state
-    more = [hand for hand in FOR_SINGLES if hand not in me.wanted]
-    wanted = me.wanted.union(more[:1] if 'short_opens_one_hand' in rules else more)
-    return reach_out(set_worker(state, w, wanted=wanted), w)
+    more = [channel for channel in FOR_SINGLES if channel not in me.enabled]
+    enabled = me.enabled.union(more[:1] if 'short_enables_one_channel' in rules else more)
+    return resume_prefetch(set_worker(state, w, enabled=enabled), w)
 
 
 def end(state, scenario, rules, w):
@@ -142,17 +141,17 @@ def end(state, scenario, rules, w):
     length = scenario.messages[me.running.message]
     state = set_record(state, me.running.message, 'ended')
     if length != BUNDLE:
-        state = want(state, rules, w, length == SHORT)
-        if me.is_shut and 'returned_goes_first' in rules:
-            state = leave(state, w)
-    state = open_own(set_worker(state, w, running=None), w)
-    if 'free_slot_opens_hands' in rules:
-        state = reach_out(set_worker(state, w, is_shut=False), w)
-    return deal(state, w)
+        state = enable_channel(state, rules, w, length == SHORT)
+        if me.is_suspended and 'requeued_goes_first' in rules:
+            state = cancel_own(state, w)
+    state = consume_own(set_worker(state, w, running=None), w)
+    if 'free_slot_resumes_prefetch' in rules:
+        state = resume_prefetch(set_worker(state, w, is_suspended=False), w)
+    return dispatch(state, w)
 
 
 def deliveries(state, scenario, rules, w):
-    """The first of its queue to each consumer that has none. Of equal hands one stands for all."""
+    """Each consumer without a message gets the first of its queue. One channel for single jobs represents both."""
     me = state.workers[w]
     free = me.consumes - {delivery.channel for delivery in unacked(me)}
     for channel in sorted(free - set(sorted(free.intersection(FOR_SINGLES))[1:])):
@@ -162,9 +161,9 @@ def deliveries(state, scenario, rules, w):
         message = min(queue)
         after = set_worker(state._replace(ready=state.ready - {message}), w,
                            held=me.held + (Delivery(channel, message),))
-        if 'hand_has_no_claim' not in rules:
+        if 'held_has_no_claim' not in rules:
             after = set_record(after, message, 'claimed')
-        yield f'gets message {message} by channel {channel}', deal(after, w)
+        yield f'gets message {message} by channel {channel}', dispatch(after, w)
 
 
 def is_long(scenario, me):
@@ -176,10 +175,10 @@ def soon(state, scenario, rules, w):
     me = state.workers[w]
     coming = list(deliveries(state, scenario, rules, w))
     yield from coming
-    if me.is_leaving and not coming:    # a cancel and a consume take a round longer than the consume of a hand
-        yield 'its own consumer is cancelled', open_own(set_worker(state, w, is_leaving=False), w)
-    if me.held and 'hands_give_back' in rules:
-        yield 'gives back what it holds', shut(state, rules, w)
+    if me.is_cancelling and not coming:    # cancel plus consume take a round trip longer than a prefetch consume
+        yield 'its own consumer is cancelled', consume_own(set_worker(state, w, is_cancelling=False), w)
+    if me.held and 'held_is_requeued' in rules:
+        yield 'requeues its held messages', suspend(state, rules, w)
     if me.running and not is_long(scenario, me):
         yield f'ends short message {me.running.message}', end(state, scenario, rules, w)
 
@@ -204,18 +203,18 @@ def steps(state, scenario, rules):
             yield f'worker {w}: {label}', is_fault, after
 
 
-# ---- what the witness says -------------------------------------------------
+# ---- properties ------------------------------------------------------------
 
 def judge(state, scenario, rules):
     if any(state.records[message] == 'claimed' for message in state.ready):
-        return 'H: the next claim counts a loss for a job that no slot had turned to'
+        return 'H: the next claim counts a loss for a job whose message no slot had taken'
     short = len(state.spent) + sum(record == 'ended' if length == SHORT else length == BUNDLE and record != 'pending'
                                    for record, length in zip(state.records, scenario.messages))
-    bundles = [count for count, length in zip(state.returns, scenario.messages) if length == BUNDLE]
+    bundles = [count for count, length in zip(state.requeues, scenario.messages) if length == BUNDLE]
     begun = len(state.spent) + sum(record != 'pending' for record in state.records)
     most = min(begun, 2 * short + 1) if scenario.workers == 1 else begun
-    if sum(state.returns) - sum(bundles) > short or max(bundles, default=0) > most:
-        return 'D: messages go back too often'
+    if sum(state.requeues) - sum(bundles) > short or max(bundles, default=0) > most:
+        return 'D: messages are requeued too often'
     waits = state.ready or any(me.held for me in state.workers)
     if waits and not all(me.running for me in state.workers) and not any(
             any(soon(state, scenario, rules, w)) for w in range(scenario.workers)):
