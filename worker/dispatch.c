@@ -108,10 +108,18 @@ static void start_consumer(struct worker *w, struct channel *c)
         prefetch_consume(w, c);
 }
 
+/* The broker cancels each consumer of a deleted queue separately. A get channel has none, and gets no such event. */
+static bool is_affected(const struct worker *w, const struct delivery *d, int queue, const struct channel *cancelled)
+{
+    if (w->channels[d->channel].role == CHANNEL_GET)
+        return delivery_queue(w, d) == queue;
+    return cancelled ? d->channel == cancelled->number : d->kind == queue;
+}
+
 /* Republishes the single jobs that came from a deleted queue. Bundles are computed as usual.
- * cancelled: the channel whose consumer the broker cancelled. Other consumers get their own event, get channels none.
- * NULL: the depths revealed the deletion. If a quorum queue is declared again at once, RabbitMQ 3.10 neither cancels
- * nor serves its consumers, so the worker cancels them. */
+ * cancelled: the channel whose consumer the broker cancelled, or NULL if the depths revealed the deletion. If a quorum
+ * queue is declared again at once, RabbitMQ 3.10 neither cancels nor serves its consumers, so the worker cancels them.
+ */
 static void on_queue_deleted(struct worker *w, int queue, const struct channel *cancelled)
 {
     for (struct channel *c = w->channels; c < w->channels + w->channel_count; c++) {
@@ -123,16 +131,9 @@ static void on_queue_deleted(struct worker *w, int queue, const struct channel *
             delivery_free(channel_take(c));
         }
     }
-    for (struct slot *s = w->slots; s; s = s->next) {
-        const struct delivery *d = s->delivery;
-
-        if (!d)
-            continue;
-        if (w->channels[d->channel].role == CHANNEL_GET ? delivery_queue(w, d) == queue
-            : cancelled                                 ? d->channel == cancelled->number
-                                                        : d->kind == queue)
+    for (struct slot *s = w->slots; s; s = s->next)
+        if (s->delivery && is_affected(w, s->delivery, queue, cancelled))
             slot_queue_gone(s);
-    }
 }
 
 static void on_publisher(void *ctx, bool is_up)
