@@ -27,7 +27,7 @@ def on_newest_servers(places: tuple[str, ...]) -> list[Run]:
 EACH_KIND = behave("each_kind")
 BROKER_AND_STORE = EACH_KIND + behave(
     "queue_type", "broker_module", "dead", "protocol", "server_setups", "after", "bundles", "lanes", "delay_queues",
-    "fetched", "store_acts", "store_audit", "store_blobs", "store_bundles", "store_fetched", "store_groups",
+    "fetched", "store_audit", "store_blobs", "store_bulk", "store_bundles", "store_fetched", "store_groups",
     "store_lanes", "store_list", "store_schedules", "store_scripts", "store_sets", "store_states",
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
