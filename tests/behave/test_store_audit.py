@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The walk through the books that GET /audit takes: in steps, by whoever wants to know."""
+"""The walk through records, indexes and counters for GET /audit. Each gateway that wants its result runs steps."""
 
 import json
 
@@ -16,7 +16,7 @@ def step(store, since=0):
 
 
 def walk(store):
-    """What a walk has found, by id, and the number of its steps."""
+    """Runs a whole walk. Returns its findings by id, its last answer, and the number of steps."""
     steps, part = 1, step(store)
     while not part["is_over"]:
         steps, part = steps + 1, step(store, part["since"])
@@ -24,33 +24,33 @@ def walk(store):
 
 
 @pytest.mark.parametrize("is_allowed", [True, False])
-def test_the_walk_finds_what_is_wrong_behind_many_jobs_that_are_right(store, is_allowed):
-    """Also for a user of Redis who may not use the fastest command."""
+def test_the_walk_finds_inconsistent_jobs_among_many_consistent_ones(store, is_allowed):
+    """The walk also works for a Redis user without the right to SORT_RO."""
     store.r.execute_command("ACL", "SETUSER", "default", "+sort_ro" if is_allowed else "-sort_ro")
-    name = store.make_set()
-    jobs = [make_pending(store, group=name if n % 2 else None) for n in range(6)]
+    group = store.make_set()
+    jobs = [make_pending(store, group=group if n % 2 else None) for n in range(6)]
     store.leased(jobs[0])
     many_pending(store, 2 * STEP)
     assert walk(store)[0] == {}
-    gone, ended, mortal, alone = jobs[1:5]
-    backup = {key: store.r.dump(key) for key in [*(f"job:{job.id}" for job in jobs), f"set-live:{name}"]}
+    gone, ended, expiring, intact = jobs[1:5]
+    backup = {key: store.r.dump(key) for key in [*(f"job:{job.id}" for job in jobs), f"set-live:{group}"]}
     store.r.delete(f"job:{gone.id}")
     store.r.hset(f"job:{ended.id}", "state", "completed")
-    store.r.pexpire(f"job:{mortal.id}", DAY)
-    store.r.zrem(f"set-live:{name}", mortal.id)
+    store.r.pexpire(f"job:{expiring.id}", DAY)
+    store.r.zrem(f"set-live:{group}", expiring.id)
     found, part, steps = walk(store)
-    assert steps >= 5 and part["owned"] == {KIND: 1} and part["outbox"] == {KIND: 0} and alone.id not in found
+    assert steps >= 5 and part["owned"] == {KIND: 1} and part["outbox"] == {KIND: 0} and intact.id not in found
     assert found[gone.id] == "the index names it, and it has no record" and "as completed" in found[ended.id]
-    assert found[mortal.id] == "it has not ended, and its record expires"
-    assert "has accepted 3 jobs, and its states have 2" in found.pop(name) and len(found) == 3
+    assert found[expiring.id] == "it has not ended, and its record expires"
+    assert "has accepted 3 jobs, and its states have 2" in found.pop(group) and len(found) == 3
     for key, value in backup.items():
         store.r.restore(key, 0, value, replace=True)
     store.r.execute_command("ACL", "SETUSER", "default", "+@all")
 
 
-def test_two_gateways_share_a_walk_and_each_has_one_that_began_after_its_question(store):
+def test_gateways_share_a_walk_that_began_after_their_requests(store):
     many_pending(store, 3 * STEP)
-    alone = walk(store)[2]
+    one_walk = walk(store)[2]
     first = step(store)
     lost = make_pending(store)
     record = store.r.dump(f"job:{lost.id}")
@@ -68,17 +68,17 @@ def test_two_gateways_share_a_walk_and_each_has_one_that_began_after_its_questio
                 part = step(store, since)
                 parts.update({name: part} if part["is_over"] else {})
     assert [each["id"] for each in parts["third"]["found"]] == [lost.id]
-    assert steps < 2 * alone, "not one walk for each"
+    assert steps < 2 * one_walk, "the gateways do not each run a walk"
     store.r.restore(f"job:{lost.id}", 0, record)
 
 
-def test_a_walk_that_nobody_wants_any_more_is_forgotten(store):
+def test_an_abandoned_walk_expires(store):
     many_pending(store, 2 * STEP)
     step(store)
     assert 0 < store.ttl("work:audit") <= 60_000
 
 
-def test_a_sum_that_moves_is_no_fault_and_one_that_stands_still_is(store):
+def test_a_wrong_byte_sum_is_reported_only_if_it_does_not_change(store):
     jobs = [Job(store) for _ in range(STEP + 10)]
     for job in jobs:
         store.create(job)

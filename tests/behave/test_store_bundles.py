@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The script of bundles, on its own: each answer, and what a replay after a restart of Redis may say again."""
+"""The scripts for bundles: each answer, and the effect of a replay after a restart of Redis."""
 
 import json
 import uuid
@@ -18,7 +18,7 @@ def born(job):
 
 
 class Bundle:
-    """Some jobs in one message, which was sent `age` ms ago."""
+    """Jobs in one message that was published `age` ms ago."""
 
     def __init__(self, store, *jobs, age=0, sender=""):
         self.store, self.jobs, self.epoch, self.sent = store, jobs, store.epoch, store.now() - age
@@ -38,7 +38,7 @@ class Bundle:
         return self._call(f"finish {turn}" if turn else "finish", DAY, "w1", 1, "text/plain", 1, *jobs, *known)
 
     def _call(self, what, *more):
-        """The letters and the fence, which a replay says again."""
+        """Returns the status codes and the fence, which a replay passes back."""
         word, *known = self.store.call("bundle", what, self.epoch, self.sent, KIND, self.sender, *more)
         assert word == "ok"
         return known
@@ -49,7 +49,7 @@ def states(store, *jobs):
 
 
 def fail_alone(store, job):
-    """Another message of the job is claimed, and fails for good."""
+    """Claims the job through another message, and fails it permanently."""
     copy = uuid.uuid4().hex
     claim = store.call("claim", job.id, copy, "w2", job.epoch, 0, LEASE, 0, job.born())
     lease = Lease(job, "w2", copy, claim, store.epoch)
@@ -67,13 +67,13 @@ def test_jobs_are_accepted_and_finished_in_either_order(store):
     assert sorted(store.pull()) == sorted([early.id, late.id])
 
 
-def test_a_record_that_has_expired_is_not_made_again(store):
+def test_an_expired_record_is_not_recreated(store):
     job = Job(store)
     old = Bundle(store, job, age=YOUNG + 1000)
     assert old.accept()[0] == old.finish()[0] == "g" and states(store, job) == [None]
 
 
-def test_a_job_with_a_record_of_its_own_is_counted_once(store):
+def test_a_job_with_an_unconfirmed_record_is_counted_once(store):
     job = Job(store, idem="key", digest="d")
     store.create(job)
     answer = store.call("bundle", "accept", job.epoch, store.now(), KIND, "", job.id, job.created, 3, job.born())
@@ -82,11 +82,11 @@ def test_a_job_with_a_record_of_its_own_is_counted_once(store):
 
 
 @pytest.mark.parametrize("order", ["accept finish", "finish accept"])
-def test_members_of_groups_move_together_and_count_once(store, order):
+def test_group_members_change_state_together_and_count_once(store, order):
     one, other = store.make_set(), store.make_set()
     jobs = [Job(store, group=one, idem="a", digest="d"), Job(store, group=other), Job(store, group=one)]
     assert Bundle(store, *jobs).create() == "aaa"
-    assert store.close_set(one)["state"] == "closed", "it waits for the submits that have begun"
+    assert store.close_set(one)["state"] == "closed", "the group waits for submits in flight"
     plain = Job(store)
     for step in order.split():
         assert getattr(Bundle(store, *jobs, plain, jobs[2], plain), step)()[0].startswith("aaaa")
@@ -104,14 +104,14 @@ def test_a_new_job_that_is_in_a_bundle_twice_counts_once(store):
     assert Bundle(store, job, job).accept()[0] == "aa" and store.stats()["jobs"]["accepted"] == 1
 
 
-def test_one_place_of_one_turn_has_completed_a_job_however_often_it_asks(store):
+def test_only_the_first_entry_of_the_first_turn_owns_a_completion(store):
     job = Job(store)
     bundle = Bundle(store, job, job)
     assert [bundle.finish(turn=turn)[0] for turn in (1, 2, 1, 2, None)] == ["ab", "bb", "ob", "bb", "oo"]
     assert store.stats()["jobs"]["completed"] == 1
 
 
-def test_records_are_made_together_only_where_nothing_is_to_be_decided(store, pending):
+def test_bundle_create_skips_jobs_that_need_a_decision(store, pending):
     closed = store.make_set()
     store.close_set(closed)
     jobs = [Job(store, idem="a", digest="d"), Job(store, idem="a", digest="d"), Job(store, group=closed, idem="b"),
@@ -130,8 +130,8 @@ def test_a_member_keeps_its_callback_and_ends_with_its_cancelled_group(store):
     assert store.r.zscore("callbacks", f"job:{calling.id}")
 
 
-def test_a_member_that_is_sent_again_keeps_its_place(store):
-    """Its gateway died before the confirm, and a worker has finished the next member meanwhile."""
+def test_a_resubmitted_member_keeps_its_place_in_the_group(store):
+    """The member's gateway died before the confirm, and a worker has meanwhile finished the next member."""
     group = store.make_set()
     first, second = Job(store, group=group), Job(store, group=group)
     second.created = first.created + 1
@@ -143,7 +143,7 @@ def test_a_member_that_is_sent_again_keeps_its_place(store):
     assert store.call("group_order", group, "", 10, 0)[3::2] == [first.id, second.id]
 
 
-def test_a_forgotten_job_that_is_sent_again_ends(store):
+def test_a_forgotten_job_completes_after_a_resubmit(store):
     job = Job(store, group=store.make_set())
     store.r.hset(f"job:{job.id}", "forgotten", 1)
     bundle = Bundle(store, job)
@@ -154,7 +154,7 @@ def test_a_forgotten_job_that_is_sent_again_ends(store):
     assert bundle.finish()[0] == "a" and states(store, job) == ["completed"]
 
 
-def test_a_bundle_that_comes_a_third_time_is_refused(store):
+def test_a_second_begin_of_a_bundle_is_refused(store):
     assert [store.call("bundle", "begin", "one") for _ in range(2)] == ["ok", "refused"]
     assert store.call("bundle", "begin", "another") == "ok"
 
@@ -162,7 +162,7 @@ def test_a_bundle_that_comes_a_third_time_is_refused(store):
 # ---- replays -------------------------------------------------------------------------------------
 
 
-def test_a_result_that_was_accepted_is_accepted_again(store):
+def test_a_replayed_finish_completes_only_the_jobs_that_it_completed_before(store):
     cancelled, completed = Job(store), Job(store)
     bundle = Bundle(store, cancelled, completed)
     bundle.accept()
@@ -173,13 +173,13 @@ def test_a_result_that_was_accepted_is_accepted_again(store):
     store.roll_back(before)
     store.new_epoch()
     bundle.finish(*known)
-    assert states(store, cancelled, completed) == ["pending", "completed"], "the cancel is for the gateway to say again"
+    assert states(store, cancelled, completed) == ["pending", "completed"], "the gateway replays the cancel"
     store.call("cancel", cancelled.id, DAY, bundle.epoch, KIND)
     assert states(store, cancelled) == ["cancelled"]
 
 
 @pytest.mark.parametrize("is_rolled_back", [False, True])
-def test_a_failure_that_came_before_or_later_stays(store, is_rolled_back):
+def test_a_replayed_finish_keeps_an_earlier_or_later_failure(store, is_rolled_back):
     job = Job(store)
     bundle = Bundle(store, job)
     bundle.accept()
@@ -198,7 +198,7 @@ def test_a_failure_that_came_before_or_later_stays(store, is_rolled_back):
 
 
 @pytest.mark.parametrize("step", ["accept", "finish"])
-def test_a_lost_record_gets_its_key_and_group_again(store, step):
+def test_a_lost_record_regains_its_idempotency_key_and_group(store, step):
     job = Job(store, group=store.make_set(), idem="a", digest="d")
     bundle = Bundle(store, job)
     bundle.create()
@@ -207,7 +207,7 @@ def test_a_lost_record_gets_its_key_and_group_again(store, step):
     assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", job.id]
 
 
-def test_what_was_not_accepted_is_not_made_by_a_replay(store):
+def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
     job = Job(store)
     bundle = Bundle(store, job, age=YOUNG + 1000)
     known = bundle.accept()

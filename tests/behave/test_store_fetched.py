@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Results that are marked as fetched, in the scripts: the sum of their bytes, and which of them go when."""
+"""Results that are marked as fetched: the sum of their bytes, and the order in which the scripts drop them."""
 
 import json
 import uuid
 
 import pytest
-from store_scripts import DAY, finish_member, group, make_pending, server, store  # noqa: F401  (some are fixtures)
+from store_scripts import DAY, Group, finish_member, make_pending, server, store  # noqa: F401  (some are fixtures)
 
 # ruff: noqa: F811  (fixtures)
 PLENTY = 1 << 40
 
 
 def completed(store, size, place="redis", age_s=0):
-    """Its record expires after those of the jobs before it, also within one millisecond."""
+    """Returns a completed job whose record expires after those of all earlier jobs, even of the same millisecond."""
     job = make_pending(store)
     job.blob = f"{job.id}-5"
     result = (b"r" * size, 0) if place == "redis" else (b"", 0, "", job.blob, size)
@@ -22,8 +22,8 @@ def completed(store, size, place="redis", age_s=0):
     return job
 
 
-def mark(store, job, most=PLENTY):
-    assert store.call("discard", job.id, most)[0] == "ok"
+def mark(store, job, limit=PLENTY):
+    assert store.call("discard", job.id, limit)[0] == "ok"
     return job
 
 
@@ -32,7 +32,7 @@ def fetched(store, *how, **more):
 
 
 def kept(store, *jobs):
-    """Whether each has its result."""
+    """Returns for each job whether it still has its result."""
     return [len(store.call("get", job.id, 0, 1)) == 3 for job in jobs]
 
 
@@ -53,7 +53,7 @@ def test_only_a_completed_job_can_be_marked(store):
 
 
 @pytest.mark.parametrize("size, place", [(0, "redis"), (5, "redis"), (5000, "redis"), (9000, "disk")])
-def test_a_result_counts_once_and_no_longer_after_its_removal(store, size, place):
+def test_a_result_counts_once_until_it_is_removed(store, size, place):
     other, job = fetched(store, 70, place), fetched(store, size, place)
     mark(store, job)
     assert kept(store, job) == [True] and total(store) == 70 + size and not spent(store)
@@ -63,7 +63,7 @@ def test_a_result_counts_once_and_no_longer_after_its_removal(store, size, place
     assert not store.r.keys("out:*")
 
 
-def test_beyond_the_limit_the_oldest_go_wherever_they_are(store):
+def test_the_oldest_results_are_dropped_beyond_the_limit(store):
     jobs = [completed(store, 100, place) for place in ("disk", "redis", "disk", "redis")]
     for number in 3, 0, 2:
         mark(store, jobs[number], 300)
@@ -79,7 +79,7 @@ def test_a_result_above_the_limit_displaces_no_other(store):
     assert kept(store, small, large) == [True, False] and total(store) == 100
 
 
-def test_an_expired_result_leaves_the_sum_and_the_disk(store):
+def test_an_expired_result_leaves_the_sum_and_its_blob_is_spent(store):
     gone, other = fetched(store, 9000, "disk"), fetched(store, 70, "disk")
     assert abs(store.r.zscore("out:fetched:disk", gone.id) - store.r.pexpiretime(f"job:{gone.id}")) < 60_000
     store.r.delete(f"job:{gone.id}")
@@ -89,7 +89,7 @@ def test_an_expired_result_leaves_the_sum_and_the_disk(store):
     assert not store.r.exists(f"job:{gone.id}")
 
 
-def test_the_disk_gets_what_it_wants_from_the_oldest_that_no_job_needs(store):
+def test_reclaim_of_disk_drops_the_oldest_results_that_no_job_needs(store):
     inline, unmarked = fetched(store, 5000), completed(store, 100, "disk")
     jobs = [fetched(store, 100, "disk") for _ in range(4)]
     make_pending(store, refs=json.dumps({"blobs": [jobs[0].blob]}))
@@ -99,23 +99,24 @@ def test_the_disk_gets_what_it_wants_from_the_oldest_that_no_job_needs(store):
     assert store.call("reclaim", "disk", 0, PLENTY) == ["ok", 1, jobs[3].blob]
     assert store.call("reclaim", "disk", 0, PLENTY)[:2] == ["ok", 0]
     assert kept(store, inline, unmarked, *jobs) == [True, True, True, False, False, False]
-    assert spent(store) == {job.blob for job in jobs[1:]}, "should the caller die"
+    assert spent(store) == {job.blob for job in jobs[1:]}, "in case the caller dies"
 
 
-def test_a_product_in_tiles_is_marked_and_dropped_as_a_whole(store, group):
-    group.split()
-    tiles = group.relay()
+def test_a_product_in_tiles_is_marked_and_dropped_as_a_whole(store):
+    product = Group(store)
+    product.split()
+    tiles = product.relay()
     for tile in tiles.values():
         finish_member(store, tile)
     assert store.call("discard", tiles[0].id, PLENTY)[0] == "refused"
-    mark(store, group.parent)
-    assert kept(store, group.parent) == [True] and total(store) == int(store.record(group.parent)["bytes"])
-    names = {f"{group.parent.id}-{number}-{fence}" for number, fence in group.sealed().items()}
+    mark(store, product.parent)
+    assert kept(store, product.parent) == [True] and total(store) == int(store.record(product.parent)["bytes"])
+    names = {f"{product.parent.id}-{number}-{fence}" for number, fence in product.sealed().items()}
     assert set(store.call("reclaim", "disk", 0, 1)[2:]) == names and len(names) == 3
-    assert kept(store, group.parent) == [False] and total(store) == 0
+    assert kept(store, product.parent) == [False] and total(store) == 0
 
 
-def test_redis_gets_all_memory_that_fetched_results_take_and_no_more(store):
+def test_reclaim_of_memory_drops_only_fetched_results(store):
     unmarked = completed(store, 5000, age_s=500)
     old, young = fetched(store, 9000, "disk", age_s=500), fetched(store, 9000, "disk")
     inline = fetched(store, 5000)
@@ -126,7 +127,7 @@ def test_redis_gets_all_memory_that_fetched_results_take_and_no_more(store):
     assert kept(store, unmarked, young) == [True, True] and store.state(inline) == "completed"
 
 
-def test_a_nearly_full_redis_drops_them_in_advance(store):
+def test_a_nearly_full_redis_drops_fetched_results_early(store):
     job = fetched(store, 5000)
     assert store.call("overdue", "g1", DAY, 0, PLENTY) == "ok" and kept(store, job) == [True]
     assert store.call("overdue", "g1", DAY, 1, PLENTY) == ["ok", 1] and kept(store, job) == [False]

@@ -4,7 +4,7 @@
 import json
 
 import pytest
-from store_scripts import CHECK, DAY, KIND, Group, Job, finish_member, group, server, store  # noqa: F401 - fixtures
+from store_scripts import CHECK, DAY, KIND, Group, Job, finish_member, server, store  # noqa: F401 - fixtures
 
 # ruff: noqa: F811 - the arguments of the tests name the imported fixtures
 
@@ -17,50 +17,55 @@ TILE_CALLS = {
     "due": lambda store, lease: store.call("due", lease.job.id, lease.job.epoch, lease.job.born()),
 }
 PARENT_CALLS = {
-    "claim": lambda store, group, _: group.visit(),
-    "replayed split": lambda store, group, lease: group.split(lease),
-    "replayed accept": lambda store, group, _: store.call("accept", group.parent.id, 0, group.parent.born()),
-    "replayed outbox": lambda store, group, _: store.outbox(group.parent),
+    "claim": lambda store, product, _: product.visit(),
+    "replayed split": lambda store, product, lease: product.split(lease),
+    "replayed accept": lambda store, product, _: store.call("accept", product.parent.id, 0, product.parent.born()),
+    "replayed outbox": lambda store, product, _: store.outbox(product.parent),
 }
 
 
-def lose(store, group):
-    """Cuts the product, then empties Redis. Returns the tiles."""
-    group.split()
-    tiles = group.relay()
+@pytest.fixture
+def product(store):
+    return Group(store)
+
+
+def lose(store, product):
+    """Splits the product, then empties Redis. Returns the tiles."""
+    product.split()
+    tiles = product.relay()
     store.lose_all()
     return tiles
 
 
 @pytest.mark.parametrize("call", TILE_CALLS)
-def test_a_tile_restores_its_parent(store, group, call):
-    group.split()
-    lease = store.leased(group.relay()[0])
+def test_a_tile_restores_its_parent(store, product, call):
+    product.split()
+    lease = store.leased(product.relay()[0])
     store.lose_all()
-    assert store.call("get", group.parent.id, 0, 0) == "gone"
+    assert store.call("get", product.parent.id, 0, 0) == "gone"
     TILE_CALLS[call](store, lease)
-    assert store.call("get", group.parent.id, 0, 0)[0] == "ok" and group.state() == "in-progress"
+    assert store.call("get", product.parent.id, 0, 0)[0] == "ok" and product.state() == "in-progress"
     assert store.stats()["jobs"]["accepted"] == 2
 
 
-def test_a_replayed_finish_restores_no_parent_because_that_may_have_ended(store, group):
-    group.split()
-    leases = [finish_member(store, tile) for tile in group.relay().values()]
+def test_a_replayed_finish_does_not_restore_a_parent_that_may_have_ended(store, product):
+    product.split()
+    leases = [finish_member(store, tile) for tile in product.relay().values()]
     store.lose_all()
     for lease in leases:
         assert store.finish(lease, b"", 0, CHECK % 1, "b", 1, replay=["ok"]) == "ok"
-    assert group.state() is None
+    assert product.state() is None
 
 
-def test_the_restored_parent_has_the_sender_and_the_options_of_the_tile(store, group):
-    store.claim(lose(store, group)[0], sender="ann", options={"label": "mine"})
-    assert (group.record()["sender"], group.record()["label"]) == ("ann", "mine")
+def test_the_restored_parent_has_the_sender_and_the_options_of_the_tile(store, product):
+    store.claim(lose(store, product)[0], sender="ann", options={"label": "mine"})
+    assert (product.record()["sender"], product.record()["label"]) == ("ann", "mine")
 
 
 @pytest.mark.parametrize("call", PARENT_CALLS)
 def test_the_parents_message_adds_its_key_and_its_group(store, call):
-    name = store.make_set()
-    product = Group(store, idem="once", digest="d", group=name)
+    group = store.make_set()
+    product = Group(store, idem="once", digest="d", group=group)
     lease = product.visit()
     product.split(lease)
     tiles = product.relay()
@@ -71,38 +76,38 @@ def test_the_parents_message_adds_its_key_and_its_group(store, call):
         PARENT_CALLS[call](store, product, lease)
         assert store.r.get("idem:once").decode() == product.parent.id
         assert product.record()["created"] == str(product.parent.created)
-        assert (store.view(name)["accepted"], store.view(name)["in-progress"]) == (1, 1)
+        assert (store.view(group)["accepted"], store.view(group)["in-progress"]) == (1, 1)
         if call == "claim":
             store.r.hdel(f"job:{product.parent.id}", "owner")  # as after a split, so that it can be claimed again
     product.split()
     for tile in product.relay().values():
         finish_member(store, tile)
-    assert product.state() == "completed" and store.view(name)["completed"] == 1
+    assert product.state() == "completed" and store.view(group)["completed"] == 1
     assert store.stats()["jobs"]["accepted"] == 4
 
 
-def test_the_return_of_the_parents_message_costs_no_loss_and_no_deadline_applies(store, group):
-    tiles = lose(store, group)
-    group.parent.deadline = 1
+def test_the_parents_message_counts_no_loss_and_ignores_the_deadline(store, product):
+    tiles = lose(store, product)
+    product.parent.deadline = 1
     store.claim(tiles[0])
-    assert group.split()[0] == "retrying"
-    assert group.record()["losses"] == "0" and "tries" not in group.record()
+    assert product.split()[0] == "retrying"
+    assert product.record()["losses"] == "0" and "tries" not in product.record()
 
 
-def test_a_restored_parent_can_be_cancelled(store, group):
-    tiles = lose(store, group)
+def test_a_restored_parent_can_be_cancelled(store, product):
+    tiles = lose(store, product)
     lease = store.leased(tiles[0])
-    assert store.cancel(group.parent)[0] == "ok"
+    assert store.cancel(product.parent)[0] == "ok"
     assert store.renew(lease) == "cancelled" and store.claim(tiles[1])[5] == "cancelled"
-    assert store.claim(group.parent) == "terminal"
+    assert store.claim(product.parent) == "terminal"
 
 
-def test_a_tile_leaves_a_parent_alone_that_was_deleted_on_demand(store, group):
-    tiles = lose(store, group)
-    store.r.hset(f"job:{group.parent.id}", "forgotten", 1)
-    store.r.pexpire(f"job:{group.parent.id}", DAY)
+def test_a_tile_does_not_restore_a_parent_that_a_client_deleted(store, product):
+    tiles = lose(store, product)
+    store.r.hset(f"job:{product.parent.id}", "forgotten", 1)
+    store.r.pexpire(f"job:{product.parent.id}", DAY)
     store.claim(tiles[0])
-    assert group.state() is None
+    assert product.state() is None
 
 
 def test_a_tile_confirms_a_parent_that_was_rolled_back_to_its_submit(store):
@@ -114,9 +119,9 @@ def test_a_tile_confirms_a_parent_that_was_rolled_back_to_its_submit(store):
     assert store.state(parent) == "pending"
 
 
-def test_a_restored_parent_whose_message_is_gone_fails_as_lost(store, group):
-    finish_member(store, lose(store, group)[0])
-    store.r.zincrby(f"ix:{KIND}", -61_000, group.parent.id)  # it has been so for a minute
+def test_a_restored_parent_whose_message_is_gone_fails_as_lost(store, product):
+    finish_member(store, lose(store, product)[0])
+    store.r.zincrby(f"ix:{KIND}", -61_000, product.parent.id)  # the parent has been in progress for a minute
     marks = json.loads(store.call("lost", "look", KIND, 0, 0)[1])["jobs"]
-    store.call("lost", "end", DAY, group.parent.id, marks[group.parent.id])
-    assert (group.state(), group.record()["code"]) == ("failed", "message-lost")
+    store.call("lost", "end", DAY, product.parent.id, marks[product.parent.id])
+    assert (product.state(), product.record()["code"]) == ("failed", "message-lost")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The store keeps what waiting and failed jobs need, and knows the members of a group after their records have gone."""
+"""The store keeps what waiting and failed jobs need, and knows the members of a group after their records expire."""
 
 import json
 import uuid
@@ -38,23 +38,23 @@ def reducing(store, *sources):
     return waiting(store, sources, sources)
 
 
-def work(store):
+def run_tasks(store):
     while store.call("tasks", DAY, KEPT_MAX)[2]:
         pass
 
 
 def input_of(store, job):
-    work(store)
+    run_tasks(store)
     assert store.state(job) == "pending", store.record(job)
     return store.r.get(f"ob:{job.id}").split(b"\n", 1)[1]
 
 
 def forget_completed(store):
-    act = str(uuid.uuid4())
-    store.call("bulk", act, DAY, "forget", '{"state":"completed"}', 0)
-    while store.call("tasks", DAY, KEPT_MAX, f"act:{act}")[1]:
+    operation = str(uuid.uuid4())
+    store.call("bulk", operation, DAY, "forget", '{"state":"completed"}', 0)
+    while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
         pass
-    return store.call("bulk", act, DAY)[2:4]
+    return store.call("bulk", operation, DAY)[2:4]
 
 
 def outlive_retention(store, *keys):
@@ -88,55 +88,55 @@ def test_a_result_stays_for_the_job_that_waits_for_it(store, removal, in_group, 
         store.close_set(group)
     total = reducing(store, group or first.id, last.id)
     REMOVALS[removal](store, first)
-    work(store)
+    run_tasks(store)
     assert (store.call("get", first.id, 0, 1)[2:] == []) == (removal != "forget")  # clients no longer get it
     complete(store, last, b"!")
     assert input_of(store, total) == result + b"!"
 
     complete(store, total)
-    work(store)
+    run_tasks(store)
     if removal != "forget":
         assert not store.r.exists(f"out:{first.id}") and "out" not in store.record(first)
     assert forget_completed(store) == [3, 0]
     assert not store.r.keys("work:needed*") + store.r.keys("blob:*")
 
 
-def test_the_blob_of_a_deleted_result_goes_after_the_last_job_that_needs_it(store):
+def test_a_deleted_results_blob_is_spent_after_the_last_job_that_needs_it(store):
     first = completed(store, is_blob=True)
     one, other = reducing(store, first.id), waiting(store, [first.id, make_pending(store).id], [first.id])
     store.call("discard", first.id)
-    work(store)
+    run_tasks(store)
     assert first.blob.encode() in store.r.get(f"ob:{one.id}")
     for job in one, other:
         assert store.call("blobs_needed", 0, first.blob) == ["ok", first.blob]
         store.cancel(job)
-        work(store)
+        run_tasks(store)
     assert store.call("blobs_needed", 0, first.blob) == ["ok"] and store.r.zscore("spent", first.blob)
 
 
-def test_a_full_disk_takes_only_fetched_results_that_nobody_needs(store):
-    needed, spare = (completed(store, is_blob=True) for _ in range(2))
+def test_reclaim_of_disk_skips_results_that_a_job_needs(store):
+    needed, unneeded = (completed(store, is_blob=True) for _ in range(2))
     reducing(store, needed.id, make_pending(store).id)
-    for job in needed, spare:
+    for job in needed, unneeded:
         store.call("discard", job.id, 1 << 20)
-    assert store.call("reclaim", "disk", 1, 1 << 20) == ["ok", 1, spare.blob]
+    assert store.call("reclaim", "disk", 1, 1 << 20) == ["ok", 1, unneeded.blob]
 
 
-def test_a_full_disk_gets_past_many_needed_results_in_steps(store):
+def test_reclaim_of_disk_skips_many_needed_results_in_steps(store):
     group = store.make_set()
-    needed, spare = [completed(store, is_blob=True, group=group) for _ in range(230)], completed(store, is_blob=True)
+    needed, unneeded = [completed(store, is_blob=True, group=group) for _ in range(230)], completed(store, is_blob=True)
     store.close_set(group)
     reducing(store, group, make_pending(store).id)
-    store.r.pexpire(f"job:{spare.id}", 2 * DAY)  # so it is the last to go
-    for job in *needed, spare:
+    store.r.pexpire(f"job:{unneeded.id}", 2 * DAY)  # so this result is dropped last
+    for job in *needed, unneeded:
         store.call("discard", job.id, 1 << 20)
-    assert [store.call("reclaim", "disk", 1, 1 << 20) for _ in range(2)] == [["ok", 1], ["ok", 1, spare.blob]]
+    assert [store.call("reclaim", "disk", 1, 1 << 20) for _ in range(2)] == [["ok", 1], ["ok", 1, unneeded.blob]]
     assert len(store.call("blobs_needed", 0, *(job.blob for job in needed))) == 1 + len(needed)
 
 
-def test_a_fetched_result_counts_for_its_key_again_while_only_a_need_keeps_it(store):
+def test_a_fetched_result_that_is_kept_for_another_job_counts_in_the_quota_again(store):
     def admit(what, name, size):
-        """Returns the bytes that the key keeps."""
+        """Returns the bytes that count in the sender's quota."""
         return int(store.call("quota", "admit", "ann", 0, 1000, DAY, what, name, "", size)[1].split()[1])
 
     first = Job(store)
@@ -152,7 +152,7 @@ def test_a_fetched_result_counts_for_its_key_again_while_only_a_need_keeps_it(st
     store.call("reclaim", "redis")
     assert admit("upload", "empty", 0) == len(LONG)
     store.cancel(total)
-    work(store)
+    run_tasks(store)
     assert admit("upload", "empty", 0) == 0
 
 
@@ -160,56 +160,56 @@ def test_results_do_not_expire_while_they_are_needed(store):
     early, late = completed(store), make_pending(store)
     total = reducing(store, early.id, late.id, make_pending(store).id)
     assert outlive_retention(store, f"job:{early.id}", f"out:{early.id}")
-    work(store)
+    run_tasks(store)
     complete(store, late)
     assert outlive_retention(store, f"job:{late.id}", f"out:{late.id}")
-    store.r.hset(f"job:{early.id}", "expires", store.now() - 1)  # its own time is over
+    store.r.hset(f"job:{early.id}", "expires", store.now() - 1)  # its own retention is over
     store.cancel(total)
-    work(store)
+    run_tasks(store)
     assert not store.r.exists(f"job:{early.id}", f"out:{early.id}")
     assert expire_in_time(store, f"job:{late.id}", f"out:{late.id}")
 
 
-def test_neither_do_those_of_a_group(store):
+def test_results_of_a_group_do_not_expire_while_they_are_needed(store):
     group = store.make_set()
     early, late = [completed(store, group=group) for _ in range(230)], make_pending(store, group=group)
     store.close_set(group)
     total = reducing(store, group, make_pending(store).id)
-    work(store)
+    run_tasks(store)
     complete(store, late)
     keys = [f"{key}:{job.id}" for job in [*early, late] for key in ("job", "out")]
     keys += [f"set:{group}", f"set-ends:{group}"]
     assert outlive_retention(store, *keys)
     store.cancel(total)
-    work(store)
+    run_tasks(store)
     assert expire_in_time(store, *keys)
 
 
 def test_a_failed_job_keeps_what_its_retry_needs(store):
-    source, before, breaks = completed(store), completed(store), make_pending(store)
+    source, before, failing = completed(store), completed(store), make_pending(store)
     for job in source, before:
         store.r.pexpire(f"job:{job.id}", 600_000)
-    total = waiting(store, [source.id, before.id, breaks.id], [source.id])
-    store.fail(store.leased(breaks), "permanent")
-    work(store)
+    total = waiting(store, [source.id, before.id, failing.id], [source.id])
+    store.fail(store.leased(failing), "permanent")
+    run_tasks(store)
     assert store.record(total)["code"] == "after-failed"
     store.call("discard", source.id)
     for job in source, before:
         assert store.ttl(f"job:{job.id}") > DAY / 2 and expire_in_time(store, f"job:{job.id}")
-    for job in breaks, total:
+    for job in failing, total:
         assert store.call("retry", job.id)[0] == "ok"
-    complete(store, breaks)
+    complete(store, failing)
     assert input_of(store, total) == LONG
 
 
-def test_after_alone_keeps_no_result_that_was_deleted(store):
+def test_after_without_result_of_does_not_keep_a_deleted_result(store):
     first = completed(store)
     waiting(store, [first.id, make_pending(store).id])
     store.call("discard", first.id)
     assert not store.r.exists(f"out:{first.id}")
 
 
-def test_a_waiting_job_that_redis_had_lost_needs_its_inputs_again(store):
+def test_a_recreated_waiting_job_needs_its_inputs_again(store):
     first = completed(store)
     before = store.snapshot()
     total = reducing(store, first.id)
@@ -220,7 +220,7 @@ def test_a_waiting_job_that_redis_had_lost_needs_its_inputs_again(store):
     assert input_of(store, total) == LONG
 
 
-def test_members_are_released_also_if_their_group_came_back_after_the_job_that_needs_it(store):
+def test_members_are_released_if_their_group_is_restored_after_the_job_that_needs_it(store):
     group = store.make_set()
     member = make_pending(store, group=group)
     store.close_set(group)
@@ -230,7 +230,7 @@ def test_members_are_released_also_if_their_group_came_back_after_the_job_that_n
     complete(store, member)
     assert outlive_retention(store, f"job:{member.id}", f"out:{member.id}")
     store.cancel(total)
-    work(store)
+    run_tasks(store)
     assert expire_in_time(store, f"job:{member.id}", f"out:{member.id}")
 
 
@@ -238,7 +238,7 @@ def test_a_result_that_redis_has_evicted_is_not_joined_as_an_empty_one(store):
     first = completed(store)
     store.r.delete(f"out:{first.id}")
     total = reducing(store, first.id)
-    work(store)
+    run_tasks(store)
     assert "evicted" in store.record(total)["detail"]
 
 
@@ -250,12 +250,12 @@ def test_a_group_that_has_lost_jobs_is_not_joined(store):
     complete(store, late)
     store.close_set(group)
     total = reducing(store, group)
-    work(store)
+    run_tasks(store)
     assert store.record(total)["code"] == "after-failed" and "may lack jobs" in store.record(total)["detail"]
 
 
 def test_expired_members_keep_their_places_among_many(store):
-    """More than a step of each list, with ids that tell no time, and ends in another order than the submits."""
+    """Each list takes several steps, the ids hold no time, and the jobs end in another order than submitted."""
     group, start, members = store.make_set(), store.now(), []
     for number in range(1700):
         job = Job(store, group=group if number % 3 else None)
@@ -287,11 +287,11 @@ def test_an_open_group_that_was_needed_is_kept_for_a_day_after_the_last_call(sto
     group = store.make_set()
     store.r.zadd(f"blob:end-{group}", {"schedule:one": "inf"})
     store.r.zadd("work:needed", {group: 0})
-    work(store)
+    run_tasks(store)
     assert outlive_retention(store, f"set:{group}")
     store.r.hset(f"set:{group}", "expires", store.now() - 1)
     store.view(group)
     store.r.delete(f"blob:end-{group}")
     store.r.zadd("work:needed", {group: 0})
-    work(store)
+    run_tasks(store)
     assert expire_in_time(store, f"set:{group}")
