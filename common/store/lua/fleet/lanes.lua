@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: slots_taken
 -- lanes - assigns each sender's jobs to one of a kind's queues, and tracks the slot time that each lane has used. This
 -- affects only fairness, never correctness: the data may be lost at any time.
 --

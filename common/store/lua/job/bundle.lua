@@ -20,8 +20,7 @@
 -- Such a job without a record is new if the bundle is young, and has expired otherwise: records last at least two
 -- minutes, and no message is accepted that late.
 --
--- Every tiny job passes here twice, so the common cases use transition.batch. Numbers are passed as text, because Redis
--- would format them anew for each command.
+-- Every tiny job passes here twice, so the common cases use transition.batch.
 local ARGV, unpack = ARGV, unpack
 local YOUNG_MS = 60000
 local BEGUN_MS = 300000
@@ -77,7 +76,7 @@ end
 
 -- ---- finish ----
 
-local retention, owner, started, media
+local retention, owner, started, media, with_pull
 local fence, finished = string.format('%d', us - us % 16), string.format('%d', now)
 local pullable, is_cancelled = {}, {} -- pullable: entries for done:KIND. is_cancelled: by group
 
@@ -133,7 +132,7 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
     end
     local attempt = math.max(1, tonumber(call('HGET', key, 'attempt')) or 1)
     transition.complete(job, finished, retention, outcome(result, verified, attempt))
-    if not job.pulled then
+    if with_pull and not job.pulled then
         add_pullable(id)
     end
     return 'a'
@@ -156,7 +155,9 @@ local function finish_common(key, id, created, max, born, result, verified)
     else
         return nil
     end
-    add_pullable(id)
+    if with_pull then
+        add_pullable(id)
+    end
     return 'a'
 end
 
@@ -172,7 +173,7 @@ for i = first, #ARGV - width + 1, width do
 end
 local are_new = what == 'accept' and is_young and not is_lost and #keys > 0 and call('EXISTS', unpack(keys)) == 0
 if what == 'finish' then
-    retention, owner, media = ARGV[7], ARGV[8], ARGV[10]
+    retention, owner, media, with_pull = ARGV[7], ARGV[8], ARGV[10], ARGV[11] == '1'
     started = string.format('%d', now - ARGV[9])
 end
 batch = transition.batch(kind, retention, started, finished)
@@ -189,7 +190,7 @@ for n = 1, #keys do
     end
 end
 batch.flush()
-if pullable[1] and ARGV[11] == '1' then
+if pullable[1] then
     call('ZADD', 'done:' .. kind, unpack(pullable))
 end
 return {'ok', table.concat(codes), tonumber(fence)}

@@ -9,6 +9,7 @@ local FIRST, WIDTH = 4, 7
 local fields, common = {'sender', ARGV[3]}, ARGV[3] ~= '' and 2 or 0
 local incoming = {} -- group -> its new ids, and `created` of the first; false if the group refuses members
 local keys, codes = {}, {}
+local create_record = transition.create
 
 local function create(key, id, created, max, idem, digest, group, options)
     local n = common
@@ -27,7 +28,7 @@ local function create(key, id, created, max, idem, digest, group, options)
         end
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'idem', idem, 'digest', digest, n + 4
     end
-    transition.create(key, ARGV[2], created, max, unpack(fields, 1, n))
+    create_record(key, ARGV[2], created, max, unpack(fields, 1, n))
     if options ~= '' then
         rare().save_options(key, cjson.decode(options))
     end

@@ -12,10 +12,10 @@ end
 if job.state ~= 'in-progress' then
     return job.state == 'completed' and 'ok' or 'stale'
 end
-local now = clock()
+local now = string.format('%d', (clock()))
 local verified, blob = ARGV[10] or '', ARGV[11] or ''
 if blob == '' then
-    transition.complete(job, now, retention, result, verified, 'type', ARGV[7], 'bytes', #result)
+    transition.complete(job, now, retention, result, verified, 'type', ARGV[7], 'bytes', string.format('%d', #result))
 else
     transition.complete(job, now, retention, nil, verified, 'type', ARGV[7], 'bytes', ARGV[12], 'blob', blob)
 end

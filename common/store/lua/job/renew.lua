@@ -16,7 +16,7 @@ if job.ties and tiles().is_abandoned(id) then
     transition.cancel(job, ARGV[9])
     return 'cancelled'
 end
-call('HSET', 'job:' .. id, 'lease', clock() + ARGV[6], 'away', ARGV[8])
+call('HSET', 'job:' .. id, 'lease', string.format('%d', clock() + ARGV[6]), 'away', ARGV[8])
 if ARGV[10] then
     call('HSET', 'job:' .. id, 'cpu', ARGV[10], 'peak', ARGV[11])
 end

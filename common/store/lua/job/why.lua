@@ -1,5 +1,6 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: slots_taken
 -- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its kind that start before it, if it is pending

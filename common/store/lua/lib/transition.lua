@@ -11,300 +11,177 @@
 --
 -- `job` is a table from read() or hold(). `...` are more fields and values for the record. `retention` is in ms.
 -- `ties` is the record's field of that name: without it, links.lua and groups.lua are skipped.
-do
-    local function read(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
-        return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6], ties = r[7]}
+--
+-- Each closure costs time in every call of a script. So a lookup of transition.NAME calls define(), which creates only
+-- that function if every job needs it, and all the remaining ones together otherwise.
+local function define(t, name)
+    if name == 'read' then
+        return function(id)
+            local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
+            return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6],
+                    ties = r[7]}
+        end
     end
 
     -- ---- counters and indexes ----
 
     -- Appends the new state to the stream that events.lua reads, if that has listeners.
-    local function emit(id, kind, state)
-        if call('EXISTS', 'listeners') == 1 then
-            local r = call('HMGET', 'job:' .. id, 'group', 'parent', 'sender')
-            call('XADD', 'events', 'MAXLEN', '~', 10000, '*', 'job',
-                 id .. ' ' .. kind .. ' ' .. state .. ' ' .. (r[1] or '-') .. ' ' .. (r[2] or '-') ..
-                     (r[3] and ' ' .. r[3] or ''))
+    if name == 'emit' then
+        return function(id, kind, state)
+            if call('EXISTS', 'listeners') == 1 then
+                local r = call('HMGET', 'job:' .. id, 'group', 'parent', 'sender')
+                call('XADD', 'events', 'MAXLEN', '~', 10000, '*', 'job',
+                     id .. ' ' .. kind .. ' ' .. state .. ' ' .. (r[1] or '-') .. ' ' .. (r[2] or '-') ..
+                         (r[3] and ' ' .. r[3] or ''))
+            end
         end
     end
 
     -- Counts the job as accepted. Its record no longer expires.
-    local function count(id, kind, created, idem, ties)
-        call('PERSIST', 'job:' .. id)
-        call('ZADD', 'jobs', created, id)
-        call('HINCRBY', 'count', 'accepted:' .. kind, '1')
-        if idem then
-            call('PERSIST', 'idem:' .. idem)
-        end
-        if ties then
-            links().need_blobs(id, '+inf')
-            groups().count_member(id)
+    if name == 'count' then
+        return function(id, kind, created, idem, ties)
+            call('PERSIST', 'job:' .. id)
+            call('ZADD', 'jobs', created, id)
+            call('HINCRBY', 'count', 'accepted:' .. kind, '1')
+            if idem then
+                call('PERSIST', 'idem:' .. idem)
+            end
+            if ties then
+                links().need_blobs(id, '+inf')
+                groups().count_member(id)
+            end
         end
     end
 
     -- Sets the score of a live job in ix: and in its group.
-    local function index(id, kind, score, ties)
-        score = tonumber(score)
-        if ties and score < RUNNING then
-            score = rare().wait_for_start(id, kind, score)
+    if name == 'index' then
+        return function(id, kind, score, ties)
+            score = tonumber(score)
+            if ties and score < RUNNING then
+                score = rare().wait_for_start(id, kind, score)
+            end
+            call('ZADD', 'ix:' .. kind, score, id)
+            if ties then
+                groups().index_member(id, score)
+            end
+            transition.emit(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
         end
-        call('ZADD', 'ix:' .. kind, score, id)
-        if ties then
-            groups().index_member(id, score)
-        end
-        emit(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
     end
 
     -- Counts, lists and announces an end that the record already has. job.state is the state before.
-    local function count_end(job, state, retention)
-        local id, kind = job.id, job.kind
-        if job.state == 'unconfirmed' then
-            call('HINCRBY', 'count', 'accepted:' .. kind, '1')
-            call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
-        else
-            call('ZREM', 'ix:' .. kind, id)
+    if name == 'count_end' then
+        return function(job, state, retention)
+            local id, kind = job.id, job.kind
+            if job.state == 'unconfirmed' then
+                call('HINCRBY', 'count', 'accepted:' .. kind, '1')
+                call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
+            else
+                call('ZREM', 'ix:' .. kind, id)
+            end
+            call('HINCRBY', 'count', state .. ':' .. kind, '1')
+            call('ZADD', 'listed:' .. kind, string.format('%d', LISTED[state] + (call('ZSCORE', 'jobs', id) or 0)), id)
+            call('PEXPIRE', 'job:' .. id, retention)
+            if job.idem and call('GET', 'idem:' .. job.idem) == id then
+                call('PEXPIRE', 'idem:' .. job.idem, retention)
+            end
+            if job.watch then -- with ties the record may still change below, so only the id is published
+                publish('millrace:ended', job.ties and id or rare().notice(id, state))
+            end
+            if job.ties then
+                links().on_end(id, job.state, state, retention)
+            end
+            transition.emit(id, kind, state)
         end
-        call('HINCRBY', 'count', state .. ':' .. kind, '1')
-        call('ZADD', 'listed:' .. kind, LISTED[state] + (call('ZSCORE', 'jobs', id) or 0), id)
-        call('PEXPIRE', 'job:' .. id, retention)
-        if job.idem and call('GET', 'idem:' .. job.idem) == id then
-            call('PEXPIRE', 'idem:' .. job.idem, retention)
-        end
-        if job.watch then -- with ties the record may still change below, so only the id is published
-            publish('millrace:ended', job.ties and id or rare().notice(id, state))
-        end
-        if job.ties then
-            links().on_end(id, job.state, state, retention)
-        end
-        emit(id, kind, state)
     end
 
     -- result: its bytes, or nil if it is in blobs. verified: JSON, or ''.
-    local function write_completed(key, id, now, retention, result, verified, ...)
-        if verified ~= '' then
-            write_completed(key, id, now, retention, result, '', 'verified', verified, ...)
-        elseif result and #result <= 64 then -- a longer value would cost the hash its compact encoding
-            call('HSET', key, 'state', 'completed', 'finished', now, 'out', result, ...)
-        else
-            if result then
-                call('SET', 'out:' .. id, result, 'PX', retention)
+    if name == 'write_completed' then
+        return function(key, id, now, retention, result, verified, ...)
+            if verified ~= '' then
+                transition.write_completed(key, id, now, retention, result, '', 'verified', verified, ...)
+            elseif result and #result <= 64 then -- a longer value would cost the hash its compact encoding
+                call('HSET', key, 'state', 'completed', 'finished', now, 'out', result, ...)
+            else
+                if result then
+                    call('SET', 'out:' .. id, result, 'PX', retention)
+                end
+                call('HSET', key, 'state', 'completed', 'finished', now, ...)
             end
-            call('HSET', key, 'state', 'completed', 'finished', now, ...)
         end
     end
 
     -- ---- the transitions that every job makes ----
 
     -- The record is not counted, and expires unless the job is accepted within a minute.
-    local function create(key, kind, created, max, ...)
-        call('HSET', key, 'state', 'unconfirmed', 'kind', kind, 'created', created, 'max', max, ...)
-        call('PEXPIRE', key, '60000')
+    if name == 'create' then
+        return function(key, kind, created, max, ...)
+            call('HSET', key, 'state', 'unconfirmed', 'kind', kind, 'created', created, 'max', max, ...)
+            call('PEXPIRE', key, '60000')
+        end
     end
 
-    local function accept(id, kind, created, idem, ties)
-        call('HSET', 'job:' .. id, 'state', 'pending')
-        count(id, kind, created, idem, ties)
-        index(id, kind, created, ties)
+    if name == 'accept' then
+        return function(id, kind, created, idem, ties)
+            call('HSET', 'job:' .. id, 'state', 'pending')
+            transition.count(id, kind, created, idem, ties)
+            transition.index(id, kind, created, ties)
+        end
     end
 
     -- from: the state before. A claim may arrive before the gateway's accept.
-    local function claim(id, kind, from, ties, now, ...)
-        call('HSET', 'job:' .. id, 'state', 'in-progress', 'started', now, ...)
-        if from == 'unconfirmed' then
-            local r = call('HMGET', 'job:' .. id, 'created', 'idem')
-            count(id, kind, r[1], r[2], ties)
+    if name == 'claim' then
+        return function(id, kind, from, ties, now, ...)
+            call('HSET', 'job:' .. id, 'state', 'in-progress', 'started', now, ...)
+            if from == 'unconfirmed' then
+                local r = call('HMGET', 'job:' .. id, 'created', 'idem')
+                transition.count(id, kind, r[1], r[2], ties)
+            end
+            transition.index(id, kind, RUNNING + now, ties)
         end
-        index(id, kind, RUNNING + now, ties)
     end
 
-    local function complete(job, now, retention, result, verified, ...)
-        write_completed('job:' .. job.id, job.id, now, retention, result, verified, ...)
-        count_end(job, 'completed', retention)
+    if name == 'complete' then
+        return function(job, now, retention, result, verified, ...)
+            transition.write_completed('job:' .. job.id, job.id, now, retention, result, verified, ...)
+            transition.count_end(job, 'completed', retention)
+        end
     end
 
     -- Returns the job if the claim with this fence still holds it; otherwise nil and the script's answer.
     -- claimed: the epoch of the claim. Redis may have lost a claim of an older epoch, which is then restored.
     -- wins: restore it even if a newer claim holds the job, or an older one has failed it.
-    local function hold(id, fence, claimed, born, wins)
-        local job = read(id)
-        local state = job.state
-        if state == 'cancelled' then
-            return nil, 'cancelled'
-        elseif job.fence == fence then
-            return job
+    if name == 'hold' then
+        return function(id, fence, claimed, born, wins)
+            local job = transition.read(id)
+            local state = job.state
+            if state == 'cancelled' then
+                return nil, 'cancelled'
+            elseif job.fence == fence then
+                return job
+            end
+            local is_newer = (tonumber(job.fence) or 0) > tonumber(fence)
+            if state == 'completed' or state == 'failed' and (is_newer or not wins) then
+                return nil, 'stale'
+            elseif claimed == ARGV[1] then
+                return nil, state and 'stale' or 'gone'
+            elseif is_newer and not wins then
+                return nil, 'stale'
+            end
+            transition.restore_claim(job, fence, born, wins)
+            return transition.read(id)
         end
-        local is_newer = (tonumber(job.fence) or 0) > tonumber(fence)
-        if state == 'completed' or state == 'failed' and (is_newer or not wins) then
-            return nil, 'stale'
-        elseif claimed == ARGV[1] then
-            return nil, state and 'stale' or 'gone'
-        elseif is_newer and not wins then
-            return nil, 'stale'
-        end
-        transition.restore_claim(job, fence, born, wins)
-        return read(id)
     end
 
-    -- Each closure costs time in every call of a script, so the remaining functions are defined on first use.
-    local function define_rest(t, name)
-        setmetatable(t, nil)
-        t.index = index
+    -- ---- many jobs of one kind ----
 
-        -- ---- ends without a result ----
-
-        -- packed: the message, to be kept for a retry if it fits within kept_max bytes; nil keeps none.
-        function t.fail(job, now, retention, code, detail, packed, kept_max, ...)
-            rare().input_drop(job.id)
-            call('HSET', 'job:' .. job.id, 'state', 'failed', 'finished', now, 'code', code, 'detail', detail, 'input',
-                 packed and rare().input_keep(job.id, packed, now, retention, kept_max) or 0, ...)
-            count_end(job, 'failed', retention)
-        end
-
-        function t.cancel(job, retention)
-            rare().input_drop(job.id)
-            call('HSET', 'job:' .. job.id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
-            count_end(job, 'cancelled', retention)
-        end
-
-        -- Cancels up to `limit` live members of a group. Returns whether more are left.
-        function t.cancel_members(group, limit, retention)
-            for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, limit - 1)) do
-                t.cancel(read(id), retention)
-            end
-            return call('ZCARD', 'set-live:' .. group) > 0
-        end
-
-        -- ---- running again ----
-
-        -- The attempt has failed, and the next one is due at `due`.
-        function t.back_off(job, due, packed, ...)
-            call('SET', 'in:' .. job.id, packed)
-            call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
-            index(job.id, job.kind, WAITING + due, job.ties)
-            call('HINCRBY', 'hist', 'retries:' .. job.kind .. '|count', 1)
-        end
-
-        local function requeue(job, now, ...)
-            local id = job.id
-            call('HSET', 'job:' .. id, 'state', 'pending', 'queued', now, ...)
-            call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
-            call('ZADD', 'listed:' .. job.kind, call('ZSCORE', 'jobs', id) or 0, id)
-            index(id, job.kind, now, job.ties)
-        end
-
-        -- The owner returns the job unfinished; the attempt is not counted.
-        function t.hand_back(job, now)
-            local attempt = tonumber(call('HGET', 'job:' .. job.id, 'attempt')) or 0
-            requeue(job, now, 'attempt', math.max(0, attempt - 1), 'progress', 0, 'away', 0)
-        end
-
-        -- A client retries a failed job. Its message enters the outbox, to be published from `at` on. The attempt
-        -- number and the fence stay; the deadline is dropped.
-        function t.retry(job, packed, now, at)
-            local id, key = job.id, 'job:' .. job.id
-            rare().outbox_drop(id)
-            call('SET', 'ob:' .. id, packed)
-            rare().input_drop(id)
-            rare().outbox_add(id, at)
-            local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
-            if others then -- the job never ran, and waits for them again
-                call('SET', 'in:' .. id, packed)
-                call('HSET', key, 'waits', others)
-            end
-            call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before')
-            call('PERSIST', key)
-            if job.idem and call('GET', 'idem:' .. job.idem) == id then
-                call('PERSIST', 'idem:' .. job.idem)
-            end
-            call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
-            call('HINCRBY', 'hist', 'again:' .. job.kind .. '|count', 1)
-            requeue(job, now, 'errors', 0, 'losses', 0, 'input', others and 1 or 0)
-            if job.ties then
-                links().need_blobs(id, '+inf')
-                groups().revive(id, true)
-                tiles().next_round(id)
-            end
-        end
-
-        -- Makes a tile pending. A tile that has ended starts anew, with only its fence; a live one stays counted.
-        function t.create_tile(id, kind, now, ...)
-            local key, old = 'job:' .. id, read(id)
-            local is_live = old.state and not is_end(old.state)
-            if is_live then
-                call('HDEL', key, 'owner', 'lease', 'started')
-            elseif old.state then
-                call('DEL', key)
-                call('HINCRBY', 'count', old.state .. ':' .. kind, -1)
-                call('HINCRBY', 'count', 'accepted:' .. kind, -1)
-                call('ZREM', 'listed:' .. kind, id)
-            end
-            call('HSET', key, 'state', 'pending', 'kind', kind, 'created', now, 'ties', 1, ...)
-            if old.fence then
-                call('HSET', key, 'fence', old.fence)
-            end
-            index(id, kind, now, false)
-            if not is_live then
-                count(id, kind, now, nil, true)
-            end
-        end
-
-        -- ---- after Redis has lost data ----
-
-        -- Rebuilds and counts a lost record from `b`, the decoded `born`. The job is pending, or in-progress if
-        -- a score in ix: is given. The mark `pulled` survives. Returns the record's `ties`.
-        function t.recreate(id, b, score)
-            local key = 'job:' .. id
-            call('HSET', key, 'state', score and 'in-progress' or 'pending', 'kind', b.kind, 'created', b.created,
-                 'max', b.max, 'attempt', b.attempt, 'errors', b.errors or 0)
-            if b.deadline > 0 then
-                call('HSET', key, 'deadline', b.deadline)
-                call('ZADD', 'deadlines', b.deadline, id)
-            end
-            rare().restore_key(id, b)
-            if b.sender then
-                call('HSET', key, 'sender', b.sender)
-            end
-            local option_ties = b.options and not b.parent and rare().save_options(key, b.options)
-            count(id, b.kind, math.min(b.created, (clock()))) -- a foreign producer may claim any time
-            local ties = b.refs and links().add_blobs(id, b.refs, '+inf') or option_ties
-            ties = b.parent and tiles().restore_tile(id, b) or ties
-            ties = b.group and groups().restore_member(id, b.group) or ties
-            if option_ties then
-                links().need_predecessors(id, '+inf')
-            end
-            index(id, b.kind, score or b.created, ties)
-            return ties
-        end
-
-        -- Brings the record to where the lost claim had left it.
-        function t.restore_claim(job, fence, born, wins)
-            local id, key, b = job.id, 'job:' .. job.id, cjson.decode(born)
-            if not job.state then
-                b.is_replay = wins
-                t.recreate(id, b, RUNNING + b.started)
-            else
-                tiles().fill_in(id, born)
-                if job.state == 'failed' then
-                    call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
-                    call('ZREM', 'listed:' .. job.kind, id)
-                    if job.ties then
-                        groups().revive(id)
-                    end
-                end
-                rare().input_drop(id)
-                claim(id, job.kind, job.state, job.ties, b.started, 'attempt', b.attempt, 'input', 0)
-            end
-            call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
-        end
-
-        -- ---- many jobs of one kind ----
-
-        -- Accepts or completes jobs that were never claimed and are linked to nothing but a group. Each job's own keys
-        -- are written at once; flush() writes the indexes, counters and groups with one command each.
-        function t.batch(kind, retention, started, now)
+    -- Accepts or completes jobs that were never claimed and are linked to nothing but a group. Each job's own keys
+    -- are written at once; flush() writes the indexes, counters and groups with one command each.
+    -- retention, started: only for completing.
+    if name == 'batch' then
+        return function(kind, retention, started, now)
             local batch, moved, counted, unindexed, listed, by_group = {}, {}, {}, {}, {}, {}
             local listed_scores = {} -- by `created`, as text
+            local write_completed = started and transition.write_completed
 
             local function add(entries, score, id)
                 local n = #entries
@@ -391,17 +268,163 @@ do
                 end
                 if moved[1] and call('EXISTS', 'listeners') == 1 then
                     for _, id in ipairs(moved) do
-                        emit(id, kind, state)
+                        transition.emit(id, kind, state)
                     end
                 end
             end
 
             return batch
         end
-
-        return t[name]
     end
 
-    transition = setmetatable({read = read, create = create, accept = accept, claim = claim, complete = complete,
-                               hold = hold}, {__index = define_rest})
+    -- ---- ends without a result ----
+
+    -- packed: the message, to be kept for a retry if it fits within kept_max bytes; nil keeps none.
+    function t.fail(job, now, retention, code, detail, packed, kept_max, ...)
+        rare().input_drop(job.id)
+        call('HSET', 'job:' .. job.id, 'state', 'failed', 'finished', now, 'code', code, 'detail', detail, 'input',
+             packed and rare().input_keep(job.id, packed, now, retention, kept_max) or 0, ...)
+        t.count_end(job, 'failed', retention)
+    end
+
+    function t.cancel(job, retention)
+        rare().input_drop(job.id)
+        call('HSET', 'job:' .. job.id, 'state', 'cancelled', 'finished', (clock()), 'input', 0)
+        t.count_end(job, 'cancelled', retention)
+    end
+
+    -- Cancels up to `limit` live members of a group. Returns whether more are left.
+    function t.cancel_members(group, limit, retention)
+        for _, id in ipairs(call('ZRANGE', 'set-live:' .. group, 0, limit - 1)) do
+            t.cancel(t.read(id), retention)
+        end
+        return call('ZCARD', 'set-live:' .. group) > 0
+    end
+
+    -- ---- running again ----
+
+    -- The attempt has failed, and the next one is due at `due`.
+    function t.back_off(job, due, packed, ...)
+        call('SET', 'in:' .. job.id, packed)
+        call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
+        t.index(job.id, job.kind, WAITING + due, job.ties)
+        call('HINCRBY', 'hist', 'retries:' .. job.kind .. '|count', 1)
+    end
+
+    local function requeue(job, now, ...)
+        local id = job.id
+        call('HSET', 'job:' .. id, 'state', 'pending', 'queued', now, ...)
+        call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
+        call('ZADD', 'listed:' .. job.kind, call('ZSCORE', 'jobs', id) or 0, id)
+        t.index(id, job.kind, now, job.ties)
+    end
+
+    -- The owner returns the job unfinished; the attempt is not counted.
+    function t.hand_back(job, now)
+        local attempt = tonumber(call('HGET', 'job:' .. job.id, 'attempt')) or 0
+        requeue(job, now, 'attempt', math.max(0, attempt - 1), 'progress', 0, 'away', 0)
+    end
+
+    -- A client retries a failed job. Its message enters the outbox, to be published from `at` on. The attempt
+    -- number and the fence stay; the deadline is dropped.
+    function t.retry(job, packed, now, at)
+        local id, key = job.id, 'job:' .. job.id
+        rare().outbox_drop(id)
+        call('SET', 'ob:' .. id, packed)
+        rare().input_drop(id)
+        rare().outbox_add(id, at)
+        local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
+        if others then -- the job never ran, and waits for them again
+            call('SET', 'in:' .. id, packed)
+            call('HSET', key, 'waits', others)
+        end
+        call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before')
+        call('PERSIST', key)
+        if job.idem and call('GET', 'idem:' .. job.idem) == id then
+            call('PERSIST', 'idem:' .. job.idem)
+        end
+        call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
+        call('HINCRBY', 'hist', 'again:' .. job.kind .. '|count', 1)
+        requeue(job, now, 'errors', 0, 'losses', 0, 'input', others and 1 or 0)
+        if job.ties then
+            links().need_blobs(id, '+inf')
+            groups().revive(id, true)
+            tiles().next_round(id)
+        end
+    end
+
+    -- Makes a tile pending. A tile that has ended starts anew, with only its fence; a live one stays counted.
+    function t.create_tile(id, kind, now, ...)
+        local key, old = 'job:' .. id, t.read(id)
+        local is_live = old.state and not is_end(old.state)
+        if is_live then
+            call('HDEL', key, 'owner', 'lease', 'started')
+        elseif old.state then
+            call('DEL', key)
+            call('HINCRBY', 'count', old.state .. ':' .. kind, -1)
+            call('HINCRBY', 'count', 'accepted:' .. kind, -1)
+            call('ZREM', 'listed:' .. kind, id)
+        end
+        call('HSET', key, 'state', 'pending', 'kind', kind, 'created', now, 'ties', 1, ...)
+        if old.fence then
+            call('HSET', key, 'fence', old.fence)
+        end
+        t.index(id, kind, now, false)
+        if not is_live then
+            t.count(id, kind, now, nil, true)
+        end
+    end
+
+    -- ---- after Redis has lost data ----
+
+    -- Rebuilds and counts a lost record from `b`, the decoded `born`. The job is pending, or in-progress if
+    -- a score in ix: is given. The mark `pulled` survives. Returns the record's `ties`.
+    function t.recreate(id, b, score)
+        local key = 'job:' .. id
+        call('HSET', key, 'state', score and 'in-progress' or 'pending', 'kind', b.kind, 'created', b.created,
+             'max', b.max, 'attempt', b.attempt, 'errors', b.errors or 0)
+        if b.deadline > 0 then
+            call('HSET', key, 'deadline', b.deadline)
+            call('ZADD', 'deadlines', b.deadline, id)
+        end
+        rare().restore_key(id, b)
+        if b.sender then
+            call('HSET', key, 'sender', b.sender)
+        end
+        local option_ties = b.options and not b.parent and rare().save_options(key, b.options)
+        t.count(id, b.kind, math.min(b.created, (clock()))) -- a foreign producer may claim any time
+        local ties = b.refs and links().add_blobs(id, b.refs, '+inf') or option_ties
+        ties = b.parent and tiles().restore_tile(id, b) or ties
+        ties = b.group and groups().restore_member(id, b.group) or ties
+        if option_ties then
+            links().need_predecessors(id, '+inf')
+        end
+        t.index(id, b.kind, score or b.created, ties)
+        return ties
+    end
+
+    -- Brings the record to where the lost claim had left it.
+    function t.restore_claim(job, fence, born, wins)
+        local id, key, b = job.id, 'job:' .. job.id, cjson.decode(born)
+        if not job.state then
+            b.is_replay = wins
+            t.recreate(id, b, RUNNING + b.started)
+        else
+            tiles().fill_in(id, born)
+            if job.state == 'failed' then
+                call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
+                call('ZREM', 'listed:' .. job.kind, id)
+                if job.ties then
+                    groups().revive(id)
+                end
+            end
+            rare().input_drop(id)
+            t.claim(id, job.kind, job.state, job.ties, b.started, 'attempt', b.attempt, 'input', 0)
+        end
+        call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
+    end
+
+    return rawget(t, name)
 end
+transition = {__index = define}
+setmetatable(transition, transition)
