@@ -3,6 +3,7 @@
 
 import json
 import signal
+import time
 
 import pytest
 
@@ -35,6 +36,15 @@ def test_no_worker_for_the_kind(fleet):
     why(fleet, job, "no-worker", "No worker takes jobs of the kind hash now.")
     refused(fleet.call("GET", "/jobs/019b0000-0000-7000-8000-000000000000/why"), 404, "not-found")
     refused(fleet.call("GET", f"/jobs/{job}/why?x=1"), 400, "bad-parameter", "x")
+
+
+def test_kind_of_a_newer_version(fleet):
+    """The kind has no index in this gateway's arrays. Only a build with sanitizers detects an access out of bounds."""
+    job, store = fleet.submit_hash(b"x"), fleet.servers.store()
+    store.hset(f"job:{job}", "kind", "newer")
+    store.set("worker:new", json.dumps({"id": "new", "slots": 2, "busy": 0, "kinds": ["hash", "newer"]}), px=60000)
+    store.zadd("workers", {"new": time.time() * 1000})
+    why(fleet, job, "no-worker", "newer")
 
 
 def test_running_queued_and_ended_jobs(fleet):
