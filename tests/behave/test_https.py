@@ -261,7 +261,7 @@ def test_the_health_flag_works_over_https(secure_fleet):
 @pytest.mark.parametrize("spoil,words", [
     (lambda a: tls_settings(a.issue("old", days=-1)), ("has expired", "renew it")),
     (lambda a: {**tls_settings(a.issue("one")), "MILLRACE_TLS_KEY_FILE": a.issue("two").key}, ("does not belong",)),
-    (lambda a: {"MILLRACE_TLS_CERT_FILE": a.issue("alone").path}, ("not a certificate and its key",)),
+    (lambda a: {"MILLRACE_TLS_CERT_FILE": a.issue("alone").path}, ("must be a certificate and its key",)),
     (lambda a: {"MILLRACE_TLS_CERT_FILE": "/no/such.pem"}, ("/no/such.pem: No such file",))])
 def test_an_unusable_certificate_is_refused_at_startup(standing_servers, make_fleet, authority, spoil, words):
     gateway = make_fleet(standing_servers).start_gateway(wait=False, **spoil(authority))

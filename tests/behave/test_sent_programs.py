@@ -136,7 +136,7 @@ def test_invalid_upload_is_rejected(fleet):
 
 def test_uploading_a_program_needs_a_key(fleet):
     data = tar(("fit.py", b"xx"))
-    refused(fleet.call("PUT", "/programs", data=data), 401, "no-key", "also on this machine")
+    refused(fleet.call("PUT", "/programs", data=data), 401, "no-key", "even from this machine")
     refused(fleet.call("PUT", "/programs", data=data, headers={"Authorization": "Bearer three"}), 401, "no-key")
     assert fleet.call("GET", "/stats").status_code == 200  # all other calls are open
     plain = fleet.start_gateway(MILLRACE_ENVIRONMENTS_FILE="")
