@@ -199,18 +199,10 @@ static enum err read_keys(struct gateway *gw, struct fault *why)
     return e;
 }
 
-static struct origin_rules origin_rules_of(const struct gateway *gw)
-{
-    return (struct origin_rules){.origins = gw->settings.origins,
-                                 .names = gw->settings.host_names,
-                                 .allows_any_host = gw->auth || gw->settings.insecure};
-}
-
 static enum err check_origins(struct gateway *gw, struct fault *why)
 {
-    const struct origin_rules rules = origin_rules_of(gw);
-
-    return origin_rules_check(&rules, why);
+    return origin_rules_check(&(struct origin_rules){.origins = gw->settings.origins, .names = gw->settings.host_names},
+                              why);
 }
 
 /* Checks the syntax of the lists. Only workers check that the listed programs exist. */
@@ -468,7 +460,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                    .metrics = gw->metrics,
                                    .auth = gw->auth,
                                    .proxies = s->trusted_proxies,
-                                   .origin_rules = origin_rules_of(gw),
+                                   .origin_rules = {s->origins, s->host_names, gw->auth || s->insecure},
                                    .hooks = {.identify = admit_identify,
                                              .admit = admit_request,
                                              .reserve = space_reserve,

@@ -55,8 +55,6 @@ enum err access_check(const struct request *r, struct fault *why)
 
 const char *access_only(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }
 
-/* ---- ids that encode their sender --------------------------------------------------------- */
-
 void access_new_id(const struct request *r, char out[JOB_ID_BYTES])
 {
     const char *name = request_caller(r)->name;
@@ -84,8 +82,6 @@ bool access_has_program(const struct gateway *gw, const struct caller *c, const 
     return !access_only(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
 }
 
-/* ---- jobs, whose records name the sender ----------------------------------------------------- */
-
 /* Checks that jobs belong to a sender, one record at a time. */
 struct check {
     struct store *store;
@@ -96,7 +92,7 @@ struct check {
     void      *ctx;
 };
 
-static void check_next(struct check *k);
+static void check_next(struct check *k, bool is_own);
 
 static void finish(struct check *k, enum store_answer answer)
 {
@@ -113,15 +109,16 @@ static void on_record(void *ctx, const struct store_reply *reply)
 
     if (reply->answer != STORE_OK)
         finish(k, reply->answer);
-    else if (!actual || strcmp(actual, k->sender) != 0)
-        finish(k, STORE_GONE);
     else
-        check_next(k);
+        check_next(k, actual && !strcmp(actual, k->sender));
 }
 
-static void check_next(struct check *k)
+/* is_own: false if an id has already shown that something is another sender's. */
+static void check_next(struct check *k, bool is_own)
 {
-    if (k->next == k->count)
+    if (!is_own)
+        finish(k, STORE_GONE);
+    else if (k->next == k->count)
         finish(k, STORE_OK);
     else
         store_get(k->store, k->jobs[k->next++], false, on_record, k);
@@ -155,10 +152,7 @@ void access_use_blobs(const struct gateway *gw, const struct caller *c, const ch
 
     for (size_t i = 0; i < count && is_own && access_only(c); i++)
         is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(k, names[i]);
-    if (is_own)
-        check_next(k);
-    else
-        finish(k, STORE_GONE);
+    check_next(k, is_own);
 }
 
 void access_use_ends(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn, void *ctx)
@@ -171,10 +165,8 @@ void access_use_ends(const struct gateway *gw, const struct caller *c, const cha
         if (!owned_id_is_of(k->sender, k->jobs[k->count])) /* else it is one of the sender's groups */
             k->count++;
     }
-    check_next(k);
+    check_next(k, true);
 }
-
-/* ---- the path ------------------------------------------------------------------------------------ */
 
 static void refuse(struct request *r)
 {
@@ -205,7 +197,6 @@ void access_end(struct request *r)
     enum resource resource = rules[request_route(r)->access].resource;
     const char   *id = request_segment(r);
     struct check *k;
-    bool          is_own;
 
     if (scope_of(r) != OWN || resource == NOTHING || (resource != BLOB && !job_id_is_valid(id))) {
         request_route(r)->handler->end(r); /* the handler reports a malformed id */
@@ -214,9 +205,5 @@ void access_end(struct request *r)
     k = check_new(request_gateway(r), access_only(request_caller(r)), 1, on_checked, r);
     if (resource == JOB)
         memcpy(k->jobs[k->count++], id, JOB_ID_BYTES);
-    is_own = resource == JOB || (resource == BLOB ? is_own_blob(k, id) : access_has_id(request_caller(r), id));
-    if (is_own)
-        check_next(k);
-    else
-        finish(k, STORE_GONE);
+    check_next(k, resource == JOB || (resource == BLOB ? is_own_blob(k, id) : access_has_id(request_caller(r), id)));
 }

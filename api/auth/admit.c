@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* admit.c - a request's key comes from its Authorization header, or else from its session cookie. */
+/* admit.c - makes, copies and frees callers (caller.h). A request's key comes from its Authorization header, or else
+ * from its session cookie. */
 #include "api/auth/admit.h"
 
 #include <stdlib.h>
@@ -85,4 +86,31 @@ bool request_has_lost_key(struct request *r)
     if (is_same)
         c->checked_ms = mono_ms();
     return !is_same;
+}
+
+bool caller_recall(const char *name, const struct auth *keys, struct caller *out)
+{
+    const struct key *key = keys && *name ? auth_sender(keys, name, wall_ms()) : NULL;
+
+    if (keys && *name && !key)
+        return false;
+    *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true, .is_recalled = true};
+    if (key) {
+        out->role = key->role;
+        out->is_plain = key->is_plain;
+        out->quota = key->quota;
+    }
+    return true;
+}
+
+void caller_copy(const struct caller *from, struct caller *out)
+{
+    *out = *from;
+    out->name = from->name ? xstrdup(from->name) : NULL;
+}
+
+void caller_free(struct caller *c)
+{
+    free(c->name);
+    c->name = NULL;
 }

@@ -45,8 +45,6 @@ struct quotas {
     bool            is_idle; /* no sender has quota entries in the store */
 };
 
-/* ---- replies ------------------------------------------------------------------------ */
-
 static void add_headers(struct request *r, const struct denial *d)
 {
     char text[96];
@@ -140,8 +138,6 @@ static void report_need(const struct quota *quota, const struct waiter *w, const
         *w->first = d;
     w->fn(w->ctx, &d);
 }
-
-/* ---- calls -------------------------------------------------------------------------- */
 
 static store_fn on_answer;
 
@@ -271,8 +267,6 @@ void quota_release_blob(struct gateway *gw, const char *name)
     if (*sender)
         store_quota_release(gw->store, sender, name);
 }
-
-/* ---- the service ------------------------------------------------------------------------ */
 
 static void on_polled(void *ctx, const struct store_reply *reply)
 {

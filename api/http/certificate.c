@@ -20,8 +20,6 @@ struct pem_files {
     struct certificate *current;
 };
 
-/* ---- one certificate ------------------------------------------------------------------ */
-
 struct certificate *certificate_ref(struct certificate *c)
 {
     c->refs++;
@@ -113,8 +111,6 @@ static enum err read_certificate(const char *const paths[2], struct certificate 
     gnutls_certificate_free_credentials(credentials);
     return e;
 }
-
-/* ---- files that are renewed -------------------------------------------------------------- */
 
 /* Returns true if a file has changed since the last call. */
 static bool update_ctimes(struct pem_files *f)

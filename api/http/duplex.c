@@ -91,7 +91,12 @@ static bool read_chunk(struct duplex *d)
     return true;
 }
 
-static void on_writable(uv_poll_t *poll, int status, int events);
+static void on_writable(uv_poll_t *poll, int status, int events)
+{
+    (void)status, (void)events;
+    uv_poll_stop(poll);
+    duplex_pump(((struct duplex *)poll->data)->request);
+}
 
 /* Returns false if the socket is full or broken. */
 static bool send_out(struct duplex *d)
@@ -129,15 +134,6 @@ void duplex_pump(struct request *r)
         }
     }
     d->is_pumping = false; /* safe after finish: d is freed in a later turn of the loop */
-}
-
-static void on_writable(uv_poll_t *poll, int status, int events)
-{
-    struct duplex *d = poll->data;
-
-    (void)status, (void)events;
-    uv_poll_stop(poll);
-    duplex_pump(d->request);
 }
 
 bool duplex_is_stuck(const struct request *r)

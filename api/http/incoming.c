@@ -33,8 +33,6 @@ static void feed(struct request *r, const char *bytes, size_t len)
         r->route->handler->body(r, bytes, len);
 }
 
-/* ---- compressed bodies ------------------------------------------------------------ */
-
 enum err incoming_begin(struct request *r, struct fault *why)
 {
     const char *codings = request_header(r, "Content-Encoding");
@@ -99,8 +97,6 @@ void incoming_free(struct request *r)
     incoming_set_backlog(r, false);
     unpacker_free(r->unpacker);
 }
-
-/* ---- pieces -------------------------------------------------------------------------- */
 
 bool incoming_is_too_long_to_drop(const struct request *r) { return request_wire_length(r) > DROPPED_BYTES_MAX; }
 

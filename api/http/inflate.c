@@ -25,8 +25,6 @@ struct unpacker {
     bool        is_over;  /* the last member has ended */
 };
 
-/* ---- the header ------------------------------------------------------------------ */
-
 static bool is_token(const char *at, size_t len, const char *name)
 {
     return strlen(name) == len && !strncasecmp(at, name, len);
@@ -56,8 +54,6 @@ enum err unpacker_new(const char *codings, struct unpacker **out, struct fault *
         (*out)->coding = coding;
     return ERR_OK;
 }
-
-/* ---- the body ---------------------------------------------------------------------- */
 
 void unpacker_feed(struct unpacker *u, const char *bytes, size_t len)
 {

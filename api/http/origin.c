@@ -26,8 +26,6 @@ static bool is_word(struct text a, const char *word) { return is_same(a, (struct
 
 static bool header_is(const char *header, const char *word) { return header && !strcasecmp(header, word); }
 
-/* ---- endpoints --------------------------------------------------------------------- */
-
 static struct endpoint parse_endpoint(const char *text, size_t len)
 {
     struct endpoint p = {{text, 0}, {text, len}, {text + len, 0}};
@@ -55,8 +53,6 @@ static bool is_same_endpoint(struct endpoint origin, struct endpoint other)
     return is_same(origin.name, other.name) &&
            is_same(origin.port.len ? origin.port : port, other.port.len ? other.port : port);
 }
-
-/* ---- lists ------------------------------------------------------------------------- */
 
 /* Returns the next word without a trailing slash, and advances *list. Length 0: the list has ended. */
 static struct text next_word(const char **list)
@@ -117,8 +113,6 @@ enum err origin_rules_check(const struct origin_rules *rules, struct fault *why)
     return ERR_OK;
 }
 
-/* ---- hosts ------------------------------------------------------------------------- */
-
 /* An IP address cannot be rebound, because the browser does not resolve it. */
 static bool is_address(struct text name)
 {
@@ -152,8 +146,6 @@ static bool is_own_name(const struct origin_rules *rules, const char *host)
             return true;
     return false;
 }
-
-/* ---- requests ----------------------------------------------------------------------- */
 
 /* True if the user follows a link or types a URL. The linking page cannot read the response. */
 static bool is_navigation(const struct origin_headers *h)
