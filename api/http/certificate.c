@@ -45,7 +45,7 @@ static enum err refuse_files(const char *const paths[2], int error, struct fault
     if (error == GNUTLS_E_CERTIFICATE_KEY_MISMATCH)
         return fault_set(why, ERR_CONFIG, "the key in %s does not belong to the certificate in %s", paths[1], paths[0]);
     return fault_set(why, ERR_CONFIG,
-                     "%s and %s are not a certificate and its key, without a password, in PEM form: %s", paths[0],
+                     "%s and %s must be a certificate and its key, without a password, in PEM form: %s", paths[0],
                      paths[1], gnutls_strerror(error));
 }
 
