@@ -60,7 +60,7 @@ struct gateway {
     /* The broker's numbers for the queues of lane 0. Each further lane adds queue_count. */
     int queue_count;
     int bundle_queues[KIND_COUNT]; /* only for kinds that have bundles */
-    int room_queue;                /* delayed messages arrive here when their delay has passed */
+    int due_queue;                /* delayed messages arrive here when their delay has passed */
 
     int     writers;         /* blobs that spills are writing */
     int     aheads;          /* bodies that the thread pool is parsing (input/ahead.h) */

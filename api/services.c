@@ -410,8 +410,8 @@ static const char **name_queues(struct gateway *gw)
         gw->bundle_queues[i] = gw->queue_count++;
         names[gw->bundle_queues[i]] = bundles[i];
     }
-    gw->room_queue = gw->queue_count++;
-    names[gw->room_queue] = BROKER_DUE;
+    gw->due_queue = gw->queue_count++;
+    names[gw->due_queue] = BROKER_DUE;
     return names;
 }
 

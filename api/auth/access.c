@@ -53,7 +53,7 @@ enum err access_check(const struct request *r, struct fault *why)
     return fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'", role_name(request_caller(r)->role));
 }
 
-const char *access_only(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }
+const char *access_sole_sender(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }
 
 void access_new_id(const struct request *r, char out[JOB_ID_BYTES])
 {
@@ -74,12 +74,12 @@ void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES])
 
 bool access_has_id(const struct caller *c, const char *id)
 {
-    return !access_only(c) || owned_id_is_of(access_only(c), id);
+    return !access_sole_sender(c) || owned_id_is_of(access_sole_sender(c), id);
 }
 
 bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name)
 {
-    return !access_only(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
+    return !access_sole_sender(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
 }
 
 /* Checks that jobs belong to a sender, one record at a time. */
@@ -147,18 +147,19 @@ static bool is_own_blob(struct check *k, const char *name)
 void access_use_blobs(const struct gateway *gw, const struct caller *c, const char *const *names, size_t count,
                       access_fn *fn, void *ctx)
 {
-    struct check *k = check_new(gw, access_only(c) ? access_only(c) : "", count + 1, fn, ctx);
+    struct check *k = check_new(gw, access_sole_sender(c) ? access_sole_sender(c) : "", count + 1, fn, ctx);
     bool          is_own = true;
 
-    for (size_t i = 0; i < count && is_own && access_only(c); i++)
+    for (size_t i = 0; i < count && is_own && access_sole_sender(c); i++)
         is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(k, names[i]);
     check_next(k, is_own);
 }
 
-void access_use_ends(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn, void *ctx)
+void access_use_dependencies(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn,
+                             void *ctx)
 {
     size_t        len = strlen(ids); /* an id and its comma take JOB_ID_BYTES */
-    struct check *k = check_new(gw, access_only(c), len / JOB_ID_BYTES + 2, fn, ctx);
+    struct check *k = check_new(gw, access_sole_sender(c), len / JOB_ID_BYTES + 2, fn, ctx);
 
     for (size_t at = 0; at + JOB_ID_BYTES - 1 <= len; at += JOB_ID_BYTES) {
         memcpy(k->jobs[k->count], ids + at, JOB_ID_BYTES - 1);
@@ -189,7 +190,7 @@ static void on_checked(void *ctx, enum store_answer answer)
     else if (answer == STORE_GONE)
         refuse(r);
     else
-        answer_store_trouble(r, answer);
+        answer_store_error(r, answer);
 }
 
 void access_end(struct request *r)
@@ -202,7 +203,7 @@ void access_end(struct request *r)
         request_route(r)->handler->end(r); /* the handler reports a malformed id */
         return;
     }
-    k = check_new(request_gateway(r), access_only(request_caller(r)), 1, on_checked, r);
+    k = check_new(request_gateway(r), access_sole_sender(request_caller(r)), 1, on_checked, r);
     if (resource == JOB)
         memcpy(k->jobs[k->count++], id, JOB_ID_BYTES);
     check_next(k, resource == JOB || (resource == BLOB ? is_own_blob(k, id) : access_has_id(request_caller(r), id)));

@@ -22,7 +22,7 @@ enum access {
     ACCESS_WATCH, /* shows the jobs of all senders */
     ACCESS_OPERATE,
     ACCESS_SUBMIT,
-    ACCESS_LIST, /* the handler filters by access_only */
+    ACCESS_LIST, /* the handler filters by access_sole_sender */
     ACCESS_BULK, /* the same, for a bulk operation */
     ACCESS_SEE_JOB,
     ACCESS_CHANGE_JOB,
@@ -46,7 +46,7 @@ enum err access_check(const struct request *r, struct fault *why) MUST_CHECK;
 void access_end(struct request *r);
 
 /* Returns the only sender whose jobs the caller may see (borrowed), or NULL if it may see all. */
-const char *access_only(const struct caller *c);
+const char *access_sole_sender(const struct caller *c);
 
 /* Makes an id for a group, schedule, bulk operation or upload. The id encodes the caller's name (auth.h). */
 void access_new_id(const struct request *r, char out[JOB_ID_BYTES]);
@@ -68,7 +68,8 @@ typedef void access_fn(void *ctx, enum store_answer answer);
 void access_use_blobs(const struct gateway *gw, const struct caller *c, const char *const *names, size_t count,
                       access_fn *fn, void *ctx);
 
-/* Checks the jobs and groups that a job waits for. ids: comma-separated. access_only(c) must not be NULL. */
-void access_use_ends(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn, void *ctx);
+/* Checks the jobs and groups that a job waits for. ids: comma-separated. access_sole_sender(c) must not be NULL. */
+void access_use_dependencies(const struct gateway *gw, const struct caller *c, const char *ids, access_fn *fn,
+                             void *ctx);
 
 #endif

@@ -35,7 +35,7 @@ const struct key *auth_named(const struct auth *a, const char *name);
 /* The same among those that have not expired and whose role may send jobs. */
 const struct key *auth_sender(const struct auth *a, const char *name, int64_t now_ms);
 
-/* Appends a JSON object, with a NUL after it: what `slots=` says, by owner. */
+/* Appends a JSON object, with a NUL after it: what `slots=` says, by sender. */
 void auth_put_slots(const struct auth *a, struct buf *out);
 
 /* A session is a text that holds its key, encrypted with what the key file has of it. So every gateway with that key

@@ -400,7 +400,7 @@ static void on_needed(void *ctx, const struct store_reply *reply)
 
     gw->submits--;
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     if (reply->item_count) {

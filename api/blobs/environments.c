@@ -50,7 +50,7 @@ static void on_versions(void *ctx, const struct store_reply *reply)
     struct buf             body = {0};
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     buf_text(&body, "{\"environments\":[");

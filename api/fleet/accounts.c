@@ -59,7 +59,7 @@ static void put_rows(json_t *rows, const char *field, struct buf *out)
 /* Returns the sender whose account is requested; NULL: all senders. */
 static const char *sender_filter(const struct request *r)
 {
-    const char *only = access_only(request_caller(r));
+    const char *only = access_sole_sender(request_caller(r));
 
     return only ? only : request_query(r, "sender");
 }
@@ -72,7 +72,7 @@ static void on_accounts(void *ctx, const struct store_reply *reply)
     json_t         *all;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     all = json_loadb(reply->data, reply->data_len, 0, NULL);

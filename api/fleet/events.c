@@ -434,7 +434,7 @@ static enum err read_types(struct request *r, struct follower *f, struct fault *
     char       *list = xstrdup(wanted ? wanted : fallback), *rest = list;
     unsigned    bit = 0;
 
-    while ((word = text_next_word(&rest)) && (bit = type_bit(word, access_only(request_caller(r)))))
+    while ((word = text_next_word(&rest)) && (bit = type_bit(word, access_sole_sender(request_caller(r)))))
         f->types |= bit;
     free(list);
     if (bit)
@@ -478,7 +478,7 @@ static void events_end(struct request *r)
         return;
     }
     f->request = r;
-    f->sender = access_only(request_caller(r)) ? xstrdup(access_only(request_caller(r))) : NULL;
+    f->sender = access_sole_sender(request_caller(r)) ? xstrdup(access_sole_sender(request_caller(r))) : NULL;
     f->sent_ms = mono_ms();
     f->phase = f->types & JOB_STATES ? NEW : READY;
     request_set_state(r, f);

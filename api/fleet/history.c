@@ -34,7 +34,7 @@ static void on_tick(void *ctx)
 {
     struct history *h = ctx;
 
-    store_history_note(h->gw->store, false, on_recorded, h);
+    store_history_append(h->gw->store, false, on_recorded, h);
 }
 
 void history_start(struct gateway *gw)
@@ -189,7 +189,7 @@ static void on_read(void *ctx, const struct store_reply *reply)
     int64_t         hours;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     if (query_duration(r, "hours", UNIT_HOURS, &hours, NULL)) /* history_end has validated it */

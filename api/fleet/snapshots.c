@@ -86,7 +86,7 @@ static void rebuild(struct snapshots *all, enum snapshot which)
     l->is_building = true;
     l->due_ms = mono_ms() + (sending_ms > EVERY_MS ? sending_ms : EVERY_MS);
     if (which == SNAPSHOT_FLEET)
-        store_history_note(all->gw->store, true, on_fleet, l);
+        store_history_append(all->gw->store, true, on_fleet, l);
     else if (which == SNAPSHOT_STATUS)
         depths_then_stats(all->gw->depths, on_stats, l);
     else

@@ -252,7 +252,7 @@ static void send_metrics(void *ctx, const struct store_reply *accounts)
 static void answer_metrics(struct request *r, json_t *store)
 {
     struct gateway *gw = request_gateway(r);
-    const char     *only = access_only(request_caller(r));
+    const char     *only = access_sole_sender(request_caller(r));
 
     if (store)
         set_fleet_metrics(gw, store);
@@ -416,7 +416,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     else if (store)
         answer_stats(r, store);
     else
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
     json_decref(store);
 }
 

@@ -38,7 +38,7 @@ static void on_workers(void *ctx, const struct store_reply *reply)
     struct buf      body = {0};
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     workers_to_json(reply, true, &body);

@@ -33,7 +33,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     struct group_page *p = ctx;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(p->request, reply->answer);
+        answer_store_error(p->request, reply->answer);
         page_free(p);
         return;
     }

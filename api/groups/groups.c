@@ -133,7 +133,7 @@ static void on_made(void *ctx, const struct store_reply *reply)
     char                 path[64];
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     snprintf(path, sizeof path, "/groups/%s", m->id);
@@ -265,7 +265,7 @@ static void answer_closed(struct request *r, const struct store_reply *reply, in
     else if (reply->answer == STORE_GONE)
         answer_no_group(r, request_segment(r));
     else
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
 }
 
 static void on_closed(void *ctx, const struct store_reply *reply) { answer_closed(ctx, reply, 200); }

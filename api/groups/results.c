@@ -506,7 +506,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
     } else if (reply->answer == STORE_REFUSED) {
         request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired long ago");
     } else if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
     } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* still searching for that job */
         store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
     } else {

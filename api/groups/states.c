@@ -107,7 +107,7 @@ static void on_chunk(void *ctx, const struct store_reply *reply)
     } else if (reply->answer == STORE_GONE) {
         answer_no_group(r, request_segment(r));
     } else {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
     }
     free(s->cells);
     free(s);
@@ -142,7 +142,7 @@ static void on_tiles(void *ctx, const struct store_reply *reply)
     struct buf      body = {0};
 
     if (reply->answer != STORE_OK) {
-        answer_job_trouble(r, reply->answer);
+        answer_job_error(r, reply->answer);
         return;
     }
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"states\":\"", reply->record->id,

@@ -371,7 +371,7 @@ static void start_handler(struct request *r)
     if (r->http->is_refusing) {
         request_fail(r, ERR_BUSY, "this gateway is stopping");
     } else if (incoming_begin(r, &why)) {
-        request_add_header(r, MHD_HTTP_HEADER_ACCEPT_ENCODING, CODINGS_TAKEN);
+        request_add_header(r, MHD_HTTP_HEADER_ACCEPT_ENCODING, CODINGS_ACCEPTED);
         request_fail_why(r, &why);
     } else {
         r->has_started = true;

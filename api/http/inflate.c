@@ -43,7 +43,7 @@ enum err unpacker_new(const char *codings, struct unpacker **out, struct fault *
         if (!len || is_token(name, len, "identity") || is_token(name, len, "utf-8") || is_token(name, len, "binary"))
             continue; /* the last two are not codings, but clients often send them */
         if (!is_gzip && !is_token(name, len, "deflate"))
-            return fault_set(why, ERR_MEDIA, "the Content-Encoding is '%.60s'; send none, or one of " CODINGS_TAKEN,
+            return fault_set(why, ERR_MEDIA, "the Content-Encoding is '%.60s'; send none, or one of " CODINGS_ACCEPTED,
                              codings);
         if (coding)
             return fault_set(why, ERR_MEDIA, "the body is compressed more than once: '%.60s'; use one coding", codings);

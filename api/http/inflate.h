@@ -15,7 +15,7 @@
 
 struct unpacker;
 
-#define CODINGS_TAKEN "gzip, deflate" /* the value of Accept-Encoding */
+#define CODINGS_ACCEPTED "gzip, deflate" /* the value of Accept-Encoding */
 
 /* codings: the value of Content-Encoding. *out is NULL if the body is not compressed. ERR_MEDIA: an unknown coding, or
  * more than one. */

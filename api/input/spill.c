@@ -128,7 +128,7 @@ enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, 
                     struct fault *why)
 {
     struct gateway  *gw = s->gw;
-    const char      *only = s->caller ? access_only(s->caller) : NULL;
+    const char      *only = s->caller ? access_sole_sender(s->caller) : NULL;
     struct blob_info info;
     ssize_t          part = 1;
     int              fd;

@@ -34,7 +34,7 @@ struct bulk {
     struct ticker   ticker;
 };
 
-static void answer_act(struct request *r, const char *id, const struct store_bulk *act, int status)
+static void answer_bulk(struct request *r, const char *id, const struct store_bulk *act, int status)
 {
     struct buf body = {0};
 
@@ -51,14 +51,14 @@ static void on_progress(void *ctx, const struct store_reply *reply)
     struct bulk *b = ctx;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(b->request, reply->answer);
+        answer_store_error(b->request, reply->answer);
     } else {
-        if (!reply->act->is_dry)
+        if (!reply->bulk->is_dry)
             log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter.data),
-                      LOG_INT("jobs", reply->act->jobs), LOG_INT("refused", reply->act->refused), LOG_BY(b->request));
+                      LOG_INT("jobs", reply->bulk->jobs), LOG_INT("refused", reply->bulk->refused), LOG_BY(b->request));
         if (strcmp(b->verb, "retry") == 0)
             relay_kick(b->gw->relay);
-        answer_act(b->request, b->id, reply->act, reply->act->has_ended ? 200 : 202);
+        answer_bulk(b->request, b->id, reply->bulk, reply->bulk->has_ended ? 200 : 202);
     }
     b->gw->submits--;
     buf_free(&b->filter);
@@ -144,11 +144,11 @@ static void on_found(void *ctx, const struct store_reply *reply)
     struct request *r = ctx;
 
     if (reply->answer == STORE_OK)
-        answer_act(r, request_segment(r), reply->act, 200);
+        answer_bulk(r, request_segment(r), reply->bulk, 200);
     else if (reply->answer == STORE_GONE)
         answer_no_act(r, request_segment(r));
     else
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
 }
 
 static void act_get_end(struct request *r)

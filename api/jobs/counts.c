@@ -59,7 +59,7 @@ static void on_counted(void *ctx, const struct store_reply *reply)
     json_t          *step;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(c->request, reply->answer);
+        answer_store_error(c->request, reply->answer);
         counting_free(c);
         return;
     }

@@ -71,7 +71,7 @@ static const struct {
 /* Adds the implicit condition for a key that sees only its own jobs. */
 static enum err put_own_sender(struct request *r, struct buf *out, bool is_first, struct fault *why)
 {
-    const char *only = access_only(request_caller(r)), *given = request_query(r, "sender");
+    const char *only = access_sole_sender(request_caller(r)), *given = request_query(r, "sender");
 
     if (!only || (given && !strcmp(given, only)))
         return ERR_OK;

@@ -114,7 +114,7 @@ static void answer_moved(struct request *r, const struct store_reply *reply, con
         request_fail(r, ERR_GONE, "the input of this job is no longer kept; submit it again");
         return;
     default:
-        answer_job_trouble(r, reply->answer);
+        answer_job_error(r, reply->answer);
     }
 }
 

@@ -77,7 +77,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     struct listing *l = ctx;
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(l->request, reply->answer);
+        answer_store_error(l->request, reply->answer);
         listing_free(l);
         return;
     }

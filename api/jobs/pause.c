@@ -17,7 +17,7 @@ static void on_paused(void *ctx, const struct store_reply *reply)
     char            since[WALL_TEXT_BYTES];
 
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     if (reply->paused_ms)

@@ -290,7 +290,7 @@ static void on_found(void *ctx, const struct store_reply *reply)
     json_t         *fleet;
 
     if (reply->answer != STORE_OK) {
-        answer_job_trouble(r, reply->answer);
+        answer_job_error(r, reply->answer);
         return;
     }
     fleet = json_loadb(reply->data, reply->data_len, 0, NULL);

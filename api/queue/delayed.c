@@ -198,7 +198,7 @@ void delayed_on_delivery(struct delayed *d, struct delivery *taken)
     check(h);
 }
 
-void delayed_on_idle(struct delayed *d) { broker_consume(d->gw->broker, DUE_CHANNEL, d->gw->room_queue); }
+void delayed_on_idle(struct delayed *d) { broker_consume(d->gw->broker, DUE_CHANNEL, d->gw->due_queue); }
 
 void delayed_on_lost(struct delayed *d)
 {

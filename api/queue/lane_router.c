@@ -164,7 +164,7 @@ static void ask_store(struct lane_router *router, const struct pick *pick, const
     const struct key *key = key_of(router, m);
     struct ask       *ask = xcalloc(1, sizeof *ask);
     struct store_pick args = {.kind = m->kind,
-                              .owner = sender_of(m),
+                              .sender = sender_of(m),
                               .priority = priority_of(m),
                               .weight = key ? key->weight : 1,
                               .is_admin = key ? key->role == ROLE_ADMIN : !router->gw->auth,
@@ -173,7 +173,7 @@ static void ask_store(struct lane_router *router, const struct pick *pick, const
 
     *ask = (struct ask){router, pick->hash, kind_find(m->kind), taken};
     for (int lane = 1; lane < BROKER_LANES; lane++)
-        args.mute |= (uint32_t)!is_confirming(router->gw, ask->kind, lane, small_us > 0) << lane;
+        args.unconfirmed |= (uint32_t)!is_confirming(router->gw, ask->kind, lane, small_us > 0) << lane;
     store_lane_pick(router->gw->store, &args, on_picked, ask);
 }
 

@@ -216,7 +216,7 @@ static void on_counted(void *ctx, const struct browsed *queues)
 {
     struct losses *l = ctx;
 
-    if (queues->outcome != BROWSE_OK || queues->delayed || queues->ready[l->gw->room_queue]) {
+    if (queues->outcome != BROWSE_OK || queues->delayed || queues->ready[l->gw->due_queue]) {
         end_round(l);
         return;
     }

@@ -72,7 +72,7 @@ static void on_buried(void *ctx, enum broker_outcome outcome)
     const struct msg *m = r->taken->msg;
 
     if (outcome == BROKER_CONFIRMED) {
-        store_buried(r->gw->store);
+        store_count_dead(r->gw->store);
         log_event(EVENT_MESSAGE_DEAD, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("reason", r->taken->bad.detail));
     }
     settle(r, outcome == BROKER_CONFIRMED);
@@ -125,7 +125,7 @@ static bool is_orphaned(const struct gateway *gw, int queue)
 {
     int kind;
 
-    if (queue % gw->queue_count == gw->room_queue)
+    if (queue % gw->queue_count == gw->due_queue)
         return false; /* gateways consume it */
     kind = kind_of(gw, queue);
     if (queue >= gw->queue_count)

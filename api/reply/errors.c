@@ -4,7 +4,7 @@
 
 #include "api/gateway.h"
 
-void answer_store_trouble(struct request *r, enum store_answer answer)
+void answer_store_error(struct request *r, enum store_answer answer)
 {
     if (answer == STORE_FULL)
         request_fail(r, ERR_STORE_FULL,
@@ -58,12 +58,12 @@ void answer_no_blob(struct request *r, const char *name)
     request_fail_why(r, &why);
 }
 
-void answer_job_trouble(struct request *r, enum store_answer answer)
+void answer_job_error(struct request *r, enum store_answer answer)
 {
     if (answer == STORE_GONE)
         answer_no_job(r, request_segment(r));
     else
-        answer_store_trouble(r, answer);
+        answer_store_error(r, answer);
 }
 
 const char *request_job_id(struct request *r)

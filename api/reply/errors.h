@@ -8,7 +8,7 @@
 struct request;
 
 /* Answers that the store is full (STORE_FULL) or down (any other answer). */
-void answer_store_trouble(struct request *r, enum store_answer answer);
+void answer_store_error(struct request *r, enum store_answer answer);
 
 /* Each answers 404. access.c uses the same functions for what belongs to another sender, so a client cannot tell the
  * two cases apart. */
@@ -18,8 +18,8 @@ void answer_no_act(struct request *r, const char *id);
 void answer_no_schedule(struct request *r, const char *id);
 void answer_no_blob(struct request *r, const char *name);
 
-/* Answers a failed store call about the job in the path: 404 for STORE_GONE, else as answer_store_trouble. */
-void answer_job_trouble(struct request *r, enum store_answer answer);
+/* Answers a failed store call about the job in the path: 404 for STORE_GONE, else as answer_store_error. */
+void answer_job_error(struct request *r, enum store_answer answer);
 
 /* Returns the job id in the path (borrowed). If the id is not a UUID, answers 404 and returns NULL. */
 const char *request_job_id(struct request *r);

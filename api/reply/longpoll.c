@@ -205,7 +205,7 @@ static void on_reply(void *ctx, const struct store_reply *reply)
         else if (reply->answer == STORE_GONE)
             w->poll->answer_gone(w->request, w->id);
         else
-            answer_store_trouble(w->request, reply->answer);
+            answer_store_error(w->request, reply->answer);
     }
 }
 

@@ -43,7 +43,7 @@ struct reader {
     bool                 is_stream;          /* the text response has begun */
     bool                 is_idle;            /* the stream waits for wake() */
     bool                 is_over, is_broken; /* once `text` is sent, the stream ends or is aborted */
-    bool                 is_reading, has_mute_note;
+    bool                 is_reading, has_no_output_note;
     struct ticker        ticker; /* scheduled until the next poll */
 };
 
@@ -162,11 +162,11 @@ static void send_text(struct reader *rd, const struct store_reply *reply, const 
 
     for (; next_unread(rd, &text, end, &piece); has_news = true)
         output_put_text(&rd->cursor, &piece, &rd->text);
-    if (reply->is_mute && !rd->has_mute_note)
+    if (reply->has_no_output && !rd->has_no_output_note)
         output_put_note(&rd->cursor, &rd->text,
                         "the worker that runs the job shows no output: it is an older release, or has "
                         "MILLRACE_OUTPUT_MAX=0");
-    rd->has_mute_note |= reply->is_mute;
+    rd->has_no_output_note |= reply->has_no_output;
     rd->is_over = rd->all->is_stopped || (!has_news && (job_has_ended(reply) || !rd->is_following));
     if (!has_news && !rd->is_over)
         ticker_after(&rd->ticker, POLL_MS, on_timer);
@@ -185,7 +185,7 @@ static void send_json(struct reader *rd, const struct store_reply *reply, const 
     int64_t             left_ms = rd->until_ms - mono_ms();
 
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"live\":%s,\"pieces\":[", rd->id,
-               job_state_name(reply->record->state), reply->is_mute ? "false" : "true");
+               job_state_name(reply->record->state), reply->has_no_output ? "false" : "true");
     while (next_unread(rd, &text, end, &piece)) {
         if (text == end && !has_ended && rd->form == AS_JSON) /* an incomplete UTF-8 character waits for its rest */
             piece.len -= text_unfinished(piece.bytes, piece.len);
@@ -250,7 +250,7 @@ static void handle_error(struct reader *rd, enum store_answer answer)
     if (!rd->is_stream && answer == STORE_GONE) {
         answer_no_job(rd->request, rd->id);
     } else if (!rd->is_stream) {
-        answer_store_trouble(rd->request, answer);
+        answer_store_error(rd->request, answer);
     } else if (answer == STORE_GONE || rd->all->is_stopped) {
         end_stream(rd);
     } else if (rd->is_following) {

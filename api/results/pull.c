@@ -33,7 +33,7 @@ static void on_pulled(void *ctx, const struct store_reply *reply)
         return;
     }
     if (reply->answer != STORE_OK) {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
         return;
     }
     buf_text(&body, "[");

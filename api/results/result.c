@@ -465,7 +465,7 @@ static void on_discarded(void *ctx, const struct store_reply *reply)
     else if (reply->answer == STORE_REFUSED)
         refuse_discard(r, reply->record);
     else
-        answer_job_trouble(r, reply->answer);
+        answer_job_error(r, reply->answer);
 }
 
 /* Version 0.2.0 ignores the parameter and deletes: one call is right for all gateways of a fleet that is upgraded. */

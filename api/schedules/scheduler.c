@@ -141,7 +141,7 @@ static void refuse_request(struct request *r, const struct store_reply *reply)
     } else if (reply->answer == STORE_GONE) {
         answer_no_schedule(r, request_segment(r));
     } else {
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
     }
 }
 

@@ -41,7 +41,7 @@ static bool check_reply(struct request *r, const struct store_reply *reply)
                      "the fleet has 1,000 schedules or 8 MiB of them, and this key has used up its reserve. "
                      "Delete a schedule, or upload large inputs with PUT /blobs");
     else if (reply->answer != STORE_OK)
-        answer_store_trouble(r, reply->answer);
+        answer_store_error(r, reply->answer);
     return reply->answer == STORE_OK;
 }
 

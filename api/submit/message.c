@@ -101,7 +101,7 @@ static enum err check_limits(struct submit *s, const struct taken *input, struct
     return s->kind->check(s->args, &in, &s->gw->limits, &s->result_bytes, why);
 }
 
-/* The message of a job with result_of names only the blobs of its parameters. work.lua adds the results later. */
+/* The message of a job with result_of names only the blobs of its parameters. tasks.lua adds the results later. */
 static enum err check_with_results(struct submit *s, struct fault *why)
 {
     struct taken preview;

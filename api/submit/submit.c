@@ -133,13 +133,13 @@ static void check_access(struct submit *s)
     const char *after = s->msg->options[JOB_OPTION_after];
 
     if (s->withheld)
-        access_use_ends(s->gw, &s->caller, spill_unproven(s->spill), on_blob_access, s);
-    else if (!access_only(&s->caller))
+        access_use_dependencies(s->gw, &s->caller, spill_unproven(s->spill), on_blob_access, s);
+    else if (!access_sole_sender(&s->caller))
         go(s, IDENTITY);
     else if (*s->group && !access_has_id(&s->caller, s->group))
         submit_fail(s, ERR_NOT_FOUND, NO_GROUP);
     else
-        access_use_ends(s->gw, &s->caller, after ? after : "", on_after_access, s);
+        access_use_dependencies(s->gw, &s->caller, after ? after : "", on_after_access, s);
 }
 
 static void on_quota(void *ctx, const struct denial *no)

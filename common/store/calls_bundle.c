@@ -110,7 +110,7 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
     call_run(c);
 }
 
-void store_begin(struct store *s, const char *id, store_fn *fn, void *ctx)
+void store_bundle_begin(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_bundle, fn, ctx);
 
@@ -119,7 +119,7 @@ void store_begin(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(c);
 }
 
-void store_buried(struct store *s) { call_run(call_new(s, SCRIPT_count_dead, NULL, NULL)); }
+void store_count_dead(struct store *s) { call_run(call_new(s, SCRIPT_count_dead, NULL, NULL)); }
 
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx)
 {

@@ -374,7 +374,7 @@ void store_stats(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s
 
 void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_workers, fn, ctx)); }
 
-void store_history_note(struct store *s, bool wants_text, store_fn *fn, void *ctx)
+void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_history_append, fn, ctx);
 

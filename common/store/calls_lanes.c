@@ -15,13 +15,13 @@ void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *f
     struct call *c = lanes_call(s, "pick", fn, ctx);
 
     call_text(c, pick->kind);
-    call_text(c, pick->owner);
+    call_text(c, pick->sender);
     call_text(c, pick->priority);
     call_int(c, pick->weight);
     call_int(c, pick->is_admin);
     call_int(c, pick->small_us);
     call_int(c, pick->coming);
-    call_int(c, pick->mute);
+    call_int(c, pick->unconfirmed);
     call_run(c);
 }
 

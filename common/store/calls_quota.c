@@ -23,7 +23,7 @@ void store_quota_admit(struct store *s, const struct store_quota *quota, const s
     struct call *c = call_new(s, SCRIPT_quota, fn, ctx);
 
     call_text(c, "admit");
-    call_text(c, quota->owner);
+    call_text(c, quota->sender);
     call_int(c, quota->waiting_max);
     call_int(c, quota->bytes_max);
     call_int(c, quota->upload_ms);

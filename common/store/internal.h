@@ -126,7 +126,7 @@ struct reply_parts {
     struct store_reply  reply;
     struct record       record;
     struct store_group  group;
-    struct store_bulk   act;
+    struct store_bulk   bulk;
     struct record      *records; /* owned */
     struct store_group *groups;  /* owned */
     struct store_item  *items;   /* owned */

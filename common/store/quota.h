@@ -14,7 +14,7 @@ struct store_need {
 };
 
 struct store_quota {
-    const char *owner;
+    const char *sender;
     int64_t     waiting_max, bytes_max; /* 0: no limit */
     int64_t     upload_ms;              /* how long an upload is kept */
 };

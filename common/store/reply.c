@@ -389,7 +389,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case STORE_HELD:
     case STORE_RETRYING:
         reply->wait_ms = integer_at(r, 1);
-        reply->is_other_cut = r->elements > 2;
+        reply->is_other_tiling = r->elements > 2;
         reply->is_paused = reply->answer == STORE_LATER && integer_at(r, 2) == 1;
         reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
         return reply->wait_ms >= 0;
@@ -446,10 +446,10 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->workers = integer_at(r, 1);
         return reply->workers >= 0 && read_text(r, 2, reply);
     case SCRIPT_bulk:
-        reply->act = &out->act;
-        out->act = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
+        reply->bulk = &out->bulk;
+        out->bulk = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
-        return out->act.verb != NULL;
+        return out->bulk.verb != NULL;
     case SCRIPT_idle_slots:
         reply->idle_slots = integer_at(r, 1);
         return reply->idle_slots >= 0;
@@ -457,7 +457,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->paused_ms = integer_at(r, 1);
         return reply->paused_ms >= 0;
     case SCRIPT_output_read:
-        reply->is_mute = integer_at(r, 3) == 1;
+        reply->has_no_output = integer_at(r, 3) == 1;
         return read_job(c->subject, r, out);
     case SCRIPT_blobs_needed:
     case SCRIPT_spent:

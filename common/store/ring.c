@@ -254,7 +254,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
             add_cancel(s, c, c->kind);
         break;
     case SCRIPT_split: /* the parent's message comes back, but may be acked before this is safe */
-        if (reply->answer == STORE_OK || (reply->answer == STORE_RETRYING && !reply->is_other_cut))
+        if (reply->answer == STORE_OK || (reply->answer == STORE_RETRYING && !reply->is_other_tiling))
             add(s, c, KNOWN_NONE); /* another cut must not be the first that an emptied server hears of */
         break;
     case SCRIPT_finish:
@@ -288,8 +288,8 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
             add_group_close(s, c);
         break;
     case SCRIPT_bulk:
-        if (reply->answer == STORE_OK && reply->act->begun_ms > 0 && !reply->act->is_dry)
-            add_act(s, c, reply->act->begun_ms);
+        if (reply->answer == STORE_OK && reply->bulk->begun_ms > 0 && !reply->bulk->is_dry)
+            add_act(s, c, reply->bulk->begun_ms);
         break;
     case SCRIPT_pull:
         add_pull(s, c, reply);

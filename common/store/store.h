@@ -103,8 +103,8 @@ struct store_reply {
     int64_t     wait_ms;
     bool        is_paused;    /* LATER: only because the job's kind is paused */
     bool        is_limited;   /* LATER: the sender is at its slot limit */
-    bool        is_other_cut; /* split: the job already has another tiling */
-    bool        is_mute;      /* output_read: the job's worker sends no output */
+    bool        is_other_tiling; /* split: the job already has another tiling */
+    bool        has_no_output;      /* output_read: the job's worker sends no output */
     int64_t     now_ms;       /* the store's clock */
     int64_t     paused_ms;    /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;
@@ -116,7 +116,7 @@ struct store_reply {
 
     const struct record      *record, *records;
     const struct store_group *group, *groups;
-    const struct store_bulk  *act;
+    const struct store_bulk  *bulk;
     const int64_t            *fences; /* of the results of a job's tiles, by tile number */
     struct store_item        *items;
     const void               *data;

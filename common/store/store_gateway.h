@@ -41,12 +41,12 @@ void store_readers(struct store *s, const char *const *kinds, int count, store_f
 
 /* Assigns a lane to a sender's next jobs. OK with data: the lane's number, and own, guest or limited. */
 struct store_pick {
-    const char *kind, *owner, *priority; /* owner: the sender */
+    const char *kind, *sender, *priority;
     int64_t     weight;
     bool        is_admin;
-    int64_t     small_us; /* run time of one job if the jobs are bundled, else 0 */
-    int64_t     coming;   /* the sender's earlier jobs that the store has not counted yet */
-    uint32_t    mute;     /* bit mask of the lanes for which the broker sends no confirms */
+    int64_t     small_us;    /* run time of one job if the jobs are bundled, else 0 */
+    int64_t     coming;      /* the sender's earlier jobs that the store has not counted yet */
+    uint32_t    unconfirmed; /* bit mask of the lanes for which the broker sends no confirms */
 };
 void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx);
 
@@ -77,7 +77,7 @@ void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx);
 void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
 
 /* Counts a message that the gateway has moved to the dead queue. */
-void store_buried(struct store *s);
+void store_count_dead(struct store *s);
 
 /* Removes a result and keeps the record; idempotent. OK or REFUSED (not completed, or a tile), with record. */
 void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx);
@@ -91,7 +91,7 @@ void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to
 /* OK with record, and data: JSON that explains the job's state (why.lua). */
 void store_why(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* OK with record, is_mute, and data: about max_bytes of output after the position `after` (output_read.lua). */
+/* OK with record, has_no_output, and data: about max_bytes of output after the position `after` (output_read.lua). */
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t max_bytes, store_fn *fn, void *ctx);
 
 /* ---- many jobs. filter: JSON (find.lua). after, after_id: the last reply's position and last_id, or 0 and "" ---- */
@@ -108,7 +108,7 @@ void store_counts(struct store *s, const char *filter, int64_t after, const char
  * 10 min. OK with items (id, result). */
 void store_pull(struct store *s, const char *kind, int64_t top, const char *idempotency, store_fn *fn, void *ctx);
 
-/* Starts a bulk operation as the task `act:ID`, or reads its progress. is_dry: only count. OK with act; get: GONE. */
+/* Starts a bulk operation as the task `act:ID`, or reads its progress. is_dry: only count. OK with bulk; get: GONE. */
 void store_bulk_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
                       void *ctx);
 void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx);
@@ -185,7 +185,7 @@ void store_workers(struct store *s, store_fn *fn, void *ctx);
 
 /* Records the fleet's state, unless another gateway has in this interval. OK with wait_ms until the next one and, if
  * wants_text, the current entry in data. */
-void store_history_note(struct store *s, bool wants_text, store_fn *fn, void *ctx);
+void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx);
 
 /* OK with now_ms, and data: a line for each interval of step_s (10 or 60) in the last ms (history.lua). */
 void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *ctx);

@@ -42,7 +42,7 @@ void store_finish(struct store *s, const struct lease *l, const struct store_res
 /* Splits the job into tiles; idempotent. Creates a few more tiles than the fleet has slots; the rest follow as tiles
  * end. The parent stays in-progress without an owner, and each later claim of it leads to this call again.
  * member_params: the parameters of every tile, with "@MEMBER@" for its number. sealed: results that exist as blobs;
- * used only if the store has lost the tiling. l->msg holds the tiling and is kept for a retry, unless is_other_cut.
+ * used only if the store has lost the tiling. l->msg holds the tiling and is kept for a retry, unless is_other_tiling.
  * RETRYING: delay the parent's message by wait_ms. OK: this call completed the job. */
 struct store_sealed {
     int64_t member, fence;
@@ -76,7 +76,7 @@ void store_output_append(struct store *s, const struct store_output_chunk *chunk
 /* ---- bundles ---- */
 
 /* Announces that a redelivered bundle is about to run. OK; REFUSED if it was announced before. */
-void store_begin(struct store *s, const char *id, store_fn *fn, void *ctx);
+void store_bundle_begin(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* Completes jobs that ran without a claim, unless they have ended. OK with a store_status for each job. */
 struct store_done {

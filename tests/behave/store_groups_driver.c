@@ -204,12 +204,12 @@ static void groups__a_visit_hears_that_the_group_is_cut_in_another_way(void **st
     under_way(&g, b);
     visit(&g);
     assert_int_equal(split(&g, NULL, 0), STORE_RETRYING);
-    assert_false(b->seen.is_other_cut);
+    assert_false(b->seen.is_other_tiling);
     visit(&g);
     store_split(b->store, &g.visit, TOTAL + 1, "{\"tile\":@MEMBER@}", "{\"rows\":8}", 4096, "application/x-npy", NULL,
                 0, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_RETRYING);
-    assert_true(b->seen.is_other_cut);
+    assert_true(b->seen.is_other_tiling);
     assert_in_range(b->seen.wait_ms, 1000, 60000);
     assert_int_equal(state_of(b, g.parent), JOB_IN_PROGRESS);
     assert_int_equal(b->seen.record.members_total, TOTAL);

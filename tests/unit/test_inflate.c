@@ -124,7 +124,7 @@ static void coding__names_what_it_takes(void **state)
     (void)state;
     assert_int_equal(unpacker_new("br", &u, &why), ERR_MEDIA);
     assert_non_null(strstr(why.detail, "'br'"));
-    assert_non_null(strstr(why.detail, CODINGS_TAKEN));
+    assert_non_null(strstr(why.detail, CODINGS_ACCEPTED));
     assert_int_equal(unpacker_new("gzip, gzip", &u, &why), ERR_MEDIA);
     assert_int_equal(unpacker_new("identity", &u, &why), ERR_OK);
     assert_null(u);

@@ -96,7 +96,7 @@ static void step_begin(struct bundle *b)
 {
     b->step = BUNDLE_BEGIN;
     b->again_ms = 0;
-    store_begin(b->worker->store, b->delivery->msg->id, on_begun, b);
+    store_bundle_begin(b->worker->store, b->delivery->msg->id, on_begun, b);
 }
 
 void bundle_run(struct slot *s, int kind, struct delivery *taken)

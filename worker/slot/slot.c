@@ -171,7 +171,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         if (s->step == STEP_SPLIT) {
             s->rung = retry_rung_within(reply->wait_ms);
             s->claimed_ms = 0; /* its tiles do the work from here on */
-            s->copy_reason = reply->is_other_cut ? COPY_DELAY : COPY_TILED;
+            s->copy_reason = reply->is_other_tiling ? COPY_DELAY : COPY_TILED;
         }
         break;
     case STORE_STALE:
