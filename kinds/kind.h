@@ -37,7 +37,7 @@ struct param {
     const char     *help;     /* one sentence */
 };
 
-#define SEATS_MAX 18 /* of a pass: for the job of its slot, 16 others when that has ended, and a spare one */
+#define POSITIONS_MAX 18 /* of a SIMD pass: the job of its slot, 16 others after that has ended, and a spare */
 #define PARAMS_MAX 16
 #define PARAMS_TEXT_BYTES 1024 /* of all texts of one job, NULs included */
 #define PARAMS_REST_BYTES 4096 /* of all that PARAM_LIST and PARAM_REST took, with their names */

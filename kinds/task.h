@@ -64,7 +64,7 @@ typedef enum err task_run(struct task *task);
 struct task_pass {
     enum kind_id kind;
     enum err (*begin)(struct task *task); /* reads all of its input */
-    /* About a millisecond for at most SEATS_MAX that have begun. One that has an output_len then has ended. */
+    /* About a millisecond for at most POSITIONS_MAX that have begun. One that has an output_len then has ended. */
     void (*stride)(struct task *const *tasks, int count);
 };
 

@@ -59,7 +59,7 @@ struct frame_hello {
     uint64_t memory_max;    /* data memory limit in bytes */
     uint64_t ringbuf_bytes; /* bytes; 0: there is no ring buffer */
     uint64_t lists;         /* whose descriptors follow: a bit for each enum list_of */
-    uint64_t positions;     /* 1 to SEATS_MAX: the shared memory has its layout so many times */
+    uint64_t positions;     /* 1 to POSITIONS_MAX: the shared memory has its layout so many times */
 };
 
 struct frame_ready {

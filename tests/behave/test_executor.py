@@ -36,7 +36,7 @@ IS_SANITIZED = b"__asan_init" in open(EXECUTOR, "rb").read() or b"__tsan_init" i
 class Hello(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("threads", ctypes.c_uint32), ("inline_max", ctypes.c_uint64),
                 ("memory_max", ctypes.c_uint64), ("ringbuf_bytes", ctypes.c_uint64), ("lists", ctypes.c_uint64),
-                ("seats", ctypes.c_uint64)]
+                ("positions", ctypes.c_uint64)]
 
 
 class Ready(ctypes.Structure):
@@ -47,7 +47,7 @@ class Job(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("kind", ctypes.c_uint32), ("input_len", ctypes.c_uint64),
                 ("blob_count", ctypes.c_uint32), ("has_state", ctypes.c_uint32),
                 ("has_output", ctypes.c_uint32), ("cores", ctypes.c_uint32), ("batch", ctypes.c_uint32),
-                ("seat", ctypes.c_uint32),
+                ("position", ctypes.c_uint32),
                 ("blob_bytes", ctypes.c_uint64 * BLOBS_MAX), ("output_max", ctypes.c_uint64),
                 ("memory", ctypes.c_uint64), ("state_bytes", ctypes.c_uint64), ("state_sum", ctypes.c_char * 33),
                 ("real", ctypes.c_double * PARAMS_MAX), ("integer", ctypes.c_int64 * PARAMS_MAX),
@@ -59,7 +59,7 @@ class Job(ctypes.Structure):
 class Done(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("err", ctypes.c_uint32), ("output_len", ctypes.c_uint64),
                 ("status", ctypes.c_int32), ("is_continued", ctypes.c_uint32), ("is_file", ctypes.c_uint32),
-                ("seat", ctypes.c_uint32),
+                ("position", ctypes.c_uint32),
                 ("media", ctypes.c_char * 128), ("sum", ctypes.c_char * 33), ("verified", ctypes.c_char * 128),
                 ("why_err", ctypes.c_uint32), ("detail", ctypes.c_char * 1280)]
 
@@ -89,7 +89,7 @@ class Executor:
         self.map = mmap.mmap(memfd, size)
         self.socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.socket.settimeout(DEADLINE * patience())
-        socket.send_fds(self.socket, [bytes(Hello(HELLO, threads, inline_max, memory_max, seats=1))], [memfd])
+        socket.send_fds(self.socket, [bytes(Hello(HELLO, threads, inline_max, memory_max, positions=1))], [memfd])
         os.close(memfd)
         names = ("PATH", "ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS", "LSAN_OPTIONS")
         environment = {name: os.environ[name] for name in names if name in os.environ}

@@ -104,14 +104,14 @@ static void hash__goes_on_from_a_checkpoint(void **state)
 /* Of every number of chains, so that vectors are full, partly filled, and followed by a single chain. */
 static void chains__advance_as_libcrypto_has_it(void **state)
 {
-    unsigned char got[SEATS_MAX][64], wanted[SEATS_MAX][64], *digests[SEATS_MAX];
+    unsigned char got[POSITIONS_MAX][64], wanted[POSITIONS_MAX][64], *digests[POSITIONS_MAX];
 
     (void)state;
-    for (int i = 0; i < SEATS_MAX; i++) {
+    for (int i = 0; i < POSITIONS_MAX; i++) {
         memset(wanted[i], i * 15, 64);
         digests[i] = memcpy(got[i], wanted[i], 64);
     }
-    for (int count = 1; count <= SEATS_MAX; count++)
+    for (int count = 1; count <= POSITIONS_MAX; count++)
         for (int times = 0; times < 200; times = times * 4 + 1) {
             chains_advance(digests, count, times);
             for (int i = 0; i < count * times; i++)

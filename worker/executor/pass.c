@@ -10,7 +10,7 @@ struct pass {
         struct frame_job job; /* task points into this frame */
         struct task      task;
         bool             is_used;
-    } positions[SEATS_MAX];
+    } positions[POSITIONS_MAX];
 };
 
 static void finish_job(const struct pass *p, struct position *position, enum err e)
@@ -37,7 +37,7 @@ static void join_pass(struct pass *p, const struct frame_job *job, const int *fd
 }
 
 /* Reports finished and dropped jobs to the worker. Fills `tasks` with the others and returns their number. */
-static int collect_running(struct pass *p, struct task *tasks[SEATS_MAX])
+static int collect_running(struct pass *p, struct task *tasks[POSITIONS_MAX])
 {
     int count = 0;
 
@@ -58,7 +58,7 @@ void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS
 {
     static struct pass p;
     struct pollfd      worker = {.fd = EXECUTOR_FD, .events = POLLIN};
-    struct task       *tasks[SEATS_MAX];
+    struct task       *tasks[POSITIONS_MAX];
     int                count;
 
     p.server = x;
@@ -74,7 +74,7 @@ void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS
 
 void pass_run_all(const struct server *x, struct task *tasks, uint32_t count)
 {
-    struct task *running[SEATS_MAX];
+    struct task *running[POSITIONS_MAX];
     int          left = 0;
 
     for (uint32_t i = 0; i < count; i++)

@@ -115,7 +115,7 @@ void serve_greet(struct server *x, const char *program)
         serve_die(program, "start", why.detail);
     fd_count = receive(x, &x->hello, sizeof(x->hello), fds);
     if (fd_count < 1 || fd_count > HELLO_FDS_MAX || x->hello.type != FRAME_HELLO || !x->hello.threads ||
-        !x->hello.positions || x->hello.positions > SEATS_MAX)
+        !x->hello.positions || x->hello.positions > POSITIONS_MAX)
         serve_die(program, "protocol", "expected hello with its descriptors");
     for (int i = 0, next = 1; i < LISTS; i++)
         x->lists[i] = x->hello.lists >> i & 1 && next < fd_count ? fds[next++] : -1;

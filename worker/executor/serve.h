@@ -52,7 +52,7 @@ void        serve_close_files(const struct frame_job *job, const int *fds);
 void        serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e);
 /* Computes this job and all that come meanwhile; job and fds are written over. */
 void pass_serve(const struct server *x, struct frame_job *job, int fds[FRAME_FDS]);
-/* Computes these, at most SEATS_MAX, to their ends. One that has failed has no output_len. */
+/* Computes these, at most POSITIONS_MAX, to their ends. One that has failed has no output_len. */
 void pass_run_all(const struct server *x, struct task *tasks, uint32_t count);
 
 #endif

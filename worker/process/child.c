@@ -167,7 +167,7 @@ static bool has_job(const struct child *c) { return c && (c->state == CHILD_BUSY
 static void take_done(struct child *process, const struct frame_done *done)
 {
     struct child *c = done->position == 0          ? process
-                      : done->position < SEATS_MAX ? process->sharers[done->position]
+                      : done->position < POSITIONS_MAX ? process->sharers[done->position]
                                                    : NULL;
     struct fault  why;
 
@@ -352,7 +352,7 @@ bool child_start(struct child *c, int64_t now_ms)
         return false;
     }
     c->fd = pair[0];
-    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * SEATS_MAX * sizeof(struct frame_job)}, sizeof(int));
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * POSITIONS_MAX * sizeof(struct frame_job)}, sizeof(int));
     c->jobs = c->looked_jobs = 0;
     error = send_hello(c) ? spawn(c, pair[1]) : errno;
     close(pair[1]);
@@ -407,7 +407,7 @@ pid_t child_pid(const struct child *c) { return c->carrier ? c->carrier->pid : c
 /* The process is gone. They have no position in the next one. */
 static void end_sharers(const struct child *carrier, int status)
 {
-    for (int position = 1; position < SEATS_MAX; position++) {
+    for (int position = 1; position < POSITIONS_MAX; position++) {
         struct child *c = carrier->sharers[position];
         struct fault  why;
 

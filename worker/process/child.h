@@ -43,7 +43,7 @@ struct child_config {
     int64_t     recycle_jobs;
     int64_t     rest_ms;       /* without a job for so long it may go to sleep */
     size_t      ringbuf_bytes; /* for what its programs print; 0: nothing is wanted of it */
-    int         positions;     /* jobs that it may have at once, 1 to SEATS_MAX */
+    int         positions;     /* jobs that it may have at once, 1 to POSITIONS_MAX */
 };
 
 /* What an executor is to compute. Borrowed for the call. */
@@ -105,7 +105,7 @@ struct child {
     uint64_t                   mapped;             /* addresses that it was lent for blobs, bytes */
     struct child              *carrier;            /* of a sharer; else NULL */
     int                        position;           /* of a sharer, from 1 */
-    struct child              *sharers[SEATS_MAX]; /* borrowed, by position; NULL: free */
+    struct child              *sharers[POSITIONS_MAX]; /* borrowed, by position; NULL: free */
     int                        sharer_count;
 };
 

@@ -36,11 +36,11 @@ struct simd {
 };
 
 struct simd_slot {
-    struct slot *carrier;              /* NULL in a real slot */
-    bool         is_joined;            /* virtual: has a position in the carrier's executor */
-    struct slot *positions[SEATS_MAX]; /* real: itself, then its virtual slots (owned; NULL until needed) */
-    int          joined;               /* real: how many of these have joined */
-    int64_t      shared_ms;            /* real, mono: the time until then has been divided */
+    struct slot *carrier;                  /* NULL in a real slot */
+    bool         is_joined;                /* virtual: has a position in the carrier's executor */
+    struct slot *positions[POSITIONS_MAX]; /* real: itself, then its virtual slots (owned; NULL until needed) */
+    int          joined;                   /* real: how many of these have joined */
+    int64_t      shared_ms;                /* real, mono: the time until then has been divided */
 };
 
 bool simd_is_virtual(const struct slot *s) { return s->simd && s->simd->carrier; }
@@ -65,7 +65,7 @@ static int count_running(const struct simd_slot *pass)
 {
     int count = 0;
 
-    for (int i = 0; i < SEATS_MAX; i++)
+    for (int i = 0; i < POSITIONS_MAX; i++)
         count += is_running(pass->positions[i]);
     return count;
 }
@@ -77,7 +77,7 @@ void simd_share_time(struct slot *s)
     int64_t           now_ms = mono_ms();
     int               count = pass && pass->joined ? count_running(pass) : 0;
 
-    for (int i = 0; i < SEATS_MAX && count > 1; i++) {
+    for (int i = 0; i < POSITIONS_MAX && count > 1; i++) {
         struct slot *one = pass->positions[i];
         double       ms = (double)(now_ms - pass->shared_ms);
         int64_t      before_ms;
@@ -224,7 +224,7 @@ enum step simd_await(struct slot *s)
 
     if (c->state != CHILD_READY)
         return c->state == CHILD_LEAVING ? STEP_AWAIT : STEP_RETURN;
-    for (int i = 0; i < SEATS_MAX; i++) {
+    for (int i = 0; i < POSITIONS_MAX; i++) {
         const struct slot *other = s->simd->carrier->simd->positions[i];
 
         if (other && other != s && slot_has_message(other, m))
@@ -317,7 +317,7 @@ int simd_open(struct worker *w)
     w->simd->kind = kind;
     w->simd->capacity = capacity;
     w->simd->channel_count = w->slot_count < GET_CHANNELS ? w->slot_count : GET_CHANNELS;
-    w->child_configs[kind_programs[w->kind_ids[kind]]].positions = SEATS_MAX;
+    w->child_configs[kind_programs[w->kind_ids[kind]]].positions = POSITIONS_MAX;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
         s->simd = xcalloc(1, sizeof *s->simd);
         s->simd->positions[0] = s;
@@ -332,7 +332,7 @@ void simd_free(struct worker *w)
     for (int i = 0; w->simd && i < w->slot_count; i++) {
         struct simd_slot *pass = w->slots[i].simd;
 
-        for (int position = 1; position < SEATS_MAX && pass->positions[position]; position++) {
+        for (int position = 1; position < POSITIONS_MAX && pass->positions[position]; position++) {
             free(pass->positions[position]->simd);
             free(pass->positions[position]);
         }

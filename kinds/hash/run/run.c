@@ -54,7 +54,7 @@ static void tell(struct task *task)
 
 static void stride(struct task *const *tasks, int count)
 {
-    unsigned char *digests[SEATS_MAX] = {NULL};
+    unsigned char *digests[POSITIONS_MAX] = {NULL};
     int64_t        times = STRIDE_ROUNDS;
 
     for (int i = 0; i < count; i++) {
