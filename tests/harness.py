@@ -338,13 +338,13 @@ def clear_broker(servers):
 
 TRIAL = "trial"
 DELAYS = [f"millrace.delay.{2 ** k}" for k in range(10)]
-ROOM = [f"millrace.due.{2 ** k}" for k in range(10)] + ["millrace.due"]
+DUE_QUEUES = [f"millrace.due.{2 ** k}" for k in range(10)] + ["millrace.due"]
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]
 
 
 def queues():
     """Those of the product; the delays first, since they lead to the others."""
-    return DELAYS + ROOM + ["millrace.dead"] + [f"millrace.{kind}" for kind in kinds()] + BUNDLES
+    return DELAYS + DUE_QUEUES + ["millrace.dead"] + [f"millrace.{kind}" for kind in kinds()] + BUNDLES
 
 
 def lanes():

@@ -207,7 +207,7 @@ static enum err start(struct worker *w, struct fault *why)
     if (e)
         return e;
     parts_name_worker(w);
-    if (getrandom(w->dice, sizeof w->dice, 0) != (ssize_t)sizeof w->dice)
+    if (getrandom(w->random_state, sizeof w->random_state, 0) != (ssize_t)sizeof w->random_state)
         return fault_set(why, ERR_IO, "no random numbers");
     beat_open(w);
     dispatch_open(w);

@@ -10,7 +10,7 @@
 
 #include "common/clock.h"
 
-double worker_dice(struct worker *w) { return erand48(w->dice); }
+double worker_random(struct worker *w) { return erand48(w->random_state); }
 
 int worker_busy(const struct worker *w)
 {

@@ -207,7 +207,7 @@ struct worker {
     uv_prepare_t           prepare;
     uv_check_t             check;
     uv_signal_t            signals[3];
-    unsigned short         dice[3];
+    unsigned short         random_state[3];
 
     /* Executors */
     struct programs      programs;
@@ -260,7 +260,7 @@ struct worker {
     struct pod          *pod;          /* NULL outside a cluster */
 };
 
-double worker_dice(struct worker *w);       /* in [0, 1) */
+double worker_random(struct worker *w);       /* in [0, 1) */
 int    worker_busy(const struct worker *w); /* slots that are not free */
 
 /* The slot's executor for one of the worker's kinds. */

@@ -18,7 +18,7 @@ bool bundles_are_orphaned(const struct bundler *b, int kind); /* no live worker 
 /* Returns true if this job may go into a bundle now. work_us and result_bytes are the kind's estimates. */
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);
 
-/* answer matters after BROKER_CONFIRMED: OK (the job is accepted), GONE or DOWN. */
+/* `answer` is valid only with BROKER_CONFIRMED. OK: accepted. GONE: too late to accept. DOWN: no reply from Redis. */
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
 
 /* Queues m, which is borrowed until a callback runs. With `dropped`, the job's record is created before the publish.

@@ -51,7 +51,7 @@ static int64_t remaining_ms(const struct msg *m)
     return msg_starts_ms(m) - now_ms;
 }
 
-void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
 {
     int64_t wait_ms = remaining_ms(m), grace_ms = gw->settings.retention_s * 1000;
 
@@ -150,7 +150,7 @@ static void forward(struct held *h, int64_t epoch)
     job_copy_new(m->copy);
     m->epoch = epoch;
     FAULT_POINT("delayed-publish", 0);
-    delayed_send(h->gw, m, BROKER_TO_WORK, on_sent, h);
+    publish_or_delay(h->gw, m, BROKER_TO_WORK, on_sent, h);
     msg_free(m);
 }
 

@@ -22,6 +22,6 @@ void delayed_on_lost(struct delayed *d);
 enum err delayed_check(struct msg *m, struct fault *why) MUST_CHECK;
 
 /* As broker_publish: to a delay queue if the job may not start yet, else through lane_router_send. */
-void delayed_send(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
+void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
 
 #endif

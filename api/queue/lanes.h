@@ -21,9 +21,10 @@ void lanes_stop(struct gateway *gw);
 void lanes_want(struct lanes *l, int kind, int lane);
 bool lanes_is_durable(const struct lanes *l, int kind, int lane);
 
-void lanes_on_depths(struct lanes *l, const int64_t *ready); /* ready: the messages in each queue */
-void lanes_on_broker(struct lanes *l);                       /* the broker went down or came up */
-void lanes_on_store(struct lanes *l);                        /* the store is up, and may have lost its data */
+/* ready[lane * queue_count + queue]: the waiting messages; negative if unknown or if the queue is missing. */
+void lanes_on_depths(struct lanes *l, const int64_t *ready);
+void lanes_on_broker(struct lanes *l); /* the broker went down or came up */
+void lanes_on_store(struct lanes *l);  /* the store is up, and may have lost its data */
 
 /* Returns true if no live worker consumes this kind's lanes above 0. */
 bool lanes_are_orphaned(const struct lanes *l, int kind);

@@ -219,7 +219,7 @@ void commit_publish(struct submit *s)
     if (s->is_bundled)
         bundler_add(s->gw->bundler, s->kind_id, s->msg, s->work_us, needs_record ? on_left_out : NULL, on_bundled, s);
     else
-        delayed_send(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
+        publish_or_delay(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
 }
 
 static void report_accepted(struct submit *s)

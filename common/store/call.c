@@ -219,7 +219,7 @@ static void deliver(struct call *c, const redisReply *r)
         c->lease->errors = parts.reply.errors;
         c->lease->started_ms = parts.started_ms;
         c->lease->losses = parts.losses;
-        c->lease->is_visit = parts.is_visit;
+        c->lease->is_tiled = parts.is_tiled;
         c->lease->checkpoint = parts.checkpoint;
     }
     if (!c->is_replay)

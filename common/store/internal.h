@@ -133,7 +133,7 @@ struct reply_parts {
     int64_t            *fences;  /* owned */
     int64_t             started_ms, until_ms;
     int64_t             losses;     /* RUN: as in the lease */
-    bool                is_visit;   /* RUN: as in the lease */
+    bool                is_tiled;   /* RUN: as in the lease */
     struct checkpoint   checkpoint; /* RUN, MINE: as in the lease */
 };
 

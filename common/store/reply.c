@@ -213,7 +213,7 @@ static bool read_attempt(const redisReply *r, struct reply_parts *out)
     out->reply.errors = integer_at(r, 3);
     out->started_ms = integer_at(r, 4);
     out->losses = integer_at(r, 5); /* -1: no owner was lost */
-    out->is_visit = integer_at(r, 6) == 1;
+    out->is_tiled = integer_at(r, 6) == 1;
     read_checkpoint(r, 7, &out->checkpoint);
     return out->started_ms >= 0;
 }

@@ -9,21 +9,21 @@
 
 /* Creates the unconfirmed record of m. If that exists already, the blobs of m are added to it. own: the blobs uploaded
  * for this job only, space-separated, or ""; they are deleted once the job cannot run again.
- * OK, EXISTS, MISMATCH, NO_GROUP, CLOSED, NO_OTHER, OPEN, FULL. */
+ * Answers OK, EXISTS, MISMATCH, NO_GROUP, CLOSED, NO_OTHER, OPEN, FULL. */
 void store_create(struct store *s, const struct msg *m, const char *own, store_fn *fn, void *ctx);
 
-/* store_create for count > 0 small jobs of one kind and sender. OK with a store_status for each job (SKIPPED: call
- * store_create); FULL. */
+/* store_create for count > 0 small jobs of one kind and sender. Answers OK with a store_status for each job (SKIPPED:
+ * call store_create); FULL. */
 void store_create_all(struct store *s, struct msg *const *jobs, size_t count, store_fn *fn, void *ctx);
 
-/* Counts the job as pending, after the broker's confirm. OK, GONE. */
+/* Counts the job as pending, after the broker's confirm. Answers OK, GONE. */
 void store_accept(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
 
 /* Accepts the job without a confirm, and keeps its message for the relay. has_record: store_create was called for it.
- * bound: bytes of all outbox entries. OK, GONE, FULL. */
+ * bound: bytes of all outbox entries. Answers OK, GONE, FULL. */
 void store_outbox(struct store *s, const struct msg *m, bool has_record, int64_t bound, store_fn *fn, void *ctx);
 
-/* Reserves up to count messages for 10 s, and drops those of ended jobs. OK with items (id, packed message). */
+/* Reserves up to count messages for 10 s, and drops those of ended jobs. Answers OK with items (id, packed message). */
 void store_outbox_take(struct store *s, int count, store_fn *fn, void *ctx);
 
 /* Removes an entry whose message the broker has confirmed. */
@@ -39,7 +39,7 @@ void store_reuse(struct store *s, const char *key, store_fn *fn, void *ctx);
 enum store_bundling { STORE_BUNDLES_READ = 'y', STORE_BUNDLES_UNREAD = 'n', STORE_BUNDLES_PAUSED = 'p' };
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx);
 
-/* Assigns a lane to a sender's next jobs. OK with data: the lane's number, and own, guest or limited. */
+/* Assigns a lane to a sender's next jobs. Answers OK with data: the lane's number, and own, guest or limited. */
 struct store_pick {
     const char *kind, *sender, *priority;
     int64_t     weight;
@@ -51,8 +51,8 @@ struct store_pick {
 void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx);
 
 /* By kind, durable: the highest lane that the broker surely has on disk; waiting: bit mask of the lanes with messages.
- * OK with data, three numbers for each kind: the highest lane ever used, the highest durable one, and 1 if a worker
- * serves more than lane 0. */
+ * Answers OK with data, three numbers for each kind: the highest lane ever used, the highest durable one, and 1 if a
+ * worker serves more than lane 0. */
 void store_lanes_poll(struct store *s, const char *const *kinds, const int *durable, const uint32_t *waiting, int count,
                       store_fn *fn, void *ctx);
 
@@ -68,7 +68,8 @@ void store_read(struct store *s, const char *id, bool with_result, store_fn *fn,
 /* OK or REFUSED (the job has ended, or is a tile of a live job), with record. */
 void store_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Makes a failed job pending and puts its message into the outbox. OK, REFUSED (also for a tile), NO_INPUT, FULL. */
+/* Makes a failed job pending and puts its message into the outbox. Answers OK, REFUSED (also for a tile), NO_INPUT,
+ * FULL. */
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* Prepares to publish m from the dead queue. OK: its failed job is pending again, and m is in the outbox until
@@ -96,59 +97,61 @@ void store_output_read(struct store *s, const char *id, int64_t after, int64_t m
 
 /* ---- many jobs. filter: JSON (find.lua). after, after_id: the last reply's position and last_id, or 0 and "" ---- */
 
-/* Newest first. A call examines a bounded number of jobs, so more may follow a short page. OK with records and the
- * cursor. */
+/* Newest first. A call examines a bounded number of jobs, so more may follow a short page. Answers OK with records and
+ * the cursor. */
 void store_list(struct store *s, const char *filter, int64_t limit, int64_t after, const char *after_id, store_fn *fn,
                 void *ctx);
 
-/* Counts some of the jobs that store_list would return. OK with data (JSON, counts.lua) and the cursor. */
+/* Counts some of the jobs that store_list would return. Answers OK with data (JSON, counts.lua) and the cursor. */
 void store_counts(struct store *s, const char *filter, int64_t after, const char *after_id, store_fn *fn, void *ctx);
 
 /* Hands out up to top completed jobs, newest first, each once. idempotency: "" or a key that repeats the same reply for
- * 10 min. OK with items (id, result). */
+ * 10 min. Answers OK with items (id, result). */
 void store_pull(struct store *s, const char *kind, int64_t top, const char *idempotency, store_fn *fn, void *ctx);
 
-/* Starts a bulk operation as the task `act:ID`, or reads its progress. is_dry: only count. OK with bulk; get: GONE. */
+/* Starts a bulk operation as the task `act:ID`, or reads its progress. is_dry: only count. Answers OK with bulk; get:
+ * GONE. */
 void store_bulk_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
                       void *ctx);
 void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Pauses a kind, so that none of its jobs starts, or resumes it. OK with paused_ms. */
+/* Pauses a kind, so that none of its jobs starts, or resumes it. Answers OK with paused_ms. */
 void store_pause(struct store *s, const char *kind, bool is_paused, store_fn *fn, void *ctx);
 
 /* ---- groups: a call for an existing group may also answer GONE ---- */
 
-/* Creates an open group; idempotent. callback: a URL to notify of its end, or "". OK with group; FULL. */
+/* Creates an open group; idempotent. callback: a URL to notify of its end, or "". Answers OK with group; FULL. */
 void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
                       store_fn *fn, void *ctx);
 
-/* watch: asks for the event `group` at its end. OK with group. */
+/* watch: asks for the event `group` at its end. Answers OK with group. */
 void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx);
 
-/* The group accepts no more members. OK with group. */
+/* The group accepts no more members. Answers OK with group. */
 void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* The same, and cancels some live members: repeat it while there are any. A worker cancels those that it meets. */
 void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Newest first, paged like store_list. OK with groups and the cursor. */
+/* Newest first, paged like store_list. Answers OK with groups and the cursor. */
 void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx);
 
 /* Up to count members in the order of their ends, after a position (0: from the start). watch: if there is none, asks
- * for the event `group`. OK with records (an expired one has only its id), position, and group (only its state). */
+ * for the event `group`. Answers OK with records (an expired one has only its id), position, and group (only its
+ * state). */
 void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
                       void *ctx);
 
 #define STORE_CURSOR_BYTES 96 /* of the next two calls, with the NUL */
 
-/* Up to count ended members in submit order, expired ones included (group_order.lua). OK with items: how the list
- * continues and the next cursor, then the members. REFUSED: the cursor is not a member. */
+/* Up to count ended members in submit order, expired ones included (group_order.lua). Answers OK with items: how the
+ * list continues and the next cursor, then the members. REFUSED: the cursor is not a member. */
 void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
                        void *ctx);
 
 /* The states of about count members. Read the live ones, then the ended ones, each from cursor "0"; a later state of a
- * member replaces an earlier one. OK with group (state and accepted), last_id (the next cursor, "" at the end) and
- * data, a cell for each member: its submit time in ms, its id, and a letter (p pending, i in-progress, r retrying,
+ * member replaces an earlier one. Answers OK with group (state and accepted), last_id (the next cursor, "" at the end)
+ * and data, a cell for each member: its submit time in ms, its id, and a letter (p pending, i in-progress, r retrying,
  * c completed, f failed, x cancelled, - expired). */
 enum store_members { STORE_LIVE, STORE_ENDS };
 #define STORE_TIME_DIGITS 13
@@ -156,23 +159,25 @@ enum store_members { STORE_LIVE, STORE_ENDS };
 void store_group_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
                         store_fn *fn, void *ctx);
 
-/* words: a verb of join.lua and its arguments, ended by NULL. OK with items. */
+/* words: a verb of join.lua and its arguments, ended by NULL. Answers OK with items. */
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
 /* ---- callbacks and schedules ---- */
 
-/* Reserves up to count due callbacks. OK with items (key "job:ID" or "set:ID", text "MARK TRY FIRST_TRY_TIME"). */
+/* Reserves up to count due callbacks. Answers OK with items (key "job:ID" or "set:ID", text "MARK TRY
+ * FIRST_TRY_TIME"). */
 void store_callback_take(struct store *s, int64_t count, store_fn *fn, void *ctx);
 
-/* Records the outcome. wait_ms: until the next try; 0: there is none. called: JSON for the record. OK. */
+/* Records the outcome. wait_ms: until the next try; 0: there is none. called: JSON for the record. Answers OK. */
 void store_callback_done(struct store *s, const char *key, const char *mark, int64_t wait_ms, const char *called,
                          store_fn *fn, void *ctx);
 
-/* Pauses the callbacks to a receiver for at least pause_ms; 0 only asks. OK; LATER with wait_ms while it is paused. */
+/* Pauses the callbacks to a receiver for at least pause_ms; 0 only asks. Answers OK; LATER with wait_ms while it is
+ * paused. */
 void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx);
 
-/* words: a verb of schedule.lua and its arguments, ended by NULL. OK with items (id, JSON of its fields); GONE, FULL.
- */
+/* words: a verb of schedule.lua and its arguments, ended by NULL. Answers OK with items (id, JSON of its fields); GONE,
+ * FULL. */
 void store_schedule(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
 /* ---- the fleet ---- */
@@ -183,25 +188,25 @@ void store_stats(struct store *s, store_fn *fn, void *ctx);
 /* OK with an item for each worker: the json of its store_beat as id, and the slots, or "", as data. */
 void store_workers(struct store *s, store_fn *fn, void *ctx);
 
-/* Records the fleet's state, unless another gateway has in this interval. OK with wait_ms until the next one and, if
- * wants_text, the current entry in data. */
+/* Records the fleet's state, unless another gateway has in this interval. Answers OK with wait_ms until the next one
+ * and, if wants_text, the current entry in data. */
 void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx);
 
 /* OK with now_ms, and data: a line for each interval of step_s (10 or 60) in the last ms (history.lua). */
 void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *ctx);
 
-/* The last count state changes after the event `after` ("": from now on). OK with data (events.lua), last_id, and
- * has_more if some may be missing. */
+/* The last count state changes after the event `after` ("": from now on). Answers OK with data (events.lua), last_id,
+ * and has_more if some may be missing. */
 void store_job_events(struct store *s, const char *after, int count, store_fn *fn, void *ctx);
 
 /* ---- background work ---- */
 
 /* Every gateway calls this, and one leader acts: it puts retrying jobs that are 60 s overdue into the outbox, and
- * removes what has expired or can be spared in a nearly full store. OK; has_more: call again at once. */
+ * removes what has expired or can be spared in a nearly full store. Answers OK; has_more: call again at once. */
 void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx);
 
-/* Runs one step of a task of tasks.lua; id "": of any task that no gateway is running. OK with last_id (the task, or
- * "" if there is none) and has_more. */
+/* Runs one step of a task of tasks.lua; id "": of any task that no gateway is running. Answers OK with last_id (the
+ * task, or "" if there is none) and has_more. */
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx);
 
 /* OK with items (id): those of the named blobs that a record needs. While the epoch is younger than grace_ms these are
@@ -230,8 +235,9 @@ struct store_archive {
 void store_output_archive(struct store *s, bool is_completed, const struct store_archive *archive, store_fn *fn,
                           void *ctx);
 
-/* Bounded steps of the audit. OK with data (JSON, audit.lua). walk: repeat it until a pass that began at since_ms
- * (0: now) or later is complete. oldest, check: which of the first count jobs, or of these, have no message. */
+/* Bounded steps of the audit. Answers OK with data (JSON, audit.lua). walk: repeat it until a pass that began at
+ * since_ms (0: now) or later is complete. oldest, check: which of the first count jobs, or of these, have no
+ * message. */
 void store_audit_walk(struct store *s, int64_t since_ms, store_fn *fn, void *ctx);
 void store_audit_oldest(struct store *s, const char *kind, int count, store_fn *fn, void *ctx);
 void store_audit_check(struct store *s, const char *kind, const char *const *ids, size_t count, store_fn *fn,
@@ -242,7 +248,7 @@ void store_audit_check(struct store *s, const char *kind, const char *const *ids
 void store_lost_find(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx);
 
 /* Republishes through the outbox, or fails, jobs whose message no queue and no worker has. A job that has changed since
- * it had this mark is skipped. OK with data (JSON). */
+ * it had this mark is skipped. Answers OK with data (JSON). */
 struct store_mark {
     const char *id, *mark; /* borrowed */
 };

@@ -14,21 +14,22 @@ struct lease {
     const char       *owner; /* "host-pid-start-slot", borrowed */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
-    bool              is_visit;           /* the job is already split into tiles */
+    bool              is_tiled;           /* the job is already split into tiles */
     struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* for fail and drain: JSON of how the attempt ended, borrowed, or NULL */
 };
 
 /* Recreates a missing record if the message is of an older epoch. second: the answer 400 ms ago was ASK.
- * RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
+ * Answers RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
 void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, void *ctx);
 
-/* Extends the lease and saves the checkpoint. detached: the owner has lost its delivery but keeps computing. OK. */
+/* Extends the lease and saves the checkpoint. detached: the owner has lost its delivery but keeps computing. Answers
+ * OK. */
 void store_renew(struct store *s, const struct lease *l, double progress, bool detached, store_fn *fn, void *ctx);
 
 /* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the
- * parent if it was the last one. OK. */
+ * parent if it was the last one. Answers OK. */
 struct store_result {
     const void *bytes; /* NULL if the result is a blob */
     const char *blob;  /* name of a sealed blob, or "" */
@@ -53,16 +54,17 @@ void store_split(struct store *s, const struct lease *l, int64_t count, const ch
 
 /* Ends a failed attempt. By the error's class, the job fails (permanent), is retried after wait_ms while attempts are
  * left (transient), or runs again up to losses_max times (loss). The store keeps the message of a retrying job, and
- * that of a failed job within kept_max. RETRYING, FAILED. */
+ * that of a failed job within kept_max. Answers RETRYING, FAILED. */
 void store_fail(struct store *s, const struct lease *l, const struct fault *why, int64_t wait_ms, store_fn *fn,
                 void *ctx);
 
-/* Makes the job pending again without counting the attempt. is_paused: the job itself asked to continue from its
- * checkpoint. OK. */
+/* Makes the job pending again without counting the attempt. is_paused: the job yielded at a checkpoint, so its
+ * deadline no longer applies. Answers OK. */
 void store_drain(struct store *s, const struct lease *l, bool is_paused, store_fn *fn, void *ctx);
 
 /* Appends what a program has printed; the chunk is copied. Repeated bytes are ignored, and missing ones leave a gap.
- * OK, FULL, STALE (also if the output was archived), GONE (Redis lost the claim; the next renewal restores it). */
+ * Answers OK, FULL, STALE (also if the output was archived), GONE (Redis lost the claim; the next renewal restores
+ * it). */
 struct store_output_chunk {
     const char *id;
     int64_t     fence, attempt; /* of the claim */
@@ -75,10 +77,10 @@ void store_output_append(struct store *s, const struct store_output_chunk *chunk
 
 /* ---- bundles ---- */
 
-/* Announces that a redelivered bundle is about to run. OK; REFUSED if it was announced before. */
+/* Announces that a redelivered bundle is about to run. Answers OK; REFUSED if it was announced before. */
 void store_bundle_begin(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Completes jobs that ran without a claim, unless they have ended. OK with a store_status for each job. */
+/* Completes jobs that ran without a claim, unless they have ended. Answers OK with a store_status for each job. */
 struct store_done {
     const void *bytes;
     size_t      len;
@@ -97,7 +99,7 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
 
 /* The worker's heartbeat, kept for 5 s. json: an object for /stats. samples: JSON [[name, bucket, n], ..] to add to the
  * histograms; bucket is an upper bound, "sum" or "count". slots: a JSON array of its running jobs. bundles: the kinds
- * whose bundles it consumes. OK with workers, and the paused kinds in data. Kinds are separated by spaces. */
+ * whose bundles it consumes. Answers OK with workers, and the paused kinds in data. Kinds are separated by spaces. */
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
                 const char *bundles, store_fn *fn, void *ctx);
 
@@ -107,7 +109,7 @@ void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx);
 /* OK with idle_slots: those that accept this kind, per busy worker. */
 void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx);
 
-/* Reports the lanes that the worker serves. OK with data: a line for each lane in use (lanes.lua). */
+/* Reports the lanes that the worker serves. Answers OK with data: a line for each lane in use (lanes.lua). */
 struct store_lane {
     const char *kind;
     int         lane;

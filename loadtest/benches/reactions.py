@@ -389,7 +389,7 @@ REACTIONS: tuple[tuple[Callable[[Rig], float], float], ...] = (
     (delay_of_2_s, 2),
     (cancel_of_a_job, 1),  # RENEW_MS in worker/slot/attempt.c
     (cancel_of_tiles, 1),
-    (line_of_output, 0.25),  # AGAIN_MS in api/results/output.c
+    (line_of_output, 0.25),  # POLL_MS in api/results/output.c
     (end_of_a_group, 0),
     (probe_beside_stalled_readers, 0),
     (stop_with_event_readers, 0),

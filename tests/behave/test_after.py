@@ -10,7 +10,7 @@ from PIL import Image
 import pytest
 
 from cli import Client
-from harness import ROOM, eventually, refused
+from harness import DUE_QUEUES, eventually, refused
 
 UNKNOWN = "019b0000-0000-7000-8000-000000000000"
 
@@ -64,7 +64,7 @@ def test_the_end_of_a_predecessor_wakes_the_waiting_job(fleet, first):
     store = fleet.servers.store()
     eventually(lambda: store.hget(f"job:{first}", "awaited"), what="the predecessor is marked as awaited")
     with fleet.servers.amqp() as connection:
-        for queue in ROOM:
+        for queue in DUE_QUEUES:
             connection.channel().queue_purge(queue)
     fleet.call("POST", "/kinds/spin/resume")
     assert fleet.wait_end(second)["state"] == "completed"

@@ -9,7 +9,7 @@ import pika
 import pytest
 
 from cli import Client
-from harness import ROOM, eventually, refused
+from harness import DUE_QUEUES, eventually, refused
 from test_audit import audit
 from test_states import queue_length
 from worker_bench import new_id
@@ -35,7 +35,7 @@ def lateness(record):
 
 
 def delayed_count(fleet):
-    return sum(queue_length(fleet.servers, queue) for queue in ROOM)
+    return sum(queue_length(fleet.servers, queue) for queue in DUE_QUEUES)
 
 
 def test_a_job_starts_at_its_time(fleet):

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gateways and servers fail while jobs wait in the delay queues for their start time. Each job runs exactly once."""
 
-from harness import ROOM, eventually
+from harness import DUE_QUEUES, eventually
 from test_servers_fail import HURRY
 
 
 def delayed_count(servers):
     connection = servers.amqp()
     channel = connection.channel()
-    count = sum(channel.queue_declare(queue, passive=True).method.message_count for queue in ROOM)
+    count = sum(channel.queue_declare(queue, passive=True).method.message_count for queue in DUE_QUEUES)
     connection.close()
     return count
 

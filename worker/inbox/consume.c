@@ -65,7 +65,7 @@ static void on_poll(uv_timer_t *timer);
 
 static void poll_in(struct worker *w, int64_t wait_ms)
 {
-    double jitter = 0.8 + 0.4 * worker_dice(w); /* or a fleet would ask in step */
+    double jitter = 0.8 + 0.4 * worker_random(w); /* or a fleet would ask in step */
 
     uv_timer_start(&w->poll_timer, on_poll, (uint64_t)((double)wait_ms * jitter), 0);
 }

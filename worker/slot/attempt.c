@@ -43,7 +43,7 @@ static enum step fail(struct slot *s, const struct fault *why)
     if (why->err == ERR_UNVERIFIED)
         s->worker->counters.unverified++;
     s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
-                           worker_dice(s->worker));
+                           worker_random(s->worker));
     return space_after_failure(s);
 }
 
@@ -169,9 +169,9 @@ static void log_start(const struct slot *s)
     const struct msg *m = s->delivery->msg;
 
     if (s->lease.losses >= 0)
-        log_event(EVENT_JOB_LOST, LOG_JOB(m->id, attempt_kind(s)->name, s->lease.attempt - !s->lease.is_visit),
+        log_event(EVENT_JOB_LOST, LOG_JOB(m->id, attempt_kind(s)->name, s->lease.attempt - !s->lease.is_tiled),
                   LOG_TEXT("worker", s->worker->id), LOG_INT("losses", s->lease.losses));
-    if (!s->lease.is_visit)
+    if (!s->lease.is_tiled)
         log_event(EVENT_JOB_STARTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id), LOG_INT("slot", s->index),
                   LOG_INT("wait_ms", s->wait_ms), LOG_TEXT("parent", m->parent), LOG_TEXT("group", m->group));
 }

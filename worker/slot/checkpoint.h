@@ -10,7 +10,7 @@ const char *checkpoints_blob(const struct slot *s);
 
 void checkpoints_begin(struct slot *s); /* just before the executor gets the job */
 void checkpoints_tick(struct slot *s, int64_t now_ms);
-int  checkpoints_create(struct slot *s);                                    /* see child_events.room */
+int  checkpoints_create(struct slot *s);                                    /* a descriptor for the next one, or -1 */
 void checkpoints_on_written(struct slot *s, const struct frame_kept *kept); /* see child_events.kept */
 bool checkpoints_is_sealing(const struct slot *s); /* STEP_CHECKPOINT is entered again after the seal */
 bool checkpoints_is_sealed(const struct slot *s);  /* the last one that was started is durable */

@@ -109,7 +109,7 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
 {
     if (move->answer == STORE_TERMINAL && reply->code) /* by this very claim: too often lost, too late, or unwanted */
         return strcmp(reply->code, "cancelled") ? EVENT_JOB_FAILED : EVENT_JOB_CANCELLED;
-    if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_visit)
+    if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_tiled)
         return EVENT_JOB_SPLIT;
     return move->event;
 }

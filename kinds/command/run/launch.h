@@ -13,7 +13,7 @@
 
 /* All pointers are borrowed. */
 struct launch {
-    const struct command    *command; /* name, input, output and limits; its argv is ignored */
+    const struct command    *command; /* how to run the program; its argv is ignored */
     const struct guard_file *files;   /* the input files */
     size_t                   file_count;
     const struct sandbox    *sandbox;       /* launch_run adds the folder; NULL: the program sees the host's files */

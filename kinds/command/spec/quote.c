@@ -147,8 +147,8 @@ bool quote_in_argument(char *const *words, size_t count, const char *before, str
 
         if (!in || (in->literals && !*before))
             continue;
-        if (is_listed(in->names, "awk", 3) && strcmp(words[count - 1], "-v") == 0) { /* read like a string literal */
-            quote_each(path, "\\", "\\", "");
+        if (is_listed(in->names, "awk", 3) && strcmp(words[count - 1], "-v") == 0) {
+            quote_each(path, "\\", "\\", ""); /* awk expands backslash escapes in such a value */
             return true;
         }
         if (!is_attached && read_options(in, words + i + 1, count - i - 1) == NEXT_TEXT)

@@ -196,7 +196,8 @@ static void add_curve(struct profile *p, const char *name, double gamma)
 
 static void add_texts(struct profile *p)
 {
-    unsigned char name[95] = "desc\0\0\0\0\0\0\0\5gAMA"; /* then empty Unicode and ScriptCode names */
+    /* ICC textDescriptionType: a header of 12 bytes, "gAMA\0", and 78 zeros for empty Unicode and ScriptCode names. */
+    unsigned char name[95] = "desc\0\0\0\0\0\0\0\5gAMA";
 
     add_tag(p, "desc", name, sizeof name);
     add_tag(p, "cprt", "text\0\0\0\0none", 13);

@@ -84,7 +84,7 @@ local function define(t, name)
             if job.idem and call('GET', 'idem:' .. job.idem) == id then
                 call('PEXPIRE', 'idem:' .. job.idem, retention)
             end
-            if job.watch then -- with ties the record may still change below, so only the id is published
+            if job.watch then -- a client waits. links.lua may still change a job with `ties`: publish only its id
                 publish('millrace:ended', job.ties and id or rare().notice(id, state))
             end
             if job.ties then

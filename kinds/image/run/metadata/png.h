@@ -11,7 +11,7 @@ struct png_chunk {
     size_t               len;
 };
 
-/* Advances to the chunk after c->end, which starts at 8, after the signature. False at the end or at damaged data. */
+/* Reads the chunk at offset c->end (first 8 in a file, 0 in bare chunks) into c. False at the end or if damaged. */
 bool png_next(const unsigned char *file, size_t len, struct png_chunk *c);
 
 bool png_is(const struct png_chunk *c, const char *name);
