@@ -50,7 +50,7 @@ struct callbacks {
 struct callback {
     struct callbacks *all;
     char              key[KEY_BYTES];
-    char              mark[24];     /* which end this is: a retried job ends again */
+    char              mark[24];     /* identifies the ending that is reported: a retried job ends again */
     int64_t           tries;        /* including this one */
     int64_t           since_ms;     /* wall: the first try */
     struct callback  *next;         /* in the queue */

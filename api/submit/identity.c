@@ -18,14 +18,14 @@ bool identity_may_reuse(const struct msg *m)
 /* The options in the digest for reuse=1: the sender, unless results are shared, and what the job waits for. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
-    static const int waits[] = {JOB_OPTION_result_of, JOB_OPTION_after, JOB_OPTION_after_any, JOB_OPTION_delay,
-                                JOB_OPTION_not_before};
+    static const int digested[] = {JOB_OPTION_result_of, JOB_OPTION_after, JOB_OPTION_after_any, JOB_OPTION_delay,
+                                   JOB_OPTION_not_before};
     const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);
-    for (size_t i = 0; i < sizeof waits / sizeof *waits; i++)
-        if (s->msg->options[waits[i]])
-            buf_printf(out, "%s=%s\n", job_options[waits[i]].name, s->msg->options[waits[i]]);
+    for (size_t i = 0; i < sizeof digested / sizeof *digested; i++)
+        if (s->msg->options[digested[i]])
+            buf_printf(out, "%s=%s\n", job_options[digested[i]].name, s->msg->options[digested[i]]);
 }
 
 /* Hashes what a repeat must agree in. Spilled blobs get new names each time, so their checksums replace the names. */

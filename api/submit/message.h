@@ -9,7 +9,7 @@
 enum err message_read_head(struct submit *s, struct fault *why) MUST_CHECK;
 enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct fault *why) MUST_CHECK;
 
-/* Validates the whole job and completes s->msg, except for request headers. */
+/* Validates the job and fills s->msg, except traceparent and idempotency. Frees s->body and s->args. */
 enum err message_finish(struct submit *s, struct fault *why) MUST_CHECK;
 
 /* Lists the input blobs that did not arrive with the job; returns their count. The caller frees the names. */

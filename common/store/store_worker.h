@@ -24,8 +24,8 @@ struct lease {
  * Answers RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
 void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, void *ctx);
 
-/* Extends the lease and saves the checkpoint. detached: the owner has lost its delivery but keeps computing. Answers
- * OK. */
+/* Extends the lease and saves the checkpoint. detached (`away` in Redis): the message's AMQP channel is lost, but
+ * the job still runs. Answers OK. */
 void store_renew(struct store *s, const struct lease *l, double progress, bool detached, store_fn *fn, void *ctx);
 
 /* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the

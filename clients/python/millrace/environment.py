@@ -155,7 +155,7 @@ def _is_this_interpreter(path: str) -> bool:
 
 
 def _own_numpy() -> str | None:
-    import importlib.metadata  # slow to import, and only needed where there is a choice
+    import importlib.metadata  # slow to import, and needed only to choose among several environments
     try:
         return rebuild.numpy_version() or importlib.metadata.version("numpy")
     except importlib.metadata.PackageNotFoundError:

@@ -66,7 +66,7 @@ static enum err check_bands(struct pipeline *p, unsigned colours, unsigned per_p
                      per_pixel);
 }
 
-/* Rejects files that libvips would misread, or reject without a useful message. */
+/* Fills p->samples and p->bands from the tags. Rejects files that libvips would misread or refuse without a reason. */
 static enum err read_tiff(struct pipeline *p)
 {
     static const char *const names[FORMAT_COUNT] = {"", "", "signed ", "floating-point "};

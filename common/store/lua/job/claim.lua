@@ -5,8 +5,8 @@
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
---   run, mine   fence, attempt, errors, started, lost, is_visit[, marked, mark]. lost: the job's losses if this claim
---               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_visit: 1 for a
+--   run, mine   fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
+--               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
 --   later       ms, then 1 if the kind is paused, or 2 if the sender is at its slot limit
 local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
@@ -54,13 +54,13 @@ local function fail(losses, started, code, detail, packed)
     return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, code, detail}
 end
 -- Builds the answer `run` or `mine`.
-local function grant(word, with, started, losses, is_visit)
+local function grant(word, with, started, losses, is_tiled)
     local from = old > 0 and call('HMGET', key, 'marked', 'mark', 'marked_at') or {}
     if from[1] then
         call('HSET', key, 'resumed', from[3])
     end
     return {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
-            is_visit and 1 or 0, tonumber(from[1]), from[2] or nil}
+            is_tiled and 1 or 0, tonumber(from[1]), from[2] or nil}
 end
 -- A job that needs more slots than the limit runs alone; otherwise it would wait for ever.
 local limit = sender and not is_split and call('HGET', 'slot-limits', sender)

@@ -388,7 +388,8 @@ groups = function()
         local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
         call('HSET', key, 'last', append_ends(group, ids, s[1]), 'finished', finished)
         if call('EXISTS', 'blob:result-' .. group) == 1 then
-            call('HSET', key, 'members-kept', 1) -- a lost group may return later than the job that needs it
+            -- needs.lua has not set this if, after a loss of data, the group was recreated after the job that needs it.
+            call('HSET', key, 'members-kept', 1)
             for _, id in ipairs(ids) do
                 needs().keep_job(id)
             end

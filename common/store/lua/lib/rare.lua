@@ -90,19 +90,19 @@ rare = function()
         return kinds
     end
 
-    -- Returns by how many jobs of this kind and final state `count` exceeds listed:.
+    -- Returns by how many jobs of this kind and final state the hash `count` exceeds the index `listed:KIND`.
     function t.count_unlisted(kind, state)
         local base = LISTED[state]
         return (tonumber(call('HGET', 'count', state .. ':' .. kind)) or 0) -
             call('ZCOUNT', 'listed:' .. kind, base, string.format('(%.0f', base + 1e13))
     end
 
-    -- Returns whether listed: has all such jobs whose records still exist.
+    -- Returns whether `listed:KIND` has every job of this kind and final state that still has a record.
     function t.is_listed(kind, state)
         return t.count_unlisted(kind, state) == (tonumber(call('HGET', 'unlisted', state .. ':' .. kind)) or 0)
     end
 
-    -- Returns the final state that a score in listed: encodes, if any.
+    -- Returns the final state that a score in `listed:KIND` encodes, if any.
     local function listed_as(score)
         for state, base in pairs(LISTED) do
             if score and score - base >= 0 and score - base < 1e13 then
@@ -145,7 +145,7 @@ rare = function()
         end
     end
 
-    -- Corrects the entry in listed: of a job that release 0.1.0 may have moved. at: its score in `jobs`.
+    -- Corrects the entry in `listed:KIND` of a job that release 0.1.0 may have moved. at: its score in `jobs`.
     function t.relist(id, at)
         local r = call('HMGET', 'job:' .. id, 'state', 'kind')
         local state, kind = r[1], r[2]

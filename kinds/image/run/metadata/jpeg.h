@@ -16,7 +16,7 @@ void jpeg_read_metadata(struct metadata *meta, const unsigned char *file, size_t
 /* Removes the segments that show or describe the old image. */
 void jpeg_filter_native(struct buf *native);
 
-/* Returns the offset of the first segment after those that jpeg_write_metadata replaces. */
+/* Returns the offset after the start marker and the JFIF segments. file: the encoder's output, without metadata. */
 size_t jpeg_skip_head(const unsigned char *file, size_t len);
 
 /* Appends the start marker and the metadata segments. has_jfif: the colours conform to JFIF. Omits metadata that is too
