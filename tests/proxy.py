@@ -20,6 +20,7 @@ class Proxy:
         self.frozen = False
         self.lag_s = 0
         self.edit = lambda data: data  # what the server says
+        self.edit_request = lambda data: data  # what the client sends
         self.refusing = False
         self._pairs = {}
         self._stopping = False
@@ -80,7 +81,7 @@ class Proxy:
             if data and self.lag_s:
                 threading.Event().wait(self.lag_s)
             if data and not (is_client and self.black_hole):
-                other.sendall(data if is_client else self.edit(data))
+                other.sendall(self.edit_request(data) if is_client else self.edit(data))
         except OSError:
             data = b""
         if not data:

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker prefetches short jobs, and requeues them for other workers while its slots run long ones."""
 
+import contextlib
 import json
 
 import pytest
 
 from harness import eventually
+from proxy import Proxy
 
 
 def short_jobs(fleet, count):
@@ -104,3 +106,19 @@ def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
         while (got := channel.basic_get("millrace.spin"))[0]:
             counts.append(got[1].headers.get("x-delivery-count", 0))
     assert sum(counts) <= 10  # one for each short job
+
+
+def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet, servers):
+    """The worker publishes copies of its jobs. It must settle the originals too, or the broker keeps them unacked."""
+    passive_declare = b"\0\x32\0\x0a\0\0\x0dmillrace.spin\x01"  # class, method, ticket, queue, flags
+    fleet.start_gateway()
+    many = {"kind": "spin", "params": {"seconds": 0.002}, "array": "1-1000"}
+    assert fleet.call("POST", "/jobs", data=json.dumps(many) + "\n").ok
+    with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        worker = fleet.start_worker(MILLRACE_KINDS="spin,hash", MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+        proxy.edit_request = lambda data: data.replace(passive_declare, passive_declare.replace(b"spin", b"none"))
+        eventually(lambda: len(worker.events("message-rescued")) >= 5, deadline=30)
+        proxy.edit_request = lambda data: data
+        eventually(lambda: fleet.stats()["jobs"]["completed"] == 1000, deadline=60)
+        eventually(lambda: len(worker.events("job-ended-before")) == len(worker.events("message-rescued")),
+                   deadline=5, what="the second message of each copied job is acked")
