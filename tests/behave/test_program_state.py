@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """A program's state folder is available to the next attempt, however the previous attempt ended."""
 
+import contextlib
 import json
 import os
 import pathlib
+import time
 
 import pytest
 
 from harness import eventually, seconds_to_start
+from proxy import Proxy
 
 # Each run counts up by one, and exits with 85 (continue me) until the count reaches the given number.
 COUNT = """
@@ -47,6 +50,7 @@ GROW = 'cd "$MILLRACE_STATE"; n=$(ls | wc -l); [ $n = 2 ] && exec echo grown; he
 LARGE = 'cd "$MILLRACE_STATE"; [ -e n ] && exec wc -c n; head -c 3000000 /dev/zero > ../n; mv ../n n; exec sleep 3600'
 
 COMMANDS = {
+    "slow": {"argv": ["/bin/sh", "-c", 'sleep 1; echo > "$MILLRACE_STATE/n"; exit 85'], "input": "none"},
     "grow": {"argv": ["/bin/sh", "-c", GROW], "input": "none"},
     "large": {"argv": ["/bin/sh", "-c", LARGE], "input": "none"},
     "count": {"argv": ["/usr/bin/python3", "-c", COUNT, "{state}", "{end}"], "input": "none",
@@ -95,6 +99,22 @@ def test_waiting_job_runs_before_the_program_continues(fleet):
     fleet.start_worker()
     assert fleet.wait_end(first)["state"] == fleet.wait_end(second)["state"] == "completed"
     assert fleet.job(first)["attempts"][1]["started"] >= fleet.job(second)["finished"]
+
+
+def test_message_is_delayed_if_the_job_was_taken_over_before_its_pause(fleet, servers):
+    with contextlib.closing(Proxy(servers.redis_port)) as proxy, servers.amqp() as connection:
+        worker = fleet.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
+        job = fleet.submit("command", command="slow")
+        fleet.wait_state(job, "in-progress")
+        proxy.frozen = True  # or a renewal would report the takeover first
+        eventually(lambda: state_blobs(fleet, job))
+        time.sleep(0.2)
+        servers.store().hset(f"job:{job}", mapping={"fence": 1, "owner": "other", "copy": "other",
+                                                    "lease": int(time.time() + 60) * 1000})
+        proxy.frozen = False
+        channel = connection.channel()
+        eventually(lambda: channel.queue_declare("millrace.delay.32", passive=True).method.message_count)
+        assert len(worker.events("job-held")) == 1
 
 
 def test_exit_code_85_without_new_state_is_an_ordinary_failure(fleet):

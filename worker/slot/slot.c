@@ -176,6 +176,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         break;
     case STORE_STALE:
         s->claimed_ms = 0;
+        s->copy_reason = COPY_DELAY;
         break; /* from here it is a delivery like any other */
     default:
         break;
