@@ -51,8 +51,8 @@ find = function(filter, limit, chunk, score, last)
         end
     end
 
-    -- Adds jobs that have been pending since their creation. Jobs that returned to pending are in `listed:KIND`, and are
-    -- added there now if release 0.1.0 requeued them.
+    -- Adds jobs that have been pending since their creation. Jobs that returned to pending are in `listed:KIND`,
+    -- and are added there now if release 0.1.0 requeued them.
     local function add_pending(name, count)
         local jobs, ids = read_set('ix:' .. name, 0, count), {}
         for i, job in ipairs(jobs) do

@@ -18,8 +18,8 @@
 --   sealed:PARENT  hash number -> fence of the result that counts
 --   open:PARENT    set of the numbers that were released in this round and have no result yet
 --
--- A tile's id is derived from its parent, round and number, so recreating a tile gives the same id. `sealed:` and `group:`
--- have a TTL unless the parent is live and split.
+-- A tile's id is derived from its parent, round and number, so recreating a tile gives the same id.
+-- `sealed:` and `group:` have a TTL unless the parent is live and split.
 tiles = function()
     local t = {}
     tiles = function()
