@@ -128,7 +128,10 @@ static void on_queue_deleted(struct worker *w, int queue, const struct channel *
         channel_cancel(w, c);
         if (c->held && delivery_queue(w, c->held) == queue && !delivery_is_bundle(w, c->held)) {
             successor_rescue(w, c->held->msg, c->held->msg->epoch, 0);
-            channel_requeue(w, c); /* the queue may exist after all, and would keep the message unacked */
+            if (cancelled)
+                delivery_free(channel_take(c));
+            else
+                channel_requeue(w, c); /* the queue may exist after all, and would keep the message unacked */
         }
     }
     for (struct slot *s = w->slots; s; s = s->next)
