@@ -257,5 +257,5 @@ def test_invalid_url_is_rejected_at_once(url):
 
 
 def test_key_with_spaces_is_rejected_at_once():
-    with pytest.raises(ValueError, match="blanks"):
+    with pytest.raises(ValueError, match="whitespace"):
         millrace.Client(key="a b")
