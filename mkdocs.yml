@@ -14,44 +14,51 @@ nav:
       - start/client.md
       - start/glossary.md
   - Guide:
-      - guide/http.md
-      - guide/python.md
-      - guide/map.md
-      - guide/uploads.md
-      - guide/results.md
-      - guide/programs.md
-      - guide/commands.md
-      - guide/sending-files.md
-      - guide/output.md
-      - guide/checkpoints.md
-      - guide/groups.md
-      - guide/later.md
-      - guide/schedules.md
-      - guide/callbacks.md
-      - guide/place.md
-      - guide/matrix.md
-      - guide/verification.md
-      - guide/hash.md
-      - guide/image.md
+      - Submit:
+          - guide/http.md
+          - guide/python.md
+          - guide/map.md
+          - guide/uploads.md
+          - guide/results.md
+      - Your programs:
+          - guide/programs.md
+          - guide/commands.md
+          - guide/sending-files.md
+          - guide/output.md
+          - guide/checkpoints.md
+      - Many jobs:
+          - guide/groups.md
+          - guide/later.md
+          - guide/schedules.md
+          - guide/callbacks.md
+          - guide/place.md
+      - Built-in kinds:
+          - guide/matrix.md
+          - guide/verification.md
+          - guide/hash.md
+          - guide/image.md
   - Operate:
-      - operate/machines.md
-      - operate/kubernetes.md
-      - operate/scaling.md
-      - operate/scaling-settings.md
-      - operate/scaling-costs.md
-      - operate/aws.md
-      - operate/ec2.md
-      - operate/cicd.md
-      - operate/capacity.md
-      - operate/keys.md
-      - operate/tls.md
-      - operate/proxies.md
-      - operate/page.md
-      - operate/fleet.md
-      - operate/monitoring.md
-      - operate/logs.md
-      - operate/audit.md
-      - operate/failure-modes.md
+      - Deploy:
+          - operate/machines.md
+          - operate/kubernetes.md
+          - operate/scaling.md
+          - operate/scaling-settings.md
+          - operate/scaling-costs.md
+          - operate/aws.md
+          - operate/ec2.md
+          - operate/cicd.md
+          - operate/capacity.md
+      - Secure:
+          - operate/keys.md
+          - operate/tls.md
+          - operate/proxies.md
+      - Watch:
+          - operate/page.md
+          - operate/fleet.md
+          - operate/monitoring.md
+          - operate/logs.md
+          - operate/audit.md
+          - operate/failure-modes.md
   - Reference:
       - reference/guarantees.md
       - reference/limits.md
