@@ -22,11 +22,11 @@ struct linger_state {
 };
 
 /* Returns true if the waiting jobs should be published now. now_ms is monotonic. */
-bool linger_is_due(const struct linger_state *c, size_t waiting, int64_t now_ms);
+bool linger_is_due(const struct linger_state *l, size_t waiting, int64_t now_ms);
 
 /* Call these in order for each message of `count` jobs, also if the broker refuses the message. */
-void linger_sent(struct linger_state *c, size_t count);
-void linger_confirmed(struct linger_state *c, size_t count);
-void linger_answered(struct linger_state *c, size_t count, size_t waiting, int64_t now_ms);
+void linger_sent(struct linger_state *l, size_t count);
+void linger_confirmed(struct linger_state *l, size_t count);
+void linger_answered(struct linger_state *l, size_t count, size_t waiting, int64_t now_ms);
 
 #endif

@@ -10,9 +10,9 @@ void backup_start(struct gateway *gw);
 void backup_stop(struct gateway *gw);
 
 /* Reads the changes from the store, which must be up. In a new epoch it writes the copy back first. */
-void backup_update(struct backup *c);
+void backup_update(struct backup *b);
 
 /* Records one change. fields: as the store returned them; "" for a deleted schedule. */
-void backup_note(struct backup *c, const char *id, const char *fields);
+void backup_note(struct backup *b, const char *id, const char *fields);
 
 #endif

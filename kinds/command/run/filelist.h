@@ -20,17 +20,17 @@ struct filelist {
 
 /* Fills the list, which the caller frees with strings_free even after an error. ERR_COMMAND: a limit is exceeded, or an
  * entry is neither a file nor a folder. */
-enum err filelist_read(struct filelist *n, int folder) MUST_CHECK;
+enum err filelist_read(struct filelist *f, int folder) MUST_CHECK;
 
 /* Opens a listed file. ERR_COMMAND. *fd is owned; it is -1 if the file has vanished from a folder in use. */
-enum err filelist_open(const struct filelist *n, int folder, const char *path, int *fd, uint64_t *size,
+enum err filelist_open(const struct filelist *f, int folder, const char *path, int *fd, uint64_t *size,
                        bool *is_executable) MUST_CHECK;
 
 /* Passes `size` bytes of the file to put. ERR_IO: the file has shrunk. */
-enum err filelist_copy(const struct filelist *n, int fd, const char *path, uint64_t size, tar_put_fn *put,
+enum err filelist_copy(const struct filelist *f, int fd, const char *path, uint64_t size, tar_put_fn *put,
                        void *ctx) MUST_CHECK;
 
 /* Passes a tar of all listed files to put. */
-enum err filelist_archive(const struct filelist *n, int folder, tar_put_fn *put, void *ctx) MUST_CHECK;
+enum err filelist_archive(const struct filelist *f, int folder, tar_put_fn *put, void *ctx) MUST_CHECK;
 
 #endif

@@ -32,11 +32,11 @@ struct syscall_proxy {
 unsigned syscall_proxy_flags(void);
 
 /* Call before the program starts. ERR_DISK_FULL, ERR_IO. Call syscall_proxy_close even after an error. */
-enum err syscall_proxy_open(struct syscall_proxy *a, const struct folder *folder, struct fault *why) MUST_CHECK;
+enum err syscall_proxy_open(struct syscall_proxy *p, const struct folder *folder, struct fault *why) MUST_CHECK;
 
-/* Serves one call, after poll has reported these events of a->fd. */
-void syscall_proxy_serve(struct syscall_proxy *a, short events);
+/* Serves one call, after poll has reported these events of p->fd. */
+void syscall_proxy_serve(struct syscall_proxy *p, short events);
 
-void syscall_proxy_close(struct syscall_proxy *a);
+void syscall_proxy_close(struct syscall_proxy *p);
 
 #endif

@@ -16,14 +16,14 @@ struct npz;
 /* g is borrowed. */
 struct npz *npz_new(struct gather *g, int operand);
 
-enum err npz_feed(struct npz *z, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
+enum err npz_feed(struct npz *a, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 /* Returns the number of bytes decompressed so far. */
-uint64_t npz_unpacked(const struct npz *z);
+uint64_t npz_unpacked(const struct npz *a);
 
 /* Call at the end of the file; closes the operand. */
-enum err npz_end(struct npz *z, struct fault *why) MUST_CHECK;
+enum err npz_end(struct npz *a, struct fault *why) MUST_CHECK;
 
-void npz_free(struct npz *z); /* accepts NULL */
+void npz_free(struct npz *a); /* accepts NULL */
 
 #endif
