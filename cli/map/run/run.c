@@ -226,11 +226,11 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
     if (run.stop != RUN_LOCAL)
         commit(&run);
     leave_all(&run);
+    follow_free(&run); /* before any further request: the answer to a pending poll would read the freed slots */
+    blocked_free(&run);
     if ((run.stop == RUN_ALL || (run.stop == RUN_REFUSED && !run.has_begun)) && *config->state->group)
         follow_close(&run);
     fetched_end(&run);
-    follow_free(&run);
-    blocked_free(&run);
     progress_show(config->progress, mono_ms(), true);
     http_set_patience(config->http, 0, NULL, NULL);
     *has_begun = run.has_begun;
