@@ -122,15 +122,17 @@ static void fill_chart(struct chart *c, const char *lines, int64_t now_ms)
 /* Appends "name":[..] with one number for each interval. which: an index of fleet if kind < 0, else of values. */
 static void put_series(const struct chart *c, const char *name, int kind, int which, struct buf *out)
 {
+    bool is_counter = kind >= 0 && which >= GAUGE_COUNT;
+
     buf_printf(out, "\"%s\":[", name);
     for (int k = 1; k <= c->count; k++) {
         const struct interval *i = &c->intervals[k], *before = i - 1;
         int64_t                value = kind < 0 ? i->fleet[which] : i->values[kind][which];
 
         buf_text(out, k > 1 ? "," : "");
-        if (!i->entries || (which >= GAUGE_COUNT && !before->entries))
+        if (!i->entries || (is_counter && !before->entries))
             buf_text(out, "null");
-        else if (which >= GAUGE_COUNT) /* a counter goes back if Redis loses its last second */
+        else if (is_counter) /* a counter goes back if Redis loses its last second */
             buf_int(out, value > before->values[kind][which] ? value - before->values[kind][which] : 0);
         else if (value % i->entries)
             buf_printf(out, "%.1f", (double)value / i->entries);

@@ -44,6 +44,5 @@ void group_to_json(const char *prefix, const char *id, const struct store_group 
     if (*group->called)
         buf_printf(out, ",\"called\":%s", group->called);
     put_summary(group, out);
-    buf_printf(out, ",\"links\":{\"self\":\"%s/groups/%s\",\"ends\":\"%s/groups/%s/ends\"}}\n", prefix, id, prefix,
-               id);
+    buf_printf(out, ",\"links\":{\"self\":\"%s/groups/%s\",\"ends\":\"%s/groups/%s/ends\"}}\n", prefix, id, prefix, id);
 }

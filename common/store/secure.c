@@ -8,8 +8,9 @@
 
 #include "common/store/internal.h"
 
-#define RECORD_BYTES 16384 /* the largest TLS record; the rest of a half-read one would not make the socket readable   \
-                            */
+#define RECORD_BYTES                                                                                                   \
+    16384 /* the largest TLS record; the rest of a half-read one would not make the socket readable                    \
+           */
 
 /* Passes the parsed replies to their callbacks. hiredis exports this function but does not declare it publicly. */
 void redisProcessCallbacks(redisAsyncContext *ac);

@@ -69,8 +69,8 @@ enum err pipeline_standard(struct pipeline *p) MUST_CHECK;
 /* Whether the image has a profile for its kind of colours, gray or RGB. */
 bool pipeline_has_profile(const struct pipeline *p);
 
-/* The background in the image's own range, bands and profile; at most `most` numbers. Returns how many. */
-int pipeline_background(const struct pipeline *p, double *out, int most);
+/* The background in the image's own range, bands and profile; at most `max` numbers. Returns how many. */
+int pipeline_background(const struct pipeline *p, double *out, int max);
 
 /* Whether nobody has to know what black and white are: a TIFF can keep samples of any type then. */
 bool pipeline_keeps_samples(const struct pipeline *p);
