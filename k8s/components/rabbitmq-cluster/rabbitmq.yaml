@@ -43,7 +43,7 @@ spec:
       quorum_queue.continuous_membership_reconciliation.enabled = true
       quorum_queue.continuous_membership_reconciliation.target_group_size = 3
     advancedConfig: |
-      %% How often (ms) a quorum queue tells its length.
+      %% How often (ms) a quorum queue reports its length.
       [{rabbit, [{quorum_tick_interval, 1000},
                  %% How soon (ms) a delayed message is tried again if it expired while the broker was booting.
                  {dead_letter_worker_publisher_confirm_timeout, 5000}]}].
