@@ -11,11 +11,15 @@ add_library(page_files OBJECT page_files.c)
 add_library(glib_loaded INTERFACE)
 target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 
+# The tests' variants of the gateway link these too.
+add_library(gateway_libraries INTERFACE)
+target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob kind_specs
+    ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
 list(REMOVE_ITEM sources page/pack_page.c)
 add_executable(millrace-api ${sources} $<TARGET_OBJECTS:page_files>)
-target_link_libraries(millrace-api PRIVATE curl_loaded glib_loaded reclaim unbundle store broker blob kind_specs
-    ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+target_link_libraries(millrace-api PRIVATE gateway_libraries)
 install(TARGETS millrace-api RUNTIME)
 install_manual(millrace-api 8 --man)
 

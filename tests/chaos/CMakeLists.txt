@@ -1,7 +1,7 @@
 # Builds the gateway and the worker with fault points (common/faultpoint.h) into a separate folder.
 sources_of(millrace-api sources)
 add_executable(chaos-api ${sources} faultpoint.c)
-target_link_libraries(chaos-api PRIVATE glib_loaded reclaim unbundle store broker blob kind_specs ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+target_link_libraries(chaos-api PRIVATE gateway_libraries)
 sources_of(millrace-worker sources)
 add_executable(chaos-worker ${sources} faultpoint.c)
 target_link_libraries(chaos-worker PRIVATE worker_core reclaim unbundle broker store blob kind_specs ground PkgConfig::libuv m)
