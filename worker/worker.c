@@ -40,8 +40,8 @@ void worker_set_served(struct worker *w, int count)
         close(fd);
 }
 
-/* Trials take their time, and nothing else happens meanwhile: no slot has a job of the main program before that was
- * ready, and the leases of others last longer. */
+/* Measuring kernels blocks the event loop. That is safe: millrace-exec has no job before its first executor is ready,
+ * and the leases of other executors' jobs outlast the measurement. */
 bool worker_see_kernel(struct worker *w, const char *name)
 {
     if (w->has_seen_kernel)

@@ -6,9 +6,8 @@
 
 #include "common/buf.h"
 
-#define SPARE_SINGLES                                                                                                  \
-    10 /* prefetch channels beyond one per slot: the broker syncs once for acks that come together                     \
-        */
+/* Prefetch channels beyond one per slot: the broker syncs once for acks that arrive together. */
+#define SPARE_SINGLES 10
 
 void channels_open(struct worker *w, int get_count)
 {

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare transition
--- drain(epoch, id, fence, claimed, born[, why]): hands a job back without spending an attempt. why `paused`: the job
+-- drain(epoch, id, fence, claimed, born[, why]): requeues a job without spending an attempt. why `paused`: the job
 -- asked to continue from its checkpoint; it started in time, so its deadline is dropped. The fence stays, so that late
 -- calls of this owner are recognised. Not replayed: the requeued message finds its old claim and takes it over.
 local id = ARGV[2]
