@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Python functions on a real fleet, through millrace.Executor and joblib. Most tests run a script as a user would."""
+import contextlib
 import hashlib
 import json
 import pathlib
@@ -36,14 +37,19 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 @pytest.fixture
 def start(fleet, tmp_path):
-    """Returns a function that starts a script in tmp_path."""
+    """Returns a context manager that starts a script in tmp_path, and kills it if it outlives the block."""
     env = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
                       PYTHONDONTWRITEBYTECODE=1)
 
+    @contextlib.contextmanager
     def start(text, **more):
         (tmp_path / "script.py").write_text(text)
-        return subprocess.Popen([PYTHON, tmp_path / "script.py"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                text=True, env={**env, **more})
+        with subprocess.Popen([PYTHON, tmp_path / "script.py"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True, env={**env, **more}) as script:
+            try:
+                yield script
+            finally:
+                script.kill()
     return start
 
 
@@ -279,20 +285,81 @@ except RuntimeError as error:
 """) == "True True\nthis executor was shut down: make a new one\n"
 
 
+def jobs_in(fleet, *states):
+    return [job for state in states for job in fleet.call("GET", f"/jobs?state={state}").json()["jobs"]]
+
+
 def test_ctrl_c_cancels_running_jobs(start, fleet):
-    def jobs(state):
-        return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]
     with start("""
 import time
 from millrace import Executor
 with Executor() as fleet:
     list(fleet.map(time.sleep, [600] * 10))
 """) as script:
-        eventually(lambda: len(jobs("in-progress")) == 2, deadline=60, what="the first calls run")
+        eventually(lambda: len(jobs_in(fleet, "in-progress")) == 2, deadline=60, what="the first calls run")
         script.send_signal(signal.SIGINT)
         _, errors = script.communicate(timeout=120)
     assert errors.rstrip().endswith("KeyboardInterrupt")
-    eventually(lambda: not jobs("in-progress") and not jobs("pending"), what="no live job")
+    eventually(lambda: not jobs_in(fleet, "in-progress", "pending"), what="no live job")
+
+
+@pytest.mark.parametrize("wait", ["future.result()", "pass"], ids=["for a result", "for the shutdown"])
+def test_ctrl_c_that_interrupts_no_system_call_ends_a_wait(run, fleet, wait):
+    """Another thread takes the signal here. The effect is the same if it arrives just before the wait begins."""
+    assert run(f"""
+import signal, sys, threading, time, traceback
+from millrace import Executor
+
+def interrupt(main):
+    while not any(one.name in ("exception", "join") for one in traceback.extract_stack(sys._current_frames()[main])):
+        time.sleep(0.01)
+    signal.raise_signal(signal.SIGINT)
+
+try:
+    with Executor() as fleet:
+        future = fleet.submit(time.sleep, 600)
+        threading.Timer(0, interrupt, [threading.get_ident()]).start()
+        {wait}
+except KeyboardInterrupt:
+    print("interrupted")
+""") == "interrupted\n"
+    eventually(lambda: not jobs_in(fleet, "in-progress", "pending"), what="no live job")
+
+
+def test_ctrl_c_inside_threading_cancels_and_returns(run, fleet):
+    """The module `threading` is not safe against KeyboardInterrupt: it leaves locks held, or raises another error. The
+    script raises one at each place there where the interpreter checks for signals, one place per executor."""
+    output = run("""
+import sys, threading
+import millrace.executor
+
+millrace.executor.ABORT_SECONDS = millrace.executor.SIGNAL_SECONDS = 0.05  # only to shorten the test
+tried, waits = set(), 0
+
+def interrupt(frame, event, _):
+    global waits
+    if event in ("call", "c_return") and frame.f_code.co_filename == threading.__file__:
+        place = event, frame.f_lineno, frame.f_back.f_code.co_name
+        waits += event == "call" and (frame.f_code.co_name, place[2]) == ("wait", "exception")
+        if place not in tried or waits == 2:
+            tried.add(place)
+            raise KeyboardInterrupt
+
+while waits < 2:  # a second wait for the same result has no new places
+    waits = 0
+    try:
+        with millrace.Executor(delay="1h") as fleet:
+            fleet.submit(abs, 1)  # packs the program, which is slow under a profiler
+            sys.setprofile(interrupt)
+            list(fleet.map(abs, range(6)))
+    except KeyboardInterrupt:
+        pass
+    except RuntimeError as error:
+        assert isinstance(error.__context__, KeyboardInterrupt)
+print(len(tried))
+""")
+    assert int(output) > 20
+    eventually(lambda: not jobs_in(fleet, "pending", "retrying"), what="no live job")
 
 
 # ---- before anything is sent ------------------------------------------------------------------

@@ -10,6 +10,7 @@ from __future__ import annotations
 import atexit
 import concurrent.futures
 import functools
+import math
 import os
 import threading
 import time
@@ -35,6 +36,8 @@ CARRIERS_MIN, CARRIERS_MAX = 4, 500  # threads; the minimum gives an autoscaled 
 IDLE_SECONDS = 2  # an idle thread exits after this time, because joblib never shuts an executor down
 WAITING_BYTES = 512 * 1024 ** 2  # of pickled, unsent calls; above it, submit() blocks
 WAITING_SECONDS = 60  # limit for that: the threads may be in callbacks that need a lock of the submitting thread
+SIGNAL_SECONDS = 1  # longest single wait: a Ctrl-C just before it begins, or in another thread, does not interrupt it
+ABORT_SECONDS = 3  # how long abort() waits for the threads
 
 
 class Future(concurrent.futures.Future[T]):
@@ -48,6 +51,13 @@ class Future(concurrent.futures.Future[T]):
             finally:
                 del error, self  # the traceback would hold them in a cycle
         return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        end = math.inf if timeout is None else time.monotonic() + timeout
+        while (left := end - time.monotonic()) > SIGNAL_SECONDS:
+            with suppress(TimeoutError):
+                return super().exception(SIGNAL_SECONDS)
+        return super().exception(left)
 
 
 class Waiting(NamedTuple):
@@ -161,8 +171,9 @@ class Executor(concurrent.futures.Executor):
         if self._idle:
             self._changed.notify()
         elif len(self._threads) < min(max(AHEAD * self._slots.count + 1, CARRIERS_MIN), CARRIERS_MAX):
-            self._threads.append(threading.Thread(target=self._work, name="millrace", daemon=True))
-            self._threads[-1].start()
+            thread = threading.Thread(target=self._work, name="millrace", daemon=True)
+            thread.start()
+            self._threads.append(thread)
 
     def _work(self) -> None:
         while calls := self._next_calls():
@@ -195,7 +206,8 @@ class Executor(concurrent.futures.Executor):
 
     def _retire(self) -> None:
         """Removes the current thread. The last one closes the connections."""
-        self._threads.remove(threading.current_thread())
+        with suppress(ValueError):  # Ctrl-C interrupted _wake_thread before it listed this one
+            self._threads.remove(threading.current_thread())
         if not self._threads:
             self._delivery.disconnect()
 
@@ -275,14 +287,16 @@ class Executor(concurrent.futures.Executor):
             threads = self._threads
         if wait:
             for thread in threads:
-                thread.join()
+                while thread.is_alive():
+                    thread.join(SIGNAL_SECONDS)
             self._progress.close()
             self._delivery.close()
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+    def __exit__(self, kind: object, error: BaseException | None, *_: object) -> None:
         """After Ctrl-C, also cancels the running calls."""
-        if kind is KeyboardInterrupt:
+        if is_ctrl_c(error):
             self.abort()
+            return
         try:
             self.shutdown(wait=True)
         except KeyboardInterrupt:
@@ -290,10 +304,26 @@ class Executor(concurrent.futures.Executor):
             raise
 
     def abort(self) -> None:
-        """Shuts down, and cancels both queued and running calls."""
-        self.shutdown(wait=False, cancel_futures=True)
-        if os.getpid() == self._process:
-            self._delivery.cancel()
+        """Shuts down, and cancels both queued and running calls.
+
+        Ctrl-C can leave a lock of `threading` held, which blocks our threads for ever. So the caller's thread takes
+        none of their locks, and waits for them only briefly.
+        """
+        atexit.unregister(self.shutdown)
+        if os.getpid() != self._process:
+            return
+        self._is_closed = True
+        for waiting in list(self._calls):
+            waiting.future.cancel()
+        self._delivery.cancel()
+        cleanup = threading.Thread(target=self.shutdown, name="millrace", daemon=True)
+        cleanup.start()
+        cleanup.join(ABORT_SECONDS)
+
+
+def is_ctrl_c(error: BaseException | None) -> bool:
+    """Ctrl-C inside Condition.wait() can surface as the RuntimeError of releasing a lock that is not held."""
+    return isinstance(error.__context__ if type(error) is RuntimeError else error, KeyboardInterrupt)
 
 
 def _function_key(call: Call) -> Hashable:

@@ -18,7 +18,7 @@ from weakref import WeakSet
 import joblib
 from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
-from .executor import Executor, Future
+from .executor import Executor, Future, is_ctrl_c
 from .packing import Call, Series
 
 AHEAD = 20  # calls per slot that joblib dispatches before the first has finished
@@ -96,7 +96,7 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         """Cancels the remaining calls, after one has failed or the user has pressed Ctrl-C."""
         for future in list(self._futures):
             future.cancel()
-        if isinstance(sys.exception(), KeyboardInterrupt) and "_executor" in vars(self):
+        if is_ctrl_c(sys.exception()) and "_executor" in vars(self):
             self._executor.abort()  # or the program would wait for running jobs at exit
             del self._executor
 
