@@ -10,7 +10,7 @@ import time
 from fleet import process
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
-from fleet.supervisor import REPOSITORY, Supervisor, seconds_of
+from fleet.supervisor import BUILD, REPOSITORY, Supervisor, seconds_of
 
 DEFAULT_DATA = os.path.join(REPOSITORY, ".millrace")
 SERVERS_DOWN_SECONDS = 60  # beyond the grace of the workers
@@ -127,8 +127,7 @@ def _supervise(options, on_ready):
 
 def _tell_names(options, url):
     """What makes the clients and their gateway known to a shell; not for programs, which read the other lines."""
-    names = [("PATH", os.path.join(REPOSITORY, "build", "release")),
-             ("PYTHONPATH", os.path.join(REPOSITORY, "clients", "python"))]
+    names = [("PATH", BUILD), ("PYTHONPATH", os.path.join(REPOSITORY, "clients", "python"))]
     lines = [f'{name}="{path}${{{name}:+:${name}}}"' for name, path in names if os.path.isdir(path)]
     lines.append(f"MILLRACE_URL={url}")
     if options.tls:

@@ -21,7 +21,7 @@ import tempfile
 import time
 
 from fleet.process import die_with
-from fleet.supervisor import REPOSITORY
+from fleet.supervisor import BUILD, REPOSITORY
 
 A = [[1, 2, 3], [4, 5, 6]]
 B = [[0.5, -1], [2, 0.25], [-3, 7]]
@@ -186,7 +186,7 @@ def _send(url):
     with open(script, "w", encoding="utf-8") as file:
         file.write(COUNT)
     pages, output = os.path.join(REPOSITORY, "docs", "guide"), os.path.join(PICTURES, "words")
-    client = [os.path.join(REPOSITORY, "build", "release", "millrace"), "map"]
+    client = [os.path.join(BUILD, "millrace"), "map"]
     options = ["--include", "*.md", "--with", script, pages, output, "--", "python3", "count.py", "{in}", "{out}"]
     shown = [os.path.relpath(word) if os.path.isabs(word) else word for word in client + options]
     print("\n$ " + " ".join(f"'{word}'" if "*" in word else word for word in shown))
@@ -199,8 +199,7 @@ def _send(url):
 
 
 def _map_by(url, dataset, output, *options):
-    command = [os.path.join(REPOSITORY, "build", "release", "millrace"), "map", *options, dataset,
-               os.path.join(PICTURES, output)]
+    command = [os.path.join(BUILD, "millrace"), "map", *options, dataset, os.path.join(PICTURES, output)]
     print("\n$ " + " ".join(os.path.relpath(word) if os.path.isabs(word) else word for word in command))
     done = subprocess.run([*command, "--url", url], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
                           timeout=DEADLINE_SECONDS, check=False)

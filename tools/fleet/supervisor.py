@@ -30,6 +30,7 @@ from fleet.process import Program
 from fleet.servers import RabbitMQ, Redis, known_settings
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+BUILD = os.path.abspath(os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release")))
 TICK_SECONDS = 0.1
 SCALE_SECONDS = 0.5
 LOGS_SECONDS = 10
@@ -133,8 +134,7 @@ class Supervisor:
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
 
     def _binary(self, name):
-        build = os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release"))
-        path = os.path.join(os.path.abspath(build), name)
+        path = os.path.join(BUILD, name)
         if not os.access(path, os.X_OK):
             raise Refused(f"{path} is missing: build it first (./run does)")
         return path
