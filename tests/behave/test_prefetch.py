@@ -111,12 +111,22 @@ def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
 def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet, servers):
     """The worker publishes copies of its jobs. It must settle the originals too, or the broker keeps them unacked."""
     passive_declare = b"\0\x32\0\x0a\0\0\x0dmillrace.spin\x01"  # class, method, ticket, queue, flags
+    basic_ack = b"\0\x3c\0\x50"
+
+    def misname_queue(data):
+        return data.replace(passive_declare, passive_declare.replace(b"spin", b"none"))
+
+    def await_first_ack(data):
+        """A worker that never sees the queue would never consume it."""
+        if basic_ack in data:
+            proxy.edit_request = misname_queue
+        return data
     fleet.start_gateway()
     many = {"kind": "spin", "params": {"seconds": 0.002}, "array": "1-1000"}
     assert fleet.call("POST", "/jobs", data=json.dumps(many) + "\n").ok
     with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        proxy.edit_request = await_first_ack
         worker = fleet.start_worker(MILLRACE_KINDS="spin,hash", MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
-        proxy.edit_request = lambda data: data.replace(passive_declare, passive_declare.replace(b"spin", b"none"))
         eventually(lambda: len(worker.events("message-rescued")) >= 5, deadline=30)
         proxy.edit_request = lambda data: data
         eventually(lambda: fleet.stats()["jobs"]["completed"] == 1000, deadline=60)
