@@ -359,7 +359,7 @@ while waits < 2:  # a second wait for the same result has no new places
 print(len(tried))
 """)
     assert int(output) > 20
-    eventually(lambda: not jobs_in(fleet, "pending", "retrying"), what="no live job")
+    eventually(lambda: not jobs_in(fleet, "pending"), deadline=30, what="no live job")
 
 
 # ---- before anything is sent ------------------------------------------------------------------

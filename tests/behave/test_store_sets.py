@@ -249,6 +249,23 @@ def test_a_cancel_goes_in_batches(store, name):
     assert sorted(store.ends(name)[2]) == sorted(job.id for job in jobs)
 
 
+@pytest.mark.parametrize("is_deleted", [True, False], ids=["by a client", "by on_fail"])
+def test_a_member_that_is_accepted_after_the_cancel_is_cancelled_without_a_claim(store, is_deleted):
+    name = new_set_id(store)
+    store.call("group_make", name, "", DAY, "", 1)
+    first, late = make_pending(store, group=name), Job(store, group=name)
+    store.create(late)
+    if is_deleted:
+        store.close_set(name, 100)
+    else:
+        fail_for_good(store, first)
+    store.call("tasks", DAY, 0, f"cancel:{name}")
+    store.accept(late)
+    store.call("tasks", DAY, 0, f"cancel:{name}")
+    assert (store.state(late), store.view(name)["state"]) == ("cancelled", "ended")
+    assert store.r.zscore("works", f"cancel:{name}") is None
+
+
 def test_a_member_that_no_batch_reaches_is_cancelled_when_it_is_met(store, name):
     pending, running = make_pending(store, group=name), make_pending(store, group=name)
     lease = store.leased(running)
