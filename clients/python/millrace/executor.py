@@ -36,8 +36,8 @@ CARRIERS_MIN, CARRIERS_MAX = 4, 500  # threads; the minimum gives an autoscaled 
 IDLE_SECONDS = 2  # an idle thread exits after this time, because joblib never shuts an executor down
 WAITING_BYTES = 512 * 1024 ** 2  # of pickled, unsent calls; above it, submit() blocks
 WAITING_SECONDS = 60  # limit for that: the threads may be in callbacks that need a lock of the submitting thread
-SIGNAL_SECONDS = 1  # longest single wait: a Ctrl-C just before it begins, or in another thread, does not interrupt it
-ABORT_SECONDS = 3  # how long abort() waits for the threads
+SIGNAL_SECONDS = 1  # step of unlimited waits: a Ctrl-C just before a wait, or in another thread, does not end it
+ABORT_SECONDS = 3  # how long the cleanup after Ctrl-C may take
 
 
 class Future(concurrent.futures.Future[T]):
@@ -171,9 +171,8 @@ class Executor(concurrent.futures.Executor):
         if self._idle:
             self._changed.notify()
         elif len(self._threads) < min(max(AHEAD * self._slots.count + 1, CARRIERS_MIN), CARRIERS_MAX):
-            thread = threading.Thread(target=self._work, name="millrace", daemon=True)
-            thread.start()
-            self._threads.append(thread)
+            self._threads.append(threading.Thread(target=self._work, name="millrace", daemon=True))
+            self._threads[-1].start()
 
     def _work(self) -> None:
         while calls := self._next_calls():
@@ -206,8 +205,7 @@ class Executor(concurrent.futures.Executor):
 
     def _retire(self) -> None:
         """Removes the current thread. The last one closes the connections."""
-        with suppress(ValueError):  # Ctrl-C interrupted _wake_thread before it listed this one
-            self._threads.remove(threading.current_thread())
+        self._threads.remove(threading.current_thread())
         if not self._threads:
             self._delivery.disconnect()
 
@@ -295,30 +293,30 @@ class Executor(concurrent.futures.Executor):
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> None:
         """After Ctrl-C, also cancels the running calls."""
         if is_ctrl_c(error):
-            self.abort()
+            self._close_after_ctrl_c()
             return
         try:
             self.shutdown(wait=True)
         except KeyboardInterrupt:
-            self.abort()
+            self._close_after_ctrl_c()
             raise
 
-    def abort(self) -> None:
-        """Shuts down, and cancels both queued and running calls.
-
-        Ctrl-C can leave a lock of `threading` held, which blocks our threads for ever. So the caller's thread takes
-        none of their locks, and waits for them only briefly.
-        """
-        atexit.unregister(self.shutdown)
-        if os.getpid() != self._process:
-            return
-        self._is_closed = True
-        for waiting in list(self._calls):
-            waiting.future.cancel()
-        self._delivery.cancel()
+    def _close_after_ctrl_c(self) -> None:
+        """Ctrl-C can leave a lock of `threading` held, which blocks our threads, and so shutdown(), for ever."""
+        self.abort()
         cleanup = threading.Thread(target=self.shutdown, name="millrace", daemon=True)
         cleanup.start()
         cleanup.join(ABORT_SECONDS)
+
+    def abort(self) -> None:
+        """Stops accepting calls, and cancels both queued and running ones."""
+        atexit.unregister(self.shutdown)
+        if os.getpid() != self._process:
+            return
+        self._is_closed = True  # without the lock, which a blocked thread may hold
+        for waiting in list(self._calls):
+            waiting.future.cancel()
+        self._delivery.cancel()
 
 
 def is_ctrl_c(error: BaseException | None) -> bool:

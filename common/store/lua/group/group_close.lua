@@ -10,7 +10,7 @@ local group, retention, count = ARGV[2], ARGV[3], tonumber(ARGV[4])
 if not groups().close(group, count > 0, retention, ARGV[5] and ARGV[5] ~= ARGV[1]) then
     return 'gone'
 end
-if count > 0 and (transition.cancel_members(group, count, retention) or groups().has_submits(group)) then
+if count > 0 and transition.cancel_members(group, count, retention) then
     call('ZADD', 'works', clock() + HELD_MS, 'cancel:' .. group)
 elseif count > 0 then
     call('ZREM', 'works', 'cancel:' .. group)

@@ -51,14 +51,13 @@ groups = function()
         return tonumber(string.sub(group, 1, 8) .. string.sub(group, 10, 13), 16)
     end
 
-    -- Returns whether a member is being submitted.
-    function t.has_submits(group)
+    local function has_submits(group)
         return call('ZCOUNT', 'set-coming:' .. group, '(' .. string.format('%.0f', (clock())), '+inf') > 0
     end
 
     -- Returns whether no member is live or being submitted.
     local function is_empty(group)
-        return call('ZCARD', 'set-live:' .. group) == 0 and not t.has_submits(group)
+        return call('ZCARD', 'set-live:' .. group) == 0 and not has_submits(group)
     end
 
     -- Adds the group to `groups` if absent. Older releases do not, so their groups are added at their next use.
@@ -223,7 +222,7 @@ groups = function()
     -- last job examined, and the number of members seen.
 
     function t.can_grow(group)
-        return t.state(group) == 'open' or t.has_submits(group)
+        return t.state(group) == 'open' or has_submits(group)
     end
 
     -- Returns a member's score in `jobs`, even if it has left that set. noted: the score in its entry of set-ends:. The

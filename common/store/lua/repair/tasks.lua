@@ -8,14 +8,14 @@
 -- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
 --
 --   list          rebuilds listed:, which release 0.1.0 does not write: after an upgrade, and each minute while it runs
---   cancel:GROUP  cancels a group's live members, and those that are still being submitted
+--   cancel:GROUP  cancels a group's live members
 --   act:ID        a bulk operation (bulk.lua)
 --   look          checks jobs that wait for others, and publishes those that may start
 --   expire        fails jobs whose deadline has passed, unless claim.lua is first
 --
 -- Each call also renews or releases some records that are kept for other jobs (needs.lua). While more of those are due
 -- and there is no task, the id in the answer is `needed`.
-local HELD_MS, AGAIN_MS, SUBMIT_MS = 5000, 60000, 1000
+local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 500, 100, 100, 100, 1000
 local CHECK_STEP, NEEDED_STEP = 50, 100
 local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- limits for joining here; join.lua does the rest
@@ -86,16 +86,10 @@ end
 
 function steps.cancel(key, group)
     local s = call('HMGET', 'set:' .. group, 'stopped', 'deleted')
-    local has_more
     if s[1] and not s[2] then
-        has_more = cancel_stopped(key, group)
-    else
-        has_more = transition.cancel_members(group, CANCEL_STEP, ARGV[2])
+        return cancel_stopped(key, group)
     end
-    if not has_more and groups().has_submits(group) then -- a delayed job would stay pending until it is claimed
-        call('ZADD', 'works', now + SUBMIT_MS, 'cancel:' .. group)
-    end
-    return has_more
+    return transition.cancel_members(group, CANCEL_STEP, ARGV[2])
 end
 
 -- ---- bulk operations ----
