@@ -252,17 +252,18 @@ def test_a_cancel_goes_in_batches(store, name):
 @pytest.mark.parametrize("is_deleted", [True, False], ids=["by a client", "by on_fail"])
 def test_a_member_that_is_accepted_after_the_cancel_is_cancelled_without_a_claim(store, is_deleted):
     name = new_set_id(store)
-    store.call("group_make", name, "", DAY, "", 1)
-    first, late = make_pending(store, group=name), Job(store, group=name)
+    store.call("group_make", name, "", DAY, "", 0 if is_deleted else 1)
+    retried, late = make_pending(store, group=name), Job(store, group=name)
     store.create(late)
+    fail_for_good(store, retried)
     if is_deleted:
         store.close_set(name, 100)
-    else:
-        fail_for_good(store, first)
+    assert store.call("retry", retried.id)[0] == "ok"
     store.call("tasks", DAY, 0, f"cancel:{name}")
+    assert store.r.zscore("works", f"cancel:{name}") <= store.now() + 1000
     store.accept(late)
     store.call("tasks", DAY, 0, f"cancel:{name}")
-    assert (store.state(late), store.view(name)["state"]) == ("cancelled", "ended")
+    assert (store.state(late), store.state(retried)) == ("cancelled", "pending")
     assert store.r.zscore("works", f"cancel:{name}") is None
 
 

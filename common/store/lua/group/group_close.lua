@@ -15,5 +15,6 @@ if count > 0 and transition.cancel_members(group, count, retention) then
 elseif count > 0 then
     call('ZREM', 'works', 'cancel:' .. group)
     call('DEL', 'work:cancel:' .. group)
+    groups().cancel_again(group)
 end
 return groups().view(group, {'ok'}, retention)

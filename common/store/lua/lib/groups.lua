@@ -14,7 +14,7 @@
 --                  accepts members and counts as ended whenever none is live;
 --                  incomplete: the group was lost and then closed; members that had ended before are unknown;
 --                  watch, await: publish the next member's end, or the group's end;
---                  callback and its fields, as in a job; deleted: a client cancelled the group;
+--                  callback and its fields, as in a job; deleted: a client's cancel also ends retried members;
 --                  on-fail: cancel the group after so many failed members; stopped: that has happened;
 --                  began, finished: when the first member started and the last one ended; cpu (ms);
 --                  oldest: `created` of the first member, if a gateway's clock put it before the group's own time;
@@ -32,7 +32,7 @@
 -- set: and set-ends: have no TTL while members are live. After that a closed group lasts for the retention, and an open
 -- one for at least a day after its last use.
 groups = function()
-    local ENDS_MAX, OPEN_MS, COMING_MS = 1000000, 86400000, 60000
+    local ENDS_MAX, OPEN_MS, COMING_MS, CANCEL_AGAIN_MS = 1000000, 86400000, 60000, 1000
     local WALK_STEP = 500
     local t = {}
     groups = function()
@@ -448,6 +448,15 @@ groups = function()
         end
         notify(group, s[1], s[2], is_empty(group))
         return true
+    end
+
+    -- Call when a cancel has reached all live members. Schedules another pass if submits are in flight, because a
+    -- delayed job would stay pending until its claim. That pass spares the members that a client retries meanwhile.
+    function t.cancel_again(group)
+        if has_submits(group) then
+            call('HDEL', 'set:' .. group, 'deleted')
+            call('ZADD', 'works', clock() + CANCEL_AGAIN_MS, 'cancel:' .. group)
+        end
     end
 
     -- Appends what clients see to `answer`: state, name, created, accepted, pending, in-progress, retrying, completed,

@@ -8,7 +8,7 @@
 -- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
 --
 --   list          rebuilds listed:, which release 0.1.0 does not write: after an upgrade, and each minute while it runs
---   cancel:GROUP  cancels a group's live members
+--   cancel:GROUP  cancels a group's live members, and those that are still being submitted
 --   act:ID        a bulk operation (bulk.lua)
 --   look          checks jobs that wait for others, and publishes those that may start
 --   expire        fails jobs whose deadline has passed, unless claim.lua is first
@@ -69,8 +69,8 @@ end
 
 -- ---- cancel ----
 
--- A group that has stopped by itself spares the members that a client has retried since. `key` holds the cursor.
-local function cancel_stopped(key, group)
+-- Spares the members that a client has retried since the group was cancelled. `key` holds the cursor.
+local function cancel_unless_retried(key, group)
     local live, at = 'set-live:' .. group, call('HMGET', key, 'score', 'id')
     local rank = rare().rank_after(live, at[1], at[2])
     local members = call('ZRANGE', live, rank, rank + CANCEL_STEP - 1, 'WITHSCORES')
@@ -85,11 +85,16 @@ local function cancel_stopped(key, group)
 end
 
 function steps.cancel(key, group)
-    local s = call('HMGET', 'set:' .. group, 'stopped', 'deleted')
-    if s[1] and not s[2] then
-        return cancel_stopped(key, group)
+    local has_more
+    if call('HEXISTS', 'set:' .. group, 'deleted') == 1 then
+        has_more = transition.cancel_members(group, CANCEL_STEP, ARGV[2])
+    else
+        has_more = cancel_unless_retried(key, group)
     end
-    return transition.cancel_members(group, CANCEL_STEP, ARGV[2])
+    if not has_more then
+        groups().cancel_again(group)
+    end
+    return has_more
 end
 
 -- ---- bulk operations ----
