@@ -382,7 +382,7 @@ def test_failed_job_shows_its_error_as_text_and_can_be_retried(fleet, browser, c
     browser.click("button", "Retry")
     browser.click("dialog button", "Retry")
     browser.sees("The job is waiting again.")
-    eventually(lambda: fleet.job(job)["started"] > fleet.job(job)["queued"], what="a new attempt")
+    eventually(lambda: (seen := fleet.job(job)).get("started", "") > seen["queued"], what="a new attempt")
 
 
 # ---- results -----------------------------------------------------------------------------------------
