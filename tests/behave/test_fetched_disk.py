@@ -54,7 +54,9 @@ def five_products(fleet, **tiling):
 
 def count_evicted(fleet, jobs):
     """Returns how many results were evicted. Asserts that they are the oldest and that the others are intact."""
-    answers = [fleet.call("GET", f"/jobs/{job}/result", headers={"Accept": "application/x-npy"}) for job in jobs]
+    # Newest first: the gateway's periodic sweep may evict more, oldest first, between two of these requests.
+    answers = [fleet.call("GET", f"/jobs/{job}/result", headers={"Accept": "application/x-npy"})
+               for job in reversed(jobs)][::-1]
     gone = sum(answer.status_code == 410 for answer in answers)
     assert [len(answer.content) for answer in answers[gone:]] == [500_128] * (len(jobs) - gone)
     return gone
