@@ -2,7 +2,7 @@
 """./run bench [NAME] [--quick] [--type quorum|classic]: README.md says what each line means.
 
 ./run bench load is no benchmark of a part but a test of a whole fleet, with
-options of its own: load.py.
+options of its own: load.py. ./run bench python has its own too: calls/compare.py.
 """
 
 import argparse
@@ -21,6 +21,7 @@ from report import Report, note  # noqa: E402
 BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
            "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
            "why", "fair", "reactions", "simulation", "peers")
+WITH_OWN_OPTIONS = {"load": "load", "python": "calls.compare"}  # name: module
 
 
 class Options:
@@ -37,10 +38,11 @@ class Options:
 
 
 def main():
-    if sys.argv[1:2] == ["load"]:
-        return load()
+    if sys.argv[1:] and sys.argv[1] in WITH_OWN_OPTIONS:
+        return run_with_own_options(sys.argv[1])
     parser = argparse.ArgumentParser(prog="./run bench", description="Benchmarks as JSON lines; no name: all, quick.",
-                                     epilog="./run bench load --help: many clients against a whole fleet.")
+                                     epilog="./run bench load --help: many clients against a whole fleet. "
+                                            "./run bench python --help: Python calls beside Ray and Dask.")
     parser.add_argument("name", nargs="?", choices=BENCHES)
     parser.add_argument("--quick", action="store_true", help="one round instead of three")
     parser.add_argument("--type", choices=rig.QUEUE_TYPES, help="only this type of queue")
@@ -59,12 +61,11 @@ def main():
     return 1 if failures else 0
 
 
-def load():
-    import load as test
+def run_with_own_options(name):
     try:
-        return test.main(sys.argv[2:])
+        return importlib.import_module(WITH_OWN_OPTIONS[name]).main(sys.argv[2:])
     except (rig.Failed, Refused, OSError) as failed:
-        print(f"load: {failed}", file=sys.stderr)
+        print(f"{name}: {failed}", file=sys.stderr)
         return 2
 
 

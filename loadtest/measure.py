@@ -24,6 +24,10 @@ def children(pid):
     return found
 
 
+def descendants(pid):
+    return [each for child in children(pid) for each in (child, *descendants(child))]
+
+
 def own_cpu_seconds(pid):
     """User and system time of the process alone."""
     fields = _stat(pid)

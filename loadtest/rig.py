@@ -6,6 +6,7 @@ when the with-block ends; should this interpreter be killed, the processes die
 with it.
 """
 
+import hashlib
 import http.client
 import json
 import os
@@ -28,6 +29,7 @@ from fleet.servers import RabbitMQ, Redis, clean_environment  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release")))
 QUEUE_TYPES = ("quorum", "classic")
+PROGRAM_KEY = "bench"
 
 
 class Failed(Exception):
@@ -152,6 +154,17 @@ class Rig:
         self.workers.append(worker)
         self._wait_daemon(worker, lambda: os.path.exists(ready) and len(measure.children(worker.pid)) >= slots)
         return worker
+
+    def start_for_programs(self, python, slots):
+        """A gateway and a worker that run the programs of PROGRAM_KEY with this interpreter, NumPy preloaded."""
+        environments, keys = os.path.join(self.path, "environments.json"), os.path.join(self.path, "keys")
+        with open(environments, "w", encoding="utf-8") as file:
+            json.dump({"python3": {"interpreter": python, "modules": ["numpy"]}}, file)
+        with open(keys, "w", encoding="utf-8") as file:
+            file.write(f"bench:{hashlib.sha256(PROGRAM_KEY.encode()).hexdigest()}\n")
+        self.start_gateway(environments_file=environments, program_key_file=keys)
+        # spin is included because start_worker waits for an executor, and those of `run` start only with the first job.
+        self.start_worker(slots, environments_file=environments, kinds="run,spin")
 
     def _wait_daemon(self, process, is_ready):
         try:

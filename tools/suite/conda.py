@@ -19,12 +19,12 @@ def is_available() -> bool:
 
 
 @cache
-def install(package: str) -> Path:
-    """A new environment with the newest version of the package. Raises Unavailable."""
+def install(package: str, *more: str) -> Path:
+    """A new environment with the newest version of the package, and with `more` packages. Raises Unavailable."""
     prefix = HOME / package
     shutil.rmtree(prefix, ignore_errors=True)
     call(["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels",
-          "--channel", "conda-forge", package])
+          "--channel", "conda-forge", package, *more])
     return prefix
 
 
