@@ -17,6 +17,7 @@
 #include "api/fleet/history.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/workers.h"
+#include "api/groups/discard.h"
 #include "api/groups/group_list.h"
 #include "api/groups/groups.h"
 #include "api/groups/results.h"
@@ -292,8 +293,17 @@ const struct route gateway_routes[] = {
      .segment = GROUP,
      .params = PARAMS({"follow", "integer", 0, 1, .help = "1: the answer goes on until the group has ended."},
                       {"order", "text", .help = "`ended`, the default, or `submitted`."},
-                      {"after", "text", .help = "With order=submitted: the id of the last job that the client has."}),
+                      {"after", "text", .help = "With order=submitted: the id of the last job that the client has."},
+                      {"from", "integer", 0, NUMBER_MAX, .help = "`position` of the last line read; 0: the start."},
+                      {"inline", "integer", 0, NUMBER_MAX, .help = "A result of more bytes is left out."}),
      .answers = ANSWERS({200, CALL_LINES "JobResult|MissingResult"}, {200, "application/x-tar"}),
+     .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
+    {"DELETE", "/groups/*/results", &group_discard_handler, NULL, NULL, ACCESS_CHANGE_GROUP,
+     .help = "Deletes the results of some of a group's jobs.",
+     .segment = GROUP,
+     .params = PARAMS({"ids", "text", .help = "Up to 100 ids, with commas. Only completed jobs of the group count."},
+                      {"fetched", "integer", 0, 1, .help = "1: they are only marked, and stay until room is needed."}),
+     .answers = ANSWERS({204, NULL}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"GET", "/groups/*", &group_get_handler, NULL, NULL, ACCESS_SEE_GROUP,
      .help = "Gives a group, with the number of its jobs in each state.",

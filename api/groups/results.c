@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* results.c - streams the results of a group's jobs as JSON lines or a tar, in the order of their ends or submits.
  *
- *   ids of ended jobs, PAGE at a time -> record and result of each -> entries -> client
+ *   records and results of ended jobs, PAGE at a time -> entries -> client
+ *
+ * With follow=1, the store call that returns the last end so far also asks for a notice of the next one. The notice
+ * comes on another connection and may overtake the reply, so the stream listens before it asks.
  *
  * Only one page of entries is in memory, with their small results; blobs are read while they are sent. An expired job
  * gets a line, and so does a group that has lost jobs. In a tar such a line is the file ID.missing. */
@@ -13,8 +16,10 @@
 
 #include "api/auth/admit.h"
 #include "api/gateway.h"
+#include "api/groups/tar.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "api/reply/longpoll.h"
 #include "api/results/pieces.h"
 #include "api/results/result.h"
 #include "common/base64.h"
@@ -23,9 +28,10 @@
 
 #define PAGE 32
 #define ENDS_MAX 1000000        /* as in common/store/lua/lib/groups.lua */
-#define POLL_MS 250             /* with follow=1 */
+#define FALLBACK_MS 2000        /* between store calls with follow=1, in case a notice is lost */
+#define ORDERED_POLL_MS 250     /* most ends are not the next in submit order, so that order takes no notices */
+#define SILENCE_MS 10000        /* before an empty line */
 #define BASE64_BYTES (48 << 10) /* per read; a multiple of 3 */
-#define TAR_BYTES 512           /* of a block */
 
 #define EXPIRED                                                                                                        \
     "the record and the result of this job are no longer kept: they were deleted, or are older than "                  \
@@ -33,6 +39,9 @@
 #define INCOMPLETE                                                                                                     \
     "this group may have had more jobs: Redis lost its data, or they expired long ago. "                               \
     "Compare the ids with those that you submitted, and submit the others again"
+#define FORGOTTEN                                                                                                      \
+    "the group no longer remembers some ends that followed this position, because too many jobs have ended since. "    \
+    "Ask for the jobs that you still wait for by their ids"
 #define UNREADABLE                                                                                                     \
     "the job has completed, but its result is lost or this gateway cannot read it. Try again, or submit it again"
 
@@ -45,6 +54,7 @@ struct page_entry {
     const struct rendering *form;
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
+    int64_t                 position; /* from which a client continues after this entry */
     const char             *detail; /* reported if there is no result; NULL if the client knows why */
 };
 
@@ -58,7 +68,13 @@ struct results {
     bool              is_ordered; /* by submit time; then cursor is used, not after */
     char              cursor[STORE_CURSOR_BYTES];
     int64_t           after; /* position of the last end that was read */
-    struct page_entry page[PAGE];
+    bool              has_positions; /* the request has from= */
+    int64_t           inline_max;    /* bytes of the largest result that is sent */
+    struct waiter    *listener;      /* owned */
+    bool              is_caught_up;  /* the last page had all ends so far */
+    bool              has_news;      /* a notice came after the last page was requested */
+    int64_t           sent_ms;       /* mono: when the client last got bytes */
+    struct page_entry page[PAGE + 1]; /* with a line that reports forgotten ends */
     int               count, pending, current; /* entries; store calls or timer; the entry being sent */
     bool              has_repeats;             /* some job has more than one end */
     bool              is_continued;            /* the request has after=ID */
@@ -91,6 +107,7 @@ static void unref(struct results *s)
     if (s->stream)
         s->page[s->current].form->close(s->stream);
     free_page(s);
+    longpoll_listener_free(s->listener);
     tdestroy(s->seen, free);
     buf_free(&s->out);
     ticker_close(&s->ticker);
@@ -186,14 +203,19 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     if (kind < 0) /* a kind of a newer version */
         return;
     e->pieces = result_pieces(e->results->gw, reply);
+    if (e->pieces && record->result_bytes > e->results->inline_max) {
+        buf_printf(&e->head, ",\"bytes\":%lld", (long long)record->result_bytes);
+        pieces_free(e->pieces);
+        e->pieces = NULL;
+        e->detail = NULL;
+    }
     e->form = choose_form(kinds[kind], e->results->is_tar);
     snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
 }
 
-static void on_result(void *ctx, const struct store_reply *reply)
+static void fill_entry(struct page_entry *e, const struct store_reply *reply)
 {
-    struct page_entry *e = ctx;
-    struct results    *s = e->results;
+    struct results *s = e->results;
 
     if (reply->answer == STORE_GONE) {
         if (s->is_ordered || !s->has_repeats || !is_repeat(s, e->id, 0))
@@ -203,52 +225,64 @@ static void on_result(void *ctx, const struct store_reply *reply)
     } else if (job_state_is_terminal(reply->record->state) && !was_sent(s, reply->record)) { /* a retry ends later */
         put_ended(e, reply);
     }
-    wait_end(s);
 }
 
-static void request_page(struct results *s);
-
-static void on_poll(void *ctx)
+static struct page_entry *add_entry(struct results *s, const char *id)
 {
-    request_page(ctx);
-    wait_end(ctx);
+    struct page_entry *e = &s->page[s->count++];
+
+    *e = (struct page_entry){.results = s, .position = s->after};
+    snprintf(e->id, sizeof e->id, "%s", id);
+    return e;
+}
+
+static void on_result(void *ctx, const struct store_reply *reply)
+{
+    struct page_entry *e = ctx;
+
+    fill_entry(e, reply);
+    wait_end(e->results);
 }
 
 static void request_result(struct results *s, const char *id)
 {
-    struct page_entry *e = &s->page[s->count++];
+    struct page_entry *e = add_entry(s, id);
 
-    *e = (struct page_entry){.results = s};
-    snprintf(e->id, sizeof e->id, "%s", id);
     s->lines++;
     wait_begin(s);
     store_result(s->gw->store, e->id, false, on_result, e);
 }
 
-/* must_wait: no further job has ended yet. */
-static void end_page(struct results *s, const struct store_reply *reply, bool must_wait)
+static void end_page(struct results *s, const struct store_reply *reply)
 {
-    if (reply->answer != STORE_OK || (must_wait && s->gw->is_stopping) ||
-        (s->request && request_has_lost_key(s->request))) {
+    if (reply->answer != STORE_OK || (s->request && request_has_lost_key(s->request)))
         s->is_broken = true;
-    } else if (must_wait && s->request) {
-        wait_begin(s);
-        ticker_after(&s->ticker, POLL_MS, on_poll);
-    }
     wait_end(s);
+}
+
+static void add_end(struct results *s, const struct store_end *end)
+{
+    struct page_entry *e;
+
+    s->after = end->position;
+    s->lines++;
+    e = add_entry(s, end->id);
+    fill_entry(e, &end->job);
+    if (s->has_positions && end->has_output && e->head.len)
+        buf_text(&e->head, ",\"output\":true");
 }
 
 static void on_ends(void *ctx, const struct store_reply *reply)
 {
     struct results *s = ctx;
 
-    s->is_last =
-        reply->answer == STORE_OK && !reply->record_count && (!s->is_following || reply->group->state == GROUP_ENDED);
-    if (reply->record_count)
-        s->after = reply->position;
-    for (size_t i = 0; i < reply->record_count; i++)
-        request_result(s, reply->records[i].id);
-    end_page(s, reply, !reply->record_count && !s->is_last);
+    s->is_caught_up = reply->answer == STORE_OK && reply->end_count < PAGE;
+    s->is_last = s->is_caught_up && (!s->is_following || reply->group->state == GROUP_ENDED);
+    if (s->has_positions && reply->has_forgotten)
+        put_missing(add_entry(s, s->id), "incomplete", FORGOTTEN);
+    for (size_t i = 0; i < reply->end_count; i++)
+        add_end(s, &reply->ends[i]);
+    end_page(s, reply);
 }
 
 static void on_ordered(void *ctx, const struct store_reply *reply)
@@ -261,16 +295,50 @@ static void on_ordered(void *ctx, const struct store_reply *reply)
     }
     for (size_t i = 1; i < reply->item_count; i++)
         request_result(s, reply->items[i].id);
-    end_page(s, reply, reply->item_count == 1 && !strcmp(reply->items->id, "wait"));
+    s->is_caught_up = reply->item_count == 1 && !strcmp(reply->items->id, "wait");
+    end_page(s, reply);
 }
 
 static void request_page(struct results *s)
 {
+    s->has_news = false;
     wait_begin(s);
+    if (s->is_following && !s->is_ordered)
+        longpoll_listen(s->listener);
     if (s->is_ordered)
         store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
     else
-        store_group_ends(s->gw->store, s->id, s->after, PAGE, false, on_ends, s);
+        store_group_results(s->gw->store, s->id, s->after, PAGE, s->is_following, on_ends, s);
+}
+
+static void on_poll(void *ctx)
+{
+    struct results *s = ctx;
+
+    if (s->has_positions && mono_ms() - s->sent_ms >= SILENCE_MS)
+        buf_text(&s->out, "\n");
+    request_page(s);
+    wait_end(s);
+}
+
+static void on_news(void *ctx)
+{
+    struct results *s = ctx;
+
+    s->has_news = true;
+    if (ticker_is_scheduled(&s->ticker)) {
+        ticker_cancel(&s->ticker);
+        on_poll(s);
+    }
+}
+
+static void wait_for_news(struct results *s)
+{
+    s->is_broken = s->gw->is_stopping;
+    if (s->is_broken)
+        return;
+    wait_begin(s);
+    ticker_after(&s->ticker, s->is_ordered ? ORDERED_POLL_MS : FALLBACK_MS, on_poll);
 }
 
 static int64_t count_ended(const struct store_group *group)
@@ -286,19 +354,18 @@ static bool has_lost_ends(const struct store_group *group)
 
 static bool has_missing_jobs(const struct results *s, const struct store_group *group)
 {
-    return group->is_incomplete ||
-           (has_lost_ends(group) && !s->is_continued && s->lines < (s->is_following ? count_ended(group) : s->ended));
+    if (group->is_incomplete || s->is_continued || s->has_positions)
+        return group->is_incomplete;
+    return has_lost_ends(group) && s->lines < (s->is_following ? count_ended(group) : s->ended);
 }
 
 static void on_checked(void *ctx, const struct store_reply *reply)
 {
     struct results *s = ctx;
 
-    if (reply->answer == STORE_OK && has_missing_jobs(s, reply->group)) {
-        memcpy(s->page->id, s->id, JOB_ID_BYTES);
-        put_missing(&s->page[s->count++], "incomplete", INCOMPLETE);
-    }
-    end_page(s, reply, false);
+    if (reply->answer == STORE_OK && has_missing_jobs(s, reply->group))
+        put_missing(add_entry(s, s->id), "incomplete", INCOMPLETE);
+    end_page(s, reply);
 }
 
 /* After the last job: Redis may have lost the group while the response was sent. */
@@ -310,47 +377,6 @@ static void check_for_missing_jobs(struct results *s)
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
-
-static void put_octal(char *field, size_t size, uint64_t value)
-{
-    for (size_t i = size - 1; i-- > 0; value /= 8)
-        field[i] = (char)('0' + value % 8);
-}
-
-/* Writes a POSIX ustar header. A size of 8 GiB or more is written in binary, as GNU tar does. */
-static void put_tar_header(struct buf *out, const char *name, uint64_t size, int64_t time_s)
-{
-    char    *head = buf_reserve(out, TAR_BYTES);
-    unsigned sum = 0;
-
-    memset(head, 0, TAR_BYTES);
-    snprintf(head, 100, "%s", name);
-    put_octal(head + 100, 8, 0644);
-    put_octal(head + 108, 8, 0);
-    put_octal(head + 116, 8, 0);
-    if (size >> 33) {
-        head[124] = (char)0x80;
-        for (int i = 0; i < 8; i++)
-            head[135 - i] = (char)(size >> 8 * i);
-    } else {
-        put_octal(head + 124, 12, size);
-    }
-    put_octal(head + 136, 12, (uint64_t)time_s);
-    head[156] = '0';
-    strcpy(head + 257, "ustar"); /* and version 00 */
-    head[263] = head[264] = '0';
-    memset(head + 148, ' ', 8);
-    for (int i = 0; i < TAR_BYTES; i++)
-        sum += (unsigned char)head[i];
-    put_octal(head + 148, 7, sum);
-    out->len += TAR_BYTES;
-}
-
-static void put_zeros(struct buf *out, size_t len)
-{
-    memset(buf_reserve(out, len), 0, len);
-    out->len += len;
-}
 
 static bool is_json(const struct page_entry *e) { return !strcmp(e->type, "application/json"); }
 
@@ -370,9 +396,9 @@ static void put_missing_file(struct buf *out, const struct page_entry *e)
 
     snprintf(name, sizeof name, "%s.missing", e->id);
     put_bare_line(&line, e);
-    put_tar_header(out, name, line.len, e->finished_ms / 1000);
+    tar_put_header(out, name, line.len, e->finished_ms / 1000);
     buf_append(out, line.data, line.len);
-    put_zeros(out, -line.len % TAR_BYTES);
+    tar_put_padding(out, line.len);
     buf_free(&line);
 }
 
@@ -381,10 +407,12 @@ static void begin_entry(struct results *s, struct page_entry *e)
     struct fault why;
 
     s->read = 0;
+    if (s->has_positions && e->head.len)
+        buf_printf(&e->head, ",\"position\":%lld", (long long)e->position);
     if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
         s->stream = NULL;
     if (s->stream && s->is_tar) {
-        put_tar_header(&s->out, e->id, s->size, e->finished_ms / 1000);
+        tar_put_header(&s->out, e->id, s->size, e->finished_ms / 1000);
     } else if (s->stream) {
         buf_append(&s->out, e->head.data, e->head.len);
         buf_text(&s->out, is_json(e) ? ",\"result\":" : ",\"base64\":\"");
@@ -401,7 +429,7 @@ static void end_entry(struct results *s, struct page_entry *e)
         e->form->close(s->stream);
         s->stream = NULL;
         if (s->is_tar)
-            put_zeros(&s->out, (size_t)(-s->read % TAR_BYTES));
+            tar_put_padding(&s->out, s->read);
         else
             buf_text(&s->out, is_json(e) ? "}\n" : "\"}\n");
     }
@@ -438,7 +466,7 @@ static int64_t read_result(struct results *s, const struct page_entry *e)
 static void end_answer(struct results *s)
 {
     if (s->is_tar && !s->is_finished)
-        put_zeros(&s->out, (size_t)2 * TAR_BYTES);
+        tar_put_end(&s->out);
     s->is_finished = true;
 }
 
@@ -452,7 +480,9 @@ static bool produce(struct results *s)
         return false;
     if (s->current == s->count) {
         free_page(s);
-        if (!s->is_last)
+        if (!s->is_last && s->is_caught_up && !s->has_news)
+            wait_for_news(s);
+        else if (!s->is_last)
             request_page(s);
         else if (!s->is_checked)
             check_for_missing_jobs(s);
@@ -488,6 +518,7 @@ static int64_t source_read(void *ctx, uint64_t offset, char *out, size_t len)
     len = len < s->out.len - s->sent ? len : s->out.len - s->sent;
     memcpy(out, s->out.data + s->sent, len);
     s->sent += len;
+    s->sent_ms = mono_ms();
     return (int64_t)len;
 }
 
@@ -513,8 +544,10 @@ static void on_group(void *ctx, const struct store_reply *reply)
         if (!s->is_continued) {
             s->ended = count_ended(reply->group);
             s->has_repeats = reply->group->ends > s->ended;
-            s->is_ordered = s->is_ordered || has_lost_ends(reply->group);
+            s->is_ordered = s->is_ordered || (!s->has_positions && has_lost_ends(reply->group));
         }
+        if (s->has_positions && s->is_following) /* libmicrohttpd holds the headers back until the body begins */
+            buf_text(&s->out, "\n");
         s->refs++;
         request_answer_stream(r, 200, s->is_tar ? "application/x-tar" : "application/x-ndjson", -1, &source);
     }
@@ -543,6 +576,20 @@ static enum err read_order(struct request *r, struct results *s, struct fault *w
     return ERR_OK;
 }
 
+static enum err read_line_options(struct request *r, struct results *s, struct fault *why)
+{
+    s->has_positions = request_query(r, "from");
+    if (query_number(r, "from", &s->after, why) || query_number(r, "inline", &s->inline_max, why))
+        return why->err;
+    if (!request_query(r, "inline"))
+        s->inline_max = INT64_MAX;
+    if (s->has_positions && s->is_ordered)
+        return fault_set(why, ERR_PARAM, "from is a position in the order of ends; with order=submitted use after");
+    if (s->is_tar && (s->has_positions || request_query(r, "inline")))
+        return fault_set(why, ERR_PARAM, "from and inline are for JSON lines; leave them out to get a tar");
+    return ERR_OK;
+}
+
 static void results_end(struct request *r)
 {
     struct results *s = request_state(r);
@@ -551,14 +598,15 @@ static void results_end(struct request *r)
     struct fault    why;
     enum err        e = query_only(r, &why);
 
+    s->is_tar = accept && strstr(accept, "application/x-tar");
     if (!e && !query_id(request_segment(r), s->id))
         e = fault_set(&why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
-    if (e || query_number(r, "follow", &follow, &why) || read_order(r, s, &why)) {
+    if (e || query_number(r, "follow", &follow, &why) || read_order(r, s, &why) || read_line_options(r, s, &why)) {
         request_fail_why(r, &why);
         return;
     }
     s->is_following = follow;
-    s->is_tar = accept && strstr(accept, "application/x-tar");
+    s->listener = longpoll_listener_new(s->gw, s->id, on_news, s);
     s->is_continued = *s->cursor;
     if (s->is_continued)
         store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);

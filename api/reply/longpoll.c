@@ -34,6 +34,8 @@ struct waiter {
     struct request        *request;
     int64_t                until_ms; /* mono; 0: answers with what there is */
     struct ticker ticker;    /* active while it waits */
+    void (*on_news)(void *ctx); /* of a listener, which has no poll, request or ticker */
+    void *ctx;
 };
 
 struct longpolls {
@@ -144,7 +146,10 @@ static void wake_list(struct waiter *w, const struct store_reply *reply, bool is
 {
     for (struct waiter *next; w; w = next) {
         next = w->same;
-        wake(w, reply, is_last);
+        if (w->on_news)
+            w->on_news(w->ctx);
+        else
+            wake(w, reply, is_last);
     }
 }
 
@@ -173,6 +178,30 @@ void longpolls_ended(struct longpolls *set, const char *id, const struct store_r
 }
 
 void longpolls_finish(struct gateway *gw) { wake_all(gw->longpolls, true); }
+
+/* ---- listeners ----------------------------------------------------------------- */
+
+struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, void (*fn)(void *ctx), void *ctx)
+{
+    struct waiter *w = xcalloc(1, sizeof *w);
+
+    *w = (struct waiter){.set = gw->longpolls, .on_news = fn, .ctx = ctx};
+    memcpy(w->id, id, JOB_ID_BYTES);
+    return w;
+}
+
+void longpoll_listen(struct waiter *listener)
+{
+    if (!listener->is_in_tree && !listener->set->gw->is_stopping)
+        insert(listener);
+}
+
+void longpoll_listener_free(struct waiter *listener)
+{
+    if (listener)
+        leave(listener);
+    free(listener);
+}
 
 /* ---- one call ------------------------------------------------------------------ */
 

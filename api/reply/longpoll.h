@@ -8,6 +8,7 @@
 struct gateway;
 struct longpolls;
 struct request;
+struct waiter;
 
 /* How one route waits. A request ends with one call of answer or answer_gone, or with an error if the store fails. */
 struct longpoll {
@@ -23,6 +24,12 @@ struct longpoll {
 /* Call longpoll_start from a handler's end, and use longpoll_gone as the handler's gone. */
 void longpoll_start(struct request *r, const char *id, const struct longpoll *poll);
 void longpoll_gone(struct request *r);
+
+/* For a response that reads the store itself. After longpoll_listen, fn is called once: at the next event of id, when
+ * events may have been missed, or when the gateway stops. The listener is owned; longpoll_listener_free accepts NULL. */
+struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, void (*fn)(void *ctx), void *ctx);
+void           longpoll_listen(struct waiter *listener);
+void           longpoll_listener_free(struct waiter *listener);
 
 void longpolls_start(struct gateway *gw);
 void longpolls_finish(struct gateway *gw); /* answers all waiting requests; may be repeated */

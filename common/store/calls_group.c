@@ -37,15 +37,38 @@ void store_group_get(struct store *s, const char *id, bool watch, store_fn *fn, 
     call_run(c);
 }
 
-void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
-                      void *ctx)
+static void read_ends(struct call *c, int64_t after, int64_t count, bool watch)
 {
-    struct call *c = call_about(s, SCRIPT_group_ends, id, fn, ctx);
-
-    call_int(c, s->config.retention_ms);
+    call_int(c, c->store->config.retention_ms);
     call_int(c, after);
     call_int(c, count);
     call_int(c, watch);
+    call_run(c);
+}
+
+void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
+                      void *ctx)
+{
+    read_ends(call_about(s, SCRIPT_group_ends, id, fn, ctx), after, count, watch);
+}
+
+void store_group_results(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
+                         void *ctx)
+{
+    read_ends(call_about(s, SCRIPT_group_results, id, fn, ctx), after, count, watch);
+}
+
+void store_group_discard(struct store *s, const char *id, const struct store_discard *what, store_fn *fn, void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_group_discard, id, fn, ctx);
+
+    call_text(c, what->sender ? what->sender : "");
+    if (what->is_fetched)
+        call_int(c, s->config.fetched_max);
+    else
+        call_text(c, "");
+    for (size_t i = 0; i < what->count; i++)
+        call_text(c, what->ids + i * JOB_ID_BYTES);
     call_run(c);
 }
 

@@ -130,6 +130,8 @@ struct reply_parts {
     struct record      *records; /* owned */
     struct store_group *groups;  /* owned */
     struct store_item  *items;   /* owned */
+    struct store_end   *ends;    /* owned */
+    struct reply_parts *members; /* owned: one for each of ends */
     int64_t            *fences;  /* owned */
     int64_t             started_ms, until_ms;
     int64_t             losses;     /* RUN: as in the lease */

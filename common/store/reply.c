@@ -358,6 +358,33 @@ static bool read_ends(const redisReply *r, struct reply_parts *out)
     return r->elements % 2 && out->reply.position >= 0 && read_group_state(r, &out->group) && read_records(r, 3, out);
 }
 
+static bool read_end(const redisReply *r, struct reply_parts *member, struct store_end *end)
+{
+    if (r->type != REDIS_REPLY_ARRAY || r->elements != 5 || !text_at(r, 0))
+        return false;
+    if (r->element[1]->type == REDIS_REPLY_NIL)
+        member->reply.answer = STORE_GONE;
+    else if (!read_job(text_at(r, 0), r, member))
+        return false;
+    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, member->reply};
+    return true;
+}
+
+static bool read_group_results(const redisReply *r, struct reply_parts *out)
+{
+    size_t count = r->elements < 3 ? 0 : r->elements - 3;
+
+    out->reply.group = &out->group;
+    out->reply.has_forgotten = integer_at(r, 2) == 1;
+    out->reply.ends = out->ends = xcalloc(count, sizeof *out->ends);
+    out->members = xcalloc(count, sizeof *out->members);
+    out->reply.end_count = count;
+    for (size_t i = 0; i < count; i++)
+        if (!read_end(r->element[3 + i], &out->members[i], &out->ends[i]))
+            return false;
+    return read_group_state(r, &out->group);
+}
+
 static bool read_list(const redisReply *r, struct reply_parts *out)
 {
     size_t count;
@@ -469,6 +496,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         return read_group(r, out);
     case SCRIPT_group_ends:
         return read_ends(r, out);
+    case SCRIPT_group_results:
+        return read_group_results(r, out);
     case SCRIPT_group_list:
         return read_group_list(r, out);
     case SCRIPT_group_states:
@@ -525,6 +554,10 @@ bool reply_read_notice(const char *id, const redisReply *r, struct reply_parts *
 
 void reply_free(struct reply_parts *parts)
 {
+    for (size_t i = 0; i < parts->reply.end_count; i++)
+        free(parts->members[i].fences);
+    free(parts->members);
+    free(parts->ends);
     free(parts->items);
     free(parts->records);
     free(parts->groups);

@@ -104,6 +104,7 @@ struct store_reply {
     bool        is_paused;    /* LATER: only because the job's kind is paused */
     bool        is_limited;   /* LATER: the sender is at its slot limit */
     bool        is_other_tiling; /* split: the job already has another tiling */
+    bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */
     bool        has_no_output;      /* output_read: the job's worker sends no output */
     int64_t     now_ms;       /* the store's clock */
     int64_t     paused_ms;    /* since when the kind is paused; 0: it is not */
@@ -117,11 +118,21 @@ struct store_reply {
     const struct record      *record, *records;
     const struct store_group *group, *groups;
     const struct store_bulk  *bulk;
+    const struct store_end   *ends;
     const int64_t            *fences; /* of the results of a job's tiles, by tile number */
     struct store_item        *items;
     const void               *data;
-    size_t                    record_count, group_count, fence_count, item_count, data_len;
+    size_t                    record_count, group_count, end_count, fence_count, item_count, data_len;
 };
+
+/* One end of a group's member. */
+struct store_end {
+    const char        *id;
+    int64_t            position;
+    bool               has_output; /* the job has printed something */
+    struct store_reply job;        /* as from store_result */
+};
+
 typedef void store_fn(void *ctx, const struct store_reply *reply);
 
 /* Each may be NULL. Without `ended` and `outbox` the store subscribes to nothing. */

@@ -142,6 +142,20 @@ void store_group_list(struct store *s, int64_t count, int64_t after, const char 
 void store_group_ends(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
                       void *ctx);
 
+/* The same with results: OK with group (only its state), ends and has_forgotten; GONE. watch: asks for the event
+ * `group` if there are fewer than count ends. */
+void store_group_results(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
+                         void *ctx);
+
+/* store_discard or store_mark_fetched for those of the jobs that are completed members of the group. OK, GONE. */
+struct store_discard {
+    const char *ids; /* count ids of JOB_ID_BYTES each, borrowed */
+    size_t      count;
+    const char *sender; /* only this sender's jobs; NULL: all */
+    bool        is_fetched;
+};
+void store_group_discard(struct store *s, const char *id, const struct store_discard *what, store_fn *fn, void *ctx);
+
 #define STORE_CURSOR_BYTES 96 /* of the next two calls, with the NUL */
 
 /* Up to count ended members in submit order, expired ones included (group_order.lua). Answers OK with items: how the

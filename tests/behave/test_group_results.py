@@ -164,6 +164,70 @@ def test_results_are_complete_after_the_stream_of_ends_was_trimmed(working_fleet
     assert [line["id"] for line in results(fleet, group)] == jobs
 
 
+def test_a_stream_with_positions_asks_for_notices_and_survives_a_lost_one(working_fleet):
+    fleet = working_fleet
+    group, store = create_group(fleet), fleet.servers.store()
+    first, second = submit(fleet, group, *[{"kind": "spin", "params": {"seconds": 0, "delay": 600}}] * 2)
+    with fleet.call("GET", f"/groups/{group}/results?follow=1&from=0", stream=True, timeout=30) as answer:
+        lines = answer.iter_lines(chunk_size=1)
+        assert next(lines) == b""
+        ends = map(json.loads, filter(None, lines))
+        eventually(lambda: store.hget(f"set:{group}", "watch"))
+        fleet.call("DELETE", f"/jobs/{first}")
+        line = next(ends)
+        assert line["id"] == first
+        assert line["position"] == fleet.call("GET", f"/groups/{group}/ends").json()["next"]
+        eventually(lambda: store.hdel(f"set:{group}", "watch"))
+        fleet.call("DELETE", f"/jobs/{second}")
+        assert next(ends)["id"] == second
+        close(fleet, group)
+        assert list(ends) == []
+
+
+def test_from_continues_after_a_position_and_reports_forgotten_ends(working_fleet):
+    fleet = working_fleet
+    group = create_group(fleet)
+    submit(fleet, group, hashes(1, 70))
+    close(fleet, group)
+    wait_ended(fleet, group)
+    lines = results(fleet, group, params={"from": 0})
+    assert [{**line, "position": 0} for line in lines] == [{**line, "position": 0} for line in results(fleet, group)]
+    fleet.servers.store().xtrim(f"set-ends:{group}", 40, approximate=False)  # as after a million ends
+    assert results(fleet, group, params={"from": lines[35]["position"], "follow": 0}) == lines[36:]
+    notice, *rest = results(fleet, group, params={"from": lines[5]["position"]})
+    assert (notice["id"], notice["state"], rest) == (group, "incomplete", lines[30:])
+    path = f"/groups/{group}/results"
+    refused(fleet.call("GET", f"{path}?from=0&order=submitted"), 400, "bad-parameter", "after")
+    refused(fleet.call("GET", f"{path}?inline=0", headers={"Accept": "application/x-tar"}), 400, "bad-parameter", "tar")
+
+
+def test_inline_leaves_out_larger_results(working_fleet):
+    fleet = working_fleet
+    group = create_group(fleet)
+    job, = submit(fleet, group, hashes(1, 1))
+    fleet.wait_end(job)
+    assert "result" in results(fleet, group, params={"inline": 64})[0]
+    assert results(fleet, group, params={"inline": 63}) == [
+        {"id": job, "kind": "hash", "state": "completed", "bytes": 64}]
+
+
+def test_results_of_a_group_are_deleted_together(working_fleet):
+    fleet = working_fleet
+    group = create_group(fleet)
+    *gone, marked, kept, failed = submit(fleet, group, hashes(1, 4), BAD_IMAGE)
+    stranger, = submit(fleet, create_group(fleet), hashes(1, 1))
+    for job in *gone, marked, kept, failed, stranger:
+        fleet.wait_end(job)
+    path = f"/groups/{group}/results"
+    assert fleet.call("DELETE", path, params={"ids": ",".join([*gone, failed, stranger, group] * 20)}).status_code == 204
+    assert fleet.call("DELETE", path, params={"ids": marked, "fetched": 1}).status_code == 204
+    answers = [fleet.call("GET", f"/jobs/{job}/result") for job in (*gone, marked, kept, stranger)]
+    assert [answer.status_code for answer in answers] == [410, 410, 200, 200, 200]
+    assert "fetched" in fleet.job(marked)["result"]
+    refused(fleet.call("DELETE", path, params={"ids": ",".join([kept] * 101)}), 400, "bad-parameter", "100")
+    refused(fleet.call("DELETE", path, params={"ids": f"{kept},{kept}0"}), 400, "bad-parameter", "UUID")
+
+
 def test_a_deleted_result_has_a_json_line_but_no_file_in_the_tar(working_fleet):
     fleet = working_fleet
     group = create_group(fleet)

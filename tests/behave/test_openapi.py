@@ -293,12 +293,15 @@ def group_results(client):
     group = client("POST", "/groups", 201, query="on_fail=3").json()["id"]
     for kind, body in ("hash?iterations=1&label=x", b"x"), ("image?", PNG.getvalue()), ("image?", b"no image"):
         client.end(client.submit("/jobs/" + kind.partition("?")[0], f"group={group}&" + kind.partition("?")[2], body))
-    for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
+    for line in client("GET", "/groups/{id}/results", 200, group, "from=0&inline=64").text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     client("GET", "/groups/{id}/results", 200, group, headers={"Accept": "application/x-tar"})
     missing_results(client, group)
     client("GET", "/groups/{id}/results", 400, group, "follow=2")
     client("GET", "/groups/{id}/results", 404, NO_ID)
+    client("DELETE", "/groups/{id}/results", 204, group, f"ids={NO_ID}&fetched=1")
+    client("DELETE", "/groups/{id}/results", 400, group)
+    client("DELETE", "/groups/{id}/results", 404, NO_ID, f"ids={NO_ID}")
     group = client("POST", "/groups", 201, query="on_fail=stop").json()["id"]
     client.end(client.submit("/jobs/image", f"group={group}", b"no image"))
     assert client("GET", "/groups/{id}", 200, group).json()["stopped"]

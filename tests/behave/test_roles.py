@@ -56,6 +56,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("POST", "/groups/{id}/close"): (CHANGE, "group"),
     ("POST", "/groups/{id}/jobs"): (SUBMIT, "group", "", b""),
     ("GET", "/groups/{id}/results"): (SEE, "group"),
+    ("DELETE", "/groups/{id}/results"): (CHANGE, "group", "ids="),
     ("GET", "/groups/{id}/ends"): (SEE, "group"),
     ("GET", "/groups/{id}"): (SEE, "group"),
     ("DELETE", "/groups/{id}"): (CHANGE, "group"),

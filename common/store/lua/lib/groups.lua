@@ -376,6 +376,17 @@ groups = function()
         return last
     end
 
+    -- Returns whether the stream of ends has dropped entries, and has none left up to the entry id `after`.
+    function t.has_forgotten(group, after)
+        local key = 'set-ends:' .. group
+        if call('XREVRANGE', key, after, '-', 'COUNT', 1)[1] then
+            return false
+        end
+        local s = call('HMGET', 'set:' .. group, 'completed', 'failed', 'cancelled-jobs')
+        local kept = call('XLEN', key)
+        return kept >= ENDS_MAX or kept < (s[1] or 0) + (s[2] or 0) + (s[3] or 0)
+    end
+
     -- Records the end of these counted members. started: false if they never ran.
     function t.end_all(group, ids, state, retention, started, finished)
         local key, live = 'set:' .. group, 'set-live:' .. group
