@@ -14,6 +14,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/job/job.h"
 #include "common/job/msg.h"
 #include "common/schema.h"
 
@@ -50,6 +51,13 @@ struct args {
     uint32_t text_len, rest_len;
     char     text[PARAMS_TEXT_BYTES];
     char     rest[PARAMS_REST_BYTES]; /* name NUL value NUL, ..., by name; of one name in the order of the list */
+};
+
+/* Of a job with the option `process`: whose kept process may serve it, and what that is told about it. */
+struct process_order {
+    int64_t attempt;
+    char    sender[129], token[65]; /* sizes from job_options.def; token "": the job has no such option */
+    char    job[JOB_ID_BYTES];
 };
 
 struct commands; /* kinds/command/spec/list.h */
@@ -169,6 +177,8 @@ struct kind_spec {
      * result_bytes: upper bound of the raw result. */
     enum err (*check)(const struct args *args, const struct input *in, const struct limits *limits,
                       uint64_t *result_bytes, struct fault *why);
+    /* ERR_PARAM unless a kept process can serve a job with these args. NULL: the kind has no kept processes. */
+    enum err (*check_process)(const struct args *args, struct fault *why);
     /* About how many microseconds it computes; what takes few may travel with others. NULL: nobody can say. */
     double (*work_us)(const struct args *args, const struct input *in);
     /* How many of its jobs one core of this machine advances in one pass (struct task_pass). NULL: one. */

@@ -17,8 +17,7 @@ enum err raw_input(struct task *task, struct filemap *out)
 
 void outlet_open(struct outlet *o, struct task *task) { *o = (struct outlet){.task = task}; }
 
-/* Whether so many bytes may be there in all. */
-static enum err check_size(struct task *task, uint64_t len)
+enum err outlet_check_size(struct task *task, uint64_t len)
 {
     bool has_file = task->output_fd >= 0;
 
@@ -70,7 +69,7 @@ static enum err leave_room(struct outlet *o)
 enum err outlet_write(struct outlet *o, const void *bytes, size_t len)
 {
     struct task *task = o->task;
-    enum err     e = check_size(task, o->len + len);
+    enum err     e = outlet_check_size(task, o->len + len);
 
     if (!e && !o->sum && o->len + len > task->room_max)
         e = leave_room(o);

@@ -50,7 +50,22 @@ struct task {
     size_t       ringbuf_bytes;
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
+    /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
+     * which returns one, or -1. */
+    const struct process_order *process;
+    int (*create_output)(void *ctx);
+    void   *ctx;
+    bool    is_kept;  /* set by run: the process waits for another job */
+    int64_t start_ms; /* set by run with that: about how long another process would take to start */
 };
+
+/* What an executor does with a kept process between jobs. */
+struct task_keeper {
+    bool (*wait)(int fd); /* supervises it until fd is readable; false: it has ended before */
+    void (*end)(void);    /* ends it with all its children, if there is one */
+};
+
+extern const struct task_keeper kept_keeper;
 
 /* Computes; the supervisor has checked args against the kind's rows and its
  * check function. Returns ERR_OK with output_len, or the error with why. */

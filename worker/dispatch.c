@@ -13,6 +13,7 @@
 #include "worker/inbox/lanes.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/slot/bundle.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -49,7 +50,7 @@ static void assign_held(struct worker *w)
         if (taken && delivery_is_bundle(w, taken))
             bundle_run(s, kind, taken);
         else if (taken && !slot_rebind(w, taken))
-            slot_begin(s, taken);
+            slot_begin(kept_choose(s, taken), taken);
     }
 }
 
@@ -220,7 +221,7 @@ static void on_delivery(void *ctx, struct delivery *taken)
     if (s && slot_rebind(w, taken))
         return;
     if (s && s->step == STEP_FREE && !delivery_is_bundle(w, taken)) {
-        slot_begin(s, taken);
+        slot_begin(c->role == CHANNEL_SLOT ? kept_choose(s, taken) : s, taken);
         return;
     }
     c->held = taken;

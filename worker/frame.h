@@ -22,6 +22,10 @@
  * when the program has ended, the executor asks for a file (FRAME_ROOM), gets one or none with the answer, writes
  * a tar and says FRAME_KEPT; where nothing is new, it says that at once.
  *
+ * A job with the option `process` comes without an output file; FRAME_ROOM then asks for one. If the answer says
+ * is_kept, a process stays. The supervisor ends it with a frame_job of the type FRAME_RELEASE. If it ends between two
+ * jobs, for whatever reason, the executor sends struct frame_release.
+ *
  * Jobs that share a pass (worker/slot/simd.c) may be sent while others of their kind are computed, each for a free
  * position. They are answered as they end.
  *
@@ -48,7 +52,7 @@
 /* An upgrade replaces the programs of a host while a worker runs, so an executor may be of another version than its
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
-enum frame_type { FRAME_HELLO = 10, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT };
+enum frame_type { FRAME_HELLO = 11, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
 
 #define HELLO_FDS_MAX (1 + LISTS)
 
@@ -86,11 +90,17 @@ struct frame_job {
     char        state_sum[CHECKSUM_BYTES];
     struct args args;
     char        refs[MSG_REFS_BYTES];
+
+    struct process_order process;
 };
 
 /* Of the executor: it wants a file. Of the supervisor: it comes with one, or there is no place. */
 struct frame_room {
     uint32_t type; /* FRAME_ROOM */
+};
+
+struct frame_release {
+    uint32_t type; /* FRAME_RELEASE */
 };
 
 struct frame_kept {
@@ -112,6 +122,7 @@ struct frame_done {
     char         sum[CHECKSUM_BYTES];
     char         verified[VERIFIED_BYTES];
     struct fault why;
+    uint32_t     is_kept, start_ms; /* as in struct task */
 };
 
 struct frame_shared {

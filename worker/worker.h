@@ -129,6 +129,7 @@ struct meter {
     pid_t               pid;
     int64_t             cpu_us, read_ms; /* the second is mono */
     double              others_ms;
+    char                sender[KEY_NAME_BYTES]; /* who is charged; "": nobody */
 };
 
 /* Why STEP_COPY publishes a successor. */
@@ -174,6 +175,7 @@ struct slot {
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
+    int64_t            kept_slots; /* that the last job of its kept process had */
     struct output      output;
     struct usage       usage;
     struct meter       meter;

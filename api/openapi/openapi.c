@@ -124,7 +124,8 @@ static void add_options(json_t *all, const struct kind_spec *kind)
     for (int i = 0; i < JOB_OPTION_COUNT; i++) {
         const struct job_option_row *row = &job_options[i];
 
-        if (!row->is_internal && (!row->is_need || kind->runs_programs))
+        if (!row->is_internal && (!row->is_need || kind->runs_programs) &&
+            (i != JOB_OPTION_process || kind->check_process))
             json_array_append_new(all, new_parameter("query", row->name, row->help, false, describe_option(row)));
     }
 }

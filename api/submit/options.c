@@ -56,7 +56,11 @@ enum err options_resolve(struct options *o, const struct kind_spec *kind, const 
         if (job_options[i].is_need && !kind->runs_programs)
             return fault_set(why, ERR_PARAM, "%s is for jobs that run a program, not for the kind %s", name,
                              kind->name);
+        if (i == JOB_OPTION_process && !kind->check_process)
+            return fault_set(why, ERR_PARAM, "process is for the kind run, not for the kind %s", kind->name);
         e = job_option_read((enum job_option)i, &o->values[i], why);
+        if (!e && i == JOB_OPTION_process)
+            e = kind->check_process(args, why);
     }
     return e;
 }

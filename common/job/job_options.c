@@ -10,6 +10,7 @@
 #include "common/job/job.h"
 #include "common/text.h"
 
+#define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 #define DIGITS_MAX 18
 #define SHOWN_MAX 40 /* bytes of a refused value quoted in the error */
 
@@ -89,6 +90,8 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
                          "after and result_of take up to %d ids together; for more, put the jobs into a group and name "
                          "the group",
                          (int)(row->most + 1) / JOB_ID_BYTES);
+    if (option == JOB_OPTION_process && value[strspn(value, TOKEN_CHARACTERS)])
+        return fault_set(why, ERR_PARAM, "process may contain only letters, digits, _ and -");
     return text_check(row->name, value, (size_t)row->most, "", why);
 }
 

@@ -25,7 +25,7 @@ JAIL_PROBE = os.path.join(BUILD, "jail-probe")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 10, 2, 3, 4
+HELLO, READY, JOB, DONE = 11, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -53,7 +53,7 @@ class Job(ctypes.Structure):
                 ("real", ctypes.c_double * PARAMS_MAX), ("integer", ctypes.c_int64 * PARAMS_MAX),
                 ("text_len", ctypes.c_uint32), ("rest_len", ctypes.c_uint32),
                 ("text", ctypes.c_char * 1024), ("rest", ctypes.c_char * 4096),
-                ("refs", ctypes.c_char * 2048)]
+                ("refs", ctypes.c_char * 2048), ("attempt", ctypes.c_int64), ("process", ctypes.c_char * 231)]
 
 
 class Done(ctypes.Structure):
@@ -61,7 +61,8 @@ class Done(ctypes.Structure):
                 ("status", ctypes.c_int32), ("is_continued", ctypes.c_uint32), ("is_file", ctypes.c_uint32),
                 ("position", ctypes.c_uint32),
                 ("media", ctypes.c_char * 128), ("sum", ctypes.c_char * 33), ("verified", ctypes.c_char * 128),
-                ("why_err", ctypes.c_uint32), ("detail", ctypes.c_char * 1280)]
+                ("why_err", ctypes.c_uint32), ("detail", ctypes.c_char * 1280),
+                ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32)]
 
 
 def round_up(size):

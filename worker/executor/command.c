@@ -55,6 +55,7 @@ int main(int argc, char **argv)
         close(x.lists[i]);
         x.listed[i] = list;
     }
+    x.keeper = &kept_keeper;
     folder_sweep();
     serve_jobs(&x, "");
 }

@@ -235,6 +235,8 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
     } else {
         done.output_len = task->output_len;
         done.is_file = task->is_file;
+        done.is_kept = task->is_kept;
+        done.start_ms = task->start_ms > 0 ? (uint32_t)task->start_ms : 0;
         memcpy(done.media, task->type, sizeof(done.media));
         memcpy(done.sum, task->sum, sizeof(done.sum));
         memcpy(done.verified, task->verified, sizeof(done.verified));
@@ -242,17 +244,39 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
     send_frame(x, &done, sizeof(done));
 }
 
-static void run_job(const struct server *x, const struct frame_job *job, const int *fds)
+static void run_job(struct server *x, const struct frame_job *job, const int *fds)
 {
     struct task             task = serve_describe(x, job, fds);
     struct checkpoint_files checkpoint_files = describe_checkpoint(x, job, fds);
     enum err                e;
 
-    task.checkpoint_files = &checkpoint_files;
+    if (*job->process.token) {
+        task.process = &job->process;
+        task.create_output = ask_for_room;
+        task.ctx = x;
+    } else {
+        task.checkpoint_files = &checkpoint_files;
+    }
+    if (x->is_keeping && !task.process)
+        x->keeper->end();
     atomic_store_explicit(task.progress, 0.0, memory_order_relaxed);
     e = task_runs[job->kind](&task);
+    if (x->is_keeping && !task.is_kept)
+        x->keeper->end();
+    x->is_keeping = task.is_kept;
+    if (!job->has_output && task.output_fd >= 0)
+        close(task.output_fd);
     serve_close_files(job, fds);
     serve_answer(x, job, &task, e);
+}
+
+static void release(struct server *x)
+{
+    if (!x->is_keeping)
+        return; /* it has ended meanwhile, and the worker has been told */
+    x->keeper->end();
+    x->is_keeping = false;
+    send_frame(x, &(struct frame_release){FRAME_RELEASE}, sizeof(struct frame_release));
 }
 
 /* One job of a batch; returns the bytes of its answer. room: for that. */
@@ -333,6 +357,13 @@ static bool is_for_pass(const struct server *x, const struct frame_job *job)
 
 static bool makes_sense(const struct server *x, const struct frame_job *job, int fd_count)
 {
+    const struct process_order *p = &job->process;
+
+    if (job->type == FRAME_RELEASE)
+        return x->keeper && !fd_count;
+    if (!memchr(p->sender, '\0', sizeof(p->sender)) || !memchr(p->token, '\0', sizeof(p->token)) ||
+        !memchr(p->job, '\0', sizeof(p->job)))
+        return false;
     return job->type == FRAME_JOB && job->kind < KIND_COUNT && task_runs[job->kind] &&
            job->position < (is_for_pass(x, job) ? x->hello.positions : 1) && job->input_len <= x->hello.inline_max &&
            job->blob_count <= INPUT_BLOBS_MAX && job->has_state <= 1 && job->has_output <= 1 &&
@@ -357,8 +388,12 @@ _Noreturn void serve_jobs(struct server *x, const char *kernel)
     snprintf(ready.kernel, sizeof(ready.kernel), "%s", kernel);
     send_frame(x, &ready, sizeof(ready));
     for (;;) {
+        if (x->is_keeping && !x->keeper->wait(EXECUTOR_FD))
+            release(x);
         serve_receive(x, &job, fds);
-        if (job.batch)
+        if (job.type == FRAME_RELEASE)
+            release(x);
+        else if (job.batch)
             run_batch(x, &job);
         else if (is_for_pass(x, &job))
             pass_serve(x, &job, fds);

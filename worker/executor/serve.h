@@ -26,6 +26,9 @@ struct server {
     const struct commands  *listed[LISTS]; /* for tasks of the kinds command and run; NULL */
     struct crew            *crew; /* owned for good by a program that makes one after serve_greet; NULL: one thread */
     const struct task_pass *pass; /* likewise set by a program that has such a kind; NULL */
+
+    const struct task_keeper *keeper;     /* likewise, if it keeps processes */
+    bool                      is_keeping; /* it has one now */
 };
 
 /* --help and --version are answered, everything else but a start by a worker is refused; the process ends then.

@@ -16,6 +16,8 @@
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
+#define TURN_STARTS 10 /* a turn lasts this many times as long as the slot's kept process took to start */
+#define TURN_MAX_MS 20000
 #define CHECK_MS 4000 /* even with one queue: the depths reveal a consumer that the broker has forgotten */
 
 /* ---- the view of a slot ---- */
@@ -170,6 +172,17 @@ void consumers_adopt(struct slot *s, int channel)
     consumers_slot(other);
 }
 
+/* The part of its turn that the slot has used, on the scale of CONSUME_TURN_MS. Leaving ends a kept process, so a slow
+ * start lengthens the turn. The lane is charged for all of it, so the others catch up afterwards. */
+static int64_t served_ms_of(const struct slot *s, int64_t now_ms)
+{
+    const struct child *c = &s->children[PROGRAM_command];
+    int64_t             turn_ms = c->keeping == KEEPING_PROCESS ? TURN_STARTS * c->process_start_ms : 0;
+    int64_t             served_ms = now_ms - s->channel->since_ms;
+
+    return served_ms < turn_ms && served_ms < TURN_MAX_MS ? 0 : served_ms;
+}
+
 void consumers_after(struct slot *s, bool is_carrying)
 {
     struct worker  *w = s->worker;
@@ -183,8 +196,8 @@ void consumers_after(struct slot *s, bool is_carrying)
     if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
         return;
     lanes_charge_slot(s, now_ms);
-    next = consume_pick_after(look(s, &outlook), c->kind, now_ms - c->since_ms);
-    if (is_promised || next != c->kind || lanes_next(s, next, now_ms - c->since_ms, true) != c->queue)
+    next = consume_pick_after(look(s, &outlook), c->kind, served_ms_of(s, now_ms));
+    if (is_promised || next != c->kind || lanes_next(s, next, served_ms_of(s, now_ms), true) != c->queue)
         leave(w, c, next);
     else if (s->claimed_ms && now_ms - s->claimed_ms >= CONSUME_TURN_MS)
         poll_soon(w); /* what is known is as old as the job was long */

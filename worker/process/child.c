@@ -176,6 +176,8 @@ static void take_done(struct child *process, const struct frame_done *done)
         return;
     }
     c->state = CHILD_READY;
+    c->keeping = done->is_kept && *c->process.token ? KEEPING_PROCESS : KEEPING_NOTHING;
+    c->process_start_ms = done->start_ms;
     process->failures = 0;
     process->jobs += c->given;
     end_writing(process);
@@ -199,6 +201,9 @@ static void take_frame(struct child *c, union frame *frame, size_t len)
         give_room(c);
     } else if (c->state == CHILD_BUSY && len == sizeof frame->kept && frame->type == FRAME_KEPT) {
         c->events->kept(c->ctx, c, &frame->kept);
+    } else if (c->keeping && len == sizeof(struct frame_release) && frame->type == FRAME_RELEASE) {
+        c->keeping = KEEPING_NOTHING;
+        c->events->released(c->ctx, c);
     } else {
         child_kill(c, KILL_GARBLED);
     }
@@ -429,6 +434,10 @@ static bool lend_limits(struct child *c, const struct child_job *job)
     bool     is_lent = job->blob_count > 0 || job->output_fd >= 0;
     uint64_t mapped = 0;
 
+    if (*job->process.token) { /* that executor has no jail, and sets its limit once for each process */
+        c->is_lent = false;
+        return true;
+    }
     if (!is_lent && !c->is_lent)
         return true;
     for (int i = 0; i < job->blob_count; i++)
@@ -480,7 +489,8 @@ void child_run(struct child *c, const struct child_job *job)
                                   .cores = (uint32_t)job->cores,
                                   .position = (uint32_t)c->position,
                                   .memory = job->memory,
-                                  .args = *job->args};
+                                  .args = *job->args,
+                                  .process = job->process};
 
     for (; fd_count < job->blob_count; fd_count++) {
         frame.blob_bytes[fd_count] = job->blob_bytes[fd_count];
@@ -502,10 +512,20 @@ void child_run(struct child *c, const struct child_job *job)
         ringbuf_clear(ringbuf_of(c));
     if (job->input_len > 0)
         memcpy(child_input(c), job->input, job->input_len);
+    c->process = job->process;
     set_busy(c, 1, job->limit_s);
     /* An executor that is gone is noticed by its end. */
     if (!lend_limits(process, job) || !send_frame(process, &frame, sizeof frame, fds, fd_count))
         kill(process->pid, SIGKILL);
+}
+
+void child_release(struct child *c)
+{
+    if (c->state != CHILD_READY || c->keeping != KEEPING_PROCESS)
+        return;
+    c->keeping = KEEPING_ENDING;
+    if (!send_frame(c, &(struct frame_job){.type = FRAME_RELEASE}, sizeof(struct frame_job), NULL, 0))
+        kill(c->pid, SIGKILL); /* its end is noticed */
 }
 
 void child_wish(struct child *c)
@@ -583,7 +603,7 @@ void child_recycle(struct child *c, int64_t now_ms)
 
     if (c->state != CHILD_READY || c->carrier || c->sharer_count)
         return;
-    if (c->jobs < c->config->recycle_jobs) {
+    if (c->jobs < c->config->recycle_jobs || c->keeping) {
         if (c->jobs - c->looked_jobs < LOOK_JOBS && now_ms - c->looked_ms < LOOK_MS)
             return;
         c->looked_jobs = c->jobs;
@@ -600,7 +620,8 @@ void child_recycle(struct child *c, int64_t now_ms)
 
 void child_rest(struct child *c, int64_t now_ms)
 {
-    if (c->state != CHILD_READY || c->carrier || c->sharer_count || now_ms - c->needed_ms < c->config->rest_ms)
+    if (c->state != CHILD_READY || c->carrier || c->sharer_count || c->keeping ||
+        now_ms - c->needed_ms < c->config->rest_ms)
         return;
     log_event(EVENT_EXECUTOR_RESTS, LOG_INT("executor_pid", c->pid), LOG_TEXT("path", c->config->path),
               LOG_INT("jobs", c->jobs));
@@ -628,6 +649,7 @@ void child_reap(struct child *c, int64_t now_ms)
         log_event(was_starting ? EVENT_EXECUTOR_BROKEN : EVENT_EXECUTOR_DIED, LOG_INT("executor_pid", c->pid),
                   LOG_TEXT("path", c->config->path), LOG_INT("again_ms", restart_ms), LOG_TEXT("reason", why.detail));
     c->pid = 0;
+    c->keeping = KEEPING_NOTHING;
     end_sharers(c, status);
     c->events->ended(c->ctx, c, &why, restart_ms);
 }

@@ -28,6 +28,9 @@
 
 enum child_state { CHILD_ASLEEP, CHILD_ABSENT, CHILD_STARTING, CHILD_READY, CHILD_BUSY, CHILD_LEAVING, CHILD_DYING };
 
+/* Whether the executor has a kept process. */
+enum keeping { KEEPING_NOTHING, KEEPING_PROCESS, KEEPING_ENDING };
+
 struct child;
 
 /* What all executors of one program have in common; borrowed. */
@@ -66,10 +69,12 @@ struct child_job {
     const struct checkpoint *from;    /* where it goes on; done 0: at its beginning */
     int                      cores;   /* as of struct frame_job */
     uint64_t                 memory;  /* the same */
+    struct process_order     process; /* the same */
 };
 
 struct child_events {
-    /* A program's state is about to be kept. Returns a borrowed descriptor for it, -1: there is no place. */
+    /* A program's state, or the result of a kept process, is about to be written. Returns a borrowed descriptor for
+     * it, -1: there is no place. */
     int (*room)(void *ctx, struct child *c);
     /* It was written there, or nothing was. Borrowed. */
     void (*kept)(void *ctx, struct child *c, const struct frame_kept *kept);
@@ -78,6 +83,8 @@ struct child_events {
     void (*done)(void *ctx, struct child *c, const struct frame_done *done);
     /* The executor is gone; why says what that means for a job it was at. restart_ms: until the next one starts. */
     void (*ended)(void *ctx, struct child *c, const struct fault *why, int64_t restart_ms);
+    /* Its kept process has ended between two jobs. */
+    void (*released)(void *ctx, struct child *c);
 };
 
 struct child {
@@ -107,6 +114,9 @@ struct child {
     int                        position;           /* of a sharer, from 1 */
     struct child              *sharers[POSITIONS_MAX]; /* borrowed, by position; NULL: free */
     int                        sharer_count;
+    enum keeping               keeping;
+    struct process_order       process; /* of the last job */
+    int64_t                    process_start_ms; /* while it is kept: about how long it took to start */
 };
 
 /* Makes the shared memory; the executor is asleep. ERR_IO with why. */
@@ -141,6 +151,9 @@ pid_t child_pid(const struct child *c);
 
 /* Hands over a job; only while READY. */
 void child_run(struct child *c, const struct child_job *job);
+
+/* Ends the kept process, if there is one and it has no job; events->released or events->ended follows. */
+void child_release(struct child *c);
 
 /* Has the state of the program kept, if it has a new one: events->kept follows while the executor lives. */
 void child_wish(struct child *c);

@@ -79,6 +79,8 @@ enum err order_check(const struct settings *settings, struct commands *const *li
     out->limit_s = limit_s_of(settings, kind, &out->job.args);
     if (kind->runs_programs)
         read_needs(d->msg, out);
+    out->is_kept = d->msg->options[JOB_OPTION_process] && kind->check_process &&
+                   !kind->check_process(&out->job.args, &(struct fault){0});
     if (kind->is_open_ended && out->result_max > limits.result_max)
         out->result_max = limits.result_max;
     out->is_blob = !kind->is_open_ended && (is_member || out->result_max > frame_output_max(limits.inline_max));

@@ -20,6 +20,7 @@ struct order {
     int64_t        limit_s;        /* the attempt's time limit */
     int            cores;          /* that its program may use; 0: the job does not say */
     uint64_t       memory;         /* bytes that it may take; 0: the same */
+    bool           is_kept;        /* a kept process serves it */
     bool           is_undecodable; /* refused as a message, not as a job: a copy belongs into the dead queue */
     int64_t        member_count;   /* > 1: the job falls into so many members, and is not computed itself */
     bool           is_recut;       /* the message did not say how it is cut; the args do now */

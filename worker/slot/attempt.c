@@ -13,6 +13,8 @@
  */
 #include "worker/slot/attempt.h"
 
+#include <stdio.h>
+
 #include "common/clock.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/prefetch.h"
@@ -232,6 +234,20 @@ static enum err create_result(struct slot *s, struct fault *why)
     return goods_create(&s->goods, s->worker->blobs, name, s->order.is_blob ? (int64_t)s->order.result_max : -1, why);
 }
 
+static struct process_order describe_process(const struct slot *s)
+{
+    const struct msg    *m = s->delivery->msg;
+    const char          *sender = m->options[JOB_OPTION_sender];
+    struct process_order p = {.attempt = s->lease.attempt};
+
+    if (!s->order.is_kept)
+        return p;
+    snprintf(p.sender, sizeof p.sender, "%s", sender ? sender : "");
+    snprintf(p.token, sizeof p.token, "%s", m->options[JOB_OPTION_process]);
+    snprintf(p.job, sizeof p.job, "%s", m->id);
+    return p;
+}
+
 enum step attempt_run(struct slot *s)
 {
     const struct msg *m = s->delivery->msg;
@@ -243,8 +259,10 @@ enum step attempt_run(struct slot *s)
         return fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
     if (space_is_short(s))
         return STEP_RECLAIM;
-    if (create_result(s, &why))
+    if (!s->order.is_kept && create_result(s, &why)) /* a kept process asks for it when its result is large */
         return fail(s, &why);
+    s->kept_slots =
+        job_options_slots(m->options[JOB_OPTION_cores], m->options[JOB_OPTION_memory], s->worker->settings->memory_max);
     usage_begin(s, c);
     checkpoints_begin(s);
     child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],
@@ -263,7 +281,8 @@ enum step attempt_run(struct slot *s)
                                      .limit_s = s->order.limit_s,
                                      .from = has_state ? &(struct checkpoint){0} : &s->lease.checkpoint,
                                      .cores = s->order.cores,
-                                     .memory = s->order.memory});
+                                     .memory = s->order.memory,
+                                     .process = describe_process(s)});
     output_begin(s, c);
     simd_schedule(s);
     return STEP_RUN;
@@ -363,7 +382,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     if (s->step != STEP_RUN || !is_concerned(s, c))
         return;
     output_end(s);
-    usage_sample(s);
+    usage_end(s);
     if (s->lease.cpu_ms || s->lease.peak_bytes)
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
     s->done = *done;
@@ -376,8 +395,16 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
 static int on_child_room(void *ctx, struct child *c)
 {
     struct slot *s = ctx;
+    struct fault why;
 
-    return is_concerned(s, c) ? checkpoints_create(s) : -1;
+    if (s->step != STEP_RUN || !is_concerned(s, c))
+        return -1;
+    if (!s->order.is_kept)
+        return checkpoints_create(s);
+    if (goods_output(&s->goods) >= 0 || !create_result(s, &why))
+        return goods_output(&s->goods);
+    attempt_give_up(s, &why);
+    return -1;
 }
 
 static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *kept)
@@ -386,6 +413,16 @@ static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *k
 
     if (is_concerned(s, c))
         checkpoints_on_written(s, kept);
+}
+
+static void on_child_released(void *ctx, struct child *c)
+{
+    struct slot *s = ctx;
+
+    if (s->meter.child == c)
+        account_cpu(s);
+    if (s->step == STEP_AWAIT && !is_concerned(s, c))
+        slot_go(s, STEP_AWAIT);
 }
 
 static void on_child_ended(void *ctx, struct child *c, const struct fault *why, int64_t restart_ms)
@@ -402,6 +439,8 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         slot_go(s, fail(s, why));
     } else if (s->step == STEP_AWAIT && is_concerned(s, c)) {
         slot_go(s, restart_ms > 0 ? STEP_RETURN : STEP_AWAIT);
+    } else if (s->step == STEP_AWAIT && *c->process.token) { /* the job may have waited for its kept process to end */
+        slot_go(s, STEP_AWAIT);
     } else if (s->step == STEP_BUNDLE) {
         bundle_on_ended(s, c);
     }
@@ -413,5 +452,5 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         s->worker->needs_dispatch = true;
 }
 
-const struct child_events attempt_child_events = {on_child_room, on_child_kept, on_child_ready, on_child_done,
-                                                  on_child_ended};
+const struct child_events attempt_child_events = {on_child_room, on_child_kept,  on_child_ready,
+                                                  on_child_done, on_child_ended, on_child_released};

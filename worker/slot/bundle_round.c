@@ -11,6 +11,7 @@
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/slot/slot.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/usage.h"
 
 #define LIMIT_S INT64_C(5) /* for one round of jobs that take milliseconds */
@@ -86,6 +87,7 @@ static void send_round(struct bundle *b)
     struct decoded_job last = {0};
     uint64_t           in = 0, out = 0;
 
+    (void)kept_make_room(b->slot, c); /* a round is too short to wait for that */
     account_begin(b->slot, c, b->jobs[0]);
     while (b->next_job < b->count && put_job(b, c, &last, &in, &out))
         b->next_job++;
@@ -136,7 +138,7 @@ void bundle_on_done(struct slot *s, const struct frame_done *done)
 
     if (b->step != BUNDLE_RUN || !b->round_count)
         return;
-    account_cpu(s, b->jobs[0]);
+    account_cpu(s);
     if (len > most || done->err)
         len = 0;
     for (size_t i = 0; i < b->round_count; i++) {

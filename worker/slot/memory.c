@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/sys/proctree.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/kept.h"
 
 #define CGROUP "/sys/fs/cgroup" /* a container sees its own cgroup as the root */
 #define POLL_MS 50
@@ -78,6 +79,8 @@ static void on_poll(uv_timer_t *timer)
 
     if (!worker_busy(w) || read_number("memory.current", "") < w->memory_limit - margin ||
         bytes_used() < w->memory_limit - margin)
+        return;
+    if (kept_end_idle(w))
         return;
     largest = find_largest(w, &bytes);
     if (!largest || bytes < (uint64_t)margin)

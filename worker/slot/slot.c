@@ -27,6 +27,7 @@
 #include "worker/inbox/prefetch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/space.h"
@@ -225,6 +226,7 @@ static enum step stay(struct slot *s) { return s->step; }
 
 static enum step enter_reserved(struct slot *s)
 {
+    (void)kept_make_room(s, NULL);
     multislot_on_reserved(s->worker);
     return STEP_RESERVED;
 }
@@ -245,7 +247,7 @@ static enum step enter_await(struct slot *s)
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
         return STEP_RETURN;
     }
-    return c->state == CHILD_READY ? multislot_reserve(s) : STEP_AWAIT;
+    return kept_make_room(s, c) && c->state == CHILD_READY ? multislot_reserve(s) : STEP_AWAIT;
 }
 
 /* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
@@ -552,6 +554,7 @@ void slot_tick(struct slot *s, int64_t now_ms)
 {
     if (s->worker->phase == PHASE_SERVING || simd_is_virtual(s))
         tick_children(s, now_ms);
+    account_tick(s, now_ms);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);
     if (!attempt_is_at_work(s))
@@ -598,5 +601,6 @@ void slots_drain(struct worker *w)
     w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
     consumers_stop(w);
     prefetch_suspend(w);
+    (void)kept_end_idle(w);
     slots_stop(w, false);
 }

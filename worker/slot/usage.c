@@ -14,9 +14,11 @@
 #include "common/clock.h"
 #include "common/store/tally.h"
 #include "common/sys/proctree.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/simd.h"
 
 #define SHORT_MS 1000
+#define FRESH_MS 100   /* a reading costs more than a short job of a kept process, so one serves for this long */
 #define TAIL_BYTES 256 /* of a program's output, in the report */
 #define TAIL_LINES 3
 
@@ -34,32 +36,51 @@ static int64_t cpu_us_of(const struct child *c)
     return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
 }
 
-static struct meter read_meter(struct slot *s, const struct child *c)
+static struct meter read_meter(struct slot *s, const struct child *c, const char *sender)
 {
+    struct meter m = {.child = c, .pid = child_pid(c), .cpu_us = cpu_us_of(c), .read_ms = mono_ms()};
+
     simd_share_time(s);
-    return (struct meter){c, child_pid(c), cpu_us_of(c), mono_ms(), s->others_ms};
+    m.others_ms = s->others_ms;
+    snprintf(m.sender, sizeof m.sender, "%s", sender ? sender : "");
+    return m;
 }
+
+/* True while the meter measures a kept process, whose sender also pays for the time between jobs. */
+static bool is_running_on(const struct meter *m) { return m->child && m->child->keeping && m->child->pid == m->pid; }
+
+static bool is_fresh(const struct meter *m) { return is_running_on(m) && mono_ms() - m->read_ms < FRESH_MS; }
 
 void account_begin(struct slot *s, const struct child *c, const struct msg *job)
 {
-    s->meter = job->options[JOB_OPTION_sender] && child_pid(c) ? read_meter(s, c) : (struct meter){0};
+    const char *sender = job->options[JOB_OPTION_sender];
+
+    if (is_running_on(&s->meter))
+        account_cpu(s);
+    s->meter = child_pid(c) ? read_meter(s, c, sender) : (struct meter){0};
 }
 
-void account_cpu(struct slot *s, const struct msg *job)
+void account_cpu(struct slot *s)
 {
     struct meter before = s->meter, now;
     double       used;
 
-    if (!before.child || child_pid(before.child) != before.pid)
+    if (!before.child || !*before.sender || child_pid(before.child) != before.pid)
         return;
-    now = read_meter(s, before.child);
+    now = read_meter(s, before.child, before.sender);
     used = (double)(now.cpu_us - before.cpu_us);
-    if (used <= 0) /* a reading can miss a process that is just ending */
+    if (used < 0) /* a reading can miss a process that is just ending */
         return;
     if (now.read_ms > before.read_ms)
         used -= used * (now.others_ms - before.others_ms) / (double)(now.read_ms - before.read_ms);
     s->meter = now;
-    store_tally(s->worker->store, job->options[JOB_OPTION_sender], USE_CPU_US, (int64_t)used);
+    store_tally(s->worker->store, before.sender, USE_CPU_US, (int64_t)used);
+}
+
+void account_tick(struct slot *s, int64_t now_ms)
+{
+    if (is_running_on(&s->meter) && now_ms - s->meter.read_ms >= SHORT_MS)
+        account_cpu(s);
 }
 
 void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes)
@@ -75,8 +96,15 @@ void usage_begin(struct slot *s, const struct child *c)
     struct usage *u = &s->usage;
 
     buf_free(&u->report);
-    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = cpu_us_of(c) / 1000};
-    account_begin(s, c, s->delivery->msg);
+    if (s->meter.child != c || !is_fresh(&s->meter) || kept_fit(s, s->delivery->msg) != KEPT_SAME)
+        account_begin(s, c, s->delivery->msg);
+    *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = s->meter.cpu_us / 1000};
+}
+
+void usage_end(struct slot *s)
+{
+    if (!is_fresh(&s->meter) || mono_ms() - s->usage.begun_ms >= SHORT_MS)
+        usage_sample(s);
 }
 
 void usage_sample(struct slot *s)
@@ -85,7 +113,7 @@ void usage_sample(struct slot *s)
     int64_t       cpu_ms, bytes;
 
     if (s->step == STEP_RUN)
-        account_cpu(s, s->delivery->msg);
+        account_cpu(s);
     if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !proctree_usage(child_pid(u->child), &cpu_ms, &bytes))
         return;
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;

@@ -7,12 +7,14 @@
 
 void usage_begin(struct slot *s, const struct child *c); /* just before the executor gets the job */
 void usage_sample(struct slot *s);                       /* updates the account and the lease */
+void usage_end(struct slot *s);                          /* the same, when the executor has answered */
 /* Adds a report to the lease of an attempt that ends without a result. status: of waitpid, or 0. */
 void usage_report(struct slot *s, int status);
 
-/* Only jobs with a sender are accounted. For a bundle, pass its first job to the first two. */
+/* Only jobs with a sender are accounted. For a bundle, pass its first job to account_begin. */
 void account_begin(struct slot *s, const struct child *c, const struct msg *job);
-void account_cpu(struct slot *s, const struct msg *job); /* charges the time since the last call */
+void account_cpu(struct slot *s);                  /* charges the time since the last call */
+void account_tick(struct slot *s, int64_t now_ms); /* does that now and then for a kept process */
 void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes); /* the job has ended */
 
 #endif

@@ -2,6 +2,7 @@
 /* descriptors.c - sendmsg and recvmsg with SCM_RIGHTS. */
 #include "kinds/command/run/descriptors.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -21,6 +22,7 @@ bool descriptors_send(int socket, const char *text, size_t len, const int *fds, 
     control.header.cmsg_type = SCM_RIGHTS;
     control.header.cmsg_len = CMSG_LEN(bytes);
     memcpy(CMSG_DATA(&control.header), fds, bytes);
+    errno = EAGAIN; /* if only a part is sent */
     return sendmsg(socket, &m, MSG_NOSIGNAL) == (ssize_t)len;
 }
 

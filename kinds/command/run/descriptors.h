@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define DESCRIPTORS_MAX 9
+#define DESCRIPTORS_MAX 253 /* the kernel's limit for one message */
 
-/* Sends one message of len > 0 bytes with 1 to DESCRIPTORS_MAX borrowed descriptors. On failure sets errno. */
+/* Sends one message of len > 0 bytes with up to DESCRIPTORS_MAX borrowed descriptors. On failure sets errno. */
 bool descriptors_send(int socket, const char *text, size_t len, const int *fds, int count);
 
 /* Receives a message without blocking. Returns its descriptor (owned), or -1 if there is none. */

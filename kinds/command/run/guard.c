@@ -57,13 +57,14 @@ static enum err refuse(struct fault *why, const char *what)
     return fault_set(why, disk_err(), "%s: %s", what, strerror(errno));
 }
 
-/* Descriptors 0 to 3 are the program's; all else is closed by the exec. Ours are above 2, and what is at 3 comes last.
- */
+/* Descriptors 0 to 3 are the program's, and 4 if it is kept; all else is closed by the exec. Ours are above 3, and what
+ * is at 4 comes last. */
 static enum err set_descriptors(const struct guard_order *o, const struct ends *ends, int input, struct fault *why)
 {
     if (dup2(input, STDIN_FILENO) < 0 || dup2(o->is_stdout ? ends->out : ends->errors, STDOUT_FILENO) < 0 ||
         dup2(ends->errors, STDERR_FILENO) < 0 || dup2(ends->progress, PROGRESS_FD) < 0 ||
-        fcntl(PROGRESS_FD, F_SETFD, 0) || close_range(PROGRESS_FD + 1, ~0U, CLOSE_RANGE_CLOEXEC))
+        fcntl(PROGRESS_FD, F_SETFD, 0) || close_range(PROGRESS_FD + 1, ~0U, CLOSE_RANGE_CLOEXEC) ||
+        (o->jobs >= 0 && (dup2(o->jobs, GUARD_JOBS_FD) < 0 || fcntl(GUARD_JOBS_FD, F_SETFD, 0))))
         return refuse(why, "descriptors");
     return ERR_OK;
 }
@@ -110,9 +111,9 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
     struct fault why;
     enum err     e = set_process(p->guard, o, &why);
 
-    failed = fcntl(failed, F_DUPFD_CLOEXEC, PROGRESS_FD + 1); /* it may be where the program's own is to be */
+    failed = fcntl(failed, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1); /* it may be where the program's own is to be */
     if (walls.listener_flags)
-        walls.listener_socket = fcntl(walls.listener_socket, F_DUPFD_CLOEXEC, PROGRESS_FD + 1);
+        walls.listener_socket = fcntl(walls.listener_socket, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1);
     if (!e && walls.has_landlock)
         e = landlock_enter(&p->landlock, &why);
     if (!e)
@@ -136,7 +137,7 @@ static _Noreturn void become_program(const struct guard_order *o, const struct e
 /* Leaves nothing open but what is used here: the executor's socket and the result are not the guard's. */
 static void close_others(const struct guard_order *o, const struct ends *ends)
 {
-    int      kept[8 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
+    int      kept[9 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
     unsigned from = STDERR_FILENO + 1;
 
     kept[count++] = ends->lifeline;
@@ -144,6 +145,7 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
     kept[count++] = ends->errors;
     kept[count++] = ends->out;
     kept[count++] = ends->progress;
+    kept[count++] = o->jobs;
     kept[count++] = o->folder->fd;
     if (o->warm)
         kept[count++] = o->warm->socket;
@@ -330,16 +332,21 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
 {
     struct buf text = {0};
     int        failed[2] = {-1, -1}, told[2] = {-1, -1}, rules[2] = {-1, -1};
+    int        count = ORDER_FDS + (sandbox >= 0) + (o->walls.listener_flags != 0);
     enum err   e = ERR_OK;
 
     if (pipe2(failed, O_CLOEXEC) || pipe2(told, O_CLOEXEC) || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, rules))
         e = refuse(why, "a warm interpreter");
-    buf_printf(&text, "{\"io\":%d,\"fault\":%zu,\"apart\":%d}", ERR_IO, sizeof(struct fault), (int)o->sandbox->mode);
-    if (!e)
-        e = warm_request(o->warm, text.data, text.len,
-                         (int[]){p->input, o->is_stdout ? ends->out : ends->errors, ends->errors, ends->progress,
-                                 rules[1], failed[1], told[1], sandbox, o->walls.listener_socket},
-                         ORDER_FDS + (sandbox >= 0) + (o->walls.listener_flags != 0), why);
+    buf_printf(&text, "{\"io\":%d,\"fault\":%zu,\"apart\":%d,\"kept\":%d}", ERR_IO, sizeof(struct fault),
+               (int)o->sandbox->mode, o->jobs >= 0);
+    if (!e) {
+        int out = o->is_stdout ? ends->out : ends->errors;
+        int fds[ORDER_FDS + 3] = {
+            p->input, out, ends->errors, ends->progress, rules[1], failed[1], told[1], sandbox, o->walls.listener_socket};
+
+        fds[count] = o->jobs;
+        e = warm_request(o->warm, text.data, text.len, fds, count + (o->jobs >= 0), why);
+    }
     if (!e)
         e = send_job(o, p, rules, why);
     close_end(&rules[0]);
@@ -544,6 +551,7 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
     close_end(&ends->out);
     close_end(&ends->errors);
     close_end(&ends->progress);
+    close_end(&(int){o->jobs});
     if (!report.fault.err && o->warm)
         follow_fork(o, &program, ends, &report.status);
     else if (!report.fault.err)

@@ -22,6 +22,8 @@
 #include "kinds/command/run/warm.h"
 #include "kinds/task.h"
 
+#define GUARD_JOBS_FD 4 /* the number of guard_order.jobs in the program */
+
 /* A file of the input: a copy, which the program may do with what it likes. */
 struct guard_file {
     const char *name;  /* in the folder's "in" */
@@ -37,6 +39,7 @@ struct guard_order {
     size_t                   file_count;
     bool                     is_stdin;  /* the first of them is its standard input, else /dev/null */
     bool                     is_stdout; /* its standard output is the result, else it goes where its errors go */
+    int                      jobs;      /* the socket of a kept process (kept.h); -1: none */
     char *const             *argv;
     char *const             *envp;
     struct walls             walls;   /* its keepers: worker and executor; the guard adds the rest */

@@ -22,15 +22,8 @@
 #include "common/sys/proctree.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/hint.h"
-#include "kinds/command/run/syscall_proxy.h"
-#include "kinds/command/run/collect.h"
-#include "kinds/command/run/guard.h"
-#include "kinds/command/run/launch.h"
-#include "kinds/command/run/leftovers.h"
+#include "kinds/command/run/launch_impl.h"
 #include "kinds/command/spec/fill.h"
-#include "kinds/command/run/progress.h"
-#include "kinds/command/run/state.h"
-#include "kinds/command/run/tail.h"
 
 #define READ_BYTES (64UL * 1024)
 #define MEMORY_MS 100     /* between two checks of memory use */
@@ -45,27 +38,6 @@
 #define THREAD_VARIABLES 3
 static const char *const thread_variables[THREAD_VARIABLES] = {"OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS",
                                                                "MKL_NUM_THREADS"};
-
-struct run {
-    struct task          *task;
-    const struct launch  *launch;
-    const struct command *command;
-    struct folder         folder;
-    const struct warm    *warm; /* NULL: the program starts as a new process */
-    struct guard          guard;
-    struct collect        collect;
-    struct tail           tail;
-    struct progress       progress;
-    struct state          state;
-    bool                  is_binary;       /* the result on stdout has contained a NUL */
-    int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
-    uint64_t              memory_max;      /* bytes of all its processes together */
-    int64_t               memory_check_ms; /* monotonic time of the next check */
-    struct syscall_proxy  proxy;
-    struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
-    int64_t               leftovers_ms; /* monotonic time of their next check */
-    bool                  is_wait_reported;
-};
 
 /* ---- starting the program ---- */
 
@@ -123,10 +95,12 @@ static char **make_environment(const struct run *r, const char *home)
 
     while (listed && listed[count])
         count++;
-    at = environment = xcalloc(count + 6 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
+    at = environment = xcalloc(count + 7 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = text_of("HOME=%s", home);
     *at++ = text_of("TMPDIR=%s/" FOLDER_TMP, home);
     *at++ = text_of("MILLRACE_STATE=%s/" FOLDER_STATE, home);
+    if (r->task->process)
+        *at++ = text_of(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
     if (!is_listed(listed, "PATH"))
         *at++ = text_of("PATH=%s", path && *path ? path : PATH_DEFAULT);
     if (!is_listed(listed, "LANG"))
@@ -166,7 +140,7 @@ static uint64_t process_memory(const struct run *r)
     return listed ? listed : r->memory_max;
 }
 
-static enum err start(struct run *r)
+static enum err start(struct run *r, int jobs)
 {
     const struct launch  *l = r->launch;
     const struct command *c = r->command;
@@ -180,6 +154,7 @@ static enum err start(struct run *r)
            .sandbox = l->sandbox ? &sandbox : NULL,
            .is_stdin = c->input == INPUT_STDIN,
            .is_stdout = c->output == OUTPUT_STDOUT,
+           .jobs = jobs,
            .argv = argv,
            .envp = environment,
            .walls = {.has_network = c->has_network,
@@ -237,19 +212,26 @@ static void publish_output(struct run *r, const char *bytes, size_t len, bool is
     ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
-static enum err read_output(struct run *r, int *fd, bool is_result)
+static enum err read_result(struct run *r)
 {
     char   bytes[READ_BYTES];
-    size_t len = read_pipe(fd, bytes);
+    size_t len = read_pipe(&r->guard.out, bytes);
 
-    publish_output(r, bytes, len, is_result);
-    if (is_result)
-        return len ? collect_write(&r->collect, bytes, len) : ERR_OK;
-    tail_add(&r->tail, bytes, len);
-    return ERR_OK;
+    publish_output(r, bytes, len, true);
+    return len ? collect_write(&r->collect, bytes, len) : ERR_OK;
 }
 
-static void read_progress(struct run *r)
+size_t launch_read_errors(struct run *r)
+{
+    char   bytes[READ_BYTES];
+    size_t len = read_pipe(&r->guard.errors, bytes);
+
+    publish_output(r, bytes, len, false);
+    tail_add(&r->tail, bytes, len);
+    return len;
+}
+
+size_t launch_read_progress(struct run *r)
 {
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.progress, bytes);
@@ -257,6 +239,7 @@ static void read_progress(struct run *r)
 
     if (progress_read(&r->progress, bytes, len, &value))
         atomic_store_explicit(r->task->progress, value, memory_order_relaxed);
+    return len;
 }
 
 static enum err fail_timeout(struct run *r)
@@ -269,7 +252,7 @@ static enum err fail_timeout(struct run *r)
 }
 
 /* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
-static enum err check_memory(struct run *r)
+enum err launch_check_memory(struct run *r)
 {
     int64_t  now_ms = mono_ms();
     uint64_t bytes;
@@ -356,7 +339,7 @@ static enum err supervise(struct run *r)
         return fail_timeout(r);
     if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
         check_leftovers(r);
-    return check_memory(r);
+    return launch_check_memory(r);
 }
 
 static int poll_timeout_ms(const struct run *r)
@@ -367,10 +350,19 @@ static int poll_timeout_ms(const struct run *r)
     return left_ms > MEMORY_MS ? MEMORY_MS : left_ms > 0 ? (int)left_ms : 0;
 }
 
-static enum err read_report(struct run *r, struct guard_report *report, bool *is_last)
+enum err launch_read_report(struct run *r, struct guard_report *report)
 {
     if (!guard_read_report(&r->guard, report))
         return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
+    return ERR_OK;
+}
+
+static enum err read_report(struct run *r, struct guard_report *report, bool *is_last)
+{
+    enum err e = launch_read_report(r, report);
+
+    if (e)
+        return e;
     *is_last = !report->top;
     if (*is_last)
         return ERR_OK;
@@ -407,11 +399,11 @@ static enum err follow(struct run *r, struct guard_report *report)
         if (ready == 0 && is_reported)
             break;
         if (fds[0].revents)
-            e = read_output(r, &g->out, true);
+            e = read_result(r);
         if (!e && fds[1].revents)
-            e = read_output(r, &g->errors, false);
+            (void)launch_read_errors(r);
         if (fds[3].revents)
-            read_progress(r);
+            (void)launch_read_progress(r);
         if (fds[4].revents)
             syscall_proxy_serve(&r->proxy, fds[4].revents);
         if (!e && fds[2].revents)
@@ -432,7 +424,7 @@ static bool has_paused(struct run *r, const struct guard_report *report, enum er
     return *e || r->task->is_continued;
 }
 
-static enum err check_exit_status(struct run *r, const struct guard_report *report)
+enum err launch_check_exit_status(struct run *r, const struct guard_report *report)
 {
     struct fault *why = &r->task->why;
     int           status = report->status;
@@ -492,7 +484,7 @@ static enum err run_to_end(struct run *r)
     if (!e && has_paused(r, &report, &e))
         return e;
     if (!e)
-        e = check_exit_status(r, &report);
+        e = launch_check_exit_status(r, &report);
     if (!e && r->command->output != OUTPUT_STDOUT)
         e = collect_output_folder(r);
     if (err_class(e) == ERR_CLASS_TRANSIENT)
@@ -500,40 +492,54 @@ static enum err run_to_end(struct run *r)
     return e;
 }
 
-enum err launch_run(struct task *task, const struct launch *launch)
+enum err launch_start(struct run *r, struct task *task, const struct launch *launch, int jobs)
 {
-    struct run r = {.task = task,
-                    .launch = launch,
-                    .command = launch->command,
-                    .deadline_ms = INT64_MAX,
-                    .proxy = SYSCALL_PROXY_NONE,
-                    .leftovers = {.folder = -1}};
-    enum err   e;
+    enum err e;
 
-    r.memory_max = r.command->memory_max > task->memory_max ? r.command->memory_max : task->memory_max;
+    *r = (struct run){.task = task,
+                      .launch = launch,
+                      .command = launch->command,
+                      .deadline_ms = INT64_MAX,
+                      .proxy = SYSCALL_PROXY_NONE,
+                      .leftovers = {.folder = -1}};
+    r->memory_max = r->command->memory_max > task->memory_max ? r->command->memory_max : task->memory_max;
     if (task->memory)
-        r.memory_max = task->memory;
-    r.memory_check_ms = mono_ms() + MEMORY_MS;
-    if (r.command->timeout_s)
-        r.deadline_ms = mono_ms() + r.command->timeout_s * 1000;
-    e = folder_make(&r.folder, &task->why);
+        r->memory_max = task->memory;
+    r->memory_check_ms = mono_ms() + MEMORY_MS;
+    if (r->command->timeout_s)
+        r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;
+    e = folder_make(&r->folder, &task->why);
     if (e)
         return e;
-    e = start(&r);
+    e = start(r, jobs);
     if (e) {
-        syscall_proxy_close(&r.proxy);
-        folder_remove(&r.folder);
-        return e;
+        syscall_proxy_close(&r->proxy);
+        folder_remove(&r->folder);
     }
+    return e;
+}
+
+void launch_end(struct run *r)
+{
+    guard_end(&r->guard, &r->folder);
+    syscall_proxy_close(&r->proxy);
+    if (r->leftovers.folder >= 0)
+        close(r->leftovers.folder);
+}
+
+enum err launch_run(struct task *task, const struct launch *launch)
+{
+    struct run r;
+    enum err   e = launch_start(&r, task, launch, -1);
+
+    if (e)
+        return e;
     collect_open(&r.collect, task);
     e = run_to_end(&r);
     if (e || task->is_continued)
         collect_drop(&r.collect);
     else
         collect_close(&r.collect, r.command->type);
-    guard_end(&r.guard, &r.folder);
-    syscall_proxy_close(&r.proxy);
-    if (r.leftovers.folder >= 0)
-        close(r.leftovers.folder);
+    launch_end(&r);
     return e;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "kinds/command/run/kept.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/run/program_cache.h"
 
@@ -18,6 +19,7 @@
 
 struct job {
     struct sent           sent;
+    struct guard_file    *files;        /* owned */
     struct cached_program program;      /* lock -1: no files were sent */
     bool                  makes_folder; /* an argument contains "{out}/", so {out} must exist as a folder */
 };
@@ -64,17 +66,17 @@ static struct command as_command(const struct task *task, const struct command *
 {
     return (struct command){
         .name = (char *)args_rest(task->args, "arg"),
-        .input = sent->is_folder ? INPUT_DIRECTORY
-                 : has_in        ? INPUT_FILE
-                                 : INPUT_STDIN,
-        .output = has_out ? OUTPUT_FILE : OUTPUT_STDOUT,
+        .input = sent->is_folder || task->process ? INPUT_DIRECTORY
+                 : has_in                         ? INPUT_FILE
+                                                  : INPUT_STDIN,
+        .output = has_out || task->process ? OUTPUT_FILE : OUTPUT_STDOUT,
         .environment = environment->environment,
         .memory_max = environment->memory_max,
         .has_network = environment->has_network,
     };
 }
 
-static enum err launch(struct task *task, const struct job *j, const struct command *environment)
+static enum err launch(struct task *task, struct job *j, const struct command *environment)
 {
     struct command command = as_command(task, environment, &j->sent, sent_mentions(task->args, SENT_IN),
                                         sent_mentions(task->args, SENT_OUT));
@@ -84,8 +86,8 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
                               .folders = environment->folders};
     struct launch  launch = {
          .command = &command,
-         .files = make_files(task, &j->sent),
-         .file_count = j->sent.count,
+         .files = j->files,
+         .file_count = task->process ? 0 : j->sent.count,
          .sandbox = &sandbox,
          .environment = environment,
          .may_be_folder = true,
@@ -101,9 +103,11 @@ static enum err launch(struct task *task, const struct job *j, const struct comm
                  environment->argv[0]) < 0)
         abort();
     launch.path = path;
-    e = launch_run(task, &launch);
+    if (task->process)
+        e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files}, &launch, &j->program);
+    else
+        e = launch_run(task, &launch);
     free(path);
-    free((void *)launch.files);
     return e;
 }
 
@@ -112,20 +116,26 @@ enum err run_run(struct task *task)
     struct input          in = {task->input, task->input_len, task->refs};
     struct job            j = {.program = {.lock = -1}, .makes_folder = sent_mentions(task->args, SENT_OUT "/")};
     const struct command *environment;
+    bool                  needs_new = true;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);
 
     if (!e)
         e = sent_read(task->args, &in, &j.sent, &task->why);
     if (!e)
+        j.files = make_files(task, &j.sent);
+    if (!e && task->process)
+        e = kept_reuse(&(struct kept_job){task, environment, &j.sent, j.files}, &needs_new);
+    else if (!e)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
-    if (!e && j.sent.program)
+    if (!e && needs_new && j.sent.program)
         e = program_cache_open(j.sent.program, task->blob_fds[j.sent.program_blob],
                                task->blob_bytes[j.sent.program_blob], &j.program, &task->why);
-    if (!e)
+    if (!e && needs_new)
         e = launch(task, &j, environment);
     program_cache_close(&j.program);
     if (e == ERR_DISK_FULL)
         program_cache_evict(); /* for the next attempt */
+    free(j.files);
     sent_free(&j.sent);
     return e;
 }

@@ -61,6 +61,7 @@ class Descriptors(NamedTuple):
     ended: int
     sandbox: int = -1  # a pidfd of the init process, or the Landlock ruleset
     proxy: int = -1  # a socket that receives the filter's listener (syscall_proxy.h)
+    jobs: int = -1  # the socket of a kept process (kept.h); it is sent last
 
 
 def serve() -> None:
@@ -83,7 +84,9 @@ def serve() -> None:
         request, fds, _, _ = socket.recv_fds(requests, 1 << 10, 16)
         if not request:
             return
-        serve_one(json.loads(request), requests, Descriptors(*fds))
+        order = json.loads(request)
+        jobs = fds.pop() if order["kept"] else -1
+        serve_one(order, requests, Descriptors(*fds)._replace(jobs=jobs))
 
 
 def find_thread_setters() -> None:
@@ -178,7 +181,7 @@ def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     """Applies what walls.h and sandbox.h apply to any program: limits, seccomp filter, no capabilities."""
     os.setsid()
     os.umask(0o022)
-    streams = fds[:4]
+    streams = [*fds[:4], fds.jobs] if request["kept"] else fds[:4]
     for target, source in enumerate(streams):
         os.dup2(source, target)
     os.chdir(os.path.join(request["home"], request["work"]))

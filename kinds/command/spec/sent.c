@@ -360,6 +360,18 @@ static enum err check(const struct args *args, const struct input *in, const str
     return e;
 }
 
+static enum err check_process(const struct args *args, struct fault *why)
+{
+    const char *arg;
+
+    if (sent_wants_tar(args))
+        return fault_set(why, ERR_PARAM, "with process, the result is the program's answer; leave out output");
+    for (size_t at = 0; (arg = args_next(args, "arg", &at));)
+        if (find_state(arg))
+            return fault_set(why, ERR_PARAM, "a kept process has no checkpoints; leave out process or " SENT_STATE);
+    return ERR_OK;
+}
+
 static const struct intake intakes[] = {
     {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL},
     {0},
@@ -382,5 +394,6 @@ const struct kind_spec run_spec = {
     .is_open_ended = true,
     .runs_programs = true,
     .check = check,
+    .check_process = check_process,
     .refer = refer,
 };

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs. */
+#ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
+#define MILLRACE_COMMAND_LAUNCH_IMPL_H
+
+#include "kinds/command/run/collect.h"
+#include "kinds/command/run/launch.h"
+#include "kinds/command/run/leftovers.h"
+#include "kinds/command/run/progress.h"
+#include "kinds/command/run/state.h"
+#include "kinds/command/run/syscall_proxy.h"
+#include "kinds/command/run/tail.h"
+
+#define LAUNCH_JOBS_VARIABLE "MILLRACE_JOBS_FD"
+
+struct run {
+    struct task          *task;
+    const struct launch  *launch;
+    const struct command *command;
+    struct folder         folder;
+    const struct warm    *warm; /* NULL: the program starts as a new process */
+    struct guard          guard;
+    struct collect        collect;
+    struct tail           tail;
+    struct progress       progress;
+    struct state          state;
+    bool                  is_binary;       /* the result on stdout has contained a NUL */
+    int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
+    uint64_t              memory_max;      /* bytes of all its processes together */
+    int64_t               memory_check_ms; /* monotonic time of the next check */
+    struct syscall_proxy  proxy;
+    struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
+    int64_t               leftovers_ms; /* monotonic time of their next check */
+    bool                  is_wait_reported;
+};
+
+/* Makes the folder, and starts guard and program. jobs: the program's end of the socket of a kept process, borrowed;
+ * -1: none. Call launch_end unless it fails. */
+enum err launch_start(struct run *r, struct task *task, const struct launch *launch, int jobs) MUST_CHECK;
+void     launch_end(struct run *r);
+
+/* Each reads once from a readable pipe, and returns the number of bytes. */
+size_t launch_read_errors(struct run *r);
+size_t launch_read_progress(struct run *r);
+
+/* These set the fault of r->task. */
+enum err launch_check_memory(struct run *r) MUST_CHECK; /* does nothing before memory_check_ms */
+enum err launch_read_report(struct run *r, struct guard_report *report) MUST_CHECK;
+enum err launch_check_exit_status(struct run *r, const struct guard_report *report) MUST_CHECK;
+
+#endif
