@@ -25,6 +25,7 @@ sys.path.insert(0, os.path.join(REPOSITORY, "tools"))
 
 from fleet.folder import Folder, free_port  # noqa: E402
 from fleet.process import Process, Program  # noqa: E402
+from fleet.program_access import MODULES  # noqa: E402
 from fleet.servers import RabbitMQ, Redis, clean_environment  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release")))
@@ -156,10 +157,10 @@ class Rig:
         return worker
 
     def start_for_programs(self, python, slots):
-        """A gateway and a worker that run the programs of PROGRAM_KEY with this interpreter, NumPy preloaded."""
+        """A gateway and a worker that run the programs of PROGRAM_KEY with this interpreter, as ./run up does."""
         environments, keys = os.path.join(self.path, "environments.json"), os.path.join(self.path, "keys")
         with open(environments, "w", encoding="utf-8") as file:
-            json.dump({"python3": {"interpreter": python, "modules": ["numpy"]}}, file)
+            json.dump({"python3": {"interpreter": python, "modules": MODULES}}, file)
         with open(keys, "w", encoding="utf-8") as file:
             file.write(f"bench:{hashlib.sha256(PROGRAM_KEY.encode()).hexdigest()}\n")
         self.start_gateway(environments_file=environments, program_key_file=keys)
