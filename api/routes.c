@@ -94,7 +94,7 @@
                       {"traceparent", "text", .help = "W3C trace context, for the logs."}),                            \
     .body = CALL_LINES "JobLine", .answers = ANSWERS({200, CALL_LINES "JobAnswer"}),                                   \
     .space = SPACE_BATCH, .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)
-#define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED
+#define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_NO_RESULT, ERR_RESULT_GONE
 
 #define JOB "id of a job"
 #define GROUP "id of a group"

@@ -96,6 +96,10 @@ struct blobs_face {
     /* Reads up to len bytes at the start of a blob that is there already; *got of its *size. ERR_NO_BLOB. */
     enum err (*peek)(void *ctx, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                      struct fault *why);
+
+    /* Only for refer. If id is that of a job whose result is to be input: the name of its blob, which needs no peek;
+     * borrowed. Otherwise NULL. */
+    const char *(*resolve)(void *ctx, const char *id);
 };
 
 /* What an intake made of the body. */

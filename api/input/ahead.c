@@ -245,7 +245,7 @@ struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct 
                         void (*on_read)(void *ctx), void *ctx)
 {
     struct ahead           *a = xcalloc(1, sizeof *a);
-    const struct blobs_face face = {a, face_create, face_append, face_set_head, face_peek};
+    const struct blobs_face face = {a, face_create, face_append, face_set_head, face_peek, NULL};
 
     a->gw = gw;
     a->intake = intake;

@@ -289,10 +289,12 @@ static enum err peek(void *ctx, const char *name, void *bytes, size_t len, size_
     return spill_peek(ctx, name, bytes, len, got, size, why);
 }
 
+static const char *resolve(void *ctx, const char *id) { return spill_resolve(ctx, id); }
+
 /* Blobs that the parameters name, which are complete for that. */
 static enum err refer(const struct body *b, struct args *args, struct taken *taken, struct fault *why)
 {
-    const struct blobs_face face = {.ctx = b->spill, .peek = peek};
+    const struct blobs_face face = {.ctx = b->spill, .peek = peek, .resolve = resolve};
     enum err                e = args_complete(b->kind, args, why);
 
     return e ? e : b->kind->refer(args, &face, taken, why);

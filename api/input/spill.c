@@ -2,6 +2,7 @@
 /* spill.c - see the header. */
 #include "api/input/spill.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,11 +27,17 @@ struct spilled {
     struct blob_info    info;
 };
 
+struct alias {
+    char job[JOB_ID_BYTES], name[BLOB_NAME_BYTES];
+};
+
 struct spill {
     struct gateway      *gw;
     struct spill        *next, *before; /* of the gateway's */
     const struct caller *caller;        /* borrowed: for whom it looks into blobs; NULL: it sees all */
     struct buf           unproven;
+    struct alias        *aliases; /* owned */
+    size_t               alias_count;
     struct spilled      *first, **end;
     size_t               count, sealing;
     enum err             err;
@@ -122,6 +129,24 @@ void spill_set_head(struct spilled *b, const void *head) { memcpy(b->head, head,
 void spill_confine(struct spill *s, const struct caller *caller) { s->caller = caller; }
 
 const char *spill_unproven(const struct spill *s) { return s->unproven.data; }
+
+void spill_alias(struct spill *s, const char *job, const char *name)
+{
+    struct alias *a;
+
+    s->aliases = xrealloc(s->aliases, (s->alias_count + 1) * sizeof *s->aliases);
+    a = &s->aliases[s->alias_count++];
+    snprintf(a->job, sizeof a->job, "%s", job);
+    snprintf(a->name, sizeof a->name, "%s", name);
+}
+
+const char *spill_resolve(const struct spill *s, const char *id)
+{
+    for (size_t i = 0; i < s->alias_count; i++)
+        if (!strcmp(s->aliases[i].job, id))
+            return s->aliases[i].name;
+    return NULL;
+}
 
 /* A blob that is named as input begins its time anew: it must not be swept before the job is on record. */
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
@@ -244,6 +269,7 @@ void spill_free(struct spill *s)
         s->next->before = s->before;
     *(s->before ? &s->before->next : &s->gw->spills) = s->next;
     buf_free(&s->unproven);
+    free(s->aliases);
     free(s);
 }
 

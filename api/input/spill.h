@@ -45,6 +45,12 @@ void spill_confine(struct spill *s, const struct caller *caller);
  * each with a comma; borrowed, NULL: none. Nothing of what it found may be told before they are known to be his. */
 const char *spill_unproven(const struct spill *s);
 
+/* From now on spill_resolve gives `name` for the id of this job. name: of a blob that exists, or of one of s. */
+void spill_alias(struct spill *s, const char *job, const char *name);
+
+/* As the resolve of struct blobs_face. */
+const char *spill_resolve(const struct spill *s, const char *id);
+
 /* As the peek of struct blobs_face. */
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why) MUST_CHECK;

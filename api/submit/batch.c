@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/http/query.h"
+#include "api/input/spill.h"
 #include "api/submit/batch_parser.h"
 #include "api/submit/submit_impl.h"
 
@@ -38,6 +39,7 @@ struct batch {
     size_t               sent;  /* bytes of ready */
     bool                 has_ended, is_answering, is_pumping;
     bool                 is_closed; /* the response */
+    bool                 uses_results; /* some line had result= */
     struct denial        denial;    /* of the first job over a quota */
     bool                 is_denial_logged;
 };
@@ -155,6 +157,7 @@ static void submit_next(struct batch *b)
     struct job_spec spec;
     struct fault    why;
     char            key[IDEMPOTENCY_BYTES] = "";
+    int             lookups = b->gw->result_lookups;
     enum err        e = batch_parser_next(b->parser, &spec, &why);
 
     *a = (struct answer){.batch = b, .number = b->number++};
@@ -172,12 +175,21 @@ static void submit_next(struct batch *b)
     spec.first_denial = &b->denial;
     spec.group = request_segment(b->request);
     submit_spec(b->request, &spec, on_outcome, a);
+    b->uses_results = b->uses_results || b->gw->result_lookups > lookups;
+}
+
+/* A line may write a blob for each result=, and would be refused beyond SPILL_WRITERS_MAX. Only a job in flight
+ * resumes the batch, so one is always allowed. */
+static bool has_writers(const struct batch *b)
+{
+    return !b->uses_results || !b->in_flight ||
+           b->gw->writers + b->gw->result_lookups * INPUT_BLOBS_MAX < SPILL_WRITERS_MAX / 2;
 }
 
 static bool may_submit(const struct batch *b)
 {
     return b->request && !b->is_closed && !b->gw->is_stopping && b->in_flight < IN_FLIGHT_MAX &&
-           b->ready.len - b->sent < ANSWERS_MAX;
+           b->ready.len - b->sent < ANSWERS_MAX && has_writers(b);
 }
 
 /* Starts as many jobs as the bounds allow. Not reentrant: a submit may call on_outcome at once. */

@@ -13,6 +13,7 @@
 #include "api/input/body.h"
 #include "api/queue/delayed.h"
 #include "api/queue/lane_router.h"
+#include "api/submit/result_files.h"
 #include "common/clock.h"
 
 static enum err set_kind(struct submit *s, const char *name, struct fault *why)
@@ -31,6 +32,8 @@ static enum err set_param(void *ctx, const char *name, const char *value, struct
     struct submit *s = ctx;
     enum err       e;
 
+    if (!strcmp(name, "result") && kind_param_find(s->kind, "blob") >= 0)
+        return result_files_add(s, value, why);
     if (strcmp(name, "group") != 0)
         return options_set(&s->options, name, value, &e, why) ? e : args_set(s->kind, s->args, name, value, why);
     if (*s->group)

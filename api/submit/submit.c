@@ -12,6 +12,7 @@
 #include "api/submit/commit.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
+#include "api/submit/result_files.h"
 
 static void go(struct submit *s, enum step step);
 
@@ -181,6 +182,7 @@ static void answer_sender(struct submit *s)
 static void go(struct submit *s, enum step step)
 {
     static void (*const steps[])(struct submit *) = {
+        [RESULTS] = result_files_find, /* finds the blobs for result= */
         [READ] = read_job,            /* validates the job and builds its message */
         [CAPACITY] = check_capacity,  /* 400 if no live worker has enough cores or memory */
         [SEAL] = seal_blobs,          /* makes a large input durable */
@@ -229,16 +231,16 @@ static void on_end(struct request *r)
     if (body_wait(s->body))
         return;
     s->gw->submits++;
-    go(s, READ);
+    go(s, RESULTS);
 }
 
-/* A job past READ runs to its end without the client, because its message may be published already. */
+/* A job past RECEIVE runs to its end without the client, because its message may be published already. */
 static void on_gone(struct request *r)
 {
     struct submit *s = request_state(r);
 
     s->request = NULL;
-    if (s->step == READ || s->step == ANSWER)
+    if (s->step == RECEIVE || s->step == ANSWER)
         submit_free(s);
 }
 
@@ -256,7 +258,7 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     if (message_read_spec(s, spec, &why))
         submit_fail(s, why.err, why.detail);
     else
-        go(s, READ);
+        go(s, RESULTS);
 }
 
 void submit_spec(struct request *r, const struct job_spec *spec, submit_fn *fn, void *ctx)

@@ -12,7 +12,14 @@
 #define NO_GROUP "there is no such group, or it ended and has expired"
 #define NO_AFTER "after names a job or group that is not there, or ended and has expired"
 
-enum step { READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
+/* RECEIVE lasts while the body arrives; go() has the other steps. */
+enum step { RECEIVE, RESULTS, READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
+
+/* The jobs that result= names, each once. */
+struct result_files {
+    char   jobs[INPUT_BLOBS_MAX][JOB_ID_BYTES];
+    size_t count, found;
+};
 
 struct submit {
     enum step step;
@@ -32,6 +39,7 @@ struct submit {
     int                     kind_id;
     char                    group[JOB_ID_BYTES];
     struct options          options;
+    struct result_files     result_files;
     struct args            *args;         /* owned, until msg is built */
     struct body            *body;         /* likewise */
     struct spill           *spill;        /* owned: the blobs that arrived with the job */

@@ -197,6 +197,14 @@ void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(call_about(s, SCRIPT_discard, id, fn, ctx));
 }
 
+void store_lend(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_lend, id, fn, ctx);
+
+    call_text(c, sender ? sender : "");
+    call_run(c);
+}
+
 void store_mark_fetched(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_discard, id, fn, ctx);

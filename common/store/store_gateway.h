@@ -86,6 +86,10 @@ void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx);
 /* The same, but only marks the result as fetched: it leaves the sender's quota, and is dropped when space is short. */
 void store_mark_fetched(struct store *s, const char *id, store_fn *fn, void *ctx);
 
+/* As store_result, for a result that is to be a new job's input: its blob is kept for some seconds. sender: GONE unless
+ * the job is this sender's; NULL: any job. */
+void store_lend(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx);
+
 /* OK with record, data (a letter for each tile, as for store_group_states) and items (id) for tiles from..to-1. */
 void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to, store_fn *fn, void *ctx);
 

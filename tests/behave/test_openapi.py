@@ -393,6 +393,8 @@ def program_calls(client):
     worker = client.fleet.start_worker(MILLRACE_KINDS="run")
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
+    client("DELETE", "/jobs/{id}/result", 204, first["id"])
+    client("POST", "/jobs/run", 410, query=f"arg=rev&result={first['id']}/x", data=b"x")
     assert client("GET", "/environments", 200).json()["environments"][0]["versions"] == {}
     worker.stop()
     client.fleet.workers.remove(worker)

@@ -63,6 +63,61 @@ def test_deleted_results_still_reach_a_job_that_waits_for_them(fleet, ann):
     eventually(lambda: not list(pathlib.Path(fleet.blob_dir).rglob(f"{parts[1]}*")), 60, what="the blob is removed")
 
 
+def printing(caller, line, query=""):
+    return caller.made("POST", f"/jobs/run?{query}", params={"arg": ["sh", "-c", line]})
+
+
+def test_results_are_input_files_even_if_they_are_deleted_meanwhile(fleet, ann):
+    parts = {name: printing(ann, line) for name, line in {"a": "seq 9", "b": "seq 99999", "c": "true"}.items()}
+    joined = b"".join(result(ann, job) for job in parts.values())
+    ann("DELETE", f"/jobs/{parts['b']}/result?fetched=1")
+    gate = ann.made("POST", "/jobs/spin?seconds=0&delay=3000")
+    query = f"after={gate}&after_any=1&reuse=1" + "".join(f"&result={job}/{name}" for name, job in parts.items())
+    total = printing(ann, "cd {in}; cat a b c", query)
+    assert printing(ann, "cd {in}; cat a b c", query) == total
+    blob, = (path for path in pathlib.Path(fleet.blob_dir).rglob(f"{parts['b']}*") if not path.suffix)
+    assert fleet.servers.store().zscore(f"blob:{blob.name}", total) == float("inf")
+    for job in parts.values():
+        assert ann("DELETE", f"/jobs/{job}/result").status_code == 204
+        refused(ann("POST", f"/jobs/run?arg=true&result={job}/x"), 410, "result-gone")
+    ann("DELETE", f"/jobs/{gate}")
+    assert result(ann, total) == joined
+
+
+def test_a_batch_can_name_more_small_results_than_the_gateway_writes_at_once(ann):
+    source = printing(ann, "echo small")
+    result(ann, source)
+    line = {"kind": "run", "input": "body ", "params": {"arg": ["cat", "{in}/input", "{in}/x"], "result": f"{source}/x"}}
+    many = {**line, "array": "1-300", "params": {**line["params"], "delay": 3000}}
+    group = ann.made("POST", "/groups")
+    answer = ann("POST", f"/groups/{group}/jobs", data=f"{json.dumps(line)}\n{json.dumps(many)}")
+    jobs = [json.loads(text)["id"] for text in answer.text.splitlines()]
+    assert len(jobs) == 301 and result(ann, jobs[0]) == b"body small\n"
+    ann("DELETE", f"/groups/{group}")
+
+
+def test_only_a_readable_result_can_be_an_input_file(fleet, ann):
+    done, waiting = printing(ann, "echo x"), ann.made("POST", "/jobs/spin?seconds=0&delay=3000")
+    result(ann, done)
+    path = "/jobs/run?arg=true&result="
+    refused(Caller(fleet, "bob")("POST", f"{path}{done}/x"), 404, "not-found")
+    refused(Caller(fleet, "bob")("POST", f"{path}{waiting}/x"), 404, "not-found")
+    refused(ann("POST", f"{path}{waiting}/x"), 409, "wrong-state", "pending")
+    ann("DELETE", f"/jobs/{waiting}")
+    refused(ann("POST", f"{path}{waiting}/x"), 409, "no-result", "cancelled")
+    refused(ann("POST", f"{path}{done}"), 400, "bad-parameter", "JOB/FILE")
+    refused(ann("POST", f"{path}{done}/x" + "".join(f"&result={done}/{n}" for n in range(20))), 400, "bad-parameter")
+    refused(ann("POST", f"/jobs/hash?iterations=1&result={done}/x", data=b"x"), 400, "bad-parameter", "result")
+
+
+def test_a_groups_line_tells_that_its_job_has_printed(ann):
+    group = ann.made("POST", "/groups")
+    loud, quiet = (printing(ann, line, f"group={group}") for line in ("echo x >&2", "true"))
+    ann("POST", f"/groups/{group}/close")
+    found = map(json.loads, filter(None, ann("GET", f"/groups/{group}/results?follow=1&from=0").text.splitlines()))
+    assert {line["id"]: line.get("output") for line in found} == {loud: True, quiet: None}
+
+
 # ---- incomplete responses ------------------------------------------------------------------------
 
 

@@ -95,7 +95,7 @@ static enum err face_peek(void *ctx, const char *name, void *bytes, size_t len, 
 static struct blobs_face face_of(struct face *face)
 {
     return (struct blobs_face){face, face_create, face->is_full ? face_append_full : face_append, face_set_head,
-                               face_peek};
+                               face_peek, NULL};
 }
 
 /* Puts a blob there, as if it had been uploaded. */

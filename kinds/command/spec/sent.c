@@ -289,7 +289,7 @@ static enum err refer_program(const struct args *args, const struct blobs_face *
 static enum err refer_named(const struct args *args, const struct blobs_face *face, json_t *blobs, json_t *doc,
                             struct fault *why)
 {
-    const char *blob;
+    const char *blob, *result;
     char        name[JOB_ID_BYTES];
     json_t     *named = NULL;
     enum err    e = ERR_OK;
@@ -303,7 +303,10 @@ static enum err refer_named(const struct args *args, const struct blobs_face *fa
         if (!named)
             json_object_set_new(doc, "named", named = json_array());
         json_array_append_new(named, json_pack("[s, I]", blob + JOB_ID_BYTES, (json_int_t)json_array_size(blobs)));
-        e = add_blob(blobs, face, name, why);
+        if ((result = face->resolve(face->ctx, name)))
+            json_array_append_new(blobs, json_string(result));
+        else
+            e = add_blob(blobs, face, name, why);
     }
     return e;
 }

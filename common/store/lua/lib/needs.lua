@@ -2,7 +2,8 @@
 -- needs.lua - keeps blobs, records and results for as long as a job or a schedule refers to them.
 --
 --   blob:NAME     zset of the holders that need NAME, by until when; +inf if unknown. It expires with its last entry.
---                 A holder is a job's id, or schedule:ID. NAME is one of:
+--                 A holder is a job's id, schedule:ID, or `submit` (lend.lua).
+--                 NAME is one of:
 --                   the name of a blob or a program
 --                   end-ID      the record of a completed job, or of a group, that other jobs come after
 --                   result-ID   the same with the job's result, or the results of the group's members

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* result_files.c - turns result=JOB/FILE into blob=JOB/FILE, where JOB is an alias of the blob that has the result.
+ *
+ * So the message names an ordinary blob, which every worker can read and which the store keeps for the job. A result
+ * that lies in Redis is written to a new blob, which belongs to the job like a large body.
+ */
+#include "api/submit/result_files.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "api/auth/access.h"
+#include "api/http/query.h"
+#include "api/input/spill.h"
+
+enum err result_files_add(struct submit *s, const char *value, struct fault *why)
+{
+    struct result_files *f = &s->result_files;
+    char                 given[JOB_ID_BYTES], job[JOB_ID_BYTES];
+    size_t               i = 0;
+
+    snprintf(given, sizeof given, "%s", value);
+    if (!query_id(given, job) || value[JOB_ID_BYTES - 1] != '/' || !value[JOB_ID_BYTES])
+        return fault_set(why, ERR_PARAM, "result must be JOB/FILE, with the id of a completed job, not '%.60s'", value);
+    if (s->is_check)
+        return fault_set(why, ERR_PARAM, "a schedule's job cannot have result; use result_of, which keeps the result");
+    while (i < f->count && strcmp(f->jobs[i], job) != 0)
+        i++;
+    if (i == INPUT_BLOBS_MAX)
+        return fault_set(why, ERR_PARAM, "a job has at most %d blobs, results among them", INPUT_BLOBS_MAX);
+    if (i == f->count)
+        memcpy(f->jobs[f->count++], job, JOB_ID_BYTES);
+    return args_set(s->kind, s->args, "blob", value, why);
+}
+
+static enum err check_job(const char *job, const struct store_reply *reply, struct fault *why)
+{
+    const struct record *record = reply->record;
+
+    if (reply->answer == STORE_GONE)
+        return fault_set(why, ERR_NOT_FOUND, "result names the job %s, which is not there, or has expired", job);
+    if (reply->answer != STORE_OK)
+        return fault_set(why, ERR_STORE_DOWN, NO_STORE);
+    if (!job_state_is_terminal(record->state))
+        return fault_set(why, ERR_WRONG_STATE, "result names the job %s, which is %s; wait for it, or use result_of",
+                         job, job_state_name(record->state));
+    if (record->state != JOB_COMPLETED)
+        return fault_set(why, ERR_NO_RESULT, "result names the job %s, which has ended as %s", job,
+                         job_state_name(record->state));
+    if (record->members_total)
+        return fault_set(why, ERR_PARAM, "the result of the job %s is in tiles; download it and upload it as a blob",
+                         job);
+    return ERR_OK;
+}
+
+static enum err refuse_gone(const char *job, struct fault *why)
+{
+    return fault_set(why, ERR_RESULT_GONE, "the result of the job %s was deleted or lost; run that job again", job);
+}
+
+static enum err use_blob(struct submit *s, const char *job, const char *name, struct fault *why)
+{
+    size_t   got;
+    uint64_t size;
+    enum err e = *name ? spill_peek(s->spill, name, NULL, 0, &got, &size, why) : ERR_NO_BLOB;
+
+    if (!e)
+        spill_alias(s->spill, job, name);
+    return e == ERR_NO_BLOB ? refuse_gone(job, why) : e;
+}
+
+static enum err use_bytes(struct submit *s, const char *job, const struct store_reply *reply, struct fault *why)
+{
+    struct spilled *blob;
+    enum err        e = spill_create(s->spill, NULL, (int64_t)reply->data_len, 0, &blob, why);
+
+    if (e)
+        return e;
+    spill_alias(s->spill, job, spilled_name(blob));
+    return spill_append(blob, reply->data, reply->data_len, why);
+}
+
+static void ask_next(struct submit *s);
+
+static void on_lent(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+    const char    *job = s->result_files.jobs[s->result_files.found++];
+    struct fault   why;
+    enum err       e = check_job(job, reply, &why);
+
+    s->gw->result_lookups--;
+    if (!e && !s->fn && !s->request) /* READ needs the request's headers */
+        e = fault_set(&why, ERR_REQUEST, "the client has left");
+    if (!e)
+        e = reply->data ? use_bytes(s, job, reply, &why) : use_blob(s, job, reply->record->result_blob, &why);
+    if (e)
+        submit_fail(s, e, why.detail);
+    else
+        ask_next(s);
+}
+
+static void ask_next(struct submit *s)
+{
+    const struct result_files *f = &s->result_files;
+
+    if (f->found == f->count) {
+        s->go(s, READ);
+        return;
+    }
+    s->gw->result_lookups++;
+    store_lend(s->gw->store, f->jobs[f->found], access_sole_sender(&s->caller), on_lent, s);
+}
+
+void result_files_find(struct submit *s)
+{
+    struct fault why;
+    enum err     e = ERR_OK;
+
+    if (s->result_files.count && s->fn && s->request) { /* a spec's request may end before the store answers */
+        e = submit_copy_header(s->request, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, &why);
+        s->request = NULL;
+    }
+    if (!e && s->result_files.count && !s->gw->blobs)
+        e = fault_set(&why, ERR_NO_BLOB, "result needs blobs, and this gateway has no MILLRACE_BLOB_DIR");
+    if (e)
+        submit_fail(s, e, why.detail);
+    else
+        ask_next(s);
+}
