@@ -21,6 +21,12 @@ PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, an
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
 ENDED = re.compile(r'"event":"job-ended-before","job_id":"([0-9a-f-]+)"')  # a worker found the job ended
 
+STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost")
+BLOB_ERRORS = ("no-blob", "io", "result-gone")
+CALL_ERRORS = {  # fault -> the codes of the errors that it may cause in a Python call
+    "store-emptied": STORE_ERRORS, "store-failed-over": STORE_ERRORS, "blob-truncated": BLOB_ERRORS,
+    "kept-process-killed": ("command-failed",)}  # a process that dies in its first job: the call may be the cause
+
 # Rows of (verdict, fault, whether this loss explains the verdict). `lost` lists all losses of the burst.
 EXCUSES = (
     ("gone", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
@@ -41,6 +47,9 @@ EXCUSES = (
     ("failed: io", "blob-truncated", lambda loss, job, lost: True),
     ("result: 410", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
     ("result: 500", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
+    # An Executor's jobs and blobs are not in the ledger, so any loss while its program ran counts.
+    *((f"call failed: {code}", fault, lambda loss, job, lost: job.sent < loss.at and loss.began < job.done)
+      for fault, codes in CALL_ERRORS.items() for code in codes),
 )
 
 
@@ -68,6 +77,8 @@ class Check:
 
     def run(self):
         self.problems += [Finding("a client got an unexpected response", text) for text in self.ledger.unexpected]
+        for job, what in self.ledger.calls:
+            self._add_finding(job, what)
         try:
             self._check_all()
         except Unanswered as error:

@@ -28,6 +28,7 @@ class Ledger:
         self.pulled = {}  # id -> value, of hashes
         self.twice = []  # ids that pullCompleted returned again
         self.unanswered = 0  # submits without a response or an idempotency key, which may have created a job
+        self.calls = []  # (job, verdict) of Python calls without the right value; the job's id is a description
         self.unexpected = []  # responses that no client should get
 
     def add_job(self, job):

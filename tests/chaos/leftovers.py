@@ -11,6 +11,7 @@ import psutil
 
 from fleet.process import children_of
 from harness import patience
+from program_faults import kept_processes
 from report import Finding
 
 DESCRIPTORS = 24  # allowed growth since a program was first idle; idle executors also hold some
@@ -55,8 +56,11 @@ class Leftovers:
                 pass
 
     def _files(self):
-        for path in glob.glob(os.path.join(self._testbed.scratch, "*")):
-            yield f"a command has left {path}"
+        """The workers keep their cache of programs, and a folder for each kept process."""
+        paths = [path for path in glob.glob(os.path.join(self._testbed.scratch, "*"))
+                 if not os.path.basename(path).startswith("millrace-programs-")]
+        if len(paths) > (kept := len(kept_processes(self._testbed))):
+            yield f"{len(paths)} folders of commands for {kept} kept processes: {' '.join(paths)}"
         for path in glob.glob(os.path.join(self._testbed.blobs, "tmp", "*")):
             if os.path.getmtime(path) < time.time() - DRAFT_SECONDS:
                 yield f"a half-written blob is left: {path}"

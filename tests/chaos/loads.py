@@ -11,8 +11,11 @@ import json
 import os
 import shutil
 import subprocess
+import sys
+import tarfile
 import tempfile
 import time
+import urllib.parse
 import uuid
 
 import numpy
@@ -20,9 +23,11 @@ from PIL import Image
 
 from cli import PROGRAM, environment
 from client import SENDERS, Unanswered
+from harness import REPOSITORY
 from ledger import LIVE, Job
 
 LARGE_BYTES = 300_000  # large enough to be stored as a blob
+PYTHON_USER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "python_user.py")
 PRIORITIES = [{}] * 8 + [{"priority": "high"}, {"priority": "low"}]
 LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which Python needs 20 s for
         "a4fd399b3c72b8b77f9a0eae307de578a627aef94fee0337801a2cd589a70a58"
@@ -36,13 +41,15 @@ class User:
         self.client, self.rng, self.ledger, self.testbed = client, rng, ledger, testbed
 
     def submit(self, kind, body, value, ends=("completed",), path=None, **params):
-        """Returns the accepted job, or None if it was rejected, as it is when Redis has lost its group."""
+        """Returns the accepted job, or None if it was rejected, as it is when Redis has lost its group or program."""
         params |= self.rng.choice(PRIORITIES)
-        path = (path or f"/jobs/{kind}") + "?" + "&".join(f"{name}={text}" for name, text in params.items())
+        path = (path or f"/jobs/{kind}") + "?" + urllib.parse.urlencode(params, doseq=True)
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         sent = time.time()
         answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
         if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
+            return None
+        if "program" in params and b'"no-blob"' in answer.body and self.testbed.lost:
             return None
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
@@ -142,6 +149,19 @@ def command(user):
     user.submit("command", text, lambda result: result == text.upper(), command="upper")
 
 
+def sent_program(user):
+    """A program that no worker has unpacked before."""
+    prefix, text, file = user.name(), user.name(), io.BytesIO()
+    source = f"import sys; print({prefix!r} + open(sys.argv[1]).read(), end='')".encode()
+    with tarfile.open(fileobj=file, mode="w") as tar:
+        entry = tarfile.TarInfo("job.py")
+        entry.size = len(source)
+        tar.addfile(entry, io.BytesIO(source))
+    program = user.client.request("PUT", "/programs", file.getvalue()).json()["id"]
+    user.submit("run", text.encode(), lambda result: result == (prefix + text).encode(), program=program,
+                arg=["python3", "job.py", "{in}"])
+
+
 # ---- jobs that the client follows, cancels or retries
 
 
@@ -202,10 +222,14 @@ def files(user):
 
 
 def map_files(user, *words):
-    """Returns the exit status of `millrace map`, which is killed when the clients give up."""
-    settings = environment(MILLRACE_URL=",".join(user.testbed.urls), MILLRACE_API_KEY=SENDERS[0])
-    with subprocess.Popen([PROGRAM, "map", *words], env=settings,
-                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+    return run_client(user, [PROGRAM, "map", *words], subprocess.DEVNULL, subprocess.DEVNULL,
+                      MILLRACE_API_KEY=SENDERS[0])
+
+
+def run_client(user, argv, stdout, stderr, **env):
+    """Returns the exit status of a client program, which is killed when the clients give up."""
+    settings = environment(MILLRACE_URL=",".join(user.testbed.urls), **env)
+    with subprocess.Popen(argv, env=settings, stdout=stdout, stderr=stderr) as process:
         while process.poll() is None:
             if user.client.is_over():
                 process.kill()
@@ -221,7 +245,24 @@ def content(folder, name):
         return None
 
 
+def python_calls(user):
+    """Every future of python_user.py ends, with the right value."""
+    seed, began = user.name(), time.time()
+    log = os.path.join(user.testbed.folder, f"python-{seed}.log")
+    with tempfile.TemporaryFile(dir=user.testbed.folder) as verdicts, open(log, "wb") as errors:
+        status = run_client(user, [sys.executable, "-B", "-u", PYTHON_USER, seed], verdicts, errors,
+                            MILLRACE_API_KEY=user.rng.choice(SENDERS),
+                            PYTHONPATH=os.path.join(REPOSITORY, "clients", "python"))
+        verdicts.seek(0)
+        for what, detail in map(json.loads, verdicts):
+            user.ledger.calls.append((Job(detail, "python", sent=began, done=time.time()), what))
+    if status:
+        what = "a future or a shutdown never ended" if user.client.is_over() else f"the program ended with {status}"
+        user.ledger.calls.append((Job(log, "python"), what))
+
+
 LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
-    (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3))
+    (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
+    (sent_program, 2), (python_calls, 1))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Faults of gateways, workers and executors. Each is a context manager that injects the fault and undoes it on exit."""
+"""Faults of gateways, workers and their processes. Each is a context manager that injects it and undoes it on exit."""
 
 import contextlib
 import functools
@@ -10,6 +10,8 @@ import sys
 import time
 from pathlib import Path
 
+import psutil
+
 from harness import REPOSITORY, Program
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "compat"))
@@ -19,7 +21,8 @@ import versions  # noqa: E402
 POINT = re.compile(r'FAULT_POINT\("([a-z-]+)", 0\)')
 STEP = re.compile(r"^    STEP_([A-Z]+),", re.MULTILINE)
 FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"  # the dynamic linker expands $LIB for this architecture
-ARRIVAL_SECONDS = 5  # how long to wait for a program to reach the chosen step
+ARRIVAL_SECONDS = 5  # how long to wait for a program to reach the chosen step, or for a kept process
+KEPT_NAME = "chaos-calls"  # the initializer of python_user.py gives its process this name
 
 
 class Busy(Exception):
@@ -120,6 +123,44 @@ def executor(number):
             yield
             send_signal(victim, signal.SIGCONT)
     return fault
+
+
+@contextlib.contextmanager
+def kept_process_killed(testbed, rng):
+    victim = wait_for_kept_process(testbed, rng)
+    with testbed.losing("kept-process-killed"), contextlib.suppress(psutil.NoSuchProcess):
+        victim.kill()
+    yield
+
+
+@contextlib.contextmanager
+def kept_process_frozen(testbed, rng):
+    victim = wait_for_kept_process(testbed, rng)
+    with contextlib.suppress(psutil.NoSuchProcess):
+        victim.suspend()
+    yield
+    with contextlib.suppress(psutil.NoSuchProcess):
+        victim.resume()
+
+
+def wait_for_kept_process(testbed, rng):
+    """Returns a random one. Raises Busy if none appears."""
+    end = time.monotonic() + ARRIVAL_SECONDS
+    while not (kept := kept_processes(testbed)):
+        if time.monotonic() > end:
+            raise Busy
+        time.sleep(0.1)
+    return rng.choice(kept)
+
+
+def kept_processes(testbed):
+    """The descendants of this run's workers that run Python calls or wait for more."""
+    kept = []
+    for member in testbed.workers:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            family = psutil.Process(member.running.pid).children(recursive=True)
+            kept += [process for process in family if process.name() == KEPT_NAME]
+    return kept
 
 
 def send_signal(pid, number):

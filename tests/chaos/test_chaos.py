@@ -15,7 +15,8 @@ import pytest
 from harness import BUILD, REPOSITORY
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "8"  # its first bursts empty Redis, fail it over and kill the broker; none deletes a queue, which is slow
+FIXED_SEED = "56"  # its first bursts empty Redis, fail it over, kill the broker and a kept process, and delete no queue
+PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
 
@@ -147,7 +148,7 @@ def test_a_planted_bug_is_found_by_the_problem_that_it_causes(name, copy, tmp_pa
     """A run ends with the first burst that has a problem, usually one of the first three."""
     bug = BUGS[name]
     with planted(copy, bug) as build:
-        ended = chaos(build, tmp_path, "--minutes", "10", "--seed", FIXED_SEED, "--faults", bug.faults,
+        ended = chaos(build, tmp_path, "--minutes", "10", "--seed", PLANTED_SEED, "--faults", bug.faults,
                       "--loads", bug.loads)
     print(ended.stdout[-20000:])
     assert ended.returncode == 1 and "\nagain: ./run chaos" in ended.stdout

@@ -13,6 +13,7 @@ import json
 import math
 import os
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -29,6 +30,7 @@ from stores import Stores
 
 BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
+ENVIRONMENTS = {"python3": {"interpreter": sys.executable, "modules": ["numpy", "cloudpickle"]}}
 SETTINGS = {
     "MILLRACE_LEASE_SECONDS": 5, "MILLRACE_HEARTBEAT_SECONDS": 3, "MILLRACE_CONFIRM_DEADLINE_MS": 1000,
     "MILLRACE_LOSSES_MAX": 100, "MILLRACE_ATTEMPTS_MAX": 12, "MILLRACE_BACKOFF_BASE_SECONDS": 1,
@@ -92,10 +94,9 @@ class Testbed:
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
         self.has_disk = self._mount()
-        with open(os.path.join(folder, "commands.json"), "w", encoding="utf-8") as file:
-            json.dump(COMMANDS, file)
-        self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=file.name, TMPDIR=self.scratch, **SETTINGS,
-                           **executors())
+        self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self._write("commands.json", COMMANDS),
+                           MILLRACE_ENVIRONMENTS_FILE=self._write("environments.json", ENVIRONMENTS),
+                           TMPDIR=self.scratch, **SETTINGS, **executors())
         self.fleet.build = os.path.join(BUILD, "chaos")
         keys = os.path.join(folder, "keys")
         with open(keys, "w", encoding="utf-8") as file:
@@ -124,6 +125,12 @@ class Testbed:
         running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
                         MILLRACE_REDIS_URL=f"redis://127.0.0.1:{own['store'].port}/0", FAULT_POINT_FILE=point, **env)
         return Member(running, own, point)
+
+    def _write(self, name, document):
+        """Returns the path of the new JSON file."""
+        with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
+            json.dump(document, file)
+        return file.name
 
     def _mount(self):
         """Mounts a small tmpfs for the blobs. Returns False if that is not permitted."""
