@@ -177,7 +177,7 @@ const struct schema gateway_schemas[] = {
             {"base64?", "text", "Of other kinds: the bytes."},
             {"bytes?", "integer", "The size of a result that is left out because of `inline`."},
             {"position?", "integer", "With `from`: where to continue after this line."},
-            {"output?", "boolean", "With `from`: the job has printed something."},
+            {"output?", "flag", "With `from`: the job has printed something."},
             {"detail?", "text", "Why a completed job has no result, unless a client had fetched or deleted it."})},
     {"MissingResult", "A line of a group's results that reports lost data.",
      FIELDS({"id", "id", "Of the job, or of the group."},

@@ -24,7 +24,7 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
-        "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles"}
+        "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output"}
 
 # A job of each kind, with and without a named route: query, body, headers.
 PNG = io.BytesIO()
@@ -284,7 +284,7 @@ def missing_results(client, group):
     store.delete("out:" + client("GET", "/groups/{id}/ends", 200, group).json()["ends"][1]["id"])
     store.hset(f"set:{group}", "incomplete", 1)
     client("GET", "/groups/{id}", 200, group)
-    *job_calls, last = map(json.loads, client("GET", "/groups/{id}/results", 200, group).text.splitlines())
+    *job_calls, last = map(json.loads, client("GET", "/groups/{id}/results", 200, group, "from=0").text.splitlines())
     client.contract.validate({"$ref": "#/components/schemas/JobResult"}, job_calls[1])
     client.contract.validate({"$ref": "#/components/schemas/MissingResult"}, last)
 
@@ -293,8 +293,9 @@ def group_results(client):
     group = client("POST", "/groups", 201, query="on_fail=3").json()["id"]
     for kind, body in ("hash?iterations=1&label=x", b"x"), ("image?", PNG.getvalue()), ("image?", b"no image"):
         client.end(client.submit("/jobs/" + kind.partition("?")[0], f"group={group}&" + kind.partition("?")[2], body))
-    for line in client("GET", "/groups/{id}/results", 200, group, "from=0&inline=64").text.splitlines():
-        client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
+    for query in "", "from=0&inline=0":
+        for line in client("GET", "/groups/{id}/results", 200, group, query).text.splitlines():
+            client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     client("GET", "/groups/{id}/results", 200, group, headers={"Accept": "application/x-tar"})
     missing_results(client, group)
     client("GET", "/groups/{id}/results", 400, group, "follow=2")
@@ -468,6 +469,7 @@ def call_all_with_status(client, status, **more):
     for method, path, operation in client.contract.calls():
         query, body = JOBS.get((method, path), ("", b""))
         query = query or {"/pullCompleted": "top=1", "/blobs": f"prefix={NO_ID}" * (method == "GET"),
+                          "/groups/{id}/results": f"ids={NO_ID}" * (method == "DELETE"),
                           **dict.fromkeys(BULK_PATHS.values(), "kind=spin&dry_run=1" * (method != "GET"))}.get(path, "")
         query *= (method, path) != ("POST", "/jobs")
         body = json.dumps(SCHEDULE) if (method, path) == ("POST", "/schedules") else body
