@@ -126,7 +126,7 @@ with millrace.Executor(files=["data"]) as fleet:
         assert fleet.submit(pathlib.Path(name).read_text).result() == text
 """)
 
-    def test_initializer_runs_before_the_calls_and_a_forked_child_cannot_submit(self, run, tmp_path):
+    def test_initializer_runs_before_the_calls_and_a_forked_child_can_submit(self, run, tmp_path):
         shutil.copy(FOLDER / "helpers.py", tmp_path)
         run("""
 import os, sys, helpers, millrace
@@ -137,19 +137,15 @@ def prepare(factor):
 with millrace.Executor(initializer=prepare, initargs=[1000]) as fleet:
     assert fleet.submit(helpers.scale, 2).result() == 2000
     if not os.fork():
-        try:
-            fleet.submit(abs, 1)
-        except RuntimeError as error:
-            sys.exit("fork" not in str(error))  # through the end of the `with` block
-        sys.exit(1)
+        sys.exit(fleet.submit(helpers.scale, 3).result() != 3000)  # through the end of the `with` block
     assert os.wait()[1] == 0
     assert fleet.submit(lambda: helpers.scale(2) + OFFSET).result() == 2001
 """)
 
     def test_submit_blocks_while_queued_calls_hold_too_much_memory(self, run):
         run("""
-import millrace.executor
-millrace.executor.WAITING_BYTES, millrace.executor.WAITING_SECONDS = 15_000, 900
+import millrace.dispatcher
+millrace.dispatcher.WAITING_BYTES, millrace.dispatcher.WAITING_SECONDS = 15_000, 900
 with millrace.Executor() as fleet:
     futures = []
     for number in range(20):

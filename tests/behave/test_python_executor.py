@@ -311,7 +311,7 @@ import signal, sys, threading, time, traceback
 from millrace import Executor
 
 def interrupt(main):
-    while not any(one.name in ("exception", "join") for one in traceback.extract_stack(sys._current_frames()[main])):
+    while not any(one.name in ("exception", "close") for one in traceback.extract_stack(sys._current_frames()[main])):
         time.sleep(0.01)
     signal.raise_signal(signal.SIGINT)
 
@@ -331,9 +331,9 @@ def test_ctrl_c_inside_threading_cancels_and_returns(run, fleet):
     script raises one at each place there where the interpreter checks for signals, one place per executor."""
     output = run("""
 import sys, threading
-import millrace.executor
+import millrace.dispatcher, millrace.futures
 
-millrace.executor.ABORT_SECONDS = millrace.executor.SIGNAL_SECONDS = 0.05  # only to shorten the test
+millrace.dispatcher.ABORT_SECONDS = millrace.futures.SIGNAL_SECONDS = 0.05  # only to shorten the test
 tried, waits = set(), 0
 
 def interrupt(frame, event, _):

@@ -14,12 +14,14 @@ import pytest
 
 from python_client import PACKAGE
 from millrace import environment, program, rebuild
-from millrace.pace import CALLS_MAX, WAY_SECONDS, Cost, Pace
-from millrace.packing import Call, RemoteTraceback, Series, pack, unpack
+from millrace.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
+from millrace.packing import Call, Limits, Packer, Series
 from millrace.snapshots import Snapshots
 from millrace.sources import Sources
+from millrace.unpacking import RemoteTraceback, unpack
 
 PYTHON = sys.executable
+NO_LIMITS = Limits(float("inf"), 2 ** 60, None)
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +35,7 @@ def folder(tmp_path_factory):
 @pytest.fixture
 def call(folder, tmp_path):
     """Runs calls in a process and returns their outcomes."""
-    def run(*calls):
+    def run(*calls, limits=NO_LIMITS):
         arrays = {}
 
         def blob_of(array):
@@ -41,17 +43,13 @@ def call(folder, tmp_path):
             arrays[name] = array.data
             return name
         snapshots = [Snapshots().take(Call(function, arguments, {}), ()) for function, *arguments in calls]
-        body, files = pack(snapshots, blob_of)
         (tmp_path / "in").mkdir()
-        packed = b"".join(map(bytes, body.blocks()))
-        if files:  # a multipart form with one file
-            packed = packed.partition(b"\r\n\r\n")[2].rpartition(b"\r\n--")[0]
-        (tmp_path / "in" / "input").write_bytes(packed)
-        for blob, name in files.items():
-            (tmp_path / "in" / name).write_bytes(arrays[blob])
-        source = tmp_path / "in" if files else tmp_path / "in" / "input"
+        (tmp_path / "in" / "input").write_bytes(b"".join(Packer(blob_of, None).pack(snapshots, limits).blocks()))
+        for blob, data in arrays.items():
+            (tmp_path / "in" / blob).write_bytes(data)
+        source = tmp_path / "in" if arrays else tmp_path / "in" / "input"
         subprocess.run([PYTHON, program.RUNNER, source, tmp_path / "out"], cwd=folder, check=True, env={})
-        report = unpack((tmp_path / "out").read_bytes(), snapshots)
+        report = unpack(memoryview(bytearray((tmp_path / "out").read_bytes())), snapshots, "job")
         assert report.cost > 0
         return report.outcomes
     return run
@@ -119,6 +117,26 @@ def test_a_large_array_is_sent_as_a_file_and_is_writable(call):
     assert array[0] == 1
 
 
+def test_large_arrays_in_results_are_writable_and_keep_their_values_when_a_later_call_changes_them(call):
+    fill = by_value("""
+        import numpy
+        BLOCK = numpy.zeros((300, 300), order="F")
+        def fill(number):
+            BLOCK[:] = number
+            return BLOCK, BLOCK.T
+        """, "fill")
+    arrays = [array for one in call((fill, 1), (fill, 2)) for array in one.value]
+    assert [(array.min(), array.max(), array.flags.writeable) for array in arrays] == [(1, 1, True)] * 2 + [
+        (2, 2, True)] * 2
+
+
+@pytest.mark.parametrize("limits, started", [
+    (NO_LIMITS._replace(seconds=0), 1), (NO_LIMITS._replace(result_bytes=1500), 2),
+    (NO_LIMITS._replace(calls_per_process=3), 3)])
+def test_a_job_starts_no_call_beyond_its_limits(call, limits, started):
+    assert [one.value for one in call(*[(bytes, 1000)] * 5, limits=limits)] == [bytes(1000)] * started
+
+
 def test_an_unpicklable_result_fails_only_its_call(call):
     generate = by_value("def generate(): return (i for i in range(3))", "generate")
     bad, good = call((generate,), (len, "a"))
@@ -135,7 +153,7 @@ def test_a_missing_module_fails_a_call_before_it_runs(call, monkeypatch):
 
 def test_another_version_of_python_is_refused_by_the_worker(folder, tmp_path, monkeypatch):
     monkeypatch.setattr("sys.version_info", (3, 99, 0))
-    body, _ = pack([Snapshots().take(Call(len, ("a",), {}), ())], None)
+    body = Packer(None, None).pack([Snapshots().take(Call(len, ("a",), {}), ())], NO_LIMITS)
     (tmp_path / "in").write_bytes(b"".join(map(bytes, body.blocks())))
     ended = subprocess.run([PYTHON, program.RUNNER, tmp_path / "in", tmp_path / "out"], cwd=folder, capture_output=True,
                            text=True)
@@ -290,14 +308,25 @@ def test_pace__sends_single_calls_until_it_knows_how_long_they_take():
     pace = Pace()
     assert pace.calls("f", 1000, 2) == 1
     pace.learn("f", Cost(0.01, 0, 0))
-    assert pace.calls("f", 1000, 2) == 50
+    assert pace.calls("f", 1000, 2) == 7
     assert pace.calls("g", 1000, 2) == 1
 
 
+def test_pace__follows_slower_calls_at_once_and_makes_longer_jobs_for_a_large_or_distant_fleet():
+    pace = Pace()
+    pace.learn("f", Cost(0.0001, 0, 0))
+    pace.learn("f", Cost(0.1, 0, 0))
+    assert (pace.calls("f", 10 ** 6, 2), pace.budget("f", 2)) == (1, BUDGET_SECONDS)
+    assert (pace.calls("f", 10 ** 7, 5000), pace.budget("f", 5000)) == (100, 20)
+    pace.learn_round_trip(0.05)
+    assert pace.calls("f", 10 ** 6, 2) == 12
+
+
 @pytest.mark.parametrize("cost, waiting, slots, calls", [
-    (Cost(0.01, 0, 0), 90, 2, 15),  # each slot gets several jobs, to balance the load
-    (Cost(0.01, 0, 0), 3, 2, 10),  # at least enough calls to be worth a job's overhead
-    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 500),  # more calls if a job's overhead is higher
+    (Cost(0.001, 0, 0), 90, 2, 15),  # each slot gets several jobs, to balance the load
+    (Cost(0.001, 0, 0), 20, 2, 6),  # at least enough calls to be worth a job's overhead
+    (Cost(0, 0, 0), 40, 4, 10),  # but never fewer jobs than slots
+    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 75),  # more calls if a job's overhead is higher
     (Cost(10, 0, 0), 1000, 2, 1),
     (Cost(0, 0, 0), 10 ** 9, 1, CALLS_MAX),
     (Cost(0.001, 0.25, 0), 1000, 1, 4),  # no more calls than a job's size limit allows

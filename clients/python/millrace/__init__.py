@@ -9,15 +9,19 @@ HTTP client
     settings, parameters, durations, encoding, errors
 
 Executor, in the client (joblib makes it a joblib backend)
-    executor                queues calls; its threads send them as jobs
-    pace, slots, progress   calls per job; the fleet's slot count; the progress bar
+    executor, futures       the interface
+    dispatcher, threads     moves calls through the fleet
+    backlog, pace           the unsent calls; how many share a job
+    slots, progress         the fleet's slot count; the progress bar
     snapshots               pickles a call at submit, with definitions, sharing and mentions
     sources                 selects the user's modules; program, files and ignore pack them into a tar
-    delivery                runs one job, with packing (its input and result), arrays and environment
+    delivery                submits jobs, with packing (their input), arrays and environment
+    ends, results           follows the ends of the jobs; reads their results, with unpacking
     hazards, lookups        warn when a call would behave differently on the fleet
 
 Executor, on the worker (this package is sent with each program)
-    call, calling           the entry point; runs the calls of a job
+    call, serving           the entry point; gets jobs and returns their results
+    calling, main_module    runs the calls of a job; keeps __main__ and its variables
     watching                records the calls' file accesses
     pickling, rebuild, state    used on both sides. Pickles refer to the functions of rebuild by name
 

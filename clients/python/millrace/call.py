@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Starts calling.py on a worker: python3 millrace_call.py IN OUT
+"""Starts serving.py on a worker: python3 millrace_call.py IN OUT
 
 program.py sends this file with this package and the client's cloudpickle. It is short because Python recompiles a main
 file at every start.
@@ -15,4 +15,4 @@ if __name__ == "__main__":
     # An alias keeps __init__.py from running: importing the HTTP client takes longer than many jobs do.
     package = sys.modules["millrace_worker"] = types.ModuleType("millrace_worker")
     package.__path__ = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "millrace")]
-    importlib.import_module("millrace_worker.calling").main(*sys.argv[1:], start)
+    importlib.import_module("millrace_worker.serving").main(*sys.argv[1:], start)

@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the calls of a job on a worker. packing.py is the client's side.
+"""Runs the calls of a job on a worker. packing.py and unpacking.py are the client's side.
 
-IN    a file, or a folder with this file as `input` and large arrays beside it. It has two pickles:
-        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..]}, for state.Observer
-        [(definitions, call, sys.argv or None), ..]
-      Each of the first two is (parts of a pickle, its buffers); a buffer is bytes or the name of a file. snapshots.py
-      describes what the pickles hold. Equal parts are stored once.
-OUT   a line of JSON, then one pickle per call: its return value, or (its pickled exception, the traceback as text).
-      The JSON has
-        calls      [[whether it returned, seconds or null, length of its pickle], ..]
+The job's files are `input`, and large arrays and results of other jobs, named by their ids. `input` has two pickles:
+        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..], "limits": packing.Limits}
+        [(definitions, call, [the value of each future in its arguments], sys.argv or None), ..]
+      Definitions, call and values are each (parts of a pickle, its buffers). A part or buffer is bytes, or
+      (file, offset, length). snapshots.py describes what the pickles hold. Equal parts are stored once.
+The result is a line of JSON, then for each call that was started a pickle and its buffers: the return value, or (the
+pickled exception, the traceback as text). The JSON has
+        calls      [[whether it returned, seconds or null, [[offset after the line, length], ..]], ..]
+        size       the bytes after the line
+        late       whether the budget ran out
         cost       seconds spent outside the calls
         numpy      NumPy's version, if it is loaded
         files      the files that the calls wrote or did not find (watching.FileUse)
@@ -17,56 +19,153 @@ OUT   a line of JSON, then one pickle per call: its return value, or (its pickle
 """
 from __future__ import annotations
 
-import importlib.machinery
+import functools
 import io
 import json
 import mmap
 import os
 import pickle
 import sys
-import threading
 import time
 import traceback
-import types
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from . import rebuild, state, watching
 
-Packed = tuple[list[bytes], list[bytes | str]]
+Part = bytes | tuple[str, int, int]
+Packed = tuple[list[Part], list[Part]]
+Call = tuple[Packed, Packed, list[Packed], tuple[str, ...] | None]
+
+ALIGNMENT = 64  # of buffers in a result, for the vector instructions that read arrays
 
 
 class Outcome(NamedTuple):
     has_returned: bool
     seconds: float | None  # None: the function was not called
-    data: bytes
+    parts: Sequence[bytes | memoryview]  # the pickle, then its buffers
     cpu: float = 0
 
 
-def main(source: str, target: str, start: float) -> None:
-    """start: time.perf_counter() at the start of the job."""
-    source, target = os.path.abspath(source), os.path.abspath(target)
-    with open(os.path.join(source, "input") if os.path.isdir(source) else source, "rb") as file:
-        head = pickle.load(file)
-        check_version(head["python"])
-        take_own_cloudpickle(head["cloudpickle"])
-        calls = pickle.load(file)
-    observer = state.Observer(head["modules"], head["variables"])
-    runner, watcher = Runner(source, observer), watching.Watcher()
-    outcomes = [runner.run(*call) for call in calls]
-    head = {"calls": [[one.has_returned, one.seconds, len(one.data)] for one in outcomes],
-            "files": watcher.finish(), "cost": cost(outcomes, start), "numpy": rebuild.numpy_version(),
-            "variables": observer.unchanged_variables(), "missing": observer.missing_environment()}
-    with open(target, "wb") as file:
-        file.write(json.dumps(head).encode() + b"\n")
-        for one in outcomes:
-            file.write(one.data)
-    leave_threads()
+class Answer(NamedTuple):
+    parts: list[bytes | memoryview]  # of the result
+    is_last: bool  # this process should get no more jobs
 
 
-def cost(outcomes: list[Outcome], start: float) -> float:
-    """The job's overhead: the larger of wall time and CPU time. Only CPU time includes Python's start-up."""
-    clock = time.perf_counter() - start - sum(one.seconds or 0 for one in outcomes)
-    return max(clock, time.process_time() - sum(one.cpu for one in outcomes))
+class Runner:
+    """Runs jobs in sequence. Each call is unpickled separately, so it has its own copy of its arguments."""
+
+    def __init__(self) -> None:
+        self._process = os.getpid()
+        self._files: Mapping[str, int] = {}
+        self._observer, self._watcher = state.Observer(), watching.Watcher()
+        self._argv: tuple[str, ...] | None = None
+        self._loaded: Packed | None = None
+        self._calls = 0
+
+    @functools.cached_property
+    def _main(self) -> Any:
+        from .main_module import MainModule  # imports cloudpickle, so after take_own_cloudpickle()
+        return MainModule(self._observer)
+
+    def run_job(self, files: Mapping[str, int], start: float) -> Answer:
+        """files: descriptors by name. start: time.perf_counter() at the start of the job."""
+        self._files = files
+        with open(files["input"], "rb", closefd=False) as file:
+            file.seek(0)
+            head = pickle.load(file)
+            check_version(head["python"])
+            take_own_cloudpickle(head["cloudpickle"])
+            calls = pickle.load(file)
+        self._observer.begin_job(head["modules"], head["variables"])
+        budget, bytes_max, calls_max = head["limits"]
+        outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
+        self._calls += len(outcomes)
+        use = self._watcher.report()
+        parts = _result(outcomes, {
+            "late": is_late, "cost": self._cost(outcomes, start), "numpy": rebuild.numpy_version(), "files": use,
+            "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()})
+        return Answer(parts, self._calls == calls_max or bool(use.changed))  # the next job needs the files as sent
+
+    def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
+        """Also returns whether the budget ran out."""
+        outcomes: list[Outcome] = []
+        seconds, size = 0.0, 0
+        for call in calls:
+            if seconds > budget or size > bytes_max:
+                break
+            if outcomes and len(outcomes[-1].parts) > 1:  # the next call may change the arrays that the last returned
+                outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
+            outcomes.append(self._run(*call))
+            if os.getpid() != self._process:  # the call has forked, and both processes have returned
+                os._exit(0)
+            seconds, size = seconds + (outcomes[-1].seconds or 0), size + sum(map(len, outcomes[-1].parts))
+        return outcomes, seconds > budget and len(outcomes) < len(calls)
+
+    def _cost(self, outcomes: list[Outcome], start: float) -> float:
+        """The job's overhead. Only CPU time includes Python's start-up."""
+        clock = time.perf_counter() - start - sum(one.seconds or 0 for one in outcomes)
+        is_first = self._calls == len(outcomes)
+        return max(clock, time.process_time() - sum(one.cpu for one in outcomes) if is_first else 0)
+
+    def _run(self, definitions: Packed, call: Packed, values: list[Packed], argv: tuple[str, ...] | None) -> Outcome:
+        if argv is not None and argv != self._argv:  # set only once, to keep an initializer's changes
+            sys.argv[:] = self._argv = argv
+        main = self._main
+        try:
+            is_first = definitions != self._loaded
+            if is_first:
+                self._loaded = None
+                main.define(self._open(definitions, ()), [part for part in definitions[1] if isinstance(part, tuple)])
+                self._loaded = definitions
+            start, start_cpu = time.perf_counter(), time.process_time()
+            function, args, kwargs = self._open(call, main.definitions, values).load()
+        except BaseException as error:  # a module may be missing here, or exit on import
+            return self._failure(error, None)
+        if is_first:  # the first call's imports count as overhead
+            start, start_cpu = time.perf_counter(), time.process_time()
+        try:
+            parts = main.dump(function(*args, **kwargs))
+        except BaseException as error:  # even SystemExit must not stop the other calls
+            return self._failure(error, time.perf_counter() - start)
+        return Outcome(True, time.perf_counter() - start, parts, time.process_time() - start_cpu)
+
+    def _open(self, packed: Packed, definitions: Sequence[Any], values: Sequence[Packed] = ()) -> rebuild.Unpickler:
+        parts, buffers = packed
+        data = b"".join(self._mapped(*one) if isinstance(one, tuple) else one for one in parts)
+        copies = [self._mapped(*one) if isinstance(one, tuple) else bytearray(one) for one in buffers]
+        return rebuild.Unpickler(io.BytesIO(data), definitions, copies,
+                                 lambda index, its_definitions: self._open(values[index], its_definitions).load())
+
+    def _mapped(self, name: str, offset: int, length: int) -> memoryview:
+        """Maps a part of a file copy-on-write, so that a call's changes reach no other."""
+        skipped = offset % mmap.ALLOCATIONGRANULARITY
+        pages = mmap.mmap(self._files[name], skipped + length, access=mmap.ACCESS_COPY, offset=offset - skipped)
+        return memoryview(pages)[skipped:]
+
+    def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
+        frames = error.__traceback__
+        while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
+            frames = frames.tb_next
+        text = "".join(traceback.format_exception(type(error), error, frames))
+        return Outcome(False, seconds, [pickle.dumps((self._main.dump_exception(error), text))])
+
+
+def _result(outcomes: Sequence[Outcome], head: dict[str, Any]) -> list[bytes | memoryview]:
+    parts: list[bytes | memoryview] = []
+    calls, size = [], 0
+    for one in outcomes:
+        places = []
+        for is_buffer, part in enumerate(one.parts):
+            if is_buffer:
+                parts.append(bytes(-size % ALIGNMENT))
+                size += -size % ALIGNMENT
+            places.append((size, len(part)))
+            parts.append(part)
+            size += len(part)
+        calls.append((one.has_returned, one.seconds, places))
+    line = json.dumps({"calls": calls, "size": size, **head}).encode()
+    return [line + b" " * (-(len(line) + 1) % ALIGNMENT) + b"\n", *parts]
 
 
 def check_version(version: list[int]) -> None:
@@ -80,87 +179,3 @@ def take_own_cloudpickle(version: str) -> None:
     if getattr(sys.modules.get("cloudpickle"), "__version__", version) != version:
         for name in [name for name in sys.modules if name.partition(".")[0] == "cloudpickle"]:
             del sys.modules[name]
-
-
-def leave_threads() -> None:
-    """Exits at once if a call left threads running. Python would wait for them, and delay the results."""
-    if any(not thread.daemon for thread in threading.enumerate() if thread is not threading.current_thread()):
-        try:
-            sys.stdout.flush()
-            sys.stderr.flush()
-        finally:
-            os._exit(0)
-
-
-class Runner:
-    """Runs calls in sequence. Each is unpickled separately, so it has its own copy of its arguments."""
-
-    def __init__(self, folder: str, observer: state.Observer) -> None:
-        from . import pickling  # imports cloudpickle, so after take_own_cloudpickle()
-        self._pickling = pickling
-        self._folder = folder
-        self._observer = observer
-        self._argv: tuple[str, ...] | None = None
-        self._loaded: Packed | None = None
-        self._definitions: list[Any] = []
-        self._places: dict[int, int] = {}  # id() -> index in self._definitions
-
-    def run(self, definitions: Packed, call: Packed, argv: tuple[str, ...] | None) -> Outcome:
-        if argv is not None and argv != self._argv:  # set only once, to keep an initializer's changes
-            sys.argv[:] = self._argv = argv
-        try:
-            is_first = definitions != self._loaded
-            if is_first:
-                self._define(definitions)
-            start, start_cpu = time.perf_counter(), time.process_time()
-            function, args, kwargs = self._load(call)
-        except BaseException as error:  # a module may be missing here, or exit on import
-            return self._failure(error, None)
-        if is_first:  # the first call's imports count as overhead
-            start, start_cpu = time.perf_counter(), time.process_time()
-        try:
-            data = self._pickling.dumps(function(*args, **kwargs), self._places)
-        except BaseException as error:  # even SystemExit must not stop the other calls
-            return self._failure(error, time.perf_counter() - start)
-        return Outcome(True, time.perf_counter() - start, data, time.process_time() - start_cpu)
-
-    def _define(self, definitions: Packed) -> None:
-        """Makes __main__ a copy of the client's, as far as the call needs it."""
-        self._loaded, self._definitions, self._places = None, [], {}
-        main = sys.modules["__main__"] = types.ModuleType("__main__")
-        main.__spec__ = importlib.machinery.ModuleSpec("__main__", None)  # multiprocessing must not run its file
-        file = self._open(definitions)
-        *_, settings = file.load()
-        self._definitions, names, aliases = file.load()
-        self._places = {id(thing): place for place, thing in enumerate(self._definitions)}
-        vars(main).update(names)
-        for module, name in aliases:
-            setattr(importlib.import_module(module), name, getattr(main, name))
-        initializer = file.load()
-        self._observer.import_modules(has_initializer=initializer is not None)
-        state.apply(state.Settings(*settings))
-        state.seed_generators()
-        if initializer:
-            initializer()
-        self._loaded = definitions
-
-    def _load(self, packed: Packed) -> Any:
-        return self._open(packed).load()
-
-    def _open(self, packed: Packed) -> rebuild.Unpickler:
-        parts, buffers = packed
-        copies = [self._mapped(one) if isinstance(one, str) else bytearray(one) for one in buffers]
-        return rebuild.Unpickler(io.BytesIO(b"".join(parts)), self._definitions, copies)
-
-    def _mapped(self, name: str) -> mmap.mmap:
-        """Maps a large array copy-on-write."""
-        with open(os.path.join(self._folder, name), "rb") as file:
-            return mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_COPY)
-
-    def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
-        frames = error.__traceback__
-        while frames and frames.tb_frame.f_globals is globals():
-            frames = frames.tb_next
-        text = "".join(traceback.format_exception(type(error), error, frames))
-        data = self._pickling.dump_exception(error, self._places, self._definitions)
-        return Outcome(False, seconds, pickle.dumps((data, text)))

@@ -11,12 +11,13 @@ from urllib.parse import quote, urlencode
 
 from .body import Body, Data, File, body_of
 from .connections import Request
-from .download import Download
+from .download import Download, Receiver
 from .durations import Duration, seconds_of
+from .errors import Refused
 from .gateways import Answer, Gateways
 from .group import Group
 from .job import Job
-from .many import submit_many
+from .many import Reply, submit_many
 from .parameters import plain
 from .settings import addresses, bearer_key, trust
 
@@ -75,9 +76,18 @@ class Client:
         Refused names the first rejected job. The jobs before it, and some after it, were accepted. Correct the rest
         and call again with the same idempotency_key: no job is created twice.
         """
+        accepted = []
+        for number, reply in enumerate(self.submit_lines(jobs, group, idempotency_key), 1):
+            if isinstance(reply, Refused):
+                raise Refused(reply.status, reply.code, f"job {number}: {reply.detail}")
+            accepted.append(Job(self, {"state": "pending", **reply}))
+        return accepted
+
+    def submit_lines(self, jobs: Iterable[Mapping[str, Any]], group: Group | None,
+                     idempotency_key: str | None = None) -> Iterator[Reply]:
+        """As submit_many(), but yields the gateway's answer or refusal for each job."""
         path = f"/groups/{group.id}/jobs" if group else "/jobs"
-        answers = submit_many(self._gateways, path, jobs, idempotency_key or str(uuid.uuid4()))
-        return [Job(self, {"state": "pending", **answer}) for answer in answers]
+        return submit_many(self._gateways, path, jobs, idempotency_key or str(uuid.uuid4()))
 
     def job(self, id: str) -> Job:
         """Fetches an existing job."""
@@ -142,11 +152,15 @@ class Client:
         partial = target.with_name(f".{target.name}.{uuid.uuid4().hex}")
         try:
             with open(partial, "xb") as opened:
-                request = Request("GET", path + _query(parameters), headers or {})
-                self._gateways.send(request, into=Download(opened))
+                self.receive(path, Download(opened), headers=headers, **parameters)
             partial.replace(target)
         finally:
             partial.unlink(missing_ok=True)
+
+    def receive(self, path: str, into: Receiver, /, *, headers: Mapping[str, str] | None = None,
+                **parameters: Any) -> None:
+        """Hands a response to `into` while it arrives."""
+        self._gateways.send(Request("GET", path + _query(parameters), headers or {}), into=into)
 
 
 def _query(parameters: Mapping[str, Any]) -> str:

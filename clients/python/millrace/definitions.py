@@ -78,17 +78,25 @@ class DefinitionPickler(Pickler):
         self.imports: set[str] = set()
 
     def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings) -> None:
-        """Writes three pickles with one memo, in the order in which calling.py reads them."""
+        """Writes three pickles with one memo, in the order in which main_module.py reads them."""
         self.found.update((id(root), root) for root in roots)
         try:
-            self.dump((roots, initializer, tuple(settings)))
+            self.dump(initializer)
+            used = self._used_so_far() if initializer else {}
+            self.dump((roots, tuple(settings)))
         except (TypeError, pickle.PicklingError) as error:
             error.add_note("The variables that a function of the main file uses are sent with it. Make this object "
                            "inside the function, in Executor(initializer=), or in a module of its own.")
             raise
         names = {name: thing for name, thing in list(self._main.items()) if id(thing) in self.found}
-        self.dump((list(self.found.values()), names, list(self._aliases())))
-        self.dump(initializer)
+        self.dump((list(self.found.values()), names | used, sorted(used), list(self._aliases())))
+
+    def _used_so_far(self) -> dict[str, Any]:
+        """The variables of the main file whose values were written, also as an argument or the object of a method."""
+        written = self.memo.copy()
+        return {name: value for name, value in list(self._main.items())
+                if name in self._variables or id(value) in written and not isinstance(value, (str, bytes, tuple))
+                and not name.startswith("__")}
 
     def variables(self) -> list[Any]:
         """The values of the main file's variables that were written."""

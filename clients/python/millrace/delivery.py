@@ -1,90 +1,233 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Sends calls to the fleet as a job and returns their outcomes. Each thread runs one job at a time."""
+"""The requests of an Executor: turns batches of calls into jobs, and their ends into outcomes."""
 from __future__ import annotations
 
+import base64
+import functools
 import os
+import re
 import sys
-from collections.abc import Callable, Iterable, Sequence
+import uuid
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import hazards
 from .arrays import Arrays
+from .backlog import Batch
 from .client import Client
+from .ends import Cursor, End, Ends, end_of_record
 from .environment import Environment
-from .errors import MillraceError, Refused
-from .job import Job
+from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
+from .futures import Future
+from .job import ENDS
 from .pace import Cost
-from .packing import FILES_MAX, Call, Outcome, Series, Snapshot, pack, unpack
+from .packing import FILES_MAX, Call, Limits, Outcome, Packer, Pickled, Series, Snapshot, Span
+from .results import Results
 from .sources import Sources, Version
 
-JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job; a single call may exceed it
+JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
+LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
+NEW_PARAMETERS = re.compile(r"\b(process|result)\b")  # a 0.2.0 gateway refuses these
+
+
+class Options(NamedTuple):
+    """The arguments of Executor that concern its jobs."""
+
+    env: str | None
+    files: Sequence[str | os.PathLike[str]]
+    initializer: Callable[[], Any] | None  # bound to its arguments
+    is_fresh: bool
+    calls_per_process: int | None
+    parameters: dict[str, Any]
+
+
+class JobLost(Exception):
+    """The fleet has lost a job, its result or something that it needs. Sending its calls again helps."""
+
+    def __init__(self, cause: MillraceError) -> None:
+        self.cause = cause
 
 
 class Delivery:
-    def __init__(self, client: Client, env: str | None, files: Iterable[str | os.PathLike[str]],
-                 initializer: Callable[[], Any] | None, parameters: dict[str, Any]) -> None:
-        """env, files, parameters: as for Executor. initializer: already bound to its arguments."""
-        self._client = client
-        self._environment = Environment(client, env)
-        self._sources = Sources(files)
+    def __init__(self, client: Client, options: Options) -> None:
+        self._client, self._options = client, options
+        self._environment = Environment(client, options.env)
+        self._environment.check_parameters(options.parameters)
+        self._sources = Sources(options.files)
         from .snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
-        self._snapshots = Snapshots(initializer)
-        self._arrays = Arrays(client)
-        client.when_full(self._arrays.make_room)
-        self._group = client.group(os.path.basename(sys.argv[0]) or "python")  # the name shown to users
-        self._parameters = parameters
+        self.snapshots = Snapshots(options.initializer)
+        self._arrays, self._results = Arrays(client), Results(client)
+        client.when_full(self._make_room)
+        self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process
+        self._is_old_fleet = self._is_cancelled = False
+        self._new_group()
+
+    def _new_group(self) -> None:
+        self.cursor = Cursor(self._client.group(os.path.basename(sys.argv[0]) or "python"))  # the name shown to users
+        self._results.group = self.cursor.group.id
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
         """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
-        snapshot = self._snapshots.take(call, self._sources.current().modules, series)
+        snapshot = self.snapshots.take(call, self._sources.current().modules, series)
         return snapshot, self._sources.current(snapshot.definitions.imports)
 
-    def forget_variables(self) -> None:
-        """Call before completing a future: the user may then change large global variables."""
-        self._snapshots.forget_variables()
+    # -- submitting
 
-    def run(self, calls: Sequence[Snapshot], version: Version) -> tuple[list[Outcome], Cost]:
-        """Returns each call's outcome, and the job's cost. An exception may be the fault of a single call."""
+    def submit(self, batches: Sequence[Batch]) -> Iterator[tuple[Batch, BaseException | None]]:
+        """Submits a job per batch, in order. Yields each batch with its job set, or with the reason why it has none."""
+        lines: dict[Batch, dict[str, Any]] = {}
+        for number, batch in enumerate(batches):
+            if lines and not _is_small(batch):  # their jobs need not wait for its upload, and may free the quota for it
+                yield from self._submit_lines(lines)
+            try:
+                lines[batch] = self._line(batch)
+            except GatewayAway as error:
+                yield from ((one, error) for one in [*lines, *batches[number:]])
+                return
+            except BaseException as error:
+                yield batch, error
+        yield from self._submit_lines(lines)
+
+    def _submit_lines(self, lines: dict[Batch, dict[str, Any]]) -> Iterator[tuple[Batch, BaseException | None]]:
+        """Empties lines."""
         try:
-            job, load = self._send(calls, version)
-        except Refused as refused:
-            if refused.code != "no-blob":
-                raise
-            self._arrays.forget()  # the fleet deletes unused blobs after a day
+            for batch, answer in zip(list(lines), self._client.submit_lines(list(lines.values()), self.cursor.group)):
+                del lines[batch]
+                if isinstance(answer, Refused):
+                    yield batch, self._diagnose(answer)
+                else:
+                    batch.job = answer["id"]
+                    yield batch, None
+        except Exception as error:
+            cause = self._diagnose(error) if isinstance(error, Refused) else error
+            yield from ((batch, cause) for batch in lines)
+            lines.clear()
+
+    def _diagnose(self, refused: Refused) -> Exception:
+        """Removes the cause of a refusal if that is possible, and then returns JobLost."""
+        if refused.code == "no-blob":  # the fleet deletes unused blobs after a day
+            self._arrays.forget()
             self._environment.forget()
-            job, load = self._send(calls, version)
+        elif refused.status == 400 and NEW_PARAMETERS.search(refused.detail):
+            self._is_old_fleet = True
+        elif refused.status == 404 and "group" in refused.detail and not self._is_cancelled:
+            with suppress(MillraceError):
+                self._new_group()
+        else:
+            return refused
+        return JobLost(refused)
+
+    def _line(self, batch: Batch) -> dict[str, Any]:
+        """Uploads what the job needs, and returns its line for a batch request."""
+        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self._value)
+        limits = Limits(batch.budget, JOB_BYTES, self._options.calls_per_process)
+        body = packer.pack([task.snapshot for task in batch.tasks], limits)
+        batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
+        parameters = {**self._environment.parameters(batch.tasks[0].version), **self._options.parameters,
+                      "process": None if self._is_old_fleet else self._process}
+        if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
+            return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
+        batch.input_blob = self._client.upload(body)
+        parameters["blob"] = [f"{batch.input_blob}/input", *(f"{blob}/{blob}" for blob in packer.blobs)]
+        parameters["result"] = [f"{job}/{job}" for job in packer.results] or None
+        return {"kind": "run", "params": parameters}
+
+    def _value(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
+        """Returns the value of a finished future: its place in the result of a job if the worker can read it there."""
+        if future.remote and future.remote.result.owner is self._results and has_room and not self._is_old_fleet:
+            return future.remote.spans
+        future.pickled = future.pickled or self.snapshots.take_result(future.result(), future.definitions)
+        return future.pickled
+
+    # -- ends
+
+    def ends(self, on_end: Callable[[End], None]) -> Ends:
+        return Ends(self._client, self.cursor, on_end)
+
+    def look_up(self, job: str) -> End | None:
+        """Returns None while the job is live."""
         try:
-            report = unpack(job.result(), calls)
-        finally:
-            self._arrays.release()
-        with suppress(MillraceError):
-            job.delete_result()
-        self._arrays.trim()
-        self._environment.explain(report, version)
-        hazards.check_state(report, calls)
-        seconds = sum(one.seconds or 0 for one in report.outcomes) / len(calls)
+            record = self._client.job(job).record
+        except Refused as refused:
+            return End(job, "expired", {}) if refused.status in (404, 410) else None
+        return end_of_record(record)._replace(has_output=True) if record["state"] in ENDS else None
+
+    def collect(self, batch: Batch, end: End) -> tuple[list[Outcome], Cost]:
+        """Returns the outcomes of the calls that the job has run. An exception may be the fault of a single call."""
+        if end.has_output and (end.state == "completed" or len(batch.tasks) == 1):
+            self._results.show_output(end.job)
+        _raise_unless_completed(end)
+        calls = [task.snapshot for task in batch.tasks]
+        try:
+            report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
+        except Refused as refused:
+            raise JobLost(refused) if refused.status in (404, 410) else refused
+        count = len(report.outcomes)
+        self._environment.explain(report, batch.tasks[0].version)
+        hazards.check_state(report, calls[:count])
+        times = [one.seconds or 0 for one in report.outcomes]
+        seconds = max(times) if report.is_over_budget else sum(times) / count  # the slow call may be the first of many
+        load = max(batch.load / len(calls), report.size / JOB_BYTES / count)
         return report.outcomes, Cost(seconds, load, report.cost)
 
-    def _send(self, calls: Sequence[Snapshot], version: Version) -> tuple[Job, float]:
-        body, blobs = pack(calls, self._arrays.blob_of)
-        job = self._environment.run(body, blobs, version, group=self._group, **self._parameters)
-        return job, max(body.length / JOB_BYTES, len(blobs) / FILES_MAX) / len(calls)
+    # -- cancelling and cleaning up
 
-    def forget_arrays(self) -> None:
-        """Deletes the uploaded arrays."""
+    def cancel_job(self, job: str) -> None:
+        with suppress(MillraceError):  # it has ended already
+            self._client.call("DELETE", f"/jobs/{job}", is_repeatable=True)
+
+    def cancel_all(self) -> None:
+        """Running jobs end with JobCancelled, and no more can be sent."""
+        self._is_cancelled = True
+        self.cursor.group.cancel()
+
+    def release(self, batch: Batch) -> None:
+        self._arrays.release(batch)
+        if batch.input_blob:
+            self._arrays.discard(batch.input_blob)
+
+    def tidy(self) -> None:
+        """Call after each job."""
+        self._arrays.delete_discarded()
+        self._arrays.trim()
+        if self._results.is_deletion_due():
+            self._results.delete_unneeded()
+
+    def delete_unneeded(self) -> None:
+        self._arrays.delete_discarded()
+        self._results.delete_unneeded()
+
+    def _make_room(self) -> None:
+        self.delete_unneeded()
         self._arrays.trim(0)
 
-    def cancel(self) -> None:
-        """Running jobs end with JobCancelled, and no more can be sent."""
-        self._group.cancel()
+    def forget_arrays(self) -> None:
+        self._arrays.trim(0)
 
     def disconnect(self) -> None:
         """Closes the connections; the next job reconnects."""
+        self.delete_unneeded()
         self._client.close()
 
     def close(self) -> None:
         with suppress(MillraceError):  # the fleet cleans up by itself after a day
-            self._arrays.trim(0)
-            self._group.close()
+            self.cursor.group.close()
+            self._make_room()
+        self._results.close()
         self._client.close()
+
+
+def _is_small(batch: Batch) -> bool:
+    calls = [task.snapshot for task in batch.tasks]
+    return (not any(call.futures or call.call.buffers for call in calls)
+            and sum(call.new_bytes for call in calls) <= LINE_BYTES)
+
+
+def _raise_unless_completed(end: End) -> None:
+    if end.state == "cancelled":
+        raise JobCancelled(end.job)
+    if end.state == "failed":
+        raise JobFailed(end.job, end.error.get("code", "unknown"), end.error.get("detail", ""))
+    if end.state != "completed":
+        raise JobLost(JobFailed(end.job, "lost", "the fleet has lost this call's job several times; check its Redis"))

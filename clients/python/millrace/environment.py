@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and submits jobs to it."""
+"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and sends the program."""
 from __future__ import annotations
 
 import os
@@ -10,16 +10,16 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from . import hazards, lookups, program, rebuild
-from .body import Body
 from .errors import MillraceError, Refused, WrongPython
-from .job import Job
-from .packing import RemoteTraceback, Report, add_note
+from .packing import Report
 from .sources import Archive, Version
+from .unpacking import RemoteTraceback, add_note
 
 if TYPE_CHECKING:
     from .client import Client
 
 HERE = "{}.{}".format(*sys.version_info[:2])
+ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
@@ -40,12 +40,20 @@ class Environment:
         self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
 
-    def run(self, calls: Body, blobs: dict[str, str], version: Version, **parameters: Any) -> Job:
-        """Submits a job with these calls. blobs maps the ids of additional input blobs to their file names."""
-        return self._client.submit(
-            "run", calls, program=self._send_program(version), env=self.name,
-            arg=["python3", program.RUNNER, "{in}", "{out}"],
-            blob=[f"{blob}/{name}" for blob, name in blobs.items()], **parameters)
+    def parameters(self, version: Version) -> dict[str, Any]:
+        """Uploads the program if necessary, and returns the parameters of a job that runs calls with it."""
+        return {"program": self._send_program(version), "env": self.name, "arg": ARGUMENTS}
+
+    def check_parameters(self, parameters: dict[str, Any]) -> None:
+        """Raises ValueError if the gateway would refuse jobs with these parameters. The trial job cannot be accepted:
+        its program does not exist."""
+        if not parameters:
+            return
+        try:
+            self._client.submit("run", b"-", **{"program": "0" * 64, "env": self.name, "arg": ARGUMENTS} | parameters)
+        except Refused as refused:
+            if refused.code == "bad-parameter":
+                raise ValueError(f"Executor() passes its other arguments to each job: {refused.detail}") from None
 
     def explain(self, report: Report, version: Version) -> None:
         """Warns of differences between this process and the job, and adds notes to the errors that they cause."""

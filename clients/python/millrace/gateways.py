@@ -18,7 +18,7 @@ from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
 from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
-from .download import Download
+from .download import Receiver
 from .errors import GatewayAway, refusal
 from .settings import http_proxy
 
@@ -56,9 +56,9 @@ class Gateways:
         self._headers = {"User-Agent": "millrace-python", **({"Authorization": f"Bearer {key}"} if key else {})}
         self._patience = patience
         self._notice_at = 0.0
-        self.make_room: Callable[[], None] | None = None  # called when the key's byte quota is full
+        self.make_room: Callable[[], None] = lambda: None  # called when the key's byte quota is full
 
-    def send(self, request: Request, into: Download | None = None,
+    def send(self, request: Request, into: Receiver | None = None,
              check: Callable[[Answer], Failure | None] | None = None) -> Answer:
         """Returns a response with a status below 400, or raises.
 
@@ -70,7 +70,7 @@ class Gateways:
             number, received = self._current, into.received if into else 0
             outcome = _attempt(self._gateways[number], request, into)
             if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
-                if self.make_room and '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
+                if '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
                     self.make_room()
                 reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
                 self.wait_for_limit(_retry_after(outcome.headers), reason)
@@ -124,7 +124,7 @@ class Patience:
         return pause if time.monotonic() + pause <= self._until else None
 
 
-def _attempt(gateway: Connections, request: Request, into: Download | None) -> Answer | Failure:
+def _attempt(gateway: Connections, request: Request, into: Receiver | None) -> Answer | Failure:
     try:
         answer = _exchange(gateway, request, into)
     except Lost as lost:
@@ -141,7 +141,7 @@ def _attempt(gateway: Connections, request: Request, into: Download | None) -> A
     return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
 
 
-def _exchange(gateway: Connections, request: Request, into: Download | None) -> Answer:
+def _exchange(gateway: Connections, request: Request, into: Receiver | None) -> Answer:
     if into:
         request = request._replace(headers={**request.headers, **into.headers()})
     with gateway.answer_to(request) as response:

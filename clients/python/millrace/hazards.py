@@ -52,17 +52,17 @@ def check_argument(thing: Any) -> None:
 def check_variable(thing: Any) -> None:
     """Checks an object in the globals or the closure of a function."""
     if _is_generator(thing):
-        warn("a function uses a random generator in a global or enclosing variable. Each job starts with a copy of it, "
-             f"so calls repeat the same numbers. {OWN_GENERATOR}")
+        warn("a function uses a random generator in a global or enclosing variable. Each process starts with a "
+             f"copy of it, so calls repeat the same numbers. {OWN_GENERATOR}")
     _check_shared(thing)
 
 
 def check_module_variable(place: Place) -> None:
-    """Checks a variable of an own module that a call may read. Each job imports the module again."""
+    """Checks a variable of an own module that a call may read. Each process imports the module again."""
     value = variables_of(place[0]).get(place[1])
     if _is_generator(value) and not hidden_generator(value):
-        warn(f"each job makes the random generator {'.'.join(place)} anew. If it has a fixed seed, calls that draw "
-             f"from it repeat the same numbers. {OWN_GENERATOR}")
+        warn(f"each process on a worker makes the random generator {'.'.join(place)} anew. If it has a fixed seed, "
+             f"calls that draw from it repeat the same numbers. {OWN_GENERATOR}")
 
 
 def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
@@ -70,8 +70,8 @@ def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
     states = {id(call.state): call.state for call in calls}.values()
     if places := sorted({place for state in states for place, here in state.variables.items()
                          if report.variables.get(place, here) != here}):
-        warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: each job imports "
-             "its modules anew, without what the program has set in them. If the calls need these values, set them in "
+        warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: a worker imports "
+             "the modules anew, without what the program has set in them. If the calls need these values, set them in "
              "Executor(initializer=), or pass them as arguments.")
     for name in report.missing:
         if any(name in state.environment for state in states):

@@ -24,9 +24,9 @@ def check(report: Report, version: Version) -> None:
     use = report.files
     if use.created:
         hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
-                     "the job. Return their content instead, or use the module tempfile for scratch files.")
+                     "their process. Return their content instead, or use the module tempfile for scratch files.")
     if use.changed:
-        hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). Each job has its own "
+        hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). A worker has its own "
                      "copies, so the changes are lost. Return the new content instead, and write it in this process.")
     raised = {os.path.normpath(one.error.filename) for one in report.outcomes
               if isinstance(one.error, FileNotFoundError) and isinstance(one.error.filename, str)}

@@ -17,6 +17,8 @@ JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # per request; the last line may ex
 JOBS_MIN = 100  # batch size after a 429, plus the jobs that were accepted
 ARRAY_MAX = 10 ** 9  # checked here, because the gateway sees only slices of a range
 
+Reply = dict[str, Any] | Refused
+
 
 class Lines:
     """Jobs with a line each."""
@@ -40,8 +42,8 @@ class Array:
         return _line({**self._job, "array": f"{self._first + start}-{self._first + stop - 1}"})
 
 
-def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str) -> Iterator[dict[str, Any]]:
-    """Yields each job's response in order. Raises for a refused job; resends jobs that got a 429."""
+def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str) -> Iterator[Reply]:
+    """Yields each job's response or refusal, in order. Resends jobs that got a 429."""
     number, limit = 1, JOBS_MAX
     for batch in _batches(jobs):
         start = 0
@@ -53,12 +55,12 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
             for taken, answer in enumerate(_answers(gateways.send(request, check=_server_error))):
                 error = answer.get("error")
                 if error and error["status"] == OVER_LIMIT:
+                    if "bytes" in error["detail"]:
+                        gateways.make_room()
                     gateways.wait_for_limit(error.get("retry_after"), error["detail"])
                     stop, limit = start + taken, taken + JOBS_MIN
                     break
-                if error:
-                    raise Refused(error["status"], error["code"], f"job {number}: {error['detail']}")
-                yield answer
+                yield Refused(error["status"], error["code"], error["detail"]) if error else answer
                 number += 1
             start = stop
 

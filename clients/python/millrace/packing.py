@@ -1,25 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds the input of a job from calls, and decodes its result. calling.py is the worker's side."""
+"""The records of calls and their outcomes, and the input of a job. calling.py is the worker's side."""
 from __future__ import annotations
 
 import hashlib
-import io
-import json
-import linecache
 import pickle
-import re
 import sys
 import weakref
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import rebuild
-from .body import Body, body_of
+from .arrays import LARGE_BYTES
+from .body import Body
 from .state import Place, settings
 from .watching import FileUse
 
+if TYPE_CHECKING:
+    from .futures import Future
+    from .results import RemoteValue
+
 FILES_MAX = 12  # input files of a job besides its body
-FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
+
+Span = tuple[str, int, int]  # the id of a blob or job, and an offset and a length in that blob or result
 
 
 class Call(NamedTuple):
@@ -31,14 +32,15 @@ class Call(NamedTuple):
 class Piece:
     """Bytes of a pickle or of a large array, which the snapshots of many calls may share."""
 
-    __slots__ = "data", "_digest", "__weakref__"
+    __slots__ = "data", "_key", "__weakref__"
 
-    def __init__(self, data: bytes) -> None:
-        self.data, self._digest = data, ""
+    def __init__(self, data: bytes, key: str = "") -> None:
+        self.data, self._key = data, key
 
-    def digest(self) -> str:
-        self._digest = self._digest or hashlib.sha256(self.data).hexdigest()
-        return self._digest
+    def key(self) -> str:
+        """Pieces with the same key share an upload. It is a checksum, unless one was given."""
+        self._key = self._key or hashlib.sha256(self.data).hexdigest()
+        return self._key
 
 
 class Pickled(NamedTuple):
@@ -72,6 +74,7 @@ class Snapshot(NamedTuple):
     call: Pickled
     state: State
     new_bytes: int  # size of the pieces that no other snapshot shares
+    futures: Sequence[Future[Any]]  # in its arguments; the pickle refers to them by index
 
 
 class Series:
@@ -94,99 +97,74 @@ class Outcome(NamedTuple):
     value: Any
     error: BaseException | None
     seconds: float | None  # None: the function was not called
-
-
-class RemoteTraceback(Exception):
-    """Set as __cause__ of a call's exception, to show the traceback from the worker."""
-
-    def __init__(self, text: str) -> None:
-        super().__init__(text)
-        self.text = text
-
-    def __str__(self) -> str:
-        return f'\n"""\n{self.text}"""'
+    remote: RemoteValue | None = None  # instead of value
 
 
 class Report(NamedTuple):
     """The result of a job."""
 
-    outcomes: list[Outcome]
+    outcomes: list[Outcome]  # of the calls that it has started
     cost: float  # seconds that the worker spent outside the calls
+    is_over_budget: bool
+    size: int  # in bytes
     numpy: str | None  # NumPy version loaded on the worker
     files: FileUse
     variables: dict[Place, int]  # fingerprints of the own modules' variables that the job did not change
     missing: list[str]  # environment variables that the calls did not find
 
 
-def pack(calls: Sequence[Snapshot], blob_of: Callable[[Piece], str]) -> tuple[Body, dict[str, str]]:
-    """Returns the body of a job, and its additional input files as a map from blob id to file name."""
-    import cloudpickle
-    files: dict[str, str] = {}
+class Limits(NamedTuple):
+    """A job starts no further call once it has reached one of these."""
 
-    def name_or_bytes(array: Piece) -> str | bytes:
-        blob = blob_of(array)
-        if blob not in files and len(files) == FILES_MAX:
-            return array.data
-        return files.setdefault(blob, f"array-{len(files)}")
-
-    def plain(pickled: Pickled) -> tuple[list[bytes], list[str | bytes]]:
-        return [part.data for part in pickled.parts], [name_or_bytes(array) for array in pickled.buffers]
-    distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
-    shared = {key: plain(pickled) for key, pickled in distinct.items()}
-    states = {id(one.state): one.state for one in calls}.values()
-    head = pickle.dumps({"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__,
-                         "modules": sorted({name for state in states for name in state.modules}),
-                         "variables": sorted({place for state in states for place in state.variables})})
-    data = pickle.dumps([(shared[id(one.definitions.pickled)], plain(one.call), one.state.argv) for one in calls],
-                        protocol=5)
-    if files:  # then each file needs a name
-        return body_of({"input": head + data}), files
-    return Body("application/octet-stream", head, data), files
+    seconds: float
+    result_bytes: int
+    calls_per_process: int | None
 
 
-def unpack(result: bytes, calls: Sequence[Snapshot]) -> Report:
-    end = result.index(b"\n") + 1
-    head, outcomes = json.loads(result[:end]), []
-    for call, (has_returned, seconds, length) in zip(calls, head["calls"]):
-        data, end = result[end:end + length], end + length
-        if has_returned:
-            outcomes.append(Outcome(*_value(data, call), seconds))
-        else:
-            error, text = pickle.loads(data)
-            outcomes.append(Outcome(None, _exception(error, text, call), seconds))
-    variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
-    return Report(outcomes, head["cost"], head["numpy"], FileUse(*head["files"]), variables, head["missing"])
+class Packer:
+    """Builds the input of one job.
 
+    blob_of    uploads a large piece, and returns its blob
+    value_of   returns a future's value; as spans of a job's result only if the second argument is True
+    """
 
-def add_note(error: BaseException, note: str) -> None:
-    """Like error.add_note(), but also works if the class is frozen."""
-    vars(error).setdefault("__notes__", []).append(note)
+    def __init__(self, blob_of: Callable[[Piece], str],
+                 value_of: Callable[[Future[Any], bool], Pickled | list[Span]]) -> None:
+        self._blob_of, self._value_of = blob_of, value_of
+        self.blobs: set[str] = set()  # the job's further input files, which are named by these ids
+        self.results: set[str] = set()
 
+    def pack(self, calls: Sequence[Snapshot], limits: Limits) -> Body:
+        import cloudpickle
+        distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
+        shared = {key: self._plain(pickled) for key, pickled in distinct.items()}
+        values = {future: self._value(future) for future in dict.fromkeys(f for one in calls for f in one.futures)}
+        states = {id(one.state): one.state for one in calls}.values()
+        head = {"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "limits": tuple(limits),
+                "modules": sorted({name for state in states for name in state.modules}),
+                "variables": sorted({place for state in states for place in state.variables})}
+        data = [(shared[id(one.definitions.pickled)], self._plain(one.call), [values[f] for f in one.futures],
+                 one.state.argv) for one in calls]
+        return Body("application/octet-stream", pickle.dumps(head), pickle.dumps(data, protocol=5))
 
-def _load(data: bytes, call: Snapshot) -> Any:
-    return rebuild.Unpickler(io.BytesIO(data), call.definitions.objects).load()
+    def _has_room(self) -> bool:
+        return len(self.blobs) + len(self.results) < FILES_MAX
 
+    def _plain(self, pickled: Pickled) -> tuple[list[bytes], list[Span | bytes]]:
+        return [part.data for part in pickled.parts], [self._span_or_bytes(array) for array in pickled.buffers]
 
-def _value(data: bytes, call: Snapshot) -> tuple[Any, BaseException | None]:
-    try:
-        return _load(data, call), None
-    except BaseException as error:  # unpickling may import a module that raises SystemExit
-        add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "
-                        "another version.")
-        return None, error
+    def _value(self, future: Future[Any]) -> tuple[Sequence[Span | bytes], Sequence[Span | bytes]]:
+        value = self._value_of(future, self._has_room())
+        if isinstance(value, Pickled):
+            return [*map(self._span_or_bytes, value.parts)], [*map(self._span_or_bytes, value.buffers)]
+        self.results.add(value[0][0])
+        return value[:1], value[1:]
 
-
-def _exception(data: bytes, text: str, call: Snapshot) -> BaseException:
-    error: BaseException
-    try:
-        error = _load(data, call)
-    except BaseException:  # its class may exist only on the workers
-        error = RuntimeError(text.rstrip().rpartition("\n")[2])
-    rebuild.set_attributes(error, {"__cause__": RemoteTraceback(FRAME_WITHOUT_SOURCE.sub(_with_source, text))})
-    return error
-
-
-def _with_source(frame: re.Match[str]) -> str:
-    """Adds the source line to a traceback frame. Workers do not have the main file, so they cannot."""
-    line = linecache.getline(frame[2], int(frame[3])).strip()
-    return frame[0] + (f"{frame[1]}  {line}\n" if line else "")
+    def _span_or_bytes(self, piece: Piece) -> Span | bytes:
+        if len(piece.data) < LARGE_BYTES:
+            return piece.data
+        blob = self._blob_of(piece)
+        if blob not in self.blobs and not self._has_room():
+            return piece.data
+        self.blobs.add(blob)
+        return blob, 0, len(piece.data)

@@ -21,6 +21,8 @@ import cloudpickle
 from . import rebuild
 
 CACHE = type(functools.cache(abs))
+PLAIN = type(None), bool, int, float, str, bytes
+BUFFER_BYTES = 64 * 1024  # from this size on, an array in a result is outside the pickle
 # Attributes of built-in exceptions that their __reduce__ omits.
 FORGOTTEN = {NameError: ["name"], AttributeError: ["name"], SystemExit: ["code"], StopIteration: ["value"],
              OSError: ["errno", "strerror", "filename"], SyntaxError: ["msg", "filename", "lineno", "offset", "text"]}
@@ -69,15 +71,17 @@ def _is_importable(thing: Any) -> bool:
 class ResultPickler(Pickler):
     """places: maps the id() of each of the client's definitions to its index.
     salvage: an exception whose unpicklable values are replaced by their repr.
+    has_buffers: large arrays are collected in `buffers` instead of being copied into the pickle.
     """
 
-    def __init__(self, file: Any, places: Mapping[int, int], salvage: BaseException | None) -> None:
-        super().__init__(file)
+    def __init__(self, file: Any, places: Mapping[int, int], salvage: BaseException | None = None,
+                 has_buffers: bool = False) -> None:
+        self.buffers: list[memoryview] = []
+        super().__init__(file, functools.partial(_keep_inside, self.buffers) if has_buffers else None)
         self._places, self._salvage = places, salvage
 
     def reducer_override(self, thing: Any) -> Any:
-        # A closure goes back by value: the call may have changed its variables.
-        if id(thing) in self._places and not (isinstance(thing, types.FunctionType) and "<" in thing.__qualname__):
+        if id(thing) in self._places and not is_closure(thing):
             return rebuild.definition, (self._places[id(thing)],)
         if thing is self._salvage:
             return _reduce_exception(thing, self._or_text)
@@ -89,6 +93,27 @@ class ResultPickler(Pickler):
         except Exception:
             return object.__repr__(value)
         return value
+
+
+def _keep_inside(buffers: list[memoryview], buffer: pickle.PickleBuffer) -> bool:
+    if len(data := buffer.raw()) >= BUFFER_BYTES:
+        buffers.append(data)
+    return len(data) < BUFFER_BYTES
+
+
+def is_closure(thing: Any) -> bool:
+    """A result has such a function by value, since the call may have changed its variables."""
+    return isinstance(thing, types.FunctionType) and "<" in thing.__qualname__
+
+
+def dump_result(value: Any, places: Mapping[int, int]) -> list[bytes | memoryview]:
+    """Returns the pickle, then its buffers, which share the memory of the value."""
+    if type(value) in PLAIN:  # making a pickler of cloudpickle takes longer than many calls do
+        return [pickle.dumps(value, protocol=5)]
+    file = io.BytesIO()
+    pickler = ResultPickler(file, places, has_buffers=True)
+    pickler.dump(value)
+    return [file.getvalue(), *pickler.buffers]
 
 
 def dumps(value: Any, places: Mapping[int, int], salvage: BaseException | None = None) -> bytes:

@@ -20,15 +20,17 @@ OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in th
 
 
 class Unpickler(pickle.Unpickler):
-    """definitions: the functions and classes that the pickle refers to by index."""
+    """definitions: the functions and classes that the pickle refers to by index. load_value: does the work of
+    value_of_future()."""
 
-    def __init__(self, file: BinaryIO, definitions: Sequence[Any], buffers: Iterable[Any] = ()) -> None:
+    def __init__(self, file: BinaryIO, definitions: Sequence[Any], buffers: Iterable[Any] = (),
+                 load_value: Callable[[int, Sequence[Any]], Any] | None = None) -> None:
         super().__init__(file, buffers=buffers)
-        self._definitions = definitions
+        self._replaced = {"definition": definitions.__getitem__, "value_of_future": load_value}
 
     def find_class(self, module: str, name: str) -> Any:
         if module in OWN_NAMES:
-            return self._definitions.__getitem__ if name == "definition" else globals()[name]
+            return self._replaced.get(name) or globals()[name]
         if module.startswith(("numpy.core", "numpy._core")):  # NumPy 2 has renamed it
             is_old = importlib.import_module("numpy").__version__.startswith("1.")
             module = ("numpy.core" if is_old else "numpy._core") + module.partition("core")[2]
@@ -52,6 +54,11 @@ def numpy_version() -> str | None:
 def definition(place: int) -> Any:
     """Unpickler replaces this function by a look-up in its list."""
     raise pickle.UnpicklingError(f"definition {place} can only be read by millrace's own Unpickler")
+
+
+def value_of_future(place: int, definitions: Sequence[Any]) -> Any:
+    """Unpickler replaces this function too."""
+    raise pickle.UnpicklingError(f"the value of future {place} can only be read on a worker")
 
 
 def array(from_buffer: Callable[..., Any], buffer: Any, dtype: Any, shape: Any, order: str, axes: Any = None) -> Any:

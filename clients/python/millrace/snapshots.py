@@ -2,7 +2,7 @@
 """Pickles a call when it is submitted, so that later changes to its arguments do not affect it.
 
 A snapshot has two pickles. One is (function, args, kwargs), as a process pool would write it. The other has the
-functions and classes that the first can only refer to (definitions.py); a worker reads it once for all calls of a job.
+functions and classes that the first can only refer to (definitions.py); a worker reads it only when it changes.
 
 Calls often share a large argument, so a pickle is stored in pieces, and snapshots share equal pieces.
 """
@@ -15,6 +15,7 @@ import pickle
 import sys
 import threading
 import time
+import uuid
 import weakref
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
@@ -23,9 +24,10 @@ from typing import Any, NamedTuple
 from . import hazards, rebuild, sharing
 from .arrays import LARGE_BYTES
 from .definitions import DefinitionPickler
+from .futures import Future
 from .mentions import Mentions, mentioned
 from .packing import Call, Definitions, Pickled, Piece, Series, Snapshot, State
-from .pickling import Pickler, is_definition, is_in_modules
+from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
 from .state import Settings, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
@@ -35,21 +37,43 @@ SERIES_MAX = 100  # entries per cache
 
 
 class CallPickler(Pickler):
-    """Pickles a call. Collects the definitions that the pickle refers to by index (roots), and the functions and
-    classes of own modules (own)."""
+    """Pickles a call. Collects the definitions (roots) and futures that the pickle refers to by index, and the
+    functions and classes of own modules (own)."""
 
     def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
         super().__init__(file, file.keep_inside)
         self._own_modules = own_modules
         self.roots: list[Any] = []
         self.own: list[Any] = []
+        self.futures: list[Future[Any]] = []
 
     def reducer_override(self, thing: Any) -> Any:
+        if type(thing) is Future:
+            thing.is_argument = True
+            self.futures.append(thing)
+            # The value's classes become definitions of this call, so that the worker has one copy of each.
+            return rebuild.value_of_future, (len(self.futures) - 1, [
+                None if is_closure(one) else one for one in thing.definitions])
         if is_definition(thing):
             self.roots.append(thing)
             return rebuild.definition, (len(self.roots) - 1,)
         if is_in_modules(thing, self._own_modules):
             self.own.append(thing)
+        hazards.check_argument(thing)
+        return super().reducer_override(thing)
+
+
+class ValuePickler(ResultPickler):
+    """Pickles a value like a result, and collects the definitions that the pickle refers to by index (roots)."""
+
+    def __init__(self, file: io.BytesIO) -> None:
+        super().__init__(file, {}, has_buffers=True)
+        self.roots: list[Any] = []
+
+    def reducer_override(self, thing: Any) -> Any:
+        if is_definition(thing) and not is_closure(thing):
+            self.roots.append(thing)
+            return rebuild.definition, (len(self.roots) - 1,)
         hazards.check_argument(thing)
         return super().reducer_override(thing)
 
@@ -84,7 +108,7 @@ class Large(NamedTuple):
 
 
 class Snapshots:
-    """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the calls of a job."""
+    """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call."""
 
     def __init__(self, initializer: Callable[[], Any] | None = None) -> None:
         self._initializer = initializer
@@ -108,7 +132,18 @@ class Snapshots:
             if series:
                 _remember(series.definitions, key, definitions._replace(roots=pickler.roots))
         state = self._state([*definitions.objects, *definitions.own, *pickler.own], own_modules, series)
-        return Snapshot(definitions, file.pickled(), state, new_bytes)
+        return Snapshot(definitions, file.pickled(), state, new_bytes, pickler.futures)
+
+    def take_value(self, value: Any) -> tuple[Pickled, list[Any]]:
+        """Pickles a value for Executor.put(). Also returns the definitions that the pickle refers to."""
+        file = io.BytesIO()
+        pickler = ValuePickler(file)
+        pickler.dump(value)
+        return _stored([file.getvalue(), *pickler.buffers]), pickler.roots
+
+    def take_result(self, value: Any, definitions: Sequence[Any]) -> Pickled:
+        """Pickles the value that a call with these definitions has returned, as its worker did."""
+        return _stored(dump_result(value, {id(thing): place for place, thing in enumerate(definitions)}))
 
     def _state(self, things: list[Any], own_modules: Collection[str], series: Series | None) -> State:
         """things: the functions and classes of a call."""
@@ -184,6 +219,12 @@ class Snapshots:
         pickler = OutlinePickler(file, own_modules)
         pickler.write(roots, self._initializer, now)
         return hashlib.sha256(file.getbuffer()).digest(), pickler.bulky
+
+
+def _stored(parts: Sequence[bytes | memoryview]) -> Pickled:
+    """Copies a pickle and its buffers. Random keys spare the time for checksums."""
+    data, *buffers = (Piece(bytes(part), uuid.uuid4().hex) for part in parts)
+    return Pickled([data], buffers)
 
 
 def _remember(known: dict[Any, Any], key: Any, value: Any) -> None:

@@ -139,35 +139,51 @@ def is_library(module: str) -> bool:
 # -- on a worker
 
 def seed_generators() -> None:
-    """Reseeds the global generators. If a module seeds them on import, all jobs would draw the same numbers."""
+    """Reseeds the global generators. If a module seeds them on import, all processes would draw the same numbers."""
     for name in "random", "numpy.random":
         if name in sys.modules:
             sys.modules[name].seed()
 
 
 class Observer:
-    """Observes one job. modules: the own modules that its calls refer to. places: the variables that they may read."""
+    """Observes the jobs of one process."""
 
-    def __init__(self, modules: Iterable[str], places: Collection[Place]) -> None:
-        self._modules, self._places = modules, places
-        self._imported: dict[Place, int] | None = None
+    def __init__(self) -> None:
+        self._modules: Collection[str] = ()
+        self._places: Collection[Place] = ()
+        self._known_modules: set[str] | None = None  # None before the first definitions
+        self._imported: dict[Place, int] = {}  # the fingerprints before a call could change them
         self._has_initializer = False
         self._missing: set[str] = set()
         self._watch_environment()
 
+    def begin_job(self, modules: Collection[str], places: Collection[Place]) -> None:
+        """modules: the own modules that its calls refer to. places: the variables that they may read."""
+        self._modules, self._places = modules, places
+        self._missing.clear()
+        if self._known_modules is not None:
+            self.import_modules(has_initializer=self._has_initializer)
+
     def import_modules(self, *, has_initializer: bool) -> None:
         """Imports the modules and fingerprints their variables. Call before the initializer and the calls run."""
-        if self._imported is None:
-            for name in self._modules:
-                with suppress(BaseException):  # the calls that need the module will fail
-                    importlib.import_module(name)
-            self._imported, self._has_initializer = fingerprints(self._places), has_initializer
+        is_first, known = self._known_modules is None, self._known_modules or set()
+        new = [name for name in self._modules if name not in known]
+        # The initializer may have set any variable of a module that was loaded when it ran.
+        places = [place for place in self._places if place not in self._imported
+                  and (is_first or not has_initializer or place[0] not in sys.modules)]
+        must_seed = is_first or not all(name in sys.modules for name in new)
+        for name in new:
+            with suppress(BaseException):  # the calls that need the module will fail
+                importlib.import_module(name)
+        self._imported.update(fingerprints(places))
+        self._known_modules, self._has_initializer = known.union(new), has_initializer
+        if must_seed:
+            seed_generators()
 
     def unchanged_variables(self) -> list[tuple[Place, int]]:
         """Changed variables are skipped: they are caches or counters, or the initializer or its imports set them."""
-        imported = self._imported or {}
         return [(place, now) for place, now in fingerprints(self._places).items()
-                if imported.get(place, None if self._has_initializer else now) == now]
+                if self._imported.get(place, None if self._has_initializer else now) == now]
 
     def missing_environment(self) -> list[str]:
         """Returns the variables that the user's code did not find in os.environ, and did not set later."""

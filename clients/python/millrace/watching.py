@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Records on a worker how the calls of a job use files. lookups.py compares the record with the client's folders.
 
-A function that misses a file often continues with a default, and files that it writes are deleted with the job. Neither
-raises an error, so the job reports both.
+A function that misses a file often continues with a default, and files that it writes are deleted with its process.
+Neither raises an error, so the job reports both.
 """
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import functools
 import os
 import stat
 import sys
+import time
 import types
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -19,6 +20,7 @@ from .state import is_library
 
 NOTES_MAX = 1000  # per type of record
 EXAMPLES_MAX = 5
+SCAN_FILES, SCAN_SHARE = 100, 20  # scans of more files than this take at most 1/20 of the time
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
 # Modules that access a path on behalf of their caller.
@@ -51,17 +53,27 @@ class Watcher:
         self._before = dict(_stamps(self._folder))
         self._missing: dict[str, bool] = {}
         self._patterns: set[str] = set()
-        self._is_on = True
+        self._created: set[str] = set()
+        self._next_scan = 0.0
         sys.addaudithook(self._hook())
         for name in "stat", "lstat", "access":
             setattr(os, name, self._wrapped(getattr(os, name)))
 
-    def finish(self) -> FileUse:
-        self._is_on = False
-        after = dict(_stamps(self._folder))
-        changed = sorted(name for name, stamp in self._before.items() if after.get(name) != stamp)
-        return FileUse(self._folder, self._home, sorted(after.keys() - self._before.keys())[:EXAMPLES_MAX],
-                       changed[:EXAMPLES_MAX], list(self._missing.items()), sorted(self._patterns))
+    def report(self) -> FileUse:
+        """Returns the use since the last report."""
+        missing, patterns, self._missing, self._patterns = self._missing, self._patterns, {}, set()
+        created, changed = self._find_writes() if time.monotonic() >= self._next_scan else ([], [])
+        return FileUse(self._folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
+                       sorted(patterns))
+
+    def _find_writes(self) -> tuple[list[str], list[str]]:
+        """Returns the new files and the changed sent files. After a long scan, short jobs skip the next ones."""
+        start, stamps = time.monotonic(), dict(_stamps(self._folder))
+        if len(stamps) > SCAN_FILES:
+            self._next_scan = start + SCAN_SHARE * (time.monotonic() - start)
+        created = stamps.keys() - self._before.keys() - self._created
+        self._created |= created
+        return sorted(created), sorted(name for name, stamp in self._before.items() if stamps.get(name) != stamp)
 
     def _wrapped(self, function: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(function)
@@ -83,7 +95,7 @@ class Watcher:
     def _hook(self) -> Callable[[str, tuple[Any, ...]], None]:
         """Returns the audit hook. Python calls it even for id(), and a function is much cheaper than a bound method."""
         def audit(event: str, arguments: tuple[Any, ...]) -> None:
-            if event in EVENTS and self._is_on:
+            if event in EVENTS:
                 with suppress(Exception):  # an exception would abort the audited operation
                     frame = sys._getframe(1)
                     if frame.f_globals is not globals():

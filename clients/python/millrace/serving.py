@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Gets jobs on a worker and returns their results: one job through files, or many through the socket of a kept process
+(docs/guide/programs.md)."""
+from __future__ import annotations
+
+import json
+import os
+import sys
+import threading
+import time
+from contextlib import suppress
+
+from .calling import Answer, Runner
+
+DESCRIPTORS_MAX = 32
+LINE_BYTES = 65536
+
+
+def main(source: str, target: str, start: float) -> None:
+    """start: time.perf_counter() at the start of the process."""
+    if descriptor := os.environ.pop("MILLRACE_JOBS_FD", None):
+        serve(int(descriptor), start)
+    else:
+        run_once(os.path.abspath(source), os.path.abspath(target), start)
+    if any(not thread.daemon for thread in threading.enumerate() if thread is not threading.current_thread()):
+        flush_output()
+        os._exit(0)  # Python would wait for the threads that a call has left, and delay the results
+
+
+def run_once(source: str, target: str, start: float) -> None:
+    paths = {name: os.path.join(source, name) for name in os.listdir(source)} if os.path.isdir(source) else {
+        "input": source}
+    answer = Runner().run_job({name: os.open(path, os.O_RDONLY) for name, path in paths.items()}, start)
+    with open(target, "wb") as file:
+        file.writelines(answer.parts)
+
+
+def serve(descriptor: int, start: float) -> None:
+    import socket  # a process for one job does not need it
+    runner, is_first = Runner(), True
+    with socket.socket(fileno=descriptor) as jobs:
+        jobs.set_inheritable(False)
+        jobs.settimeout(None)
+        while True:
+            line, descriptors, _, _ = socket.recv_fds(jobs, LINE_BYTES, DESCRIPTORS_MAX)
+            if not line:
+                return
+            while not line.endswith(b"\n"):
+                line += jobs.recv(LINE_BYTES) or sys.exit("the worker closed its socket within a job")
+            for one in descriptors:
+                os.set_inheritable(one, False)
+            files = dict(zip(json.loads(line)["files"], descriptors))
+            answer = runner.run_job(files, start if is_first else time.perf_counter())
+            for one in descriptors:
+                os.close(one)
+            flush_output()
+            for part in _framed(answer):
+                jobs.sendall(part)
+            if answer.is_last:
+                return
+            is_first = False
+            del answer, part  # they may hold much memory
+
+
+def _framed(answer: Answer) -> list[bytes | memoryview]:
+    length = sum(map(len, answer.parts))
+    parts = [b"%d%s\n" % (length, b" last" if answer.is_last else b""), *answer.parts]
+    return parts if length > LINE_BYTES and length / len(parts) > 4096 else [b"".join(parts)]  # few system calls
+
+
+def flush_output() -> None:
+    for stream in sys.stdout, sys.stderr:
+        with suppress(Exception):  # a call may have closed or replaced it
+            stream.flush()

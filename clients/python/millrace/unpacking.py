@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decodes the result of a job; calling.py describes and writes it. Arrays use the result's memory without a copy."""
+from __future__ import annotations
+
+import io
+import json
+import linecache
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from . import rebuild
+from .packing import Outcome, Report, Snapshot, Span
+from .watching import FileUse
+
+FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
+FIRST_LINE = re.compile(rb".*\n")
+
+
+class RemoteTraceback(Exception):
+    """Set as __cause__ of a call's exception, to show the traceback from the worker."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        self.text = text
+
+    def __str__(self) -> str:
+        return f'\n"""\n{self.text}"""'
+
+
+def unpack(result: memoryview, calls: Sequence[Snapshot], job: str) -> Report:
+    """The report has fewer outcomes than calls if the job did not start the last ones."""
+    line = next(FIRST_LINE.finditer(result))[0]
+    head, outcomes = json.loads(line), []
+    for call, (has_returned, seconds, spans) in zip(calls, entries(head, len(line), job)):
+        definitions = call.definitions.objects
+        try:
+            value = value_at(result, spans, definitions)
+        except BaseException as error:  # unpickling may import a module that raises SystemExit
+            outcomes.append(Outcome(None, error, seconds))
+        else:
+            error = None if has_returned else _exception(*value, definitions)
+            outcomes.append(Outcome(value if has_returned else None, error, seconds))
+    return report(head, outcomes)
+
+
+def entries(head: dict[str, Any], start: int, job: str) -> Iterator[tuple[bool, float | None, list[Span]]]:
+    """Yields for each call whether it returned, its run time, and where its pickle and buffers are."""
+    for has_returned, seconds, places in head["calls"]:
+        yield has_returned, seconds, [(job, start + offset, length) for offset, length in places]
+
+
+def report(head: dict[str, Any], outcomes: list[Outcome]) -> Report:
+    variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
+    return Report(outcomes, head["cost"], head["late"], head["size"], head["numpy"], FileUse(*head["files"]), variables,
+                  head["missing"])
+
+
+def value_at(result: memoryview, spans: Sequence[Span], definitions: Sequence[Any]) -> Any:
+    data, *buffers = (result[offset:offset + length] for _, offset, length in spans)
+    try:
+        return rebuild.Unpickler(io.BytesIO(data), definitions, buffers).load()
+    except BaseException as error:
+        add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "
+                        "another version.")
+        raise
+
+
+def add_note(error: BaseException, note: str) -> None:
+    """Like error.add_note(), but also works if the class is frozen."""
+    vars(error).setdefault("__notes__", []).append(note)
+
+
+def _exception(data: bytes, text: str, definitions: Sequence[Any]) -> BaseException:
+    error: BaseException
+    try:
+        error = rebuild.Unpickler(io.BytesIO(data), definitions).load()
+    except BaseException:  # its class may exist only on the workers
+        error = RuntimeError(text.rstrip().rpartition("\n")[2])
+    rebuild.set_attributes(error, {"__cause__": RemoteTraceback(FRAME_WITHOUT_SOURCE.sub(_with_source, text))})
+    return error
+
+
+def _with_source(frame: re.Match[str]) -> str:
+    """Adds the source line to a traceback frame. Workers do not have the main file, so they cannot."""
+    line = linecache.getline(frame[2], int(frame[3])).strip()
+    return frame[0] + (f"{frame[1]}  {line}\n" if line else "")
