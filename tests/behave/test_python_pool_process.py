@@ -1,0 +1,311 @@
+# SPDX-License-Identifier: Apache-2.0
+"""millrace.Executor as a replacement for ProcessPoolExecutor: its kept process, its arguments, futures as arguments,
+and futures that must end. The fleet has one slot, so that all jobs of an Executor meet the same process."""
+import hashlib
+import json
+import signal
+import subprocess
+
+import pytest
+
+from cli import environment
+from harness import eventually
+from python_client import PACKAGE, millrace
+
+PYTHON = "/usr/bin/python3"
+KEY = "one"
+IMPORTS = "import concurrent.futures, multiprocessing, os, sys, threading, time, uuid, numpy, millrace\n"
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("settings")
+    (folder / "environments.json").write_text(json.dumps({"python3": {"interpreter": PYTHON, "modules": ["numpy"]}}))
+    (folder / "keys").write_text(f"ann:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
+                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys")
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+    fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
+                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
+    return fleet
+
+
+@pytest.fixture
+def run(fleet, tmp_path):
+    """Returns a function that runs a script and checks that it succeeds."""
+    def run(text):
+        ended = subprocess.run([PYTHON, "-c", IMPORTS + text], cwd=tmp_path, env=fleet.client, capture_output=True,
+                               text=True, timeout=300, check=False)
+        assert ended.returncode == 0, ended.stderr
+        return ended
+    return run
+
+
+def live_jobs(fleet):
+    return [job for state in ("in-progress", "pending")
+            for job in fleet.call("GET", f"/jobs?state={state}").json()["jobs"]]
+
+
+# ---- the kept process -------------------------------------------------------------------------
+
+STATE = """
+MODEL, CACHE, COUNT, TABLE, NOTHING = None, {}, 0, numpy.zeros(100_000), object()
+class Config:
+    level = 0
+class Service:
+    def start(self):
+        self.port = 80
+SERVICE = Service()
+def prepare(service):
+    global MODEL, STARTS
+    MODEL, Config.level, count.tag, TABLE[7] = "model", 3, "tag", 1
+    CACHE.setdefault("starts", []).append(1)
+    service.start()
+    numpy.seterr(divide="raise")
+def count():
+    global COUNT
+    COUNT += 1
+    CACHE[COUNT] = "seen"
+    return COUNT
+def read(default=NOTHING):
+    return (MODEL, CACHE, COUNT, Config.level, count.tag, TABLE.sum(), SERVICE.port, numpy.geterr()["divide"],
+            default is NOTHING)
+with EXECUTOR(1, initializer=prepare, initargs=[SERVICE]) as pool:
+    for number in range(3):
+        print([pool.submit(function).result() for function in (count, read, count)])
+"""
+
+
+def test_the_initializer_runs_once_and_globals_outlive_a_job_as_in_a_pool(run):
+    in_a_pool = run(STATE.replace("EXECUTOR", "concurrent.futures.ProcessPoolExecutor")).stdout
+    assert run(STATE.replace("EXECUTOR", "millrace.Executor")).stdout == in_a_pool != ""
+
+
+def test_a_variable_that_changes_in_the_client_replaces_the_workers(run):
+    run("""
+TOTAL, SCALE, SCALED = 0, 2, None
+def prepare():
+    global SCALED
+    SCALED = 10 * SCALE
+def add():
+    global TOTAL
+    TOTAL += 1
+    return TOTAL, SCALED
+with millrace.Executor(initializer=prepare) as fleet:
+    assert [fleet.submit(add).result() for _ in range(2)] == [(1, 20), (2, 20)]
+    TOTAL = 100
+    assert fleet.submit(add).result() == (101, 20)
+    SCALE = 3
+    assert fleet.submit(add).result() == (102, 30)
+""")
+
+
+def test_which_calls_share_a_process(run):
+    run("""
+def process(_=None):
+    return vars(sys).setdefault("mark", uuid.uuid4())
+def marks(**options):
+    with millrace.Executor(**options) as fleet:
+        return [fleet.submit(process).result() for _ in range(4)]
+assert len(set(marks() + marks())) == 2
+assert len(set(marks(fresh=True))) == 4
+with millrace.Executor(max_tasks_per_child=3) as fleet:
+    assert sorted(__import__("collections").Counter(fleet.map(process, range(20))).values()) == [2] + [3] * 6
+""")
+
+
+def test_a_call_that_changes_a_sent_file_does_not_change_it_for_later_jobs(run, tmp_path):
+    (tmp_path / "data.txt").write_text("sent")
+    assert "changed or removed sent files" in run("""
+with millrace.Executor(files=["data.txt"]) as fleet:
+    fleet.submit(os.remove, "data.txt").result()
+    assert fleet.submit(os.path.getsize, "data.txt").result() == 4
+""").stderr
+
+
+def test_a_leak_costs_no_call_its_result(run):
+    run("""
+LEAKED = []
+def leak(number):
+    LEAKED.append(b"x" * 60_000_000)
+    time.sleep(0.3)
+    return number
+with millrace.Executor(memory="250M", attempts=1) as fleet:
+    assert list(fleet.map(leak, range(8))) == list(range(8))
+""")
+
+
+# ---- the interface ----------------------------------------------------------------------------
+
+@pytest.mark.parametrize("arguments, error, words", [
+    ({"max_workers": 0}, ValueError, "max_workers must be greater than 0"),
+    ({"max_tasks_per_child": "2"}, TypeError, "max_tasks_per_child must be an integer"),
+    ({"initializer": 3}, TypeError, "initializer must be a callable"),
+    ({"max_worker": 3}, ValueError, "max_worker"),
+    ({"timeout": -1}, ValueError, "timeout")])
+def test_bad_arguments_are_refused_at_once(fleet, arguments, error, words):
+    with pytest.raises(error, match=words):
+        millrace.Executor(fleet.gateways[0].url, KEY, **arguments)
+
+
+def test_max_workers_limits_the_jobs_and_calls_start_in_order(run):
+    run("""
+def start(number):
+    time.sleep(0.3 if number in (50, 51) else 0)  # their job returns the calls after them
+    return time.monotonic()
+with millrace.Executor(1, multiprocessing.get_context("spawn")) as fleet:
+    times = list(fleet.map(start, range(200)))
+    assert times == sorted(times) and fleet._max_workers == 1
+""")
+
+
+def test_a_job_over_its_budget_returns_the_calls_that_it_has_not_started(run):
+    run("""
+millrace.pace.Pace.calls = lambda pace, function, waiting, slots: waiting  # as after many short calls
+with millrace.Executor(1) as fleet:
+    blocker = fleet.submit(lambda: time.sleep(600))
+    while not blocker.job:
+        time.sleep(0.01)
+    futures = [fleet.submit(time.sleep, seconds) for seconds in (0, 0.3, 0)]
+    fleet.cancel([blocker])
+    assert [future.result() for future in futures] == [None] * 3 and futures[0].job == futures[1].job != futures[2].job
+""")
+
+
+def test_prints_and_warnings_reach_standard_error_and_a_future_names_its_job(run, fleet):
+    ended = run("""
+def talk():
+    print("from print")
+    __import__("warnings").warn("from warn")
+    os.system("echo from a child")
+with millrace.Executor() as fleet:
+    future = fleet.submit(talk)
+    future.result()
+    fleet.submit(abs, 1).result()
+print(future.job)
+""")
+    assert [ended.stderr.count(text) for text in ("from print", "UserWarning: from warn", "from a child")] == [1, 1, 1]
+    assert "from print" in fleet.call("GET", f"/jobs/{ended.stdout.strip()}/output").text
+
+
+def test_an_exception_in_the_block_and_a_timeout_cancel_nothing_but_cancel_stops_a_running_call(run, fleet):
+    run("""
+try:
+    with millrace.Executor() as fleet:
+        endless, waiting = fleet.submit(time.sleep, 600), fleet.submit(abs, -1)
+        try:
+            waiting.result(0.2)
+        except TimeoutError:
+            fleet.cancel([endless])
+        last = fleet.submit(time.sleep, 0.3)
+        raise KeyError
+except KeyError:
+    assert isinstance(endless.exception(0), concurrent.futures.CancelledError)
+    assert (waiting.result(0), last.result(0)) == (1, None)
+""")
+    assert not live_jobs(fleet)
+
+
+def test_ctrl_c_without_a_with_block_cancels_the_calls(fleet):
+    text = IMPORTS + "millrace.Executor().submit(time.sleep, 600).result()"
+    with subprocess.Popen([PYTHON, "-c", text], env=fleet.client, stderr=subprocess.DEVNULL) as script:
+        try:
+            eventually(lambda: live_jobs(fleet), deadline=60, what="the call is sent")
+            script.send_signal(signal.SIGINT)
+            script.wait(120)
+        finally:
+            script.kill()
+    eventually(lambda: not live_jobs(fleet), what="no live job")
+
+
+def test_thousands_of_slots_are_filled_with_a_few_threads(run, fleet):
+    run("""
+import millrace.slots
+millrace.slots.Slots.refresh = lambda slots: setattr(slots, "count", 1000)
+with millrace.Executor(delay="1h") as fleet:
+    futures = [fleet.submit(abs, number) for number in range(1200)]
+    while not futures[-1].job:
+        time.sleep(0.05)
+    assert len({future.job for future in futures}) == 1200 and threading.active_count() < 12
+    fleet.abort()
+""")
+    eventually(lambda: not live_jobs(fleet), deadline=60, what="no live job")
+
+
+# ---- large data and futures as arguments ------------------------------------------------------
+
+COUNTING = """
+import millrace.download
+downloads, uploads = [], []
+take, upload = millrace.download.MemoryDownload.take, millrace.Client.upload
+millrace.download.MemoryDownload.take = lambda self, response: downloads.append(response.length) or take(self, response)
+millrace.Client.upload = lambda client, file: uploads.append(getattr(file, "length", None) or len(file)) or upload(
+    client, file)
+"""
+
+
+def test_put_uploads_once_and_each_call_gets_its_own_copy(run):
+    run(COUNTING + """
+class Box:
+    def __init__(self):
+        self.array, self.rows = numpy.zeros(1_000_000), list(range(200_000))
+def change(box, number):
+    box.array[number] += 1
+    return type(box) is Box, box.array.sum(), box.rows.pop()
+with millrace.Executor() as fleet:
+    box = Box()
+    stored = fleet.put(box)
+    box.array[0] = 9
+    assert set(fleet.map(change, [stored] * 50, range(50))) == {(True, 1, 199_999)} and stored.result() is box
+assert len([size for size in uploads if size > 100_000]) == 2
+""")
+
+
+def test_a_large_result_goes_from_worker_to_worker(run, fleet):
+    ended = run(COUNTING + """
+class Block:
+    def __init__(self, number):
+        self.array = numpy.full(500_000, number)
+def total(blocks):
+    blocks["all"][0].array += 1
+    return sum(int(block.array[-1]) for block in blocks["all"] if type(block) is Block)
+client = millrace.Client()
+with millrace.Executor() as fleet:
+    blocker = fleet.submit(time.sleep, 600)
+    blocks = [fleet.submit(Block, number) for number in range(3)]
+    sums = [fleet.submit(total, {"all": blocks}) for _ in range(2)]
+    fleet.cancel([blocker])
+    assert [one.result() for one in sums] == [4, 4] and not downloads and max(uploads) < 100_000
+assert blocks[1].result().array.sum() == 500_000 and blocks[1].result() is blocks[1].result() and len(downloads) == 1
+print(blocks[0].job)
+""")
+    assert fleet.call("GET", f"/jobs/{ended.stdout.strip()}/result").status_code == 410
+
+
+def test_futures_as_arguments_pass_on_values_and_errors(run):
+    run("""
+with millrace.Executor() as fleet:
+    chain = fleet.put(0)
+    for _ in range(20):
+        chain = fleet.submit(lambda value: value + 1, value=chain)
+    assert chain.result() == 20
+    blocks = [fleet.submit(numpy.full, 100_000, number) for number in range(20)]  # more than a job has files
+    assert fleet.submit(sum, blocks).result()[0] == 190
+    failed = chain = fleet.submit(divmod, 1, fleet.submit(time.sleep, 0.2))
+    for _ in range(2000):
+        chain = fleet.submit(abs, chain)
+    assert chain.exception() is failed.exception() and type(failed.exception()) is TypeError
+    assert "only in its arguments" in str(fleet.submit(lambda: chain).exception())
+""")
+
+
+# ---- futures that must end --------------------------------------------------------------------
+
+def test_calls_end_although_redis_loses_their_jobs_and_the_group(fleet, monkeypatch):
+    monkeypatch.setattr("millrace.dispatcher.CHECK_SECONDS", 0.1)
+    with millrace.Executor(fleet.gateways[0].url, KEY, delay=2) as executor:  # a delayed job is only in Redis
+        future = executor.submit(abs, -1)
+        eventually(lambda: future.job, what="the call is sent")
+        fleet.servers.store().flushall()
+        assert (future.result(200), executor.submit(abs, -2).result(200)) == (1, 2)
