@@ -282,7 +282,7 @@ try:
     fleet.submit(abs, 1)
 except RuntimeError as error:
     print(error)
-""") == "True True\nthis executor was shut down: make a new one\n"
+""") == "True True\ncannot schedule new futures after shutdown: make a new executor\n"
 
 
 def jobs_in(fleet, *states):

@@ -69,7 +69,7 @@ class Dispatcher:
 
     def check_open(self) -> None:
         if self.is_closed:
-            raise RuntimeError("this executor was shut down: make a new one")
+            raise RuntimeError("cannot schedule new futures after shutdown: make a new executor")
 
     def wait_for_memory(self) -> None:
         if self._backlog.bytes > WAITING_BYTES and self.is_in_this_process() and not threads.is_ours():
