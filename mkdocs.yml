@@ -17,6 +17,7 @@ nav:
       - Submit:
           - guide/http.md
           - guide/python.md
+          - guide/python-libraries.md
           - guide/map.md
           - guide/uploads.md
           - guide/results.md

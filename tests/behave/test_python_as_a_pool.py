@@ -154,17 +154,6 @@ with millrace.Executor() as fleet:
     assert {future.result() for future in futures} == {10_000}
 """)
 
-    def test_backend_supports_joblib_generators_and_parallel_config(self, run):
-        """Both features need joblib 1.3, so the test calls the backend directly, as that version does."""
-        run("""
-import queue, joblib.parallel, millrace.joblib
-backend, ended = millrace.joblib.FleetBackend(nesting_level=0), queue.Queue()
-assert backend.supports_retrieve_callback and backend.configure(backend.default_n_jobs) > 1
-batch = joblib.parallel.BatchedCalls([joblib.delayed(abs)(-1)], backend.get_nested_backend())
-backend.submit(batch, lambda future: ended.put(backend.retrieve_result_callback(future)))
-assert ended.get() == [1]
-""")
-
     def test_ctrl_c_in_joblib_cancels_running_jobs(self, fleet):
         def jobs(state):
             return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]

@@ -8,8 +8,9 @@ HTTP client
     body, download, polls   request bodies; resumable downloads; long-poll timeouts
     settings, parameters, durations, encoding, errors
 
-Executor, in the client (joblib makes it a joblib backend)
+Executor, in the client
     executor, futures       the interface
+    pool, joblib, dask      multiprocessing's Pool and a joblib backend on top of it; Dask's tasks that stay local
     dispatcher, threads     moves calls through the fleet
     backlog, pace           the unsent calls; how many share a job
     slots, progress         the fleet's slot count; the progress bar
@@ -33,7 +34,8 @@ from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
 from .executor import Executor
 from .group import Group
 from .job import Job
+from .pool import Pool
 
 __version__ = "0.3.0"
-__all__ = ["Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed", "MillraceError", "Refused",
-           "WrongPython"]
+__all__ = ["Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed", "MillraceError", "Pool",
+           "Refused", "WrongPython"]

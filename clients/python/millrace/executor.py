@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import islice, repeat
 from typing import Any, TypeVar
 
+from . import dask
 from .backlog import Task
 from .client import Client
 from .delivery import Delivery, Options
@@ -76,6 +77,8 @@ class Executor(concurrent.futures.Executor):
     # -- calls
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+        if dask.is_batch(fn) and dask.needs_client(*args):
+            return dask.run_here(fn, *args)
         self._dispatcher.wait_for_memory()
         return self.add(Call(fn, args, kwargs))
 

@@ -6,22 +6,57 @@
 
     with joblib.parallel_backend("millrace"):
         GridSearchCV(model, grid, n_jobs=-1).fit(x, y)
+
+joblib gives one backend to all Parallel objects of a `with` block, and does not tell it which of them aborts. So each
+Parallel gets a copy of the backend. The copies share the Executors, and thereby the processes on the workers.
 """
 from __future__ import annotations
 
+import copy
 import functools
 import sys
 from collections.abc import Callable
 from typing import Any
-from weakref import WeakSet
 
 import joblib
 from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
-from .executor import Executor, Future, is_ctrl_c
+from .dispatcher import is_ctrl_c
+from .executor import Executor
+from .futures import Future
 from .packing import Call, Series
+from .pool import timeout_error
 
 AHEAD = 20  # calls per slot that joblib dispatches before the first has finished
+# What Parallel passes to every backend. Since joblib 1.5 it also passes its unknown arguments.
+JOBLIB_OPTIONS = {"context", "max_nbytes", "mmap_mode", "prefer", "require", "temp_folder", "verbose"}
+
+
+class Batches:
+    """The batches of one call of a Parallel."""
+
+    def __init__(self, executor: Executor) -> None:
+        self.executor = executor
+        self._series: Series | None = Series(is_steady=False)  # None once the call is over
+        self._unfinished: set[Future[Any]] = set()
+
+    def add(self, batch: Any, on_done: Callable[[Future[Any]], None]) -> Future[Any]:
+        future = self.executor.add(Call(batch, (), {}), self._series)
+        self._unfinished.add(future)
+        future.add_done_callback(functools.partial(self._finish, on_done))
+        if not self._series:  # another thread has ended the call meanwhile
+            self.executor.cancel([future])
+        return future
+
+    def _finish(self, on_done: Callable[[Future[Any]], None], future: Future[Any]) -> None:
+        self._unfinished.discard(future)
+        if self._series:  # else joblib 1.2 would dispatch another batch for each cancelled one
+            on_done(future)
+
+    def end(self) -> list[Future[Any]]:
+        """Stops the callbacks and frees the snapshots. Returns the unfinished batches."""
+        self._series = None
+        return list(self._unfinished)
 
 
 class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]  # joblib has no types
@@ -35,74 +70,103 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
     def __init__(self, nesting_level: int | None = None, inner_max_num_threads: int | None = None,
                  **options: Any) -> None:
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
+        self.parallel: Any = None
         self._options = options
-        self._series = Series(is_steady=False)
-        self._futures: WeakSet[Future[Any]] = WeakSet()
+        self._executors: dict[int | None, Executor] = {}  # by max_workers
+        self._max_workers: int | None = None
+        self._batches: Batches | None = None
 
-    @functools.cached_property
-    def _executor(self) -> Executor:
-        """Shared by all calls of Parallel in a `with` block."""
-        return Executor(**self._options)
+    def _executor(self, max_workers: int | None) -> Executor:
+        if max_workers not in self._executors:
+            options: dict[str, Any] = {"max_workers": max_workers, **self._options}
+            self._executors[max_workers] = Executor(**options)
+        return self._executors[max_workers]
 
-    def configure(self, n_jobs: int = 1, parallel: Any = None, **_: Any) -> int:
-        if n_jobs == 1:
+    def configure(self, n_jobs: int = 1, parallel: Any = None, **options: Any) -> int:
+        if n_jobs in (1, None):
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
-        self.parallel = parallel
+        if parallel is not self.parallel:
+            raise FallbackToBackend(self._copy_for(parallel, options))
+        count = self.effective_n_jobs(n_jobs)
+        self._max_workers = None if n_jobs == -1 else count  # without a limit, the calls follow a fleet that grows
         if parallel and str(parallel.pre_dispatch).replace(" ", "") == "2*n_jobs":  # too few to put several into a job
             parallel.pre_dispatch = f"{AHEAD}*n_jobs"
-        return self.effective_n_jobs(n_jobs)
+        return count
+
+    def _copy_for(self, parallel: Any, options: dict[str, Any]) -> FleetBackend:
+        backend = copy.copy(self)
+        backend.parallel, backend._batches = parallel, None
+        if more := {name: value for name, value in options.items() if name not in JOBLIB_OPTIONS}:
+            backend._options, backend._executors = {**self._options, **more}, {}
+        return backend
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """-1 means all slots of the fleet. Returns at least 2 unless n_jobs is 1, which joblib runs locally."""
         if n_jobs == 0:
-            raise ValueError("n_jobs == 0 has no meaning")
+            raise ValueError("n_jobs == 0 in Parallel has no meaning")
         if n_jobs is None or n_jobs == 1:
             return 1
-        return max(2, n_jobs if n_jobs > 0 else self._executor.slots() + 1 + n_jobs)
+        return max(2, n_jobs if n_jobs > 0 else self._executor(None).slots() + 1 + n_jobs)
 
     def start_call(self) -> None:
-        self._series = Series(is_steady=False)
+        self._batches = Batches(self._executor(self._max_workers))
 
     def stop_call(self) -> None:
-        self._series = Series(is_steady=False)  # frees the snapshots
-        if "_executor" in vars(self):
-            self._executor.forget_arrays()
+        self.abort_everything()  # joblib 1.2 does not abort if it is interrupted while it dispatches
+        if self._batches and self._batches.executor in self._executors.values():
+            self._batches.executor.forget_arrays()
+
+    def terminate(self) -> None:
+        self.reset_batch_stats()
 
     def submit(self, func: Any, callback: Callable[[Any], Any] | None = None) -> Any:
         """func: a batch of calls."""
-        future: Any = self._executor.add(Call(func, (), {}), self._series)
-        future.get = future.result  # used by joblib before 1.3
-        future.add_done_callback(functools.partial(self._measure, len(func)))
-        self._futures.add(future)
-        if callback:
-            future.add_done_callback(callback)
-        return future
+        assert self._batches, "joblib calls start_call() first"
+        return Result(self._batches.add(func, functools.partial(self._finish, len(func), callback)))
 
     apply_async = submit  # its name before joblib 1.5
 
-    def retrieve_result_callback(self, future: Future[Any]) -> Any:
-        return future.result()
-
-    def _measure(self, batch_size: int, future: Future[Any]) -> None:
+    def _finish(self, batch_size: int, callback: Callable[[Any], Any] | None, future: Future[Any]) -> None:
         """Reports a batch's run time on the worker. joblib's own timing includes queueing, and makes batches too
         small."""
         if future.seconds is not None:
             super().batch_completed(batch_size, future.seconds)
+        if callback:
+            callback(future)
 
     def batch_completed(self, batch_size: int, duration: float) -> None:
-        """Ignores joblib's timing; _measure reports the run time instead."""
+        """Ignores joblib's timing; _finish reports the run time instead."""
+
+    def retrieve_result_callback(self, future: Future[Any]) -> Any:
+        return future.result()
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
-        """Cancels the remaining calls, after one has failed or the user has pressed Ctrl-C."""
-        for future in list(self._futures):
-            future.cancel()
-        if is_ctrl_c(sys.exception()) and "_executor" in vars(self):
-            self._executor.abort()  # or the program would wait for running jobs at exit
-            del self._executor
+        """Cancels the remaining calls, also running ones: after an error, a timeout, Ctrl-C or a closed generator."""
+        if not self._batches or not (unfinished := self._batches.end()):
+            return
+        if is_ctrl_c(sys.exception()):  # it may have left a lock of the Executor held
+            self._executors.pop(self._max_workers, None)
+            self._batches.executor.abort()
+        else:
+            self._batches.executor.cancel(unfinished)
 
     def get_nested_backend(self) -> tuple[Any, int | None]:
         """Nested Parallel calls run sequentially, because a call has one slot on its worker."""
         return SequentialBackend(nesting_level=(self.nesting_level or 0) + 1), None
+
+
+class Result:
+    """What joblib 1.2 waits for. Later versions take the result in the callback."""
+
+    def __init__(self, future: Future[Any]) -> None:
+        self._future = future
+
+    def get(self, timeout: float | None = None) -> Any:
+        try:
+            self._future.exception(timeout)
+        except TimeoutError:
+            raise timeout_error() from None
+        return self._future.result()
 
 
 joblib.register_parallel_backend("millrace", FleetBackend)

@@ -157,3 +157,8 @@ def register_all(dispatcher: Any, registry: dict[type, Callable[..., Any]]) -> N
 
 def lock(is_reentrant: bool) -> Any:
     return threading.RLock() if is_reentrant else threading.Lock()
+
+
+def call_each(function: Callable[..., Any], chunk: Iterable[Iterable[Any]]) -> list[Any]:
+    """Runs a chunk of Pool.map(). It is in this module so that a worker need not import the whole package."""
+    return [function(*arguments) for arguments in chunk]
