@@ -132,6 +132,14 @@ struct meter {
     char                sender[KEY_NAME_BYTES]; /* who is charged; "": nobody */
 };
 
+/* kept.c: what a slot remembers while it keeps a process. */
+struct kept {
+    int64_t  slots;                    /* that its last job had */
+    char     program[BLOB_NAME_BYTES]; /* the blob of its program; "": none is open */
+    int      program_fd;               /* owned */
+    uint64_t program_bytes;
+};
+
 /* Why STEP_COPY publishes a successor. */
 enum copy_reason {
     COPY_DELAY,   /* retry or duplicate: through a delay queue */
@@ -175,7 +183,7 @@ struct slot {
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
-    int64_t            kept_slots; /* that the last job of its kept process had */
+    struct kept        kept;
     struct output      output;
     struct usage       usage;
     struct meter       meter;

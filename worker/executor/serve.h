@@ -6,7 +6,7 @@
  *                                   job -> compute -> done +--> worker's end closes: exit
  *
  * worker/frame.h has the protocol. A program brings its table task_runs (kinds/task.h), its warm-up and its jail. It
- * knows no URL, no id and no password; whatever goes wrong in here ends the process, and the worker learns it from
+ * knows no URL and no password; whatever goes wrong in here ends the process, and the worker learns it from
  * the socket and the exit status.
  */
 #ifndef MILLRACE_SERVE_H

@@ -182,7 +182,7 @@ void child_kill(struct child *c, enum kill_reason reason);
 /* Ends the job: by child_kill, unless others share the process. events->ended follows either way. */
 void child_end_job(struct child *c, enum kill_reason reason);
 
-/* Replaces a READY process that is old or has grown. */
+/* Replaces a READY process that has grown, or is old and keeps no process. */
 void child_recycle(struct child *c, int64_t now_ms);
 
 /* Sends a READY process to sleep that had no job for long. */

@@ -3,6 +3,7 @@
  * outlives the attempt that sent it, and knows when that is over. */
 #include "worker/process/goods.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,6 +98,14 @@ void goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
     }
     if (*state)
         blob_fetch(b, state, on_state, r);
+}
+
+bool goods_reuse(struct goods *g, int fd, uint64_t bytes)
+{
+    g->inputs[0] = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    g->input_bytes[0] = bytes;
+    g->input_count = g->inputs[0] >= 0;
+    return g->input_count;
 }
 
 /* ---- the result ----------------------------------------------------------------- */

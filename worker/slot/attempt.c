@@ -21,6 +21,7 @@
 #include "worker/process/outcome.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -208,7 +209,7 @@ enum step attempt_fetch(struct slot *s)
     if (s->order.member_count > 1)
         return STEP_LIST;
     counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
-    if (s->order.job.blob_count == 0 && !*checkpoints_blob(s))
+    if ((s->order.job.blob_count == 0 && !*checkpoints_blob(s)) || kept_reuse_program(s))
         return STEP_RUN;
     goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s);
     return STEP_FETCH;
@@ -261,8 +262,7 @@ enum step attempt_run(struct slot *s)
         return STEP_RECLAIM;
     if (!s->order.is_kept && create_result(s, &why)) /* a kept process asks for it when its result is large */
         return fail(s, &why);
-    s->kept_slots =
-        job_options_slots(m->options[JOB_OPTION_cores], m->options[JOB_OPTION_memory], s->worker->settings->memory_max);
+    kept_begin(s);
     usage_begin(s, c);
     checkpoints_begin(s);
     child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],

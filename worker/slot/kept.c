@@ -2,7 +2,9 @@
 /* kept.c - an idle process holds on to as many slots as its last job had, until other work needs them. */
 #include "worker/slot/kept.h"
 
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 static struct child *keeper_of(struct slot *s) { return &s->children[PROGRAM_command]; }
 
@@ -37,11 +39,11 @@ static void end_oversubscribed(struct worker *w)
     int64_t used = 0;
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        used += is_idle(s) ? s->kept_slots : s->step != STEP_FREE;
+        used += is_idle(s) ? s->kept.slots : s->step != STEP_FREE;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count && used > w->slot_count; s++)
         if (is_idle(s)) {
             child_release(keeper_of(s));
-            used -= s->kept_slots;
+            used -= s->kept.slots;
         }
 }
 
@@ -52,6 +54,54 @@ bool kept_make_room(struct slot *s, const struct child *c)
         return true;
     child_release(keeper_of(s));
     return keeper_of(s)->keeping == KEEPING_NOTHING;
+}
+
+static void close_program(struct kept *k)
+{
+    if (*k->program)
+        close(k->program_fd);
+    *k->program = '\0';
+}
+
+static bool has_only_its_program(const struct slot *s)
+{
+    const struct kind_spec *run = kinds[KIND_ID_run];
+
+    return s->order.is_kept && s->order.job.blob_count == 1 &&
+           args_text(&s->order.job.args, kind_param_find(run, "program"));
+}
+
+void kept_begin(struct slot *s)
+{
+    struct kept *k = &s->kept;
+    char *const *options = s->delivery->msg->options;
+
+    if (!s->order.is_kept)
+        return;
+    k->slots = job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
+    if (!has_only_its_program(s) || strcmp(k->program, s->order.job.blobs[0]) == 0)
+        return;
+    close_program(k);
+    k->program_fd = fcntl(s->goods.inputs[0], F_DUPFD_CLOEXEC, 0);
+    k->program_bytes = s->goods.input_bytes[0];
+    if (k->program_fd >= 0)
+        memcpy(k->program, s->order.job.blobs[0], sizeof k->program);
+}
+
+bool kept_reuse_program(struct slot *s)
+{
+    const struct kept *k = &s->kept;
+
+    return has_only_its_program(s) && strcmp(k->program, s->order.job.blobs[0]) == 0 &&
+           goods_reuse(&s->goods, k->program_fd, k->program_bytes);
+}
+
+void kept_tick(struct slot *s)
+{
+    if (s->worker->phase != PHASE_SERVING)
+        child_release(keeper_of(s));
+    if (keeper_of(s)->keeping == KEEPING_NOTHING && keeper_of(s)->state != CHILD_BUSY)
+        close_program(&s->kept);
 }
 
 bool kept_end_idle(struct worker *w)

@@ -20,6 +20,14 @@ struct slot *kept_choose(struct slot *s, const struct delivery *d);
  * whose CPUs and memory that work needs. Returns false while the slot's own is ending; events->released follows. */
 bool kept_make_room(struct slot *s, const struct child *c);
 
+/* Call just before the executor gets a job of any kind. Keeps the program's blob open for the following jobs. */
+void kept_begin(struct slot *s);
+
+/* Returns true if that blob is the job's only one, and is now among the goods. */
+bool kept_reuse_program(struct slot *s);
+
+void kept_tick(struct slot *s);
+
 /* Ends the processes that have no job. Returns false if there are none. */
 bool kept_end_idle(struct worker *w);
 

@@ -14,6 +14,7 @@
 
 #include "common/clock.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/kept.h"
 #include "worker/slot/slot.h"
 
 #define REQUEUE_MS 5000 /* plus the job's age */
@@ -38,13 +39,16 @@ static int count_reserved(const struct slot *s)
     return count;
 }
 
-/* Reserves up to `missing` unused slots for s. Returns how many are still missing. */
-static int reserve_free(struct slot *s, int missing)
+/* Reserves up to `missing` unused slots for s. Returns how many are still missing. A reserved slot ends its kept
+ * process, so such slots are taken only with is_any. */
+static int reserve_free(struct slot *s, int missing, bool is_any)
 {
     struct worker *w = s->worker;
 
     for (struct slot *other = w->slots; other < w->slots + w->slot_count && missing > 0; other++) {
         if (other == s || !(other->step == STEP_FREE || (other->step == STEP_RESERVED && !other->reserved_by)))
+            continue;
+        if (!is_any && kept_fit(other, s->delivery->msg) != KEPT_NONE)
             continue;
         other->reserved_by = s;
         if (other->step == STEP_FREE)
@@ -103,7 +107,7 @@ enum step multislot_reserve(struct slot *s)
     if (missing > 0 && w->reserver && !has_begun)
         return STEP_RETURN;
     w->reserver = NULL; /* or reserve_free would re-enter this step */
-    if (reserve_free(s, missing) <= 0)
+    if (reserve_free(s, reserve_free(s, missing, false), true) <= 0)
         return STEP_CLAIM;
     now_ms = mono_ms();
     if (has_begun && now_ms >= s->requeue_ms)

@@ -555,6 +555,7 @@ void slot_tick(struct slot *s, int64_t now_ms)
     if (s->worker->phase == PHASE_SERVING || simd_is_virtual(s))
         tick_children(s, now_ms);
     account_tick(s, now_ms);
+    kept_tick(s);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);
     if (!attempt_is_at_work(s))
@@ -601,6 +602,5 @@ void slots_drain(struct worker *w)
     w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
     consumers_stop(w);
     prefetch_suspend(w);
-    (void)kept_end_idle(w);
     slots_stop(w, false);
 }

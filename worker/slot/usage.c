@@ -18,7 +18,7 @@
 #include "worker/slot/simd.h"
 
 #define SHORT_MS 1000
-#define FRESH_MS 100   /* a reading costs more than a short job of a kept process, so one serves for this long */
+#define FRESH_MS 250   /* a reading costs more than a short job of a kept process, so one serves for this long */
 #define TAIL_BYTES 256 /* of a program's output, in the report */
 #define TAIL_LINES 3
 
@@ -103,7 +103,7 @@ void usage_begin(struct slot *s, const struct child *c)
 
 void usage_end(struct slot *s)
 {
-    if (!is_fresh(&s->meter) || mono_ms() - s->usage.begun_ms >= SHORT_MS)
+    if (!is_running_on(&s->meter) || mono_ms() - s->usage.begun_ms >= SHORT_MS)
         usage_sample(s);
 }
 
