@@ -229,8 +229,12 @@ class TestTwoSlots:
         yield from with_worker(no_workers, slots=2)
 
     def test_a_job_goes_to_the_free_slot_that_has_its_process(self, fleet):
-        names = [call(fleet, process=token) for token in "aabbabba"]
-        assert len(set(names)) == 2
+        names = set()
+        for token in "aabbabba":
+            job = submit(fleet, process=token)
+            names.add(result(fleet, job))
+            eventually(lambda job=job: fleet.events("job-completed", job_id=job), what="a free slot")
+        assert len(names) == 2
 
     def test_a_process_with_two_cores_ends_when_one_of_them_is_needed(self, fleet):
         assert call(fleet, cores=2) == call(fleet, cores=2)

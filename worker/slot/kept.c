@@ -29,7 +29,7 @@ struct slot *kept_choose(struct slot *s, const struct delivery *d)
 
     for (struct slot *other = w->slots; other < w->slots + w->slot_count && kept_fit(s, d->msg) < best; other++)
         if (other->step == STEP_FREE && kept_fit(other, d->msg) > kept_fit(s, d->msg) &&
-            child_is_at_hand(slot_child(other, d->kind)))
+            !child_is_failing(slot_child(other, d->kind)))
             s = other;
     return s;
 }
