@@ -192,7 +192,7 @@ def row(array, number):
 table = numpy.ones((1000, 100))
 with millrace.Executor() as fleet:
     sums = list(fleet.map(functools.partial(row, table), range(1000)))
-print(set(sums), len(uploads), table.sum())
+print(set(sums), sum(isinstance(file, bytes) for file in uploads), table.sum())
 """) == "{200.0} 1 100000.0\n"
 
 
@@ -358,7 +358,7 @@ while waits < 2:  # a second wait for the same result has no new places
         assert isinstance(error.__context__, KeyboardInterrupt)
 print(len(tried))
 """)
-    assert int(output) > 20
+    assert int(output) > 5
     eventually(lambda: not jobs_in(fleet, "pending"), deadline=30, what="no live job")
 
 

@@ -62,6 +62,7 @@ class Runner:
         self._argv: tuple[str, ...] | None = None
         self._loaded: Packed | None = None
         self._calls = 0
+        self._is_out_of_memory = False
 
     @functools.cached_property
     def _main(self) -> Any:
@@ -78,6 +79,8 @@ class Runner:
             take_own_cloudpickle(head["cloudpickle"])
             calls = pickle.load(file)
         self._observer.begin_job(head["modules"], head["variables"])
+        if self._main.has_closures():  # they are arguments rather than globals, so their variables start anew
+            self._loaded = None
         budget, bytes_max, calls_max = head["limits"]
         outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
         self._calls += len(outcomes)
@@ -85,20 +88,23 @@ class Runner:
         parts = _result(outcomes, {
             "late": is_late, "cost": self._cost(outcomes, start), "numpy": rebuild.numpy_version(), "files": use,
             "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()})
-        return Answer(parts, self._calls == calls_max or bool(use.changed))  # the next job needs the files as sent
+        has_wrong_files = bool(use.changed)  # the next job needs them as they were sent
+        return Answer(parts, self._calls == calls_max or has_wrong_files or self._is_out_of_memory)
 
     def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
         """Also returns whether the budget ran out."""
         outcomes: list[Outcome] = []
         seconds, size = 0.0, 0
         for call in calls:
-            if seconds > budget or size > bytes_max:
+            if seconds > budget or size > bytes_max or self._is_out_of_memory:
                 break
             if outcomes and len(outcomes[-1].parts) > 1:  # the next call may change the arrays that the last returned
                 outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
             outcomes.append(self._run(*call))
             if os.getpid() != self._process:  # the call has forked, and both processes have returned
                 os._exit(0)
+            if self._is_out_of_memory and self._calls + len(outcomes) > 1:
+                return outcomes[:-1], False  # earlier calls may have leaked, so this one is tried in a new process
             seconds, size = seconds + (outcomes[-1].seconds or 0), size + sum(map(len, outcomes[-1].parts))
         return outcomes, seconds > budget and len(outcomes) < len(calls)
 
@@ -113,7 +119,7 @@ class Runner:
             sys.argv[:] = self._argv = argv
         main = self._main
         try:
-            is_first = definitions != self._loaded
+            is_first = definitions != self._loaded or main.has_changed_closures()
             if is_first:
                 self._loaded = None
                 main.define(self._open(definitions, ()), [part for part in definitions[1] if isinstance(part, tuple)])
@@ -144,6 +150,7 @@ class Runner:
         return memoryview(pages)[skipped:]
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
+        self._is_out_of_memory = isinstance(error, MemoryError)
         frames = error.__traceback__
         while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next

@@ -21,7 +21,7 @@ from .environment import Environment
 from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
 from .futures import Future
 from .job import ENDS
-from .pace import Cost
+from .pace import BUDGET_SECONDS, Cost
 from .packing import FILES_MAX, Call, Limits, Outcome, Packer, Pickled, Series, Snapshot, Span
 from .results import Results
 from .sources import Sources, Version
@@ -163,12 +163,11 @@ class Delivery:
             report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
         except Refused as refused:
             raise JobLost(refused) if refused.status in (404, 410) else refused
-        count = len(report.outcomes)
         self._environment.explain(report, batch.tasks[0].version)
-        hazards.check_state(report, calls[:count])
-        times = [one.seconds or 0 for one in report.outcomes]
-        seconds = max(times) if report.is_over_budget else sum(times) / count  # the slow call may be the first of many
-        load = max(batch.load / len(calls), report.size / JOB_BYTES / count)
+        hazards.check_state(report, calls[:len(report.outcomes)])
+        times = [one.seconds or 0 for one in report.outcomes] or [BUDGET_SECONDS]  # none: out of memory
+        seconds = max(times) if report.is_over_budget else sum(times) / len(times)  # more slow calls may follow
+        load = max(batch.load / len(calls), report.size / JOB_BYTES / len(times))
         return report.outcomes, Cost(seconds, load, report.cost)
 
     # -- cancelling and cleaning up

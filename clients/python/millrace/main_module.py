@@ -44,6 +44,7 @@ class MainModule:
         self._changed: dict[Key, Any] = {}  # the variables that have changed here, with their values
         self._of_initializer: set[Key] | None = None  # those that it uses or sets; None until it has run
         self._settings: Any = None
+        self._cells: list[tuple[types.CellType, Any]] = []  # of closures, with their contents as sent
         self.definitions: list[Any] = []
         self._places: dict[int, int] = {}  # id() -> index in self.definitions
 
@@ -71,6 +72,8 @@ class MainModule:
         _, settings = file.load()
         self.definitions, names, used, aliases = file.load()
         self._places = {id(thing): place for place, thing in enumerate(self.definitions)}
+        self._cells = [(cell, _contents(cell)) for thing in self.definitions if pickling.is_closure(thing)
+                       for cell in thing.__closure__ or ()]
         vars(self._module).update(names)
         self._owners.update((thing.__qualname__, thing) for thing in self.definitions
                             if isinstance(thing, (type, types.FunctionType)) and "<" not in thing.__qualname__)
@@ -118,11 +121,24 @@ class MainModule:
             setattr(self._owners[owner], name, value)
         return is_outdated
 
+    def has_closures(self) -> bool:
+        return bool(self._cells)
+
+    def has_changed_closures(self) -> bool:
+        return any(_contents(cell) is not sent for cell, sent in self._cells)
+
     def dump(self, value: Any) -> list[bytes | memoryview]:
         return pickling.dump_result(value, self._places)
 
     def dump_exception(self, error: BaseException) -> bytes:
         return pickling.dump_exception(error, self._places, self.definitions)
+
+
+def _contents(cell: types.CellType) -> Any:
+    try:
+        return cell.cell_contents
+    except ValueError:
+        return MISSING
 
 
 class Checksum:
