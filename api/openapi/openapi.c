@@ -93,9 +93,9 @@ static void add_kind_params(json_t *all, const struct call *call)
         json_array_append_new(
             all, new_parameter("query", p->name, help, p->is_required && !has_document, describe_param(p)));
         if (!strcmp(p->name, "blob")) /* api/submit/result_files.c */
-            json_array_append_new(
-                all, new_parameter("query", "result", "JOB/FILE: the result of a completed job as one more input file.",
-                                   false, describe_param(p)));
+            json_array_append_new(all, new_parameter("query", "result",
+                                                     "JOB/FILE: the result of a completed job as one more input file.",
+                                                     false, describe_param(p)));
     }
 }
 

@@ -184,7 +184,8 @@ class TestOneSlot:
     def test_memory_is_limited_during_and_between_jobs(self, fleet):
         grow = "for _ in range(3): subprocess.Popen(['python3', '-c', 'import time; x = b\"x\" * 150_000_000; " \
                "time.sleep(600)'])\n"
-        call(fleet, grow.replace("import time;", "import time; time.sleep(0.3);"))
+        call(fleet, f"def later():\n open('go').read()\n {grow}os.mkfifo('go'); threading.Thread(target=later).start()")
+        (fleet.runs()[0] / "work" / "go").write_text("")
         eventually(lambda: not fleet.runs(), deadline=30)
         call(fleet)
         assert call(fleet, f"if served:\n {grow} time.sleep(600)")
@@ -193,7 +194,7 @@ class TestOneSlot:
     def test_its_sender_pays_for_the_time_between_jobs(self, fleet):
         def seconds():
             lines = fleet.call("GET", "/metrics").text.splitlines()
-            return sum(float(line.split()[-1]) for line in lines if "owner_cpu_seconds_total{" in line and "bob" in line)
+            return sum(float(one.split()[-1]) for one in lines if "owner_cpu_seconds_total{" in one and "bob" in one)
         before = seconds()
         call(fleet, "threading.Timer(0.2, exec, ['while time.process_time() < 0.6: pass', globals()]).start()", key=BOB)
         eventually(lambda: seconds() - before >= 0.5, deadline=30)

@@ -78,7 +78,8 @@ void kept_begin(struct slot *s)
 
     if (!s->order.is_kept)
         return;
-    k->slots = job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
+    k->slots =
+        job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
     if (!has_only_its_program(s) || strcmp(k->program, s->order.job.blobs[0]) == 0)
         return;
     close_program(k);

@@ -43,7 +43,8 @@ static bool fill(int fd, const struct guard_file *file)
     for (uint64_t at = 0; at < file->size;) {
         off_t   from = (off_t)(file->offset + at);
         size_t  left = (size_t)(file->size - at);
-        ssize_t got = file->fd < 0 ? write(fd, (const char *)file->bytes + at, left) : sendfile(fd, file->fd, &from, left);
+        ssize_t got =
+            file->fd < 0 ? write(fd, (const char *)file->bytes + at, left) : sendfile(fd, file->fd, &from, left);
 
         if (!got)
             errno = ENODATA;

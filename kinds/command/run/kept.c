@@ -76,7 +76,7 @@ static enum err watch(struct pollfd fds[ON_COUNT], int other)
 {
     struct run *r = &kept.run;
     const int   all[ON_COUNT] = {
-        kept.closed_ms ? -1 : kept.socket, r->guard.report, r->guard.errors, r->guard.progress, r->proxy.fd, other};
+          kept.closed_ms ? -1 : kept.socket, r->guard.report, r->guard.errors, r->guard.progress, r->proxy.fd, other};
     int64_t left_ms = r->memory_check_ms - mono_ms();
 
     for (int i = 0; i < ON_COUNT; i++)
@@ -150,8 +150,8 @@ static enum err send_job(const struct kept_job *job)
     enum err     e;
 
     if (job->sent->count > DESCRIPTORS_MAX)
-        return fault_set(&task->why, ERR_PARAM, "a job with process= has at most %d input files; put them into an archive",
-                         DESCRIPTORS_MAX);
+        return fault_set(&task->why, ERR_PARAM,
+                         "a job with process= has at most %d input files; put them into an archive", DESCRIPTORS_MAX);
     e = open_inputs(job, fds);
     buf_text(&line, "{\"job\":");
     buf_json(&line, task->process->job);
@@ -275,8 +275,8 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
 {
     struct task *task = job->task;
     struct buf   identity = identity_of(job);
-    bool         fits = identity.len == kept.identity.len && memcmp(identity.data, kept.identity.data, identity.len) == 0;
-    enum err     e;
+    bool     fits = identity.len == kept.identity.len && memcmp(identity.data, kept.identity.data, identity.len) == 0;
+    enum err e;
 
     buf_free(&identity);
     *needs_new = !fits;
