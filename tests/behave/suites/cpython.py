@@ -18,7 +18,7 @@ support.SHORT_TIMEOUT = support.LONG_TIMEOUT  # how long the tests wait for some
 concurrent.futures.ProcessPoolExecutor = millrace.Executor
 multiprocessing.Pool = millrace.Pool
 
-from test import _test_multiprocessing as pools, test_concurrent_futures as executors  # noqa: E402 (they read the above)
+from test import _test_multiprocessing as pools, test_concurrent_futures as executors  # noqa: E402 (after patching)
 
 
 def run_script(option, text):
