@@ -14,7 +14,7 @@ Executor, in the client
     dispatcher, threads     moves calls through the fleet
     backlog, pace           the unsent calls; how many share a job
     slots, progress         the fleet's slot count; the progress bar
-    snapshots               pickles a call at submit, with definitions, sharing and mentions
+    snapshots               pickles a call at submit, with plain, definitions, sharing and mentions
     sources                 selects the user's modules; program, files and ignore pack them into a tar
     delivery                submits jobs, with packing (their input), arrays and environment
     ends, results           follows the ends of the jobs; reads their results, with unpacking

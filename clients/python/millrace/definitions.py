@@ -148,7 +148,7 @@ class DefinitionPickler(Pickler):
         if thing.__code__ is DISPATCHER:
             registry = dict(getattr(thing, "registry"))
             return functools.singledispatch, (registry[object],), registry, None, None, rebuild.register_all
-        uses = _uses(thing.__code__)
+        uses = uses_of(thing.__code__)
         self.imports |= uses.imports
         if thing.__globals__ is self._main:
             self._variables |= uses.variables
@@ -242,16 +242,16 @@ def _early_attributes(kind: type, attributes: dict[str, Any]) -> list[EarlyAttri
         value = attributes[name]
         function = value.fget if isinstance(value, property) else getattr(value, "__func__", value)
         if isinstance(function, types.FunctionType):
-            names += sorted(_uses(function.__code__).attributes.intersection(attributes).difference(names))
+            names += sorted(uses_of(function.__code__).attributes.intersection(attributes).difference(names))
     return [EarlyAttribute(kind, name, attributes[name]) for name in names]
 
 
 _known_uses: weakref.WeakKeyDictionary[types.CodeType, Uses] = weakref.WeakKeyDictionary()
 
 
-def _uses(code: types.CodeType) -> Uses:
+def uses_of(code: types.CodeType) -> Uses:
     if code not in _known_uses:
-        inner = [_uses(constant) for constant in code.co_consts if isinstance(constant, types.CodeType)]
+        inner = [uses_of(constant) for constant in code.co_consts if isinstance(constant, types.CodeType)]
         variables = frozenset(step.argval for step in dis.get_instructions(code) if step.opname == "LOAD_GLOBAL")
         _known_uses[code] = Uses(variables.union(*(one.variables for one in inner)),
                                  frozenset(code.co_names).union(*(one.attributes for one in inner)),

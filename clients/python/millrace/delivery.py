@@ -36,7 +36,7 @@ class Options(NamedTuple):
 
     env: str | None
     files: Sequence[str | os.PathLike[str]]
-    initializer: Callable[[], Any] | None  # bound to its arguments
+    initializer: functools.partial[Any] | None  # bound to its arguments
     is_fresh: bool
     calls_per_process: int | None
     parameters: dict[str, Any]

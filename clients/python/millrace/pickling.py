@@ -55,10 +55,14 @@ def is_in_modules(thing: Any, modules: Collection[str]) -> bool:
     return issubclass(type(thing), (types.FunctionType, CACHE, type)) and getattr(thing, "__module__", None) in modules
 
 
+def is_by_value(module: str) -> bool:
+    return module == "__main__" or any(f"{module}.".startswith(f"{name}.")
+                                       for name in cloudpickle.list_registry_pickle_by_value())
+
+
 def _is_importable(thing: Any) -> bool:
     module = getattr(thing, "__module__", None) or "__main__"
-    if module == "__main__" or any(f"{module}.".startswith(f"{name}.")
-                                   for name in cloudpickle.list_registry_pickle_by_value()):
+    if is_by_value(module):
         return False
     found = sys.modules.get(module)
     for name in getattr(thing, "__qualname__", "").split("."):

@@ -8,6 +8,7 @@ Calls often share a large argument, so a pickle is stored in pieces, and snapsho
 """
 from __future__ import annotations
 
+import functools
 import hashlib
 import io
 import os
@@ -18,10 +19,10 @@ import time
 import uuid
 import weakref
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
-from . import hazards, rebuild, sharing
+from . import hazards, plain, rebuild, sharing
 from .arrays import LARGE_BYTES
 from .definitions import DefinitionPickler
 from .futures import Future
@@ -110,29 +111,51 @@ class Large(NamedTuple):
 class Snapshots:
     """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call."""
 
-    def __init__(self, initializer: Callable[[], Any] | None = None) -> None:
+    def __init__(self, initializer: functools.partial[Any] | None = None) -> None:
         self._initializer = initializer
+        self._initializer_parts = [initializer.func, initializer.args,
+                                   *initializer.keywords.values()] if initializer else []
+        self._plain: dict[tuple[int, ...], tuple[Definitions, Settings, Any]] = {}  # keeps the key's objects alive
         self._pieces = Pieces()
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
         self._environment_names: frozenset[str] = frozenset()
+        self._environment_keys: set[Any] = set()
         self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
         """own_modules: names of the modules sent as files. Raises whatever pickling the call raises."""
-        file = Writer(self._pieces, series)
-        pickler = CallPickler(file, own_modules)
-        pickler.dump(tuple(call))
-        key = tuple(map(id, pickler.roots))
+        if data := plain.dump_call(call):
+            pickled, new_bytes, roots, own, futures = Pickled([Piece(data)], []), len(data), [call.function], [], []
+        else:
+            file = Writer(self._pieces, series)
+            pickler = CallPickler(file, own_modules)
+            pickler.dump(tuple(call))
+            pickled, new_bytes = file.pickled(), file.new_bytes
+            roots, own, futures = pickler.roots, pickler.own, pickler.futures
+        key = tuple(map(id, roots))
         definitions = series.definitions.get(key) if series else None
-        new_bytes = file.new_bytes
         if not definitions:
-            definitions, more = self._define(pickler.roots, own_modules, series)
+            definitions, more = self._reuse_or_define(roots, own_modules, series)
             new_bytes += more
             if series:
-                _remember(series.definitions, key, definitions._replace(roots=pickler.roots))
-        state = self._state([*definitions.objects, *definitions.own, *pickler.own], own_modules, series)
-        return Snapshot(definitions, file.pickled(), state, new_bytes, pickler.futures)
+                _remember(series.definitions, key, definitions._replace(roots=roots))
+        state = self._state([*definitions.objects, *definitions.own, *own], own_modules, series)
+        return Snapshot(definitions, pickled, state, new_bytes, futures)
+
+    def _reuse_or_define(self, roots: Sequence[Any], own_modules: Collection[str],
+                         series: Series | None) -> tuple[Definitions, int]:
+        contents = plain.contents([*roots, *self._initializer_parts])
+        if contents is None:
+            return self._define(roots, own_modules, series)
+        contents.append(own_modules)
+        key = len(roots), len(sys.modules), *map(id, contents)  # cloudpickle looks for imported submodules
+        now = series.settings if series else settings()
+        if (known := self._plain.get(key)) and known[1] == now:
+            return known[0], 0
+        definitions, new_bytes = self._define(roots, own_modules, series)
+        _remember(self._plain, key, (definitions, now, contents))
+        return definitions, new_bytes
 
     def take_value(self, value: Any) -> tuple[Pickled, list[Any]]:
         """Pickles a value for Executor.put(). Also returns the definitions that the pickle refers to."""
@@ -166,8 +189,8 @@ class Snapshots:
 
     def _environment(self) -> frozenset[str]:
         """Returns the names in os.environ, as the same object while they do not change."""
-        if (names := frozenset(os.environ)) != self._environment_names:
-            self._environment_names = names
+        if (keys := getattr(os.environ, "_data", os.environ).keys()) != self._environment_keys:  # decoding is slow
+            self._environment_keys, self._environment_names = set(keys), frozenset(os.environ)
         return self._environment_names
 
     def forget_variables(self) -> None:

@@ -25,6 +25,8 @@ from typing import Any
 
 from . import hazards, program
 
+PACKAGE = Path(__file__).parent  # it counts as an own module if it is on PYTHONPATH
+
 # Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
 _first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
 
@@ -98,7 +100,7 @@ class Version:
     def _stamps(self) -> dict[str, tuple[int, ...]]:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
         stamps: dict[str, tuple[int, ...]] = {}
-        files = (file for path in self.paths for file in _files_below(path))
+        files = (file for path in self.paths - {PACKAGE} for file in _files_below(path))
         for file in (file for file in files if os.path.abspath(file) not in self._loaded):
             with suppress(OSError):  # removed meanwhile, or a dangling link
                 status = os.stat(file)
