@@ -13,6 +13,7 @@ from pathlib import Path
 import psutil
 
 from harness import REPOSITORY, Program
+from fleet.process import children_of
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "compat"))
 
@@ -155,11 +156,14 @@ def wait_for_kept_process(testbed, rng):
 
 def kept_processes(testbed):
     """The descendants of this run's workers that run Python calls or wait for more."""
-    kept = []
-    for member in testbed.workers:
-        with contextlib.suppress(psutil.NoSuchProcess):
-            family = psutil.Process(member.running.pid).children(recursive=True)
-            kept += [process for process in family if process.name() == KEPT_NAME]
+    kept, waiting = [], [member.running.pid for member in testbed.workers]
+    while waiting:  # psutil's children() would read every process of the machine
+        with contextlib.suppress(psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
+            process = psutil.Process(waiting.pop())
+            if process.name() == KEPT_NAME:
+                kept.append(process)
+            else:
+                waiting += children_of(process.pid)
     return kept
 
 
