@@ -24,7 +24,8 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
-        "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output"}
+        "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
+        "Job.process"}
 
 # A job of each kind, with and without a named route: query, body, headers.
 PNG = io.BytesIO()
