@@ -219,7 +219,8 @@ def test_results_of_a_group_are_deleted_together(working_fleet):
     for job in *gone, marked, kept, failed, stranger:
         fleet.wait_end(job)
     path = f"/groups/{group}/results"
-    assert fleet.call("DELETE", path, params={"ids": ",".join([*gone, failed, stranger, group] * 20)}).status_code == 204
+    ids = ",".join([*gone, failed, stranger, group] * 20)
+    assert fleet.call("DELETE", path, params={"ids": ids}).status_code == 204
     assert fleet.call("DELETE", path, params={"ids": marked, "fetched": 1}).status_code == 204
     answers = [fleet.call("GET", f"/jobs/{job}/result") for job in (*gone, marked, kept, stranger)]
     assert [answer.status_code for answer in answers] == [410, 410, 200, 200, 200]

@@ -87,7 +87,8 @@ def test_results_are_input_files_even_if_they_are_deleted_meanwhile(fleet, ann):
 def test_a_batch_can_name_more_small_results_than_the_gateway_writes_at_once(ann):
     source = printing(ann, "echo small")
     result(ann, source)
-    line = {"kind": "run", "input": "body ", "params": {"arg": ["cat", "{in}/input", "{in}/x"], "result": f"{source}/x"}}
+    line = {"kind": "run", "input": "body ",
+            "params": {"arg": ["cat", "{in}/input", "{in}/x"], "result": f"{source}/x"}}
     many = {**line, "array": "1-300", "params": {**line["params"], "delay": 3000}}
     group = ann.made("POST", "/groups")
     answer = ann("POST", f"/groups/{group}/jobs", data=f"{json.dumps(line)}\n{json.dumps(many)}")

@@ -86,6 +86,31 @@ def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, pr
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 
+NEW_CLIENT = """
+import numpy, millrace
+with millrace.Executor(env="python3") as fleet:
+    assert list(fleet.map(abs, range(-500, 0))) == list(range(500, 0, -1))
+    table = fleet.submit(numpy.multiply, fleet.put(numpy.ones(100_000)), 2)
+    assert fleet.submit(numpy.sum, table).result() == 200_000
+    assert type(fleet.submit(divmod, 1, 0).exception()) is ZeroDivisionError
+"""
+
+
+@pytest.mark.part("packages")
+@pytest.mark.parametrize("old", ["gateway and worker", "worker"])
+def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_servers, old):
+    version, = (version for version in versions.versions() if version.name == "2")
+    standing_servers.empty()
+    fleet = make_fleet(standing_servers, **stored.settings(version.folder))
+    fleet.build = versions.programs(version) if "gateway" in old else BUILD
+    gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
+    fleet.build = versions.programs(version)
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    subprocess.run(["/usr/bin/python3", "-c", NEW_CLIENT], check=True, timeout=300, env={
+        "MILLRACE_URL": gateway.url, "MILLRACE_API_KEY": KEY, "PYTHONDONTWRITEBYTECODE": "1",
+        "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python")})
+
+
 def test_every_name_of_the_version_still_exists_with_the_same_meaning(fleet, version):
     old = recording.read_json(os.path.join(version.folder, "interface.json"))
     gateway = interface.Gateway(fleet.gateways[0].url, KEY)

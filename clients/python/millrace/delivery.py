@@ -124,8 +124,8 @@ class Delivery:
         limits = Limits(batch.budget, JOB_BYTES, self._options.calls_per_process)
         body = packer.pack([task.snapshot for task in batch.tasks], limits)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
-        parameters = {**self._environment.parameters(batch.tasks[0].version), **self._options.parameters,
-                      "process": None if self._is_old_fleet else self._process}
+        parameters = self._environment.parameters(batch.tasks[0].version) | self._options.parameters
+        parameters["process"] = None if self._is_old_fleet else self._process
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
         batch.input_blob = self._client.upload(body)

@@ -173,7 +173,8 @@ class Dispatcher:
 
     def _take_batches(self) -> tuple[list[Batch], list[Task]]:
         """Also returns the calls that were cancelled in the backlog."""
-        batches, cancelled = [], []
+        batches: list[Batch] = []
+        cancelled: list[Task] = []
         with self._lock:
             slots = max(self._slots.count, 1)
             while self._jobs < self._window() and (batch := self._backlog.take(slots, self._jobs < slots)):

@@ -60,8 +60,8 @@ class Ends:
         while not self.stopped.is_set():
             try:
                 if self._can_stream:
-                    self._client.receive(f"/groups/{self.cursor.group.id}/results", self, follow=1,
-                                         inline=INLINE_BYTES, **{"from": self.cursor.position})
+                    query = f"follow=1&inline={INLINE_BYTES}&from={self.cursor.position}"
+                    self._client.receive(f"/groups/{self.cursor.group.id}/results?{query}", self)
                 elif self._poll():
                     continue
             except Refused as refused:

@@ -49,8 +49,9 @@ class Environment:
         its program does not exist."""
         if not parameters:
             return
+        trial: dict[str, Any] = {"env": self.name, "arg": ARGUMENTS, **parameters, "program": "0" * 64}
         try:
-            self._client.submit("run", b"-", **{"program": "0" * 64, "env": self.name, "arg": ARGUMENTS} | parameters)
+            self._client.submit("run", b"-", **trial)
         except Refused as refused:
             if refused.code == "bad-parameter":
                 raise ValueError(f"Executor() passes its other arguments to each job: {refused.detail}") from None

@@ -7,6 +7,7 @@ objects. Plain arguments are numbers and short strings.
 from __future__ import annotations
 
 import pickle
+import sys
 import types
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -30,7 +31,7 @@ def dump_call(call: Call) -> bytes | None:
     for value in (*call.arguments, *call.named.values()):
         if type(value) not in PLAIN or isinstance(value, (str, bytes)) and len(value) > SHORT:
             return None
-    if type(call.function) is not types.FunctionType or not is_definition(call.function):
+    if not isinstance(call.function, types.FunctionType) or not is_definition(call.function):
         return None
     return pickle.dumps((FirstDefinition(), call.arguments, call.named), protocol=5)
 
@@ -39,12 +40,13 @@ def contents(roots: Sequence[Any]) -> list[Any] | None:
     """Returns all objects that the pickle of these definitions depends on, or None if one of them can change."""
     found, seen = list(roots), set()
     for thing in found:  # grows
-        if type(thing) in PLAIN or thing is MISSING or type(thing) is types.CodeType or id(thing) in seen:
+        kind = type(thing)
+        if kind in PLAIN or thing is MISSING or kind is types.CodeType or id(thing) in seen:
             continue
         seen.add(id(thing))
-        if type(thing) is tuple:
+        if kind is tuple:
             found += thing
-        elif type(thing) is types.FunctionType and is_definition(thing):
+        elif kind is types.FunctionType and is_definition(thing):
             if thing.__closure__ or vars(thing):
                 return None
             found += _parts(thing)
@@ -60,8 +62,9 @@ def _parts(function: types.FunctionType) -> Iterable[Any]:
 
 
 def _is_imported(thing: Any) -> bool:
-    if type(thing) is types.BuiltinFunctionType:  # unless it is a method, such as TABLE.get
+    kind = type(thing)
+    if kind is types.BuiltinFunctionType:  # unless it is a method, such as TABLE.get
         return isinstance(thing.__self__, types.ModuleType)
-    if type(thing) is types.ModuleType:
-        return thing.__spec__ is not None and not is_by_value(thing.__name__)
-    return isinstance(thing, (types.FunctionType, type)) and not is_definition(thing)
+    if kind is types.ModuleType:  # not a subclass, which may load itself when it is read
+        return thing.__name__ in sys.modules and not is_by_value(thing.__name__)
+    return issubclass(kind, (types.FunctionType, type)) and not is_definition(thing)

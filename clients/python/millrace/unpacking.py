@@ -39,8 +39,8 @@ def unpack(result: memoryview, calls: Sequence[Snapshot], job: str) -> Report:
         except BaseException as error:  # unpickling may import a module that raises SystemExit
             outcomes.append(Outcome(None, error, seconds))
         else:
-            error = None if has_returned else _exception(*value, definitions)
-            outcomes.append(Outcome(value if has_returned else None, error, seconds))
+            outcomes.append(Outcome(value, None, seconds) if has_returned
+                            else Outcome(None, _exception(value[0], value[1], definitions), seconds))
     return report(head, outcomes)
 
 

@@ -72,6 +72,7 @@ def serve() -> None:
             pass
     if sys.version_info >= (3, 14):
         importlib.import_module("multiprocessing")  # for prefer_fork
+    importlib.invalidate_caches()  # newer Pythons import importlib.metadata for this, which each fork would repeat
     ours = itertools.dropwhile("atexit".__ne__, sys.modules)  # every interpreter has the modules before it
     preloaded.update({name.partition(".")[0] for name in ours} - set(sys.builtin_module_names))
     find_thread_setters()
