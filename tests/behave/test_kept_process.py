@@ -219,9 +219,16 @@ class TestOneSlot:
         refused(fleet.call("POST", "/jobs/spin?seconds=0&process=t"), 400, "bad-parameter", "kind run")
 
     def test_two_keys_do_not_spend_their_time_starting_processes(self, fleet):
+        def lanes_in_use():
+            for key in KEY, BOB:
+                submit(fleet, key=key)
+            return all(fleet.servers.store().hmget("lanes:run", "stands", "owner:1"))
+        blocker = submit(fleet, "time.sleep(600)")
+        eventually(lanes_in_use, deadline=30, every=0.2)
         code = "time.sleep(0.02 if served else 1)"
-        jobs = [submit(fleet, code, key=key, process="slow") for key in (KEY, BOB) for _ in range(60)]
-        assert len({result(fleet, job) for job in jobs}) <= 6  # turns of 100 ms would start one for each job
+        jobs = [submit(fleet, code, key=key, process="slow") for _ in range(20) for key in (KEY, BOB)]
+        fleet.call("DELETE", f"/jobs/{blocker}", headers=KEY)
+        assert len({result(fleet, job) for job in jobs}) <= 6  # turns of 100 ms would start one for most jobs
 
 
 class TestTwoSlots:
