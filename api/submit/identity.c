@@ -15,11 +15,12 @@ bool identity_may_reuse(const struct msg *m)
     return m->options[JOB_OPTION_reuse] && strcmp(m->options[JOB_OPTION_reuse], "0") != 0;
 }
 
-/* The options in the digest for reuse=1: the sender, unless results are shared, and what the job waits for. */
+/* The options in the digest for reuse=1: the sender, unless results are shared, what the job waits for,
+ * and its process. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
-    static const int digested[] = {JOB_OPTION_result_of, JOB_OPTION_after, JOB_OPTION_after_any, JOB_OPTION_delay,
-                                   JOB_OPTION_not_before};
+    static const int digested[] = {JOB_OPTION_result_of, JOB_OPTION_after,      JOB_OPTION_after_any,
+                                   JOB_OPTION_delay,     JOB_OPTION_not_before, JOB_OPTION_process};
     const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);

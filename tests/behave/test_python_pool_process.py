@@ -97,7 +97,46 @@ with millrace.Executor(initializer=prepare) as fleet:
     TOTAL = 100
     assert fleet.submit(add).result() == (101, 20)
     SCALE = 3
-    assert fleet.submit(add).result() == (102, 30)
+    assert fleet.submit(add).result() == (101, 30)
+""")
+
+
+def test_state_of_the_initializer_is_neither_lost_nor_applied_twice(run, tmp_path):
+    (tmp_path / "conf.py").write_text("class Settings:\n    def __init__(self): self.scale = 1\nsettings = Settings()")
+    run("""
+from conf import settings
+ROWS, LEVEL = [1], 0
+class Model:
+    instance = None
+def prepare():
+    settings.scale, Model.instance, ROWS[0] = 10, Model(), 10 * ROWS[0]
+def one():
+    return settings.scale, ROWS[0], LEVEL
+def other():
+    return type(Model.instance) is Model, ROWS[0]
+with millrace.Executor(initializer=prepare) as fleet:
+    for LEVEL in 0, 0, 1:
+        assert [fleet.submit(f).result() for f in (other, other, one)] == [(True, 10), (True, 10), (10, 10, LEVEL)]
+def main():
+    state = {"scale": 1}
+    with millrace.Executor(initializer=lambda: state.update(scale=10)) as fleet:
+        assert [fleet.submit(lambda: state["scale"] + n).result() for n in (0, 0, 1)] == [10, 10, 11]
+main()
+""")
+
+
+def test_redefined_code_and_changed_inputs_drop_what_the_worker_has_cached(run):
+    run("""
+CACHE, FACTOR = {}, 2
+def scaled(number):
+    return CACHE.setdefault(number, number * FACTOR)
+with millrace.Executor() as fleet:
+    for FACTOR in 2, 3:
+        assert fleet.submit(scaled, 1).result() == FACTOR
+    for step in 1, 100:
+        exec(f"class Model:\\n def apply(self): self.used = True; return {step}")
+        MODEL = Model()
+        assert fleet.submit(lambda: MODEL.apply()).result() == step
 """)
 
 

@@ -172,8 +172,8 @@ void consumers_adopt(struct slot *s, int channel)
     consumers_slot(other);
 }
 
-/* The part of its turn that the slot has used, on the scale of CONSUME_TURN_MS. Leaving ends a kept process, so a slow
- * start lengthens the turn. The lane is charged for all of it, so the others catch up afterwards. */
+/* The part of a lane's turn that the slot has used, on the scale of CONSUME_TURN_MS. Leaving ends a kept process, so a
+ * slow start lengthens the turn. The lane is charged for all of it, so the others catch up afterwards. */
 static int64_t served_ms_of(const struct slot *s, int64_t now_ms)
 {
     const struct child *c = &s->children[PROGRAM_command];
@@ -196,7 +196,7 @@ void consumers_after(struct slot *s, bool is_carrying)
     if (c->state != CHANNEL_CONSUMING || (!has_choice(w) && c->queue == c->kind && !is_promised))
         return;
     lanes_charge_slot(s, now_ms);
-    next = consume_pick_after(look(s, &outlook), c->kind, served_ms_of(s, now_ms));
+    next = consume_pick_after(look(s, &outlook), c->kind, now_ms - c->since_ms);
     if (is_promised || next != c->kind || lanes_next(s, next, served_ms_of(s, now_ms), true) != c->queue)
         leave(w, c, next);
     else if (s->claimed_ms && now_ms - s->claimed_ms >= CONSUME_TURN_MS)

@@ -439,7 +439,7 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         slot_go(s, fail(s, why));
     } else if (s->step == STEP_AWAIT && is_concerned(s, c)) {
         slot_go(s, restart_ms > 0 ? STEP_RETURN : STEP_AWAIT);
-    } else if (s->step == STEP_AWAIT && *c->process.token) { /* the job may have waited for its kept process to end */
+    } else if (s->step == STEP_AWAIT) { /* the job may have waited for a kept process to end */
         slot_go(s, STEP_AWAIT);
     } else if (s->step == STEP_BUNDLE) {
         bundle_on_ended(s, c);

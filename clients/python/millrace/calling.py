@@ -122,7 +122,7 @@ class Runner:
             is_first = definitions != self._loaded or main.has_changed_closures()
             if is_first:
                 self._loaded = None
-                main.define(self._open(definitions, ()), [part for part in definitions[1] if isinstance(part, tuple)])
+                main.define(lambda: self._open(definitions, ()), [one for one in definitions[1] if type(one) is tuple])
                 self._loaded = definitions
             start, start_cpu = time.perf_counter(), time.process_time()
             function, args, kwargs = self._open(call, main.definitions, values).load()
@@ -138,16 +138,11 @@ class Runner:
 
     def _open(self, packed: Packed, definitions: Sequence[Any], values: Sequence[Packed] = ()) -> rebuild.Unpickler:
         parts, buffers = packed
-        data = b"".join(self._mapped(*one) if isinstance(one, tuple) else one for one in parts)
-        copies = [self._mapped(*one) if isinstance(one, tuple) else bytearray(one) for one in buffers]
+        mapping = Mappings(self._files)
+        data = b"".join(mapping.view(one) if isinstance(one, tuple) else one for one in parts)
+        copies = [mapping.view(one) if isinstance(one, tuple) else bytearray(one) for one in buffers]
         return rebuild.Unpickler(io.BytesIO(data), definitions, copies,
                                  lambda index, its_definitions: self._open(values[index], its_definitions).load())
-
-    def _mapped(self, name: str, offset: int, length: int) -> memoryview:
-        """Maps a part of a file copy-on-write, so that a call's changes reach no other."""
-        skipped = offset % mmap.ALLOCATIONGRANULARITY
-        pages = mmap.mmap(self._files[name], skipped + length, access=mmap.ACCESS_COPY, offset=offset - skipped)
-        return memoryview(pages)[skipped:]
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
         self._is_out_of_memory = isinstance(error, MemoryError)
@@ -156,6 +151,23 @@ class Runner:
             frames = frames.tb_next
         text = "".join(traceback.format_exception(type(error), error, frames))
         return Outcome(False, seconds, [pickle.dumps((self._main.dump_exception(error), text))])
+
+
+class Mappings:
+    """Maps the files of one pickle copy-on-write, so that a call's changes reach no other. Each mapping holds a
+    descriptor, so the arrays in a file share one; equal arrays have the same span, and must not."""
+
+    def __init__(self, files: Mapping[str, int]) -> None:
+        self._files = files
+        self._views: dict[str, memoryview] = {}
+        self._used: set[tuple[str, int, int]] = set()
+
+    def view(self, span: tuple[str, int, int]) -> memoryview:
+        name, offset, length = span
+        if name not in self._views or span in self._used:
+            self._views[name] = memoryview(mmap.mmap(self._files[name], 0, access=mmap.ACCESS_COPY))
+        self._used.add(span)
+        return self._views[name][offset:offset + length]
 
 
 def _result(outcomes: Sequence[Outcome], head: dict[str, Any]) -> list[bytes | memoryview]:

@@ -33,6 +33,7 @@ from .state import Settings, variables_of
 LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # value: is it reentrant?
 DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
 HEAP_TYPE = 1 << 9  # in type.__flags__; instances of other types have state that pickle cannot see
+CONSTANT = str, bytes, type, types.FunctionType, types.ModuleType
 NEEDED_TO_LOAD = "__hash__", "__eq__", "__new__", "__setstate__"  # called while unpickling instances
 
 
@@ -72,6 +73,7 @@ class DefinitionPickler(Pickler):
         self.globals_ref[id(self._main)] = MainVariables()
         self._own_modules = own_modules
         self._variables: set[str] = set()  # the globals of __main__ that were written
+        self._has_module_state = False  # loading sets the attributes of an object in a module
         self._named: dict[type, dict[int, tuple[str, str]]] = {}
         self.found: dict[int, Any] = {}  # by id()
         self.own: list[Any] = []
@@ -82,18 +84,29 @@ class DefinitionPickler(Pickler):
         self.found.update((id(root), root) for root in roots)
         try:
             self.dump(initializer)
-            used = self._used_so_far() if initializer else {}
+            of_initializer = self.memo.copy() if initializer else {}
+            used = self._variables_among(of_initializer) if initializer else {}
             self.dump((roots, tuple(settings)))
         except (TypeError, pickle.PicklingError) as error:
             error.add_note("The variables that a function of the main file uses are sent with it. Make this object "
                            "inside the function, in Executor(initializer=), or in a module of its own.")
             raise
         names = {name: thing for name, thing in list(self._main.items()) if id(thing) in self.found}
-        self.dump((list(self.found.values()), names | used, sorted(used), list(self._aliases())))
+        aliases = list(self._aliases())
+        is_fragile = bool(initializer and (aliases or self._has_module_state or self._is_enclosed(of_initializer)))
+        self.dump((list(self.found.values()), names | used, sorted(used), aliases, is_fragile))
 
-    def _used_so_far(self) -> dict[str, Any]:
-        """The variables of the main file whose values were written, also as an argument or the object of a method."""
-        written = self.memo.copy()
+    def _is_enclosed(self, written: Collection[int]) -> bool:
+        """Whether a closure holds one of these objects, and that object can change."""
+        for cell in (cell for thing in self.found.values() if isinstance(thing, types.FunctionType)
+                     for cell in thing.__closure__ or ()):
+            with suppress(ValueError):  # an empty cell
+                if id(cell.cell_contents) in written and not isinstance(cell.cell_contents, CONSTANT):
+                    return True
+        return False
+
+    def _variables_among(self, written: Collection[int]) -> dict[str, Any]:
+        """The variables of the main file that were written so far, also as an argument or the object of a method."""
         return {name: value for name, value in list(self._main.items())
                 if name in self._variables or id(value) in written and not isinstance(value, (str, bytes, tuple))
                 and not name.startswith("__")}
@@ -168,6 +181,7 @@ class DefinitionPickler(Pickler):
         make, arguments, state, *items = thing.__reduce_ex__(5)
         if make is not getattr(copyreg, "__newobj__") or arguments != (kind,) or any(items):
             return None
+        self._has_module_state |= bool(state)
         return rebuild.variable, (*place, kind), state
 
 

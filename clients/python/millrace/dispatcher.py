@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import atexit
 import functools
+import math
 import os
 import sys
 import threading
@@ -83,28 +84,38 @@ class Dispatcher:
             self._unfinished.add(task)
             self._progress.add()
             if not task.snapshot.futures:
-                self._enqueue([task])
+                self._enqueue(task)
             self._start_threads()
         if task.snapshot.futures:
-            self._await_arguments(task, list(task.snapshot.futures))
+            waiting = [task]  # emptied at the end of the wait, because a future keeps its callbacks
+            task.future.add_done_callback(lambda _: self._end_wait(waiting, CancelledError()))
+            self._await_arguments(waiting, list(task.snapshot.futures))
 
-    def _await_arguments(self, task: Task, left: list[Future[Any]], _: object = None) -> None:
+    def _await_arguments(self, waiting: list[Task], left: list[Future[Any]], _: object = None) -> None:
         """Queues the call when its arguments are done. If one has failed, the call fails with the same exception."""
-        while left and left[-1].done():
-            argument = left.pop()
-            error = CancelledError("an argument was cancelled") if argument.cancelled() else argument.exception()
-            if error is not None:  # in another thread, or a long chain of calls would overflow the stack
-                self._finishers.run(functools.partial(self._fail, [task], error))
+        error = None
+        while left and error is None:
+            try:
+                error = left[-1].exception(0)
+                left.pop()
+            except TimeoutError:
+                left[-1].add_done_callback(functools.partial(self._await_arguments, waiting, left))
                 return
-        if left:
-            left[-1].add_done_callback(functools.partial(self._await_arguments, task, left))
-        else:
-            self._enqueue([task])
+            except (CancelledError, RuntimeError) as cancelled_or_forked:
+                error = cancelled_or_forked
+        left.clear()
+        self._end_wait(waiting, error)
 
-    def _enqueue(self, tasks: Iterable[Task]) -> None:
+    def _end_wait(self, waiting: list[Task], error: BaseException | None) -> None:
         with self._lock:
-            for task in tasks:
-                self._backlog.add(task)
+            if waiting and error is None:
+                self._enqueue(waiting.pop())
+            elif waiting and error is not None:  # in another thread, or a long chain would overflow the stack
+                self._finishers.run(functools.partial(self._fail, [waiting.pop()], error))
+
+    def _enqueue(self, task: Task) -> None:
+        with self._lock:
+            self._backlog.add(task)
             if self._jobs < self._window():
                 self._wake_sender()
 
@@ -141,8 +152,8 @@ class Dispatcher:
 
     def _send_all(self) -> None:
         while self._send_next() or self._wait_for_work():
-            if time.monotonic() > self._next_check:
-                self._next_check = time.monotonic() + threads.IDLE_SECONDS
+            if self._unfinished and time.monotonic() > self._next_check:
+                self._next_check = math.inf  # one round at a time: it may wait for a gateway
                 self._finishers.run(self._check_jobs)
         if self.is_closed:
             self._end()
@@ -155,7 +166,7 @@ class Dispatcher:
             self._wakeups.get(timeout=0 if self.is_closed and not self._unfinished else threads.IDLE_SECONDS)
         except Empty:
             with self._lock:
-                if not self._unfinished:
+                if not self._unfinished and (self.is_closed or self._next_check < math.inf):
                     self._has_sender = False
                     self._stop_follower()
                     self._finishers.stop()
@@ -245,7 +256,6 @@ class Dispatcher:
             due = sorted(due, key=lambda batch: batch.checked)[:CHECKS_MAX]
             for batch in due:
                 batch.checked = now
-        self._next_check = float("inf")  # one round at a time: it may wait for a gateway
         with suppress(Exception):  # the sender and the follower report a fleet that does not answer
             self._slots.refresh()
             self._delivery.delete_unneeded()
@@ -344,10 +354,12 @@ class Dispatcher:
         if self.is_in_this_process():
             atexit.unregister(self._close_at_exit)
             self._cancel_unsent()
-            self._delivery.cancel_all()
-            self._wake_sender()
-            if was_idle:
-                self._end()
+            try:
+                self._delivery.cancel_all()
+            finally:
+                self._wake_sender()
+                if was_idle:
+                    self._end()
 
     def close_or_abort(self, is_interrupted: bool) -> None:
         """Waits for the calls, or cancels them after Ctrl-C."""

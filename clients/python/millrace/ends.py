@@ -71,6 +71,7 @@ class Ends:
                 if refused.status != 404:  # Redis has lost the group; a worker recreates it with its next job
                     raise
             self.stopped.wait(PAUSE_SECONDS)
+        self._client.close()  # the stream's connection has returned to the pool
 
     def stop(self) -> None:
         self.stopped.set()

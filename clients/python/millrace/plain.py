@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import pickle
 import sys
-import types
 from collections.abc import Iterable, Sequence
+from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
 from typing import Any
 
 from . import rebuild
@@ -31,7 +31,7 @@ def dump_call(call: Call) -> bytes | None:
     for value in (*call.arguments, *call.named.values()):
         if type(value) not in PLAIN or isinstance(value, (str, bytes)) and len(value) > SHORT:
             return None
-    if not isinstance(call.function, types.FunctionType) or not is_definition(call.function):
+    if not isinstance(call.function, FunctionType) or not is_definition(call.function):
         return None
     return pickle.dumps((FirstDefinition(), call.arguments, call.named), protocol=5)
 
@@ -41,12 +41,12 @@ def contents(roots: Sequence[Any]) -> list[Any] | None:
     found, seen = list(roots), set()
     for thing in found:  # grows
         kind = type(thing)
-        if kind in PLAIN or thing is MISSING or kind is types.CodeType or id(thing) in seen:
+        if kind in PLAIN or thing is MISSING or kind is CodeType or id(thing) in seen:
             continue
         seen.add(id(thing))
         if kind is tuple:
             found += thing
-        elif kind is types.FunctionType and is_definition(thing):
+        elif kind is FunctionType and is_definition(thing):
             if thing.__closure__ or vars(thing):
                 return None
             found += _parts(thing)
@@ -55,7 +55,7 @@ def contents(roots: Sequence[Any]) -> list[Any] | None:
     return found
 
 
-def _parts(function: types.FunctionType) -> Iterable[Any]:
+def _parts(function: FunctionType) -> Iterable[Any]:
     yield from (function.__code__, function.__qualname__, function.__doc__, function.__defaults__)
     yield from (function.__kwdefaults__ or {}).values()
     yield from (function.__globals__.get(name, MISSING) for name in uses_of(function.__code__).variables)
@@ -63,8 +63,8 @@ def _parts(function: types.FunctionType) -> Iterable[Any]:
 
 def _is_imported(thing: Any) -> bool:
     kind = type(thing)
-    if kind is types.BuiltinFunctionType:  # unless it is a method, such as TABLE.get
-        return isinstance(thing.__self__, types.ModuleType)
-    if kind is types.ModuleType:  # not a subclass, which may load itself when it is read
+    if kind is BuiltinFunctionType:  # unless it is a method, such as TABLE.get
+        return isinstance(thing.__self__, ModuleType)
+    if kind is ModuleType:  # not a subclass, which may load itself when it is read
         return thing.__name__ in sys.modules and not is_by_value(thing.__name__)
-    return issubclass(kind, (types.FunctionType, type)) and not is_definition(thing)
+    return issubclass(kind, (FunctionType, type)) and not is_definition(thing)

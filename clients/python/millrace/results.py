@@ -63,6 +63,7 @@ class Results:
         self._has_large = False  # among them
         self._remote: weakref.WeakSet[RemoteResult] = weakref.WeakSet()
         self._can_delete_many = True
+        atexit.register(self._delete_all, os.getpid())  # now, so that it runs after the shutdown at exit
 
     def read(self, end: End, calls: Sequence[Snapshot], is_wanted: bool) -> Report:
         """is_wanted: the program is expected to ask for a value."""
@@ -127,8 +128,8 @@ class Results:
 
     def close(self) -> None:
         """The futures stay valid after a shutdown, so their results are deleted when the program exits."""
-        if self._remote:
-            atexit.register(self._delete_all, os.getpid())
+        if not self._remote:
+            atexit.unregister(self._delete_all)
 
     def _delete_all(self, process: int) -> None:
         if process == os.getpid():
