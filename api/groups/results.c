@@ -55,7 +55,7 @@ struct page_entry {
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
     int64_t                 position; /* from which a client continues after this entry */
-    const char             *detail; /* reported if there is no result; NULL if the client knows why */
+    const char             *detail;   /* reported if there is no result; NULL if the client knows why */
 };
 
 struct results {
@@ -67,14 +67,14 @@ struct results {
     bool              is_tar, is_following;
     bool              is_ordered; /* by submit time; then cursor is used, not after */
     char              cursor[STORE_CURSOR_BYTES];
-    int64_t           after; /* position of the last end that was read */
-    bool              has_positions; /* the request has from= */
-    int64_t           inline_max;    /* bytes of the largest result that is sent */
-    struct waiter    *listener;      /* owned */
-    bool              is_caught_up;  /* the last page had all ends so far */
-    bool              has_news;      /* a notice came after the last page was requested */
-    int64_t           sent_ms;       /* mono: when the client last got bytes */
-    struct page_entry page[PAGE + 1]; /* with a line that reports forgotten ends */
+    int64_t           after;                   /* position of the last end that was read */
+    bool              has_positions;           /* the request has from= */
+    int64_t           inline_max;              /* bytes of the largest result that is sent */
+    struct waiter    *listener;                /* owned */
+    bool              is_caught_up;            /* the last page had all ends so far */
+    bool              has_news;                /* a notice came after the last page was requested */
+    int64_t           sent_ms;                 /* mono: when the client last got bytes */
+    struct page_entry page[PAGE + 1];          /* with a line that reports forgotten ends */
     int               count, pending, current; /* entries; store calls or timer; the entry being sent */
     bool              has_repeats;             /* some job has more than one end */
     bool              is_continued;            /* the request has after=ID */

@@ -38,9 +38,9 @@ struct batch {
     struct buf           ready; /* answers that can be sent */
     size_t               sent;  /* bytes of ready */
     bool                 has_ended, is_answering, is_pumping;
-    bool                 is_closed; /* the response */
+    bool                 is_closed;    /* the response */
     bool                 uses_results; /* some line had result= */
-    struct denial        denial;    /* of the first job over a quota */
+    struct denial        denial;       /* of the first job over a quota */
     bool                 is_denial_logged;
 };
 

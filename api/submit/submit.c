@@ -183,16 +183,16 @@ static void go(struct submit *s, enum step step)
 {
     static void (*const steps[])(struct submit *) = {
         [RESULTS] = result_files_find, /* finds the blobs for result= */
-        [READ] = read_job,            /* validates the job and builds its message */
-        [CAPACITY] = check_capacity,  /* 400 if no live worker has enough cores or memory */
-        [SEAL] = seal_blobs,          /* makes a large input durable */
-        [ACCESS] = check_access,      /* the role submit cannot use other senders' groups, jobs or blobs */
-        [IDENTITY] = identity_assign, /* before QUOTA, which lets a repeat pass */
-        [QUOTA] = reserve_quota,      /* 429 if the sender is over a limit */
-        [RECORD] = commit_record,     /* creates an unconfirmed record, or finds the earlier job */
-        [PUBLISH] = commit_publish,   /* waits for the broker's confirm */
-        [ACCEPT] = commit_accept,     /* counts the job as pending; without a confirm, uses the outbox */
-        [ANSWER] = answer_sender,     /* every error jumps here */
+        [READ] = read_job,             /* validates the job and builds its message */
+        [CAPACITY] = check_capacity,   /* 400 if no live worker has enough cores or memory */
+        [SEAL] = seal_blobs,           /* makes a large input durable */
+        [ACCESS] = check_access,       /* the role submit cannot use other senders' groups, jobs or blobs */
+        [IDENTITY] = identity_assign,  /* before QUOTA, which lets a repeat pass */
+        [QUOTA] = reserve_quota,       /* 429 if the sender is over a limit */
+        [RECORD] = commit_record,      /* creates an unconfirmed record, or finds the earlier job */
+        [PUBLISH] = commit_publish,    /* waits for the broker's confirm */
+        [ACCEPT] = commit_accept,      /* counts the job as pending; without a confirm, uses the outbox */
+        [ANSWER] = answer_sender,      /* every error jumps here */
     };
 
     s->step = step;

@@ -251,8 +251,9 @@ def test_delayed_job_with_a_program_wakes_before_a_sweep_could_remove_the_progra
     program = ann.made("PUT", "/programs?name=a.sh", data=b"echo later")
     assert run(ann, program, "&delay=3000").status_code == 202
     with fleet.servers.amqp() as connection:
-        _, properties, _ = connection.channel().basic_get("millrace.due.256")
-    assert program[:8] in properties.headers["input"]
+        channel = connection.channel()
+        delayed = iter(lambda: channel.basic_get("millrace.due.256")[1], None)  # also those of other tests
+        assert any(program[:8] in properties.headers.get("input", "") for properties in delayed)
 
 
 def test_senders_and_accepted_jobs_keep_their_programs_when_redis_loses_its_data(fleet, ann):

@@ -24,7 +24,7 @@ def test_tests_that_are_named_exist(page):
             file = ROOT / "tests" / folder / f"{name}.py"
             assert file.exists(), f"{page.name} names {file}"
         if test:
-            assert re.search(rf"^def {test}\(", file.read_text(), re.MULTILINE), f"{page.name}: {file.name}::{test}"
+            assert re.search(rf"^ *def {test}\(", file.read_text(), re.MULTILINE), f"{page.name}: {file.name}::{test}"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=IDS)
