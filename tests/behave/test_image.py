@@ -157,6 +157,15 @@ def test_turns_flips_and_crops_keep_each_pixel(image, format, mode):
         assert (array(out) == array(want)).all(), ops
 
 
+def test_a_crop_in_the_middle_of_a_million_rows_costs_about_as_much_as_reading_them(image):
+    rows = numpy.arange(1_000_000, dtype=numpy.uint32).astype(numpy.uint8).reshape(-1, 1)
+    tall = save(Image.fromarray(rows), "TIFF")
+    image(tall, "flip:h")
+    reading = run.cpu
+    assert (array(image(tall, "thumbnail:1x10")).ravel() == rows[499_995:500_005, 0]).all()
+    assert run.cpu < 5 * reading
+
+
 def test_a_lossy_webp_is_written_with_loss_and_a_quality_has_its_way(tmp_path):
     before = draw(256, 256, noise=60)
     lossless = save(before, "WEBP", lossless=True)

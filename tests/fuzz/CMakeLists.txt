@@ -31,7 +31,7 @@ add_fuzz_target(quote quote kind_specs ground)
 add_fuzz_target(form multipart gateway_core)
 add_fuzz_target(batch_parser batch_parser gateway_core)
 add_fuzz_target(amount amount ground)
-add_fuzz_target(image image kind_image kind_specs ground PkgConfig::vips)
+add_fuzz_target(image image kind_image kind_specs ground)
 if(MILLRACE_SANITIZE STREQUAL "thread")
     # GLib's locks are futexes in an uninstrumented library, so TSan reports races between all threads of libvips.
     set_tests_properties(replay_image PROPERTIES ENVIRONMENT TSAN_OPTIONS=report_bugs=0)

@@ -4,14 +4,12 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <vips/vips.h>
 
 #include "kinds/image/run/prepare.h"
 #include "kinds/task.h"
 
 #define ROOM (4 << 20)
 #define MEMORY_MAX ((uint64_t)64 << 20)
-#define ROWS_MAX 65535
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -42,18 +40,6 @@ static void run(const uint8_t *data, size_t size, const char *ops, char *room)
         abort();
 }
 
-/* libvips 8.14 needs time in the square of the rows that it skips for a crop, which the fuzzer reports as a timeout. */
-static bool is_very_tall(const uint8_t *data, size_t size)
-{
-    VipsImage *image = size ? vips_image_new_from_buffer(data, size, "", NULL) : NULL;
-    bool       is_tall = image && image->Ysize > ROWS_MAX;
-
-    if (image)
-        g_object_unref(image);
-    vips_error_clear();
-    return is_tall;
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static char *room; /* made with libvips, once */
@@ -65,7 +51,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             abort();
     }
     run(data, size, "rotate:90", room);
-    if (!is_very_tall(data, size))
-        run(data, size, "thumbnail:24x9,rotate:30,blur:1,convert:png", room);
+    run(data, size, "thumbnail:24x9,rotate:30,blur:1,convert:png", room);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #define BANDS_MAX 16
+#define SKIPPED_ROWS_MAX 32768 /* libvips 8.14 skips the rows of a streamed image in quadratic time */
 
 /* ---- filters that mix pixels --------------------------------------------- */
 
@@ -81,8 +82,9 @@ static enum err fit(struct pipeline *p, const struct image_op *op, int number)
 
 static enum err crop(struct pipeline *p, int x, int y, int width, int height)
 {
+    enum err e = y > SKIPPED_ROWS_MAX ? pipeline_gather(p) : ERR_OK;
 
-    return pipeline_step(p, vips_extract_area(p->image, &p->next, x, y, width, height, NULL));
+    return e ? e : pipeline_step(p, vips_extract_area(p->image, &p->next, x, y, width, height, NULL));
 }
 
 static enum err thumbnail(struct pipeline *p, const struct image_op *op, int number)
