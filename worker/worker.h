@@ -135,6 +135,7 @@ struct meter {
 /* kept.c: what a slot remembers while it keeps a process. */
 struct kept {
     int64_t  slots;                    /* that its last job had */
+    int64_t  begun_ms;                 /* monotonic: the start of its last job */
     char     program[BLOB_NAME_BYTES]; /* the blob of its program; "": none is open */
     int      program_fd;               /* owned */
     uint64_t program_bytes;

@@ -181,6 +181,12 @@ class TestOneSlot:
         eventually(lambda: not sleeper.is_running())
         assert "time limit" in error(fleet, "time.sleep(600)", timeout=1)
 
+    @pytest.mark.part("long")
+    def test_a_minute_without_a_job_ends_it(self, fleet):
+        sleeper = start_sleeper(fleet)
+        eventually(lambda: not sleeper.is_running() and not fleet.runs(), deadline=180, every=1)
+        assert call(fleet)
+
     def test_memory_is_limited_during_and_between_jobs(self, fleet):
         grow = "for _ in range(3): subprocess.Popen(['python3', '-c', 'import time; x = b\"x\" * 150_000_000; " \
                "time.sleep(600)'])\n"
@@ -243,6 +249,19 @@ class TestTwoSlots:
             names.add(result(fleet, job))
             eventually(lambda job=job: fleet.events("job-completed", job_id=job), what="a free slot")
         assert len(names) == 2
+
+    def test_of_two_free_processes_the_one_used_last_gets_the_job(self, fleet):
+        names = set()
+        while len(names) < 2:  # until both slots have a process
+            jobs = [submit(fleet, "time.sleep(0.2)", process="last") for _ in range(2)]
+            names = {result(fleet, job) for job in jobs}
+        names = set()
+        for _ in range(6):
+            for job in jobs:
+                eventually(lambda job=job: fleet.events("job-completed", job_id=job), what="a free slot")
+            jobs = [submit(fleet, process="last")]
+            names.add(result(fleet, jobs[0]))
+        assert len(names) == 1
 
     def test_a_process_with_two_cores_ends_when_one_of_them_is_needed(self, fleet):
         assert call(fleet, cores=2) == call(fleet, cores=2)

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/clock.h"
+
 static struct child *keeper_of(struct slot *s) { return &s->children[PROGRAM_command]; }
 
 static bool is_idle(struct slot *s) { return s->step == STEP_FREE && keeper_of(s)->keeping == KEEPING_PROCESS; }
@@ -22,14 +24,22 @@ enum kept_fit kept_fit(const struct slot *s, const struct msg *m)
                : KEPT_OTHER;
 }
 
+/* Of two processes that may serve a job, the one used last is more likely to have imported what it needs. */
+static bool fits_better(const struct slot *a, const struct slot *b, const struct msg *m)
+{
+    enum kept_fit fit_a = kept_fit(a, m), fit_b = kept_fit(b, m);
+
+    return fit_a == KEPT_SAME && fit_b == KEPT_SAME ? a->kept.begun_ms > b->kept.begun_ms : fit_a > fit_b;
+}
+
 struct slot *kept_choose(struct slot *s, const struct delivery *d)
 {
     struct worker *w = s->worker;
-    enum kept_fit  best = d->msg->options[JOB_OPTION_process] ? KEPT_SAME : KEPT_NONE;
 
-    for (struct slot *other = w->slots; other < w->slots + w->slot_count && kept_fit(s, d->msg) < best; other++)
-        if (other->step == STEP_FREE && kept_fit(other, d->msg) > kept_fit(s, d->msg) &&
-            !child_is_failing(slot_child(other, d->kind)))
+    if (!d->msg->options[JOB_OPTION_process] && kept_fit(s, d->msg) == KEPT_NONE)
+        return s;
+    for (struct slot *other = w->slots; other < w->slots + w->slot_count; other++)
+        if (other->step == STEP_FREE && fits_better(other, s, d->msg) && !child_is_failing(slot_child(other, d->kind)))
             s = other;
     return s;
 }
@@ -78,6 +88,7 @@ void kept_begin(struct slot *s)
 
     if (!s->order.is_kept)
         return;
+    k->begun_ms = mono_ms();
     k->slots =
         job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
     if (!has_only_its_program(s) || strcmp(k->program, s->order.job.blobs[0]) == 0)
