@@ -26,7 +26,8 @@ void longpoll_start(struct request *r, const char *id, const struct longpoll *po
 void longpoll_gone(struct request *r);
 
 /* For a response that reads the store itself. After longpoll_listen, fn is called once: at the next event of id, when
- * events may have been missed, or when the gateway stops. The listener is owned; its free accepts NULL. */
+ * events may have been missed, or when the gateway stops. The listener is owned; longpoll_listener_free
+ * accepts NULL. */
 struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, void (*fn)(void *ctx), void *ctx);
 void           longpoll_listen(struct waiter *listener);
 void           longpoll_listener_free(struct waiter *listener);

@@ -14,7 +14,7 @@ import pytest
 
 from python_client import PACKAGE
 from millrace import environment, program, rebuild
-from millrace.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
+from millrace.pace import CALLS_MAX, WAY_SECONDS, Cost, Pace
 from millrace.packing import Call, Limits, Packer, Series
 from millrace.snapshots import Snapshots
 from millrace.sources import Sources
@@ -308,7 +308,7 @@ def test_pace__sends_single_calls_until_it_knows_how_long_they_take():
     pace = Pace()
     assert pace.calls("f", 1000, 2) == 1
     pace.learn("f", Cost(0.01, 0, 0))
-    assert pace.calls("f", 1000, 2) == 7
+    assert pace.calls("f", 1000, 2) == 15
     assert pace.calls("g", 1000, 2) == 1
 
 
@@ -316,7 +316,7 @@ def test_pace__follows_slower_calls_at_once_and_makes_longer_jobs_for_a_large_or
     pace = Pace()
     pace.learn("f", Cost(0.0001, 0, 0))
     pace.learn("f", Cost(0.1, 0, 0))
-    assert (pace.calls("f", 10 ** 6, 2), pace.budget("f", 2)) == (1, BUDGET_SECONDS)
+    assert (pace.calls("f", 10 ** 6, 2), pace.budget("f", 2)) == (1, pytest.approx(0.3))
     assert (pace.calls("f", 10 ** 7, 5000), pace.budget("f", 5000)) == (100, 20)
     pace.learn_round_trip(0.05)
     assert pace.calls("f", 10 ** 6, 2) == 12
@@ -324,9 +324,9 @@ def test_pace__follows_slower_calls_at_once_and_makes_longer_jobs_for_a_large_or
 
 @pytest.mark.parametrize("cost, waiting, slots, calls", [
     (Cost(0.001, 0, 0), 90, 2, 15),  # each slot gets several jobs, to balance the load
-    (Cost(0.001, 0, 0), 20, 2, 6),  # at least enough calls to be worth a job's overhead
+    (Cost(0.001, 0, 0), 30, 2, 12),  # at least enough calls to be worth a job's overhead
     (Cost(0, 0, 0), 40, 4, 10),  # but never fewer jobs than slots
-    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 75),  # more calls if a job's overhead is higher
+    (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 150),  # more calls if a job's overhead is higher
     (Cost(10, 0, 0), 1000, 2, 1),
     (Cost(0, 0, 0), 10 ** 9, 1, CALLS_MAX),
     (Cost(0.001, 0.25, 0), 1000, 1, 4),  # no more calls than a job's size limit allows

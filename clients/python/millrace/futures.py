@@ -33,7 +33,8 @@ class Future(concurrent.futures.Future[T]):
         self._process = os.getpid()
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("a future can reach a call only in its arguments, not in a global or enclosing variable")
+        raise TypeError("a future can reach a call only in its arguments, not in a global or enclosing variable, in "
+                        "initargs or in the value of put(). There, use its result()")
 
     def result(self, timeout: float | None = None) -> T:
         """Unlike the base class, also raises an exception that is falsy, such as one with a length of 0."""

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 WORTH = 25  # a job's calls should take this many times its overhead
 WORTH_LEAST = 2  # the same for the last jobs, which are smaller
-WAY_SECONDS = 0.003  # overhead of a job outside its process
+WAY_SECONDS = 0.006  # overhead of a job outside its process
 JOB_SECONDS_MAX = 5
 JOBS_PER_SECOND = 500  # of one client; on a larger fleet its jobs get longer
 BUDGET_SECONDS = 0.25  # the least time after which a job returns the calls that it has not started
