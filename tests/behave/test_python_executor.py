@@ -91,7 +91,7 @@ def draw(_):
 with millrace.Executor() as fleet:
     assert len(set({calls})) == 2_000
 """)
-    assert fleet.stats()["jobs"]["accepted"] - before < 1_000
+    assert fleet.stats()["jobs"]["accepted"] - before < 200
 
 
 def test_own_modules_are_sent_in_their_current_version(run, tmp_path):

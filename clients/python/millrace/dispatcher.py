@@ -187,8 +187,8 @@ class Dispatcher:
         batches: list[Batch] = []
         cancelled: list[Task] = []
         with self._lock:
-            slots, waiting = max(self._slots.count, 1), len(self._backlog)
-            while self._jobs < self._window() and (batch := self._backlog.take(slots, self._jobs < slots, waiting)):
+            slots = max(self._slots.count, 1)
+            while self._jobs < self._window() and (batch := self._backlog.take(slots, self._jobs < slots)):
                 taken, batch.tasks = batch.tasks, []
                 for task in taken:
                     (batch.tasks if task.start() else cancelled).append(task)

@@ -5,7 +5,7 @@
 #include <math.h>
 
 #define BANDS_MAX 16
-#define SKIPPED_ROWS_MAX 32768 /* libvips 8.14 skips the rows of a streamed image in quadratic time */
+#define TALL_ROWS 65535
 
 /* ---- filters that mix pixels --------------------------------------------- */
 
@@ -80,11 +80,22 @@ static enum err fit(struct pipeline *p, const struct image_op *op, int number)
     return resize_to(p, p->width * factor, p->height * factor, op, number);
 }
 
+static enum err extract(struct pipeline *p, int x, int y, int width, int height)
+{
+    return pipeline_step(p, vips_extract_area(p->image, &p->next, x, y, width, height, NULL));
+}
+
+/* libvips 8.14 skips the rows of a file in quadratic time, so in a tall one those above the box are read too. */
 static enum err crop(struct pipeline *p, int x, int y, int width, int height)
 {
-    enum err e = y > SKIPPED_ROWS_MAX ? pipeline_gather(p) : ERR_OK;
+    enum err e;
 
-    return e ? e : pipeline_step(p, vips_extract_area(p->image, &p->next, x, y, width, height, NULL));
+    if (p->file_rows <= TALL_ROWS || !y)
+        return extract(p, x, y, width, height);
+    e = extract(p, x, 0, width, y + height);
+    if (!e)
+        e = pipeline_gather(p);
+    return e ? e : extract(p, 0, y, width, height);
 }
 
 static enum err thumbnail(struct pipeline *p, const struct image_op *op, int number)

@@ -113,6 +113,7 @@ enum err pipeline_decode(struct pipeline *p)
     orientation = vips_image_get_orientation(p->image);
     p->is_turned = orientation != 1;
     p->width = orientation >= 5 ? p->image->Ysize : p->image->Xsize;
+    p->file_rows = p->image->Ysize;
     p->height = orientation >= 5 ? p->image->Xsize : p->image->Ysize;
     e = read_smaller(p);
     if (!e)
