@@ -251,11 +251,10 @@ class TestTwoSlots:
         assert len(names) == 2
 
     def test_of_two_free_processes_the_one_used_last_gets_the_job(self, fleet):
-        names = set()
-        while len(names) < 2:  # until both slots have a process
+        def use_both_slots():
             jobs = [submit(fleet, "time.sleep(0.2)", process="last") for _ in range(2)]
-            names = {result(fleet, job) for job in jobs}
-        names = set()
+            return len({result(fleet, job) for job in jobs}) == 2 and jobs
+        jobs, names = eventually(use_both_slots, deadline=60), set()
         for _ in range(6):
             for job in jobs:
                 eventually(lambda job=job: fleet.events("job-completed", job_id=job), what="a free slot")

@@ -14,7 +14,7 @@ import pytest
 
 from python_client import PACKAGE
 from millrace import environment, program, rebuild
-from millrace.pace import CALLS_MAX, WAY_SECONDS, Cost, Pace
+from millrace.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
 from millrace.packing import Call, Limits, Packer, Series
 from millrace.snapshots import Snapshots
 from millrace.sources import Sources
@@ -316,7 +316,7 @@ def test_pace__follows_slower_calls_at_once_and_makes_longer_jobs_for_a_large_or
     pace = Pace()
     pace.learn("f", Cost(0.0001, 0, 0))
     pace.learn("f", Cost(0.1, 0, 0))
-    assert (pace.calls("f", 10 ** 6, 2), pace.budget("f", 2)) == (1, pytest.approx(0.3))
+    assert (pace.calls("f", 10 ** 6, 2), pace.budget("f", 2)) == (1, pytest.approx(BUDGET_SECONDS))
     assert (pace.calls("f", 10 ** 7, 5000), pace.budget("f", 5000)) == (100, 20)
     pace.learn_round_trip(0.05)
     assert pace.calls("f", 10 ** 6, 2) == 12
@@ -335,3 +335,12 @@ def test_pace__sizes_jobs_by_the_cost_of_a_call_and_the_calls_left(cost, waiting
     pace = Pace()
     pace.learn("f", cost)
     assert pace.calls("f", waiting, slots) == calls
+
+
+@pytest.mark.parametrize("waiting, slots, sizes", [(4, 2, [2, 2]), (5, 4, [2, 1, 1, 1]), (2, 4, [1, 1])])
+def test_pace__gives_each_slot_one_job_of_a_few_short_calls(waiting, slots, sizes):
+    pace, jobs = Pace(), []
+    pace.learn("f", Cost(0.001, 0, 0))
+    while sum(jobs) < waiting:
+        jobs.append(pace.calls("f", waiting - sum(jobs), slots, len(jobs)))
+    assert jobs == sizes

@@ -68,14 +68,14 @@ class Backlog:
         heapq.heappush(self._heap, (task.number, task))
         self.bytes += 0 if task.is_started else task.snapshot.new_bytes
 
-    def take(self, slots: int, is_slot_free: bool) -> Batch | None:
+    def take(self, slots: int, is_slot_free: bool, taken: int) -> Batch | None:
         """Returns the next job. Without a free slot, it waits until there are enough calls to be worth a job."""
         if not self._heap:
             return None
         first = self._heap[0][1]
         if not (is_slot_free or first.is_alone or len(self) >= self.pace.least_calls(first.function)):
             return None
-        count = 1 if first.is_alone else self.pace.calls(first.function, len(self), slots)
+        count = 1 if first.is_alone else self.pace.calls(first.function, len(self), slots, taken)
         tasks = [self._pop()]
         while self._heap and len(tasks) < count and self._heap[0][1].may_join(first):
             tasks.append(self._pop())

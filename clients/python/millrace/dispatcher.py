@@ -188,7 +188,9 @@ class Dispatcher:
         cancelled: list[Task] = []
         with self._lock:
             slots = max(self._slots.count, 1)
-            while self._jobs < self._window() and (batch := self._backlog.take(slots, self._jobs < slots)):
+            while self._jobs < self._window():
+                if not (batch := self._backlog.take(slots, self._jobs < slots, len(batches))):
+                    break
                 taken, batch.tasks = batch.tasks, []
                 for task in taken:
                     (batch.tasks if task.start() else cancelled).append(task)

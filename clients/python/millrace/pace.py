@@ -11,7 +11,7 @@ WORTH_LEAST = 2  # the same for the last jobs, which are smaller
 WAY_SECONDS = 0.006  # overhead of a job outside its process
 JOB_SECONDS_MAX = 5
 JOBS_PER_SECOND = 500  # of one client; on a larger fleet its jobs get longer
-BUDGET_SECONDS = 0.25  # the least time after which a job returns the calls that it has not started
+BUDGET_SECONDS = 0.3  # the least time after which a job returns the calls that it has not started
 SHARES = 3  # the queued calls are split into at least this many jobs per slot
 CALLS_MAX = 5000
 MEMORY = 0.5  # weight of the old value in a moving average
@@ -42,14 +42,19 @@ class Pace:
     def learn_round_trip(self, seconds: float) -> None:
         self._round_trip = min(self._round_trip, seconds)
 
-    def calls(self, function: Hashable, waiting: int, slots: int) -> int:
-        """Returns the number of calls for the next job. waiting: the number of queued calls."""
+    def calls(self, function: Hashable, waiting: int, slots: int, taken: int = 0) -> int:
+        """Returns the number of calls for the next job.
+
+        waiting   the number of queued calls
+        taken     the jobs that were just made; the slots that got none of them share the calls
+        """
         if function not in self._known:
             return 1
         cost, slots = self._known[function], max(slots, 1)
         full = self._job_seconds(function, slots) / cost.seconds
         count = max(min(full, waiting / (SHARES * slots)), self.least_calls(function))
-        return max(1, int(min(count, math.ceil(waiting / slots), self._most_calls(function))))
+        share = math.ceil(waiting / (slots - taken % slots))
+        return max(1, int(min(count, share, self._most_calls(function))))
 
     def least_calls(self, function: Hashable) -> int:
         """Returns the number of calls that is worth the overhead of a job."""
