@@ -19,7 +19,7 @@ LOST_SECONDS = 100  # the same after a loss: a job without a message fails after
 PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, and a slow job shows progress
 
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
-ENDED = re.compile(r'"event":"job-ended-before","job_id":"([0-9a-f-]+)"')  # a worker found the job ended
+ENDED = re.compile(r'"event":"job-(?:ended-before|stopped)","job_id":"([0-9a-f-]+)"')  # a worker found the job ended
 
 STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost")
 BLOB_ERRORS = ("no-blob", "io", "result-gone")
