@@ -201,12 +201,12 @@ with millrace.Executor(1, multiprocessing.get_context("spawn")) as fleet:
 
 def test_a_job_over_its_budget_returns_the_calls_that_it_has_not_started(run):
     run("""
-millrace.pace.Pace.calls = lambda pace, function, waiting, slots: waiting  # as after many short calls
+millrace.pace.Pace.calls = lambda pace, function, waiting, *_: waiting  # as after many short calls
 with millrace.Executor(1) as fleet:
     blocker = fleet.submit(lambda: time.sleep(600))
     while not blocker.job:
         time.sleep(0.01)
-    futures = [fleet.submit(time.sleep, seconds) for seconds in (0, 0.3, 0)]
+    futures = [fleet.submit(time.sleep, seconds) for seconds in (0, 0.4, 0)]
     fleet.cancel([blocker])
     assert [future.result() for future in futures] == [None] * 3 and futures[0].job == futures[1].job != futures[2].job
 """)
