@@ -17,6 +17,7 @@
 #include "api/fleet/history.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/workers.h"
+#include "api/groups/create.h"
 #include "api/groups/discard.h"
 #include "api/groups/group_list.h"
 #include "api/groups/groups.h"
@@ -39,6 +40,7 @@
 #include "api/schedules/schedules.h"
 #include "api/submit/batch.h"
 #include "api/submit/submit.h"
+#include "common/amount.h"
 #include "common/broker/browse.h"
 
 /* It would put each word of a row on a line of its own. */
@@ -56,7 +58,8 @@
 #define FILTER                                                                                                         \
     PARAM("state", "State", .help = "Only jobs in this state."),                                                       \
         PARAM("kind", "Kind", .help = "Only jobs of this kind."),                                                      \
-        PARAM("group", "id", .help = "Only jobs of this group."),                                                      \
+        PARAM("group", "text", .help = "Only jobs of this group: its id or name."),                                                    \
+        PARAM("job", "id", .help = "Only this job."),                                                                  \
         PARAM("label", "text", .help = "Only jobs with this label."),                                                  \
         PARAM("sender", "text", .help = "Only jobs that the key of this name has sent."),                              \
         PARAM("code", "ErrorCode", .help = "Only jobs whose error has this code."),                                    \
@@ -79,7 +82,7 @@
 
 /* How every job is submitted; more: errors that only some kinds give. */
 #define SUBMIT_WITH(more)                                                                                              \
-    .space = SPACE_JOB, .params = PARAMS({"group", "id", .help = "The job joins this group."}),                        \
+    .space = SPACE_JOB, .params = PARAMS({"group", "text", .help = "The job joins this group: its id or name."}),      \
     .headers = PARAMS(REPEATABLE, {"traceparent", "text", .help = "W3C trace context, for the logs."}),                \
     .answers = ANSWERS({202, "Accepted"}),                                                                             \
     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_SHAPE, ERR_BODY, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE,            \
@@ -97,7 +100,7 @@
 #define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_NO_RESULT, ERR_RESULT_GONE
 
 #define JOB "id of a job"
-#define GROUP "id of a group"
+#define GROUP "id or name of a group"
 #define SCHEDULE "id of a schedule"
 #define BLOB "name of a blob"
 
@@ -135,9 +138,9 @@ const struct route gateway_routes[] = {
      SUBMIT_MANY(ERR_STORE_DOWN)},
     {"POST", "/jobs/retry", &jobs_retry_handler, NULL, NULL, ACCESS_BULK,
      .help = "Runs all failed jobs again that fit, with their original inputs.",
-     .params = PARAMS(ACT),
+     .params = PARAMS(ACT, {"program", "sha256", .help = "Jobs with this program replace those that have not completed."}),
      .answers = ANSWERS({200, "Act"}, {202, "Act"}),
-     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_KEY, ERR_NO_PROGRAMS, ERR_NO_BLOB)},
     {"DELETE", "/jobs", &jobs_cancel_handler, NULL, NULL, ACCESS_BULK,
      .help = "Cancels all jobs that fit and have not ended.",
      .params = PARAMS(ACT),
@@ -256,15 +259,19 @@ const struct route gateway_routes[] = {
 
     {"POST", "/groups", &group_post_handler, NULL, NULL, ACCESS_SUBMIT,
      .help = "Makes a group that jobs can join.",
-     .params = PARAMS({"name", "text", 0, GROUP_NAME_BYTES, .help = "For people. It may come in the body instead."},
+     .params = PARAMS({"name", "text", 0, GROUP_NAME_BYTES, .help = "Stands for the id of the caller's newest such group."},
                        {"callback", "text", 0, 2000, .help = "A URL that is told when the group has ended."},
-                      {"on_fail", "text", .help = "`stop`: one failed job cancels the others; N: so many. `continue`."}),
+                      {"on_fail", "text", .help = "`stop`: one failed job cancels the others; N: so many. `continue`."},
+                      {"retain", "text", .help = "A duration: its jobs are kept for so long after the group's end."},
+                      {"size", "integer", 1, ARRAY_MAX, .help = "How many jobs will join it, with `index` from 1 on."},
+                      {"description", "text", 0, GROUP_DESCRIPTION_BYTES, .help = "For people: what its jobs do."}),
+     .headers = PARAMS(REPEATABLE),
      .body = "GroupName",
      .answers = ANSWERS({201, "Group"}),
-     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_TOO_LARGE, ERR_STORE_DOWN, ERR_STORE_FULL)},
+     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_KEY_REUSED, ERR_JSON, ERR_TOO_LARGE, ERR_STORE_DOWN, ERR_STORE_FULL)},
     {"GET", "/groups", &group_list_handler, NULL, NULL, ACCESS_LIST,
      .help = "Lists groups, the newest first.",
-     .params = PARAMS(PAGE),
+     .params = PARAMS(PAGE, {"name", "text", .help = "Only groups of this name."}),
      .answers = ANSWERS({200, "GroupPage"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"GET", "/groups/*/states", &group_states_handler, NULL, NULL, ACCESS_SEE_GROUP,
@@ -295,7 +302,8 @@ const struct route gateway_routes[] = {
                       {"order", "text", .help = "`ended`, the default, or `submitted`."},
                       {"after", "text", .help = "With order=submitted: the id of the last job that the client has."},
                       {"from", "integer", 0, NUMBER_MAX, .help = "`position` of the last line read; 0: the start."},
-                      {"inline", "integer", 0, NUMBER_MAX, .help = "A result of more bytes is left out."}),
+                      {"inline", "integer", 0, NUMBER_MAX, .help = "A result of more bytes is left out."},
+                      {"encoding", "text", .help = "`base64`: also results that are JSON come as their bytes."}),
      .answers = ANSWERS({200, CALL_LINES "JobResult|MissingResult"}, {200, "application/x-tar"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"DELETE", "/groups/*/results", &group_discard_handler, NULL, NULL, ACCESS_CHANGE_GROUP,
@@ -383,7 +391,7 @@ const struct route gateway_routes[] = {
     {"GET", "/events", &events_handler, NULL, NULL, ACCESS_LIST,
      .help = "Sends what happens, as it happens: server-sent events, without an end.",
      .params = PARAMS({"job", "id", .help = "Only events of this job and of its tiles."},
-                      {"group", "id", .help = "Only events of the jobs of this group."},
+                      {"group", "text", .help = "Only events of the jobs of this group: its id or name."},
                       {"kind", "Kind", .help = "Only events of jobs of this kind."},
                       {"types", "text", .help = "Which of `job`, `fleet`, `status`, `workers`, with commas between."}),
      .headers = PARAMS({"Last-Event-ID", "text", .help = "Continues after this event."}),

@@ -9,6 +9,7 @@
 
 #include "api/auth/access.h"
 #include "api/auth/admit.h"
+#include "api/auth/group_name.h"
 #include "api/auth/auth.h"
 #include "api/auth/keyfile.h"
 #include "api/auth/quota.h"
@@ -463,6 +464,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                    .origin_rules = {s->origins, s->host_names, gw->auth || s->insecure},
                                    .hooks = {.identify = admit_identify,
                                              .admit = admit_request,
+                                             .resolve = group_name_resolve,
                                              .reserve = space_reserve,
                                              .space_start = space_start,
                                              .space_body = space_body,

@@ -193,6 +193,13 @@ static void on_checked(void *ctx, enum store_answer answer)
         answer_store_error(r, answer);
 }
 
+bool access_names_group(const struct request *r)
+{
+    enum access access = request_route(r)->access;
+
+    return rules[access].resource == GROUP || (access == ACCESS_SUBMIT && !strncmp(request_route(r)->path, "/groups/", 8));
+}
+
 void access_end(struct request *r)
 {
     enum resource resource = rules[request_route(r)->access].resource;

@@ -42,6 +42,9 @@ enum access {
 /* ERR_NOT_ALLOWED: the caller's role may not use the route at all. */
 enum err access_check(const struct request *r, struct fault *why) MUST_CHECK;
 
+/* True if the segment of the request's path stands for a group. */
+bool access_names_group(const struct request *r);
+
 /* Calls the end of the route's handler, or answers 404 if the path names something of another sender. */
 void access_end(struct request *r);
 

@@ -238,8 +238,7 @@ static void put_gone(struct request *r)
 
 const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
 
-/* Returns true if the caller can use the program. Touches the blob, so that the sweep keeps it for the next job. */
-static bool find(const struct request *r, const char *id, struct blob_info *info)
+bool program_find(const struct request *r, const char *id, struct blob_info *info)
 {
     const struct gateway *gw = request_gateway(r);
     char                  name[BLOB_NAME_BYTES];
@@ -265,7 +264,7 @@ static void get_end(struct request *r)
     snprintf(id, sizeof id, "%s", request_segment(r));
     for (char *c = id; *c; c++)
         *c = (char)tolower((unsigned char)*c);
-    if (find(r, id, &info)) {
+    if (program_find(r, id, &info)) {
         answer(r, 200, &info);
         return;
     }

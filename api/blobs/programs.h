@@ -3,6 +3,12 @@
 #ifndef MILLRACE_BLOBS_PROGRAMS_H
 #define MILLRACE_BLOBS_PROGRAMS_H
 
+#include "api/http/http.h"
+#include "common/blob/blob.h"
+
 extern const struct handler program_put_handler, program_get_handler;
+
+/* Returns true if the caller can use the program. Touches the blob, so that the sweep keeps it for the next job. */
+bool program_find(const struct request *r, const char *id, struct blob_info *info);
 
 #endif

@@ -46,21 +46,18 @@ static void on_discarded(void *ctx, const struct store_reply *reply)
 
 static void discard_end(struct request *r)
 {
-    char                 group[JOB_ID_BYTES], ids[IDS_MAX][JOB_ID_BYTES];
+    char                 ids[IDS_MAX][JOB_ID_BYTES];
     struct store_discard what = {.sender = access_sole_sender(request_caller(r)), .ids = *ids};
     int64_t              is_fetched;
     struct fault         why;
-    enum err             e = query_only(r, &why);
 
-    if (!e && !query_id(request_segment(r), group))
-        e = fault_set(&why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
-    if (e || query_number(r, "fetched", &is_fetched, &why) ||
+    if (query_only(r, &why) || query_number(r, "fetched", &is_fetched, &why) ||
         read_ids(request_query(r, "ids"), ids, &what.count, &why)) {
         request_fail_why(r, &why);
         return;
     }
     what.is_fetched = is_fetched;
-    store_group_discard(request_gateway(r)->store, group, &what, on_discarded, r);
+    store_group_discard(request_gateway(r)->store, request_segment(r), &what, on_discarded, r);
 }
 
 const struct handler group_discard_handler = {NULL, NULL, discard_end, NULL};

@@ -59,8 +59,8 @@ static void on_listed(void *ctx, const struct store_reply *reply)
 
 static void read_chunk(struct group_page *p)
 {
-    store_group_list(request_gateway(p->request)->store, p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id,
-                     on_listed, p);
+    store_group_list(request_gateway(p->request)->store, request_query(p->request, "name"),
+                     p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id, on_listed, p);
 }
 
 static void group_list_end(struct request *r)

@@ -65,6 +65,7 @@ struct results {
     struct ticker     ticker;
     int               refs; /* the request, its response, store calls and the poll timer */
     bool              is_tar, is_following;
+    bool              is_base64;  /* also for results that are JSON */
     bool              is_ordered; /* by submit time; then cursor is used, not after */
     char              cursor[STORE_CURSOR_BYTES];
     int64_t           after;                   /* position of the last end that was read */
@@ -142,14 +143,17 @@ static const struct rendering *choose_form(const struct kind_spec *kind, bool is
 
 static void put_head(struct page_entry *e, const struct record *record)
 {
-    const char *label = record->options[JOB_OPTION_label];
+    static const enum job_option shown[] = {JOB_OPTION_label, JOB_OPTION_index, JOB_OPTION_values};
 
     buf_printf(&e->head, "{\"id\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\"", record->id, record->kind,
                job_state_name(record->state));
-    if (label) {
-        buf_text(&e->head, ",\"label\":");
-        buf_json(&e->head, label);
-    }
+    for (size_t i = 0; i < sizeof shown / sizeof *shown; i++)
+        if (record->options[shown[i]]) {
+            buf_printf(&e->head, ",\"%s\":", job_options[shown[i]].name);
+            job_option_put(&e->head, shown[i], record->options[shown[i]]);
+        }
+    if (*record->replaced_by)
+        buf_printf(&e->head, ",\"replaced_by\":\"%s\"", record->replaced_by);
     if (record->state == JOB_FAILED) {
         buf_printf(&e->head, ",\"error\":{\"code\":\"%s\",\"detail\":", record->error_code);
         buf_json(&e->head, record->error_detail);
@@ -265,6 +269,8 @@ static void add_end(struct results *s, const struct store_end *end)
     struct page_entry *e;
 
     s->after = end->position;
+    if (end->is_replaced)
+        return;
     s->lines++;
     e = add_entry(s, end->id);
     fill_entry(e, &end->job);
@@ -378,7 +384,7 @@ static void check_for_missing_jobs(struct results *s)
 
 /* ---- entries ------------------------------------------------------------------------------ */
 
-static bool is_json(const struct page_entry *e) { return !strcmp(e->type, "application/json"); }
+static bool is_json(const struct page_entry *e) { return !e->results->is_base64 && !strcmp(e->type, "application/json"); }
 
 /* Writes the line of an entry that has no result. */
 static void put_bare_line(struct buf *out, const struct page_entry *e)
@@ -578,6 +584,11 @@ static enum err read_order(struct request *r, struct results *s, struct fault *w
 
 static enum err read_line_options(struct request *r, struct results *s, struct fault *why)
 {
+    const char *encoding = request_query(r, "encoding");
+
+    if (encoding && strcmp(encoding, "base64") != 0)
+        return fault_set(why, ERR_PARAM, "encoding must be base64, not '%.40s'", encoding);
+    s->is_base64 = encoding;
     s->has_positions = request_query(r, "from");
     if (query_number(r, "from", &s->after, why) || query_number(r, "inline", &s->inline_max, why))
         return why->err;
@@ -585,8 +596,8 @@ static enum err read_line_options(struct request *r, struct results *s, struct f
         s->inline_max = INT64_MAX;
     if (s->has_positions && s->is_ordered)
         return fault_set(why, ERR_PARAM, "from is a position in the order of ends; with order=submitted use after");
-    if (s->is_tar && (s->has_positions || request_query(r, "inline")))
-        return fault_set(why, ERR_PARAM, "from and inline are for JSON lines; leave them out to get a tar");
+    if (s->is_tar && (s->has_positions || encoding || request_query(r, "inline")))
+        return fault_set(why, ERR_PARAM, "from, inline and encoding are for JSON lines; leave them out to get a tar");
     return ERR_OK;
 }
 
@@ -599,8 +610,7 @@ static void results_end(struct request *r)
     enum err        e = query_only(r, &why);
 
     s->is_tar = accept && strstr(accept, "application/x-tar");
-    if (!e && !query_id(request_segment(r), s->id))
-        e = fault_set(&why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
+    snprintf(s->id, sizeof s->id, "%s", request_segment(r));
     if (e || query_number(r, "follow", &follow, &why) || read_order(r, s, &why) || read_line_options(r, s, &why)) {
         request_fail_why(r, &why);
         return;

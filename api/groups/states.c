@@ -119,9 +119,7 @@ static void group_states_end(struct request *r)
     struct states s = {.request = r, .part = STORE_LIVE};
     struct fault  why;
 
-    if (!job_id_is_valid(id))
-        request_fail(r, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
-    else if (query_only(r, &why) || query_range(r, "ids", &s.from, &s.to, &why))
+    if (query_only(r, &why) || query_range(r, "ids", &s.from, &s.to, &why))
         request_fail_why(r, &why);
     else
         store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_chunk, xmemdup(&s, sizeof s));

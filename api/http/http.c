@@ -385,6 +385,10 @@ static void start_handler(struct request *r)
 /* The head has arrived. If the request is suspended here, libmicrohttpd repeats this call when it is resumed. */
 static enum MHD_Result on_head(struct request *r)
 {
+    if (!r->is_held && !r->is_answered && !r->has_resolved) {
+        r->has_resolved = true;
+        r->http->config.hooks.resolve(r);
+    }
     if (!r->is_held && !r->is_answered && !r->has_reserved) {
         r->has_reserved = true;
         r->space = r->http->config.hooks.reserve(r);
@@ -468,6 +472,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     if (r->client.caller)
         r->http->config.hooks.release(r->client.caller);
     free(r->segment);
+    free(r->replaced_value);
     free(r->prefix);
     free(r);
     *state = NULL;

@@ -113,6 +113,7 @@ struct http_client {
 struct http_hooks {
     struct http_client (*identify)(const struct request *r, const struct auth *keys);
     void (*admit)(struct request *r);            /* may answer or hold the request */
+    void (*resolve)(struct request *r);          /* likewise, and may call request_replace */
     struct space *(*reserve)(struct request *r); /* may pause the request. NULL: the space_ hooks are not called */
     void (*space_start)(struct space *s);        /* in place of the handler's start */
     void (*space_body)(struct space *s, const char *bytes, size_t len); /* in place of its body */
@@ -182,6 +183,10 @@ bool request_has_left(const struct request *r);
 enum err request_each_query(struct request *r,
                             enum err (*fn)(void *ctx, const char *name, const char *value, struct fault *why),
                             void *ctx, struct fault *why);
+
+/* For the hook resolve, once each: handlers get this value (copied) for the query parameter `name` (a constant), or
+ * with NULL for the segment. */
+void request_replace(struct request *r, const char *name, const char *value);
 
 /* From body or end only: holds the request, see above. */
 void request_hold(struct request *r);

@@ -71,6 +71,8 @@ struct request {
     bool                   is_head;
     bool                   is_misframed; /* nobody knows where it ends: its connection closes behind the refusal */
     char                  *segment;      /* owned */
+    const char            *replaced_name;  /* the query parameter of request_replace; NULL: none */
+    char                  *replaced_value; /* owned */
     char                  *prefix;       /* owned; NULL: none */
     void                  *state;
     bool                   is_deferred; /* waits before its start: for the key's rate, or for space for its body */
@@ -80,7 +82,7 @@ struct request {
     struct unpacker       *unpacker;    /* owned: of a compressed body; NULL for others */
     bool                   has_backlog; /* received bytes are still to be decompressed; suspended meanwhile */
     struct space          *space;       /* from the hook reserve; may be NULL */
-    bool                   has_reserved; /* that hook was called */
+    bool                   has_resolved, has_reserved; /* those hooks were called */
     bool                   is_paused;
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */

@@ -150,3 +150,19 @@ enum err query_range(struct request *r, const char *name, int64_t *from, int64_t
     return fault_set(why, ERR_PARAM, "%s is '%.40s'; it takes FROM:TO, counted from 0, and at most %lld at a time",
                      name, text, (long long)most);
 }
+
+enum err request_copy_header(const struct request *r, const char *name, char *out, size_t size, struct fault *why)
+{
+    const char *value = request_header(r, name);
+
+    if (!value)
+        return ERR_OK;
+    if (strlen(value) >= size)
+        return fault_set(why, ERR_REQUEST, "the header %s has %zu bytes; at most %zu are allowed", name, strlen(value),
+                         size - 1);
+    for (const char *c = value; *c; c++)
+        if (*c < 0x20 || *c > 0x7e)
+            return fault_set(why, ERR_REQUEST, "the header %s takes printable ASCII only", name);
+    memcpy(out, value, strlen(value) + 1);
+    return ERR_OK;
+}

@@ -39,4 +39,8 @@ void query_put_cursor(struct buf *out, bool has_more, int64_t after, const char 
  * for `most`. Absent: 0 and 0. */
 enum err query_range(struct request *r, const char *name, int64_t *from, int64_t *to, struct fault *why) MUST_CHECK;
 
+/* Copies a header into out, if r has it. ERR_REQUEST: it has size bytes or more, or is not printable ASCII. */
+enum err request_copy_header(const struct request *r, const char *name, char *out, size_t size,
+                             struct fault *why) MUST_CHECK;
+
 #endif

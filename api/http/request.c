@@ -485,8 +485,20 @@ const char *request_header(const struct request *r, const char *name)
     return MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name);
 }
 
+void request_replace(struct request *r, const char *name, const char *value)
+{
+    char **text = name ? &r->replaced_value : &r->segment;
+
+    free(*text);
+    *text = xstrdup(value);
+    if (name)
+        r->replaced_name = name;
+}
+
 const char *request_query(const struct request *r, const char *name)
 {
+    if (r->replaced_name && strcmp(name, r->replaced_name) == 0)
+        return r->replaced_value;
     return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bulk.c - bulk operations: retry, cancel or delete all jobs that match a filter.
+/* bulk.c - bulk operations: retry, replace, cancel or delete all jobs that match a filter.
  *
  * An operation is a background task of the store (common/store/lua/repair/tasks.lua), whose steps the request runs
  * itself. If the client leaves, the gateway dies or `wait` passes, any gateway continues it; GET /acts/ID has the
@@ -14,6 +14,7 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/jobs/filter.h"
+#include "api/jobs/replace.h"
 #include "api/queue/relay.h"
 #include "api/repair/tasks.h"
 #include "api/reply/errors.h"
@@ -56,7 +57,7 @@ static void on_progress(void *ctx, const struct store_reply *reply)
         if (!reply->bulk->is_dry)
             log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter.data),
                       LOG_INT("jobs", reply->bulk->jobs), LOG_INT("refused", reply->bulk->refused), LOG_BY(b->request));
-        if (strcmp(b->verb, "retry") == 0)
+        if (strcmp(b->verb, "retry") == 0 || strcmp(b->verb, "replace") == 0)
             relay_kick(b->gw->relay);
         answer_bulk(b->request, b->id, reply->bulk, reply->bulk->has_ended ? 200 : 202);
     }
@@ -119,23 +120,33 @@ static void begin(struct request *r, const char *verb, const char *states)
     struct bulk    *b;
     struct fault    why;
     int64_t         is_dry, wait_s;
+    char            id[JOB_ID_BYTES];
 
+    access_new_id(r, id);
     if (query_only(r, &why) || query_number(r, "dry_run", &is_dry, &why) ||
-        query_duration(r, "wait", UNIT_SECONDS, &wait_s, &why) || read_filter(r, states, &filter, &why)) {
+        query_duration(r, "wait", UNIT_SECONDS, &wait_s, &why) || read_filter(r, states, &filter, &why) ||
+        (request_query(r, "program") && replace_add_change(r, id, &filter, &why))) {
         buf_free(&filter);
         request_fail_why(r, &why);
         return;
     }
     b = xmalloc(sizeof *b);
     *b = (struct bulk){.request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = mono_ms() + wait_s * 1000};
-    access_new_id(r, b->id);
+    memcpy(b->id, id, sizeof id);
     snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
     ticker_init(&b->ticker, gw->loop, b);
     gw->submits++;
     store_bulk_begin(gw->store, b->id, verb, filter.data, is_dry == 1, on_begun, b);
 }
 
-static void retry_end(struct request *r) { begin(r, "retry", "failed"); }
+static void retry_end(struct request *r)
+{
+    if (request_query(r, "program"))
+        begin(r, "replace", "pending, in-progress, retrying, failed or cancelled");
+    else
+        begin(r, "retry", "failed");
+}
+
 static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }
 static void forget_end(struct request *r) { begin(r, "forget", "completed, failed or cancelled"); }
 

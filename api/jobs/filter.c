@@ -26,12 +26,23 @@ static enum err put_kind(const char *name, struct buf *out, struct fault *why)
     return kind_find(name) < 0 ? fault_set(why, ERR_PARAM, "there is no kind '%.60s'", name) : ERR_OK;
 }
 
+/* The name of a group has become its id by now (api/auth/group_name.h). */
 static enum err put_group(const char *text, struct buf *out, struct fault *why)
 {
     char id[JOB_ID_BYTES];
 
     if (!query_id(text, id))
-        return fault_set(why, ERR_PARAM, "group is '%.60s'; an id is a UUID", text);
+        return fault_set(why, ERR_PARAM, "group is '%.60s', which is neither an id nor the name of a group of yours", text);
+    buf_json(out, id);
+    return ERR_OK;
+}
+
+static enum err put_job(const char *text, struct buf *out, struct fault *why)
+{
+    char id[JOB_ID_BYTES];
+
+    if (!query_id(text, id))
+        return fault_set(why, ERR_PARAM, "job is '%.60s'; an id is a UUID", text);
     buf_json(out, id);
     return ERR_OK;
 }
@@ -65,7 +76,7 @@ static const struct {
     enum err (*put)(const char *value, struct buf *out, struct fault *why);
 } conditions[] = {
     {"state", put_state}, {"kind", put_kind},  {"group", put_group}, {"label", put_text},  {"sender", put_text},
-    {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time},
+    {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time}, {"job", put_job},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */

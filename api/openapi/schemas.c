@@ -30,6 +30,7 @@ static const struct schema_field job_fields[] = {
     {"parent?", "id", "Of a tile: the product."},
     {"member?", "integer", "Of a tile: its number."},
     {"group?", "id", ""},
+    {"replaced_by?", "id", "The job that has superseded it."},
     {"result?", "ResultInfo", ""},
     {"verified?", "Verified", ""},
     {"called?", "Called", "The callback's outcome."},
@@ -43,7 +44,9 @@ static const struct schema_field job_fields[] = {
 #define NEED NUMBER
 #define WORD TEXT
 #define INTERNAL(name, most, help) {#name "?", "text", help},
+#define OBJECT(name, most, help) {#name "?", "any{}", help},
 #include "common/job/job_options.def"
+#undef OBJECT
 #undef INTERNAL
 #undef WORD
 #undef NEED
@@ -143,10 +146,10 @@ const struct schema gateway_schemas[] = {
      FIELDS({"states", "integer{}", "By state."}, {"codes", "integer{}", "The failed ones, by error code."},
             {"complete", "flag", "false: counting took too long, and older jobs are missing."})},
     {"Act", "A bulk operation.",
-     FIELDS({"id", "id", ""}, {"act", "text", "`retry`, `cancel` or `forget`."},
+     FIELDS({"id", "id", ""}, {"act", "text", "`retry`, `replace`, `cancel` or `forget`."},
             {"state", "text", "`done`, or `running`: the gateways continue it."},
             {"jobs", "integer", "Jobs affected; in a dry run, jobs that would be."},
-            {"refused", "integer", "Failed jobs whose input is no longer kept; for `forget`, jobs that others need."},
+            {"refused", "integer", "Jobs whose input is no longer kept; for `forget`, jobs that others need."},
             {"dry_run", "flag", ""}, {"links", "SelfLink", ""})},
     {"KindState", "Whether a kind is paused.",
      FIELDS({"kind", "Kind", ""}, {"paused", "time?", "Since when; null if it is not paused."})},
@@ -159,11 +162,16 @@ const struct schema gateway_schemas[] = {
     /* groups */
     {"GroupName", "The settings of a new group.",
      FIELDS({"name?", "text?", ""}, {"callback?", "text?", "A URL to notify when the group ends."},
-            {"on_fail?", "text?", "As in the query."})},
+            {"on_fail?", "text?", "As in the query."}, {"retain?", "any", "As in the query."},
+            {"size?", "any", "As in the query."}, {"description?", "text?", ""})},
     {"Group", "Jobs that a client follows as one.",
      FIELDS({"id", "id", ""}, {"name", "text", ""}, {"state", "GroupState", ""}, {"created", "time", ""},
             {"jobs", "JobCounts", ""}, {"ends", "integer", "Position of the last end."},
             {"on_fail", "text", "`continue`, `stop`, or how many failed jobs cancel the others."},
+            {"sender?", "text", "The name of the key that created it."}, {"description?", "text", ""},
+            {"size?", "integer", "Jobs that its client has announced."},
+            {"retain_seconds?", "integer", "Its jobs are kept for so long after its end."},
+            {"raised", "integer", "Python calls that raised an exception; their jobs are completed."},
             {"stopped?", "flag", "`on_fail` cancelled the remaining jobs."},
             {"incomplete?", "flag", "Redis lost the group: jobs that had ended by then are missing."},
             {"started?", "time", "When the first job started."}, {"finished?", "time", "When the last one ended."},
@@ -173,6 +181,8 @@ const struct schema gateway_schemas[] = {
             {"called?", "Called", "The callback's outcome."}, {"links", "GroupLinks", ""})},
     {"JobResult", "One line of a group's results.",
      FIELDS({"id", "id", ""}, {"kind", "Kind", ""}, {"state", "State", ""}, {"label?", "text", ""},
+            {"index?", "integer", ""}, {"values?", "any{}", ""},
+            {"replaced_by?", "id", "Of a completed job: the job that repeats its calls that raised."},
             {"error?", "JobError", "Why it failed."}, {"result?", "any", "Of kinds whose results are JSON."},
             {"base64?", "text", "Of other kinds: the bytes."},
             {"bytes?", "integer", "The size of a result that is left out because of `inline`."},

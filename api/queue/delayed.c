@@ -74,7 +74,9 @@ static enum err check_ids(char *ids, struct fault *why)
         end = strlen(id) == JOB_ID_BYTES - 1 ? at[JOB_ID_BYTES - 1] : '?';
         if (!job_id_is_valid(id) || (end && end != ','))
             return fault_set(why, ERR_PARAM,
-                             "after and result_of take comma-separated ids of jobs and groups, not '%.60s'", at);
+                             "after and result_of take ids of jobs and groups, or names of your groups, with commas "
+                             "between them; not '%.60s'",
+                             at);
         if (!end)
             return ERR_OK;
     }

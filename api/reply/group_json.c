@@ -22,7 +22,25 @@ static void put_summary(const struct store_group *group, struct buf *out)
     buf_text(out, group->is_incomplete ? ",\"incomplete\":true" : "");
     json_put_time(out, "started", group->began_ms);
     json_put_time(out, "finished", group->state == GROUP_ENDED ? group->finished_ms : 0);
+    buf_printf(out, ",\"raised\":%lld", (long long)group->raised);
     buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);
+}
+
+/* Appends what the client has said about the group. */
+static void put_settings(const struct store_group *group, struct buf *out)
+{
+    const char *const texts[][2] = {
+        {"sender", group->sender}, {"description", group->description}, {"callback", group->callback}};
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (*texts[i][1]) {
+            buf_printf(out, ",\"%s\":", texts[i][0]);
+            buf_json(out, texts[i][1]);
+        }
+    if (group->size)
+        buf_printf(out, ",\"size\":%lld", (long long)group->size);
+    if (group->retain_ms)
+        buf_printf(out, ",\"retain_seconds\":%lld", (long long)group->retain_ms / 1000);
 }
 
 void group_to_json(const char *prefix, const char *id, const struct store_group *group, struct buf *out)
@@ -37,10 +55,7 @@ void group_to_json(const char *prefix, const char *id, const struct store_group 
     for (int state = JOB_PENDING; state < JOB_STATE_COUNT; state++)
         buf_printf(out, ",\"%s\":%lld", job_state_name((enum job_state)state), (long long)group->jobs[state]);
     buf_printf(out, "},\"ends\":%lld", (long long)group->ends);
-    if (*group->callback) {
-        buf_text(out, ",\"callback\":");
-        buf_json(out, group->callback);
-    }
+    put_settings(group, out);
     if (*group->called)
         buf_printf(out, ",\"called\":%s", group->called);
     put_summary(group, out);

@@ -84,6 +84,7 @@ void record_to_json(const struct gateway *gw, const char *prefix, const struct r
         buf_text(out, "}");
     }
     put_group(out, r);
+    put_text(out, "replaced_by", r->replaced_by);
     put_options(out, r);
     for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
         buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);

@@ -13,6 +13,7 @@
 #include "api/auth/auth.h"
 #include "api/auth/caller.h"
 #include "api/gateway.h"
+#include "api/http/query.h"
 #include "api/reply/errors.h"
 #include "api/schedules/backup.h"
 #include "api/schedules/schedule.h"
@@ -191,7 +192,7 @@ static enum err choose_key(struct turn *t, struct fault *why)
 {
     const char *caller = request_caller(t->request)->name ? request_caller(t->request)->name : "";
     char        unique[65];
-    enum err    e = submit_copy_header(t->request, "Idempotency-Key", t->key, sizeof t->key, why);
+    enum err    e = request_copy_header(t->request, "Idempotency-Key", t->key, sizeof t->key, why);
 
     if (e || (*t->key && !strcmp(caller, t->sender)))
         return e;

@@ -213,7 +213,7 @@ static enum err read_post(struct request *r, struct post *p, struct fault *why)
 
     textfile_plain(&p->body);
     if (!e)
-        e = submit_copy_header(r, "Idempotency-Key", p->key, sizeof p->key, why);
+        e = request_copy_header(r, "Idempotency-Key", p->key, sizeof p->key, why);
     if (!e)
         e = schedule_parse(p->body.data, p->body.len, &p->schedule, why);
     if (e)

@@ -216,15 +216,12 @@ static void pump(struct batch *b)
 
 static enum err read_head(struct batch *b, struct request *r, struct fault *why)
 {
-    const char *group = request_segment(r);
-    enum err    e = query_only(r, why);
+    enum err e = query_only(r, why);
 
     if (!e)
         e = query_number(r, "first", &b->number, why);
     if (!e)
-        e = submit_copy_header(r, "Idempotency-Key", b->key, sizeof b->key, why);
-    if (!e && *group && !job_id_is_valid(group))
-        e = fault_set(why, ERR_NOT_FOUND, "the path names no group: an id is a UUID");
+        e = request_copy_header(r, "Idempotency-Key", b->key, sizeof b->key, why);
     if (!e && !store_is_up(b->gw->store))
         e = fault_set(why, ERR_STORE_DOWN, NO_STORE);
     return e;

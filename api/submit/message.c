@@ -36,10 +36,10 @@ static enum err set_param(void *ctx, const char *name, const char *value, struct
         return result_files_add(s, value, why);
     if (strcmp(name, "group") != 0)
         return options_set(&s->options, name, value, &e, why) ? e : args_set(s->kind, s->args, name, value, why);
-    if (*s->group)
+    if (*s->group || s->group_name)
         return fault_set(why, ERR_PARAM, "the parameter group is given twice");
     if (!query_id(value, s->group))
-        return fault_set(why, ERR_NOT_FOUND, "there is no group '%.60s': an id is a UUID", value);
+        s->group_name = xstrdup(value);
     return ERR_OK;
 }
 
@@ -169,6 +169,8 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
         free(m->refs);
         m->refs = buf_detach(&input->refs);
     }
+    if (m->options[JOB_OPTION_replaces] && !*m->group)
+        return fault_set(why, ERR_PARAM, "replaces needs group, the group of the job that is replaced");
     return delayed_check(m, why) ? why->err : lane_router_check(s->gw->lane_router, m, why);
 }
 

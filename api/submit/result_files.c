@@ -115,12 +115,8 @@ static void ask_next(struct submit *s)
 void result_files_find(struct submit *s)
 {
     struct fault why;
-    enum err     e = ERR_OK;
+    enum err     e = s->result_files.count ? submit_leave_request(s, &why) : ERR_OK;
 
-    if (s->result_files.count && s->fn && s->request) { /* a spec's request may end before the store answers */
-        e = submit_copy_header(s->request, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, &why);
-        s->request = NULL;
-    }
     if (!e && s->result_files.count && !s->gw->blobs)
         e = fault_set(&why, ERR_NO_BLOB, "result needs blobs, and this gateway has no MILLRACE_BLOB_DIR");
     if (e)

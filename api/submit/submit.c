@@ -7,9 +7,11 @@
 
 #include "api/auth/access.h"
 #include "api/auth/admit.h"
+#include "api/http/query.h"
 #include "api/input/body.h"
 #include "api/queue/capacity.h"
 #include "api/submit/commit.h"
+#include "api/submit/group_names.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
 #include "api/submit/result_files.h"
@@ -39,6 +41,7 @@ static void submit_free(struct submit *s)
     msg_free(s->msg);
     options_fini(&s->options);
     caller_free(&s->caller);
+    free(s->group_name);
     free(s->withheld);
     free(s);
 }
@@ -49,9 +52,9 @@ static void read_job(struct submit *s)
     enum err     e = message_finish(s, &why);
 
     if (!e && s->request)
-        e = submit_copy_header(s->request, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, &why);
+        e = request_copy_header(s->request, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, &why);
     if (!e && !s->fn)
-        e = submit_copy_header(s->request, "Idempotency-Key", s->msg->idempotency, IDEMPOTENCY_BYTES, &why);
+        e = request_copy_header(s->request, "Idempotency-Key", s->msg->idempotency, IDEMPOTENCY_BYTES, &why);
     if (!e) {
         go(s, CAPACITY);
     } else if (spill_unproven(s->spill)) { /* the error may reveal the shape of another sender's result */
@@ -182,6 +185,7 @@ static void answer_sender(struct submit *s)
 static void go(struct submit *s, enum step step)
 {
     static void (*const steps[])(struct submit *) = {
+        [NAMES] = group_names_find,    /* turns the names of groups into ids */
         [RESULTS] = result_files_find, /* finds the blobs for result= */
         [READ] = read_job,             /* validates the job and builds its message */
         [CAPACITY] = check_capacity,   /* 400 if no live worker has enough cores or memory */
@@ -231,7 +235,7 @@ static void on_end(struct request *r)
     if (body_wait(s->body))
         return;
     s->gw->submits++;
-    go(s, RESULTS);
+    go(s, NAMES);
 }
 
 /* A job past RECEIVE runs to its end without the client, because its message may be published already. */
@@ -258,7 +262,7 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     if (message_read_spec(s, spec, &why))
         submit_fail(s, why.err, why.detail);
     else
-        go(s, RESULTS);
+        go(s, NAMES);
 }
 
 void submit_spec(struct request *r, const struct job_spec *spec, submit_fn *fn, void *ctx)
@@ -320,18 +324,12 @@ void submit_respond(struct request *r, const struct outcome *o)
     request_answer(r, 202, "application/json", &body);
 }
 
-enum err submit_copy_header(const struct request *r, const char *name, char *out, size_t size, struct fault *why)
+enum err submit_leave_request(struct submit *s, struct fault *why)
 {
-    const char *value = request_header(r, name);
+    struct request *r = s->request;
 
-    if (!value)
+    if (!s->fn || !r)
         return ERR_OK;
-    if (strlen(value) >= size)
-        return fault_set(why, ERR_REQUEST, "the header %s has %zu bytes; at most %zu are allowed", name, strlen(value),
-                         size - 1);
-    for (const char *c = value; *c; c++)
-        if (*c < 0x20 || *c > 0x7e)
-            return fault_set(why, ERR_REQUEST, "the header %s takes printable ASCII only", name);
-    memcpy(out, value, strlen(value) + 1);
-    return ERR_OK;
+    s->request = NULL;
+    return request_copy_header(r, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, why);
 }

@@ -54,8 +54,4 @@ void submit_for(struct gateway *gw, struct request *r, const char *sender, const
 /* Answers a request for one job: 202, or the error. */
 void submit_respond(struct request *r, const struct outcome *o);
 
-/* Copies a header into out, if r has it. ERR_REQUEST: it has size bytes or more, or is not printable ASCII. */
-enum err submit_copy_header(const struct request *r, const char *name, char *out, size_t size,
-                            struct fault *why) MUST_CHECK;
-
 #endif

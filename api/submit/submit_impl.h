@@ -13,7 +13,7 @@
 #define NO_AFTER "after names a job or group that is not there, or ended and has expired"
 
 /* RECEIVE lasts while the body arrives; go() has the other steps. */
-enum step { RECEIVE, RESULTS, READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
+enum step { RECEIVE, NAMES, RESULTS, READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
 
 /* The jobs that result= names, each once. */
 struct result_files {
@@ -38,6 +38,7 @@ struct submit {
     const struct kind_spec *kind;
     int                     kind_id;
     char                    group[JOB_ID_BYTES];
+    char                   *group_name; /* owned: what NAMES has yet to turn into group; else NULL */
     struct options          options;
     struct result_files     result_files;
     struct args            *args;         /* owned, until msg is built */
@@ -51,6 +52,9 @@ struct submit {
     int64_t input_bytes, published_us;
     bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;
 };
+
+/* Call before a step ahead of READ waits for the store: the request of a job spec may end meanwhile. */
+enum err submit_leave_request(struct submit *s, struct fault *why) MUST_CHECK;
 
 static inline void submit_fail(struct submit *s, enum err err, const char *detail)
 {

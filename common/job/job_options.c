@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/text.h"
+#include "common/verbatim.h"
 
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 #define DIGITS_MAX 18
@@ -23,7 +24,9 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
     {.name = #row, .is_number = true, .is_need = true, .least = at_least, .most = at_most, .help = text},
 #define WORD(row, list, text) {.name = #row, .words = (list), .help = text},
 #define INTERNAL(row, at_most, text) {.name = #row, .is_internal = true, .least = 1, .most = at_most, .help = text},
+#define OBJECT(row, at_most, text) {.name = #row, .is_object = true, .least = 1, .most = at_most, .help = text},
 #include "common/job/job_options.def"
+#undef OBJECT
 #undef INTERNAL
 #undef WORD
 #undef NEED
@@ -74,6 +77,15 @@ static enum err check_word(const struct job_option_row *row, const char *value, 
     return fault_set(why, ERR_PARAM, "%s must be one of %s, not '%.*s'", row->name, row->words, SHOWN_MAX, value);
 }
 
+static bool is_object(const char *text, size_t len)
+{
+    json_t *value = verbatim_load(text, len, NULL);
+    bool    is = json_is_object(value);
+
+    json_decref(value);
+    return is;
+}
+
 enum err job_option_check(enum job_option option, const char *value, struct fault *why)
 {
     const struct job_option_row *row = &job_options[option];
@@ -92,6 +104,10 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
                          (int)(row->most + 1) / JOB_ID_BYTES);
     if (option == JOB_OPTION_process && value[strspn(value, TOKEN_CHARACTERS)])
         return fault_set(why, ERR_PARAM, "process may contain only letters, digits, _ and -");
+    if (option == JOB_OPTION_replaces && !job_id_is_valid(value))
+        return fault_set(why, ERR_PARAM, "replaces takes the id of a job, not '%.*s'", SHOWN_MAX, value);
+    if (row->is_object && len <= (size_t)row->most && !is_object(value, len))
+        return fault_set(why, ERR_PARAM, "%s must be a JSON object, not '%.*s'", row->name, SHOWN_MAX, value);
     return text_check(row->name, value, (size_t)row->most, "", why);
 }
 
@@ -101,6 +117,8 @@ enum err job_option_read(enum job_option option, char **value, struct fault *why
     struct buf                   plain = {0};
     int64_t                      number;
 
+    if (option == JOB_OPTION_replaces)
+        job_id_lower(*value);
     if (!row->is_number)
         return job_option_check(option, *value, why);
     if (row->is_time)
@@ -130,7 +148,7 @@ void job_option_put(struct buf *out, enum job_option option, const char *value)
     if (job_options[option].is_time) {
         wall_format(strtoll(value, NULL, 10), time);
         buf_json(out, time);
-    } else if (job_options[option].is_number) {
+    } else if (job_options[option].is_number || job_options[option].is_object) {
         buf_text(out, value);
     } else {
         buf_json(out, value);

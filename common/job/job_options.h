@@ -19,7 +19,9 @@ enum job_option {
 #define NEED(name, least, most, help) JOB_OPTION_##name,
 #define WORD(name, words, help) JOB_OPTION_##name,
 #define INTERNAL(name, most, help) JOB_OPTION_##name,
+#define OBJECT(name, most, help) JOB_OPTION_##name,
 #include "common/job/job_options.def"
+#undef OBJECT
 #undef INTERNAL
 #undef WORD
 #undef NEED
@@ -32,6 +34,7 @@ enum job_option {
 struct job_option_row {
     const char *name;
     bool        is_number, is_time; /* a time is a number, too */
+    bool        is_object;
     bool        is_internal;        /* set by the gateway, not by a request */
     bool        is_need;            /* only for kinds that run programs */
     int64_t     least, most;        /* for a text: its length in bytes */
@@ -55,7 +58,7 @@ enum err job_option_read(enum job_option option, char **value, struct fault *why
  * unknown. */
 int64_t job_options_slots(const char *cores, const char *memory, int64_t slot_bytes);
 
-/* Appends a value as JSON: a string or a number. */
+/* Appends a value as JSON: a string, a number or an object. */
 void job_option_put(struct buf *out, enum job_option option, const char *value);
 
 /* Appends the options that the client set as a JSON object of strings. Returns false, and appends nothing, if there are

@@ -19,9 +19,12 @@ static struct call *call_about(struct store *s, enum script script, const char *
     return c;
 }
 
-/* Whether the message itself is kept with the record: its input is elsewhere, or it has to be published when others
- * have ended. */
-static bool is_kept(const struct msg *m) { return (*m->refs && m->body_len == 0) || m->options[JOB_OPTION_after]; }
+/* Whether the message itself is kept with the record: its input is elsewhere, a retry may give it another program, or
+ * it has to be published when others have ended. */
+static bool is_kept(const struct msg *m)
+{
+    return (m->body_len == 0 && (*m->refs || strcmp(m->kind, "run") == 0)) || m->options[JOB_OPTION_after];
+}
 
 /* In pieces of whole characters that keep the record compact; the last one has all the rest. */
 static void call_params(struct call *c, const char *params)

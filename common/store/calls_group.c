@@ -16,15 +16,21 @@ static struct call *call_about(struct store *s, enum script script, const char *
     return c;
 }
 
-void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
+void store_group_make(struct store *s, const struct store_group *wanted, const char *key, const char *digest,
                       store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_group_make, id, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_group_make, wanted->id, fn, ctx);
 
-    call_text(c, name);
+    call_text(c, wanted->name);
     call_int(c, s->config.retention_ms);
-    call_text(c, callback);
-    call_int(c, on_fail);
+    call_text(c, wanted->callback);
+    call_int(c, wanted->on_fail);
+    call_text(c, key);
+    call_text(c, digest);
+    call_text(c, wanted->sender);
+    call_text(c, wanted->description);
+    call_int(c, wanted->size);
+    call_int(c, wanted->retain_ms);
     call_run(c);
 }
 
@@ -99,13 +105,16 @@ void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx
     close_group(s, id, CANCEL_BATCH, fn, ctx);
 }
 
-void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx)
+void store_group_list(struct store *s, const char *name, int64_t count, int64_t after, const char *after_id,
+                      store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_group_list, fn, ctx);
 
     call_int(c, count);
     call_int(c, after);
     call_text(c, after_id);
+    if (name)
+        call_text(c, name);
     call_run(c);
 }
 

@@ -50,6 +50,7 @@ static const struct {
     {"called", TEXT, AT(called)},
     {"said", TEXT, AT(said)},
     {"waits", TEXT, AT(waits)},
+    {"replaced-by", TEXT, AT(replaced_by)},
     {"layout", TEXT, AT(layout)},
     {"member", INTEGER, AT(member)},
     {"total", INTEGER, AT(members_total)},
@@ -101,7 +102,7 @@ static void read_nothing(struct record *record)
 {
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
-    record->waits = "";
+    record->waits = record->replaced_by = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }
@@ -261,7 +262,7 @@ static bool read_view(const redisReply *r, struct store_group *group)
                                             JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
     const size_t                count = sizeof states / sizeof *states;
 
-    if (r->elements != 15 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
+    if (r->elements != 21 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
         return false;
     group->created_ms = count_at(r, 3);
     group->accepted = count_at(r, 4);
@@ -277,7 +278,14 @@ static bool read_view(const redisReply *r, struct store_group *group)
     group->cpu_ms = count_at(r, 12 + count);
     group->errors = text_at(r, 13 + count);
     group->is_incomplete = count_at(r, 14 + count);
-    return group->ends >= 0 && group->errors && group->callback && group->called;
+    group->id = text_at(r, 15 + count);
+    group->sender = text_at(r, 16 + count);
+    group->description = text_at(r, 17 + count);
+    group->size = count_at(r, 18 + count);
+    group->retain_ms = count_at(r, 19 + count);
+    group->raised = count_at(r, 20 + count);
+    return group->ends >= 0 && group->errors && group->callback && group->called && group->id && group->sender &&
+           group->description;
 }
 
 static bool read_group(const redisReply *r, struct reply_parts *out)
@@ -308,8 +316,7 @@ static bool read_group_list(const redisReply *r, struct reply_parts *out)
     for (size_t i = 0; i < count; i++) {
         const redisReply *view = r->element[4 + 2 * i + 1];
 
-        out->groups[i].id = text_at(r, 4 + 2 * i);
-        if (!out->groups[i].id || view->type != REDIS_REPLY_ARRAY || !read_view(view, &out->groups[i]))
+        if (view->type != REDIS_REPLY_ARRAY || !read_view(view, &out->groups[i]))
             return false;
     }
     return true;
@@ -360,13 +367,17 @@ static bool read_ends(const redisReply *r, struct reply_parts *out)
 
 static bool read_end(const redisReply *r, struct reply_parts *member, struct store_end *end)
 {
-    if (r->type != REDIS_REPLY_ARRAY || r->elements != 5 || !text_at(r, 0))
+    if (r->type != REDIS_REPLY_ARRAY || (r->elements != 2 && r->elements != 5) || !text_at(r, 0))
         return false;
+    if (r->elements == 2) {
+        *end = (struct store_end){.id = text_at(r, 0), .position = count_at(r, 1), .is_replaced = true};
+        return true;
+    }
     if (r->element[1]->type == REDIS_REPLY_NIL)
         member->reply.answer = STORE_GONE;
     else if (!read_job(text_at(r, 0), r, member))
         return false;
-    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, member->reply};
+    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, false, member->reply};
     return true;
 }
 

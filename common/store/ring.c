@@ -238,9 +238,12 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
     switch (c->script) {
     case SCRIPT_accept:
     case SCRIPT_outbox:
-    case SCRIPT_group_make:
     case SCRIPT_pause:
         if (reply->answer == STORE_OK)
+            add(s, c, KNOWN_NONE);
+        break;
+    case SCRIPT_group_make: /* unless its Idempotency-Key named an earlier group */
+        if (reply->answer == STORE_OK && strcmp(reply->group->id, c->subject) == 0)
             add(s, c, KNOWN_NONE);
         break;
     case SCRIPT_claim:

@@ -63,8 +63,10 @@ enum store_status {
 /* A group of jobs, as POST /groups creates it. */
 struct store_group {
     enum { GROUP_OPEN, GROUP_CLOSED, GROUP_ENDED } state; /* ended: closed, and no member is live */
-    const char *id;                                       /* only in a list */
-    const char *name;
+    const char *id, *name, *sender, *description;
+    int64_t     size;      /* jobs that its client has announced; 0: unknown */
+    int64_t     retain_ms; /* for so long after its end it keeps its jobs; 0: each expires by itself */
+    int64_t     raised;    /* calls that raised an exception, in completed jobs */
     int64_t     created_ms;
     int64_t     accepted;              /* the sum of jobs */
     int64_t     jobs[JOB_STATE_COUNT]; /* by state */
@@ -80,7 +82,7 @@ struct store_group {
 
 /* A bulk operation and its progress. */
 struct store_bulk {
-    const char *verb; /* retry, cancel, forget */
+    const char *verb; /* retry, replace, cancel, forget */
     bool        is_dry, has_ended;
     int64_t     jobs, refused; /* jobs that it was applied to, and jobs that refused it */
     int64_t     begun_ms;      /* by the store's clock; only from store_bulk_begin */
@@ -130,6 +132,7 @@ struct store_end {
     const char        *id;
     int64_t            position;
     bool               has_output; /* the job has printed something */
+    bool               is_replaced; /* the job was superseded, and job is empty */
     struct store_reply job;        /* as from store_result */
 };
 

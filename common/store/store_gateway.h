@@ -124,8 +124,10 @@ void store_pause(struct store *s, const char *kind, bool is_paused, store_fn *fn
 
 /* ---- groups: a call for an existing group may also answer GONE ---- */
 
-/* Creates an open group; idempotent. callback: a URL to notify of its end, or "". Answers OK with group; FULL. */
-void store_group_make(struct store *s, const char *id, const char *name, const char *callback, int64_t on_fail,
+/* Creates an open group with the id and settings of `wanted`, whose texts are not NULL; idempotent. key: an
+ * Idempotency-Key, or "". Answers OK with group, which is an earlier one if that had the same key and digest; MISMATCH:
+ * it had another digest; FULL. */
+void store_group_make(struct store *s, const struct store_group *wanted, const char *key, const char *digest,
                       store_fn *fn, void *ctx);
 
 /* watch: asks for the event `group` at its end. Answers OK with group. */
@@ -137,8 +139,9 @@ void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx)
 /* The same, and cancels some live members: repeat it while there are any. A worker cancels those that it meets. */
 void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Newest first, paged like store_list. Answers OK with groups and the cursor. */
-void store_group_list(struct store *s, int64_t count, int64_t after, const char *after_id, store_fn *fn, void *ctx);
+/* Newest first, paged like store_list. name: only groups of this name, or NULL. Answers OK with groups and the cursor. */
+void store_group_list(struct store *s, const char *name, int64_t count, int64_t after, const char *after_id,
+                      store_fn *fn, void *ctx);
 
 /* Up to count members in the order of their ends, after a position (0: from the start). watch: if there is none, asks
  * for the event `group`. Answers OK with records (an expired one has only its id), position, and group (only its

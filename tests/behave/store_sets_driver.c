@@ -12,8 +12,10 @@
 
 static void make_set(struct bench *b, char id[JOB_ID_BYTES])
 {
+    const struct store_group wanted = {.id = id, .name = "leaves", .callback = "", .sender = "", .description = ""};
+
     job_id_new(id);
-    store_group_make(b->store, id, "leaves", "", 0, on_answer, &b->seen);
+    store_group_make(b->store, &wanted, "", "", on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
 }
 

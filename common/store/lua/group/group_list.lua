@@ -1,10 +1,15 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- group_list(epoch, limit, score, id): examines the `limit` newest groups after this score in `groups` and id (0 and ''
+-- group_list(epoch, limit, score, id[, name]): examines the newest groups after this score in `groups` and id (0 and ''
 -- at first). Returns ok, 1 if there may be more (else 0), score and id of the last group examined, then id and
--- groups().view of each that has not expired. Listing does not extend a group's TTL.
-local limit, score, last = tonumber(ARGV[2]), ARGV[3], ARGV[4]
+-- groups().view of up to `limit` groups that have not expired, and have this name if one is given. Listing does not
+-- extend a group's TTL.
+--
+-- Names have no index, so the groups of older releases are found too.
+local NAMES_STEP = 1000
+local limit, score, last, name = tonumber(ARGV[2]), ARGV[3], ARGV[4], ARGV[5]
+local step = name and NAMES_STEP or limit
 local rank = 0
 if last ~= '' then
     rank = call('ZCOUNT', 'groups', '(' .. score, '+inf')
@@ -12,16 +17,21 @@ if last ~= '' then
         rank = rank + (id >= last and 1 or 0)
     end
 end
-local entries = call('ZREVRANGE', 'groups', rank, rank + limit - 1, 'WITHSCORES')
-local answer = {'ok', #entries == 2 * limit and 1 or 0, score, last}
+local entries = call('ZREVRANGE', 'groups', rank, rank + step - 1, 'WITHSCORES')
+local answer = {'ok', #entries == 2 * step and 1 or 0, score, last}
 for i = 1, #entries, 2 do
+    if #answer == 4 + 2 * limit then
+        answer[2] = 1
+        break
+    end
     local id = entries[i]
+    local its_name = call('HGET', 'set:' .. id, 'name')
     answer[3], answer[4] = entries[i + 1], id
-    if call('EXISTS', 'set:' .. id) == 1 then
+    if not its_name then
+        call('ZREM', 'groups', id)
+    elseif not name or its_name == name then
         answer[#answer + 1] = id
         answer[#answer + 1] = groups().view(id, {'ok'})
-    else
-        call('ZREM', 'groups', id)
     end
 end
 return answer

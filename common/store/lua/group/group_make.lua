@@ -1,7 +1,26 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups
--- group_make(epoch, group, name, retention[, callback[, on_fail]]): creates an open group; idempotent. Returns ok and
--- groups().view. Refused when memory is full.
-groups().make(ARGV[2], ARGV[3], ARGV[4], ARGV[5] or '', ARGV[6])
-return groups().view(ARGV[2], {'ok'}, ARGV[4])
+-- group_make(epoch, group, name, retention[, callback[, on_fail[, idem, digest, sender, description, size, retain]]]):
+-- creates an open group; idempotent. Returns ok and groups().view, of an earlier group if that was made with the
+-- Idempotency-Key `idem`; mismatch if its request had another digest. Refused when memory is full.
+local KEY_MS = 86400000
+local group, retention = ARGV[2], ARGV[4]
+local key = ARGV[7] and ARGV[7] ~= '' and 'idem:group:' .. ARGV[7]
+local other, digest = string.match(key and call('GET', key) or '', '^(%S+) (%S+)$')
+if other and other ~= group and call('EXISTS', 'set:' .. other) == 1 then
+    return digest == ARGV[8] and groups().view(other, {'ok'}, retention) or 'mismatch'
+end
+if key then
+    call('SET', key, group .. ' ' .. ARGV[8], 'PX', math.max(retention, KEY_MS))
+end
+
+local function unless(none, value)
+    return value ~= none and value or nil
+end
+
+groups().make(group, ARGV[3], retention, ARGV[5] or '', ARGV[6], {
+    sender = unless('', ARGV[9]), description = unless('', ARGV[10]), size = unless('0', ARGV[11]),
+    retain = unless('0', ARGV[12]),
+})
+return groups().view(group, {'ok'}, retention)

@@ -20,8 +20,11 @@ end
 local function sort_ends()
     local position = string.format('%.0f', math.abs(call('ZSCORE', order, 'position') or 0))
     local ends, entries = call('XRANGE', 'set-ends:' .. group, '(' .. position .. '-0', '+', 'COUNT', SORT_STEP), {}
-    for i, entry in ipairs(ends) do
-        entries[2 * i - 1], entries[2 * i] = groups().score_of(entry[2][2], entry[2][4]), entry[2][2]
+    for _, entry in ipairs(ends) do
+        local id = entry[2][2]
+        if not groups().is_replaced(group, id) then
+            entries[#entries + 1], entries[#entries + 2] = groups().score_of(id, entry[2][4]), id
+        end
     end
     if #ends > 0 then
         call('ZADD', order, '-' .. string.match(ends[#ends][1], '^%d+'), 'position', unpack(entries))

@@ -25,9 +25,11 @@ else
     local ends = call('XRANGE', 'set-ends:' .. group, '(' .. cursor .. '-0', '+', 'COUNT', count)
     for _, entry in ipairs(ends) do
         local id = entry[2][2]
-        scores[id] = entry[2][4]
-        found[#found + 1] = id
-        found[#found + 1] = CODES[call('HGET', 'job:' .. id, 'state') or ''] or '-'
+        if not groups().is_replaced(group, id) then
+            scores[id] = entry[2][4]
+            found[#found + 1] = id
+            found[#found + 1] = CODES[call('HGET', 'job:' .. id, 'state') or ''] or '-'
+        end
     end
     next_cursor = #ends == count and string.match(ends[count][1], '^%d+') or ''
 end

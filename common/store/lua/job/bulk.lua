@@ -1,8 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- bulk(epoch, id, retention[, verb, filter, is_dry[, begun]]): a bulk operation on all jobs that match a filter (JSON,
--- find.lua). A verb starts it as the task `act:ID` (tasks.lua), whose steps the caller runs, or else another gateway. A
--- replay passes the original start time, so that a lost operation is repeated on the same jobs.
+-- find.lua; for the verb replace, its member `change` is what replace.lua takes). A verb starts it as the task `act:ID`
+-- (tasks.lua), whose steps the caller runs, or else another gateway. A replay passes the original start time, so that a
+-- lost operation is repeated on the same jobs.
 -- Returns ok, 1 if it has ended (else 0), jobs done, jobs refused, the verb, is_dry, and the time if a verb was given;
 -- or gone.
 local HELD_MS = 5000 -- as in tasks.lua

@@ -17,7 +17,7 @@ local function create(key, id, created, max, idem, digest, group, options)
         if incoming[group] == nil then
             incoming[group] = not groups().refuses(group) and {created = tonumber(created)}
         end
-        if not incoming[group] then
+        if not incoming[group] or string.find(options, '"replaces":"', 1, true) then
             return false
         end
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'ties', GROUP_ONLY, 'group', group, n + 4

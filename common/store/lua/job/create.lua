@@ -2,12 +2,13 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: groups links rare transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
--- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the job waits for others or
--- all its input is in blobs. own: the blobs uploaded with the job. options, params (in pieces): JSON.
+-- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
+-- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
 -- A repeated request that finds the job unconfirmed calls again with that id. Both messages may be delivered, so the
 -- blobs of both are kept. Refused when memory is full. Answers other than ok:
 --   exists id kind state   the Idempotency-Key has a job; publish nothing. mismatch: that job has another digest
 --   closed, no-group       the group accepts no member
+--   refused                the option `replaces` names no ended member of the group, or one that is superseded
 --   no-other, open-other   the job would come after an unknown id, or after an open group
 local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
 local key = 'job:' .. id
@@ -28,11 +29,11 @@ if state and state ~= 'unconfirmed' then
     return 'ok'
 end
 local group = ARGV[11] ~= '' and ARGV[11]
-local refusal = group and not state and groups().refuses(group)
+local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
+local refusal = group and not state and groups().refuses(group, options and options.replaces)
 if refusal then
     return refusal
 end
-local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
 local others = options and options.after
 refusal = others and groups().refuses_after(others)
 if refusal then

@@ -9,6 +9,7 @@
 -- Conditions of the filter, all optional:
 --   state, kind, group, label, sender, ..   the record's field has this value; code: that of the error it shows
 --   error          the error's code or detail contains this text, in any case
+--   job            the job has this id
 --   since, before  the job was accepted at or after, or before, this time
 --
 -- Several sorted sets (ix:, listed:) are read at once, each from the cursor on. If one is not read to its end, its
@@ -152,7 +153,7 @@ find = function(filter, limit, chunk, score, last)
 
     -- ---- one job ----
 
-    local OTHERS = {error = true, since = true, before = true} -- conditions that are not fields of the record
+    local OTHERS = {error = true, since = true, before = true, job = true} -- conditions that are not fields of the record
 
     -- Returns a function that tests whether a job matches the filter.
     local function matcher()
@@ -183,7 +184,7 @@ find = function(filter, limit, chunk, score, last)
     if filter.before and filter.before < score then
         score, last = filter.before, ''
     end
-    local ids = few_of_group()
+    local ids = filter.job and {filter.job} or few_of_group()
     if ids then
         add_unsorted(ids)
     elseif not add_by_index() then

@@ -7,9 +7,10 @@
 --
 -- Keys. Released programs fix their names, in which `set` means a group.
 --   job:ID         also group; again: a client retried the job after the group was cancelled; failed-as: the error code
---                  under which the group counts the job
+--                  under which the group counts the job; replaced-by: the job that has superseded it
 --   set:ID         hash: name, created; closed, cancelled (times); last (position of the last end);
---                  accepted, completed, failed, cancelled-jobs (counts);
+--                  accepted, completed, failed, cancelled-jobs (counts); raised: the sum of the members' `raised`;
+--                  sender, description, size, retain (ms; needs.lua): as the client gave them;
 --                  remade: the group was lost and recreated by a member. Whether it was closed is unknown, so it
 --                  accepts members and counts as ended whenever none is live;
 --                  incomplete: the group was lost and then closed; members that had ended before are unknown;
@@ -24,6 +25,8 @@
 --   set-ends:ID    stream of the last million ends: POSITION-0 id ID at SCORE. SCORE is the job's in `jobs`; release
 --                  0.2.0 omits it
 --   set-ends:ID:order   zset of the same members by SCORE, while a client reads them in that order (group_order.lua)
+--   set-ends:ID:replaced   zset of the jobs that have ends in the stream, but were superseded and are members no more
+--   idem:group:KEY   the id of the group that was created with this Idempotency-Key, a space, and the request's digest
 --   groups         zset of all groups by `created`, including some that have expired
 --
 -- Positions ascend even after a loss of data: each epoch starts at the microseconds since the group's creation, and
@@ -34,6 +37,7 @@
 groups = function()
     local ENDS_MAX, OPEN_MS, COMING_MS, CANCEL_AGAIN_MS = 1000000, 86400000, 60000, 1000
     local WALK_STEP = 500
+    local REPLACED_MS = 3600000 -- the least time for which the record of a superseded job names its successor
     local t = {}
     groups = function()
         return t
@@ -77,10 +81,16 @@ groups = function()
         end
     end
 
+    -- Runs a command on each key that expires with the group.
+    local function on_keys(command, group, ...)
+        call(command, 'set:' .. group, ...)
+        call(command, 'set-ends:' .. group, ...)
+        call(command, 'set-ends:' .. group .. ':replaced', ...)
+    end
+
     -- Extends the group's TTL to at least `ms`.
     local function extend_ttl(group, ms)
-        call('PEXPIRE', 'set:' .. group, ms, 'GT')
-        call('PEXPIRE', 'set-ends:' .. group, ms, 'GT')
+        on_keys('PEXPIRE', group, ms, 'GT')
         -- applies again when no job needs the group (needs.lua)
         local expires = call('HGET', 'set:' .. group, 'expires')
         if expires then
@@ -92,10 +102,10 @@ groups = function()
     local function start_expiry(group, is_closed, retention)
         local ms = is_closed and retention or math.max(retention, OPEN_MS)
         add_to_list(group)
-        call('PEXPIRE', 'set:' .. group, ms)
-        call('PEXPIRE', 'set-ends:' .. group, ms)
+        on_keys('PEXPIRE', group, ms)
         call('HDEL', 'set:' .. group, 'expires')
         needs().keep_group(group)
+        needs().review_retained(group)
     end
 
     -- Extends the TTL of an open group that a client has used.
@@ -129,9 +139,12 @@ groups = function()
     end
 
     -- Creates an open group; idempotent. callback: the URL to call at its end, or ''. on_fail: cancel the group after
-    -- so many failed members; nil or '0' for never.
-    function t.make(group, name, retention, callback, on_fail)
+    -- so many failed members; nil or '0' for never. fields: a table of further fields for its hash, or nil.
+    function t.make(group, name, retention, callback, on_fail, fields)
         trim()
+        for field, value in pairs(fields or {}) do
+            call('HSET', 'set:' .. group, field, value)
+        end
         if on_fail and on_fail ~= '0' then
             call('HSET', 'set:' .. group, 'on-fail', on_fail)
         end
@@ -148,9 +161,14 @@ groups = function()
 
     -- ---- members ----
 
-    -- Returns why the group accepts no new member, or nil.
-    function t.refuses(group)
+    -- Returns why the group accepts no new member, or nil. replaced: the job that the new one is to supersede, if any;
+    -- then the group may be closed.
+    function t.refuses(group, replaced)
         local s = call('HMGET', 'set:' .. group, 'created', 'closed')
+        if s[1] and replaced then
+            local r = call('HMGET', 'job:' .. replaced, 'state', 'group', 'replaced-by')
+            return (not is_end(r[1]) or r[2] ~= group or r[3]) and 'refused' or nil
+        end
         return not s[1] and 'no-group' or s[2] and 'closed' or nil
     end
 
@@ -179,9 +197,12 @@ groups = function()
 
     -- Counts the job in its group, if it has one.
     function t.count_member(id)
-        local group = call('HGET', 'job:' .. id, 'group')
-        if group then
-            t.count_all(group, {id})
+        local r = call('HMGET', 'job:' .. id, 'group', 'replaces')
+        if r[1] then
+            t.count_all(r[1], {id})
+        end
+        if r[1] and r[2] then
+            t.supersede(r[2], id)
         end
     end
 
@@ -204,8 +225,10 @@ groups = function()
             if call('EXISTS', 'set:' .. group) == 0 then
                 recreate(group)
             end
-            call('PERSIST', 'set:' .. group)
-            call('PERSIST', 'set-ends:' .. group)
+            if call('PERSIST', 'set:' .. group) == 1 then
+                on_keys('PERSIST', group)
+                needs().review_retained(group)
+            end
         end
     end
 
@@ -280,12 +303,14 @@ groups = function()
 
     -- Adds an ended member to the group's sums. Returns when the member started, if it did, and when it ended.
     local function sum_up(key, id, state)
-        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code')
+        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised')
         local cpu = (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
         if cpu > 0 then
             call('HINCRBY', key, 'cpu', cpu)
         end
-        if state == 'failed' then
+        if state == 'completed' and j[6] then
+            call('HINCRBY', key, 'raised', j[6])
+        elseif state == 'failed' then
             local code = j[5] or 'lost'
             call('HINCRBY', key, 'error:' .. code, 1)
             call('HSETNX', key, 'example:' .. code, id)
@@ -337,6 +362,56 @@ groups = function()
                 call('HSET', 'job:' .. id, 'again', 1)
             end
         end
+    end
+
+    -- Takes a failed or cancelled job out of the group and its counts.
+    local function remove_member(group, id, state)
+        local key, counter = 'set:' .. group, state == 'failed' and 'failed' or 'cancelled-jobs'
+        if (tonumber(call('HGET', key, counter)) or 0) > 0 then -- else the group has expired since the job's end
+            uncount_failure(key, id)
+            call('HINCRBY', key, counter, -1)
+            call('HINCRBY', key, 'accepted', -1)
+        end
+        call('ZADD', 'set-ends:' .. group .. ':replaced', 0, id)
+        call('ZREM', 'set-ends:' .. group .. ':order', id)
+        call('HDEL', 'job:' .. id, 'group')
+    end
+
+    -- Lets the job `new` take the place of the ended job `old`; idempotent. Both are in the same group, or in none. A
+    -- completed job stays a member with its result, and only its calls that raised are counted no more.
+    function t.supersede(old, new)
+        local key = 'job:' .. old
+        local r = call('HMGET', key, 'state', 'group', 'replaced-by', 'raised', 'blobs')
+        local state, group = r[1], r[2]
+        if not is_end(state) or r[3] or group ~= call('HGET', 'job:' .. new, 'group') then
+            return
+        end
+        call('HSET', key, 'replaced-by', new)
+        if group and call('HEXISTS', 'set:' .. group, 'cancelled') == 1 then
+            call('HSET', 'job:' .. new, 'again', 1)
+        end
+        if state == 'completed' then
+            if group and r[4] and (tonumber(call('HGET', 'set:' .. group, 'raised')) or 0) >= tonumber(r[4]) then
+                call('HINCRBY', 'set:' .. group, 'raised', -r[4])
+            end
+            return
+        end
+        rare().input_drop(old)
+        needs().set(old, r[5] or '', nil)
+        call('HSET', key, 'input', 0)
+        call('HDEL', key, 'message')
+        if call('HEXISTS', key, 'expires') == 1 then -- its group retained it, and its own time may have passed
+            call('PEXPIREAT', key, math.max(call('HGET', key, 'expires'), clock() + REPLACED_MS))
+            call('HDEL', key, 'expires')
+        end
+        if group then
+            remove_member(group, old, state)
+        end
+    end
+
+    -- Returns whether a job that has an entry in the stream of ends has left the group.
+    function t.is_replaced(group, id)
+        return call('ZSCORE', 'set-ends:' .. group .. ':replaced', id) ~= false
     end
 
     -- Returns whether a member must end because its group was cancelled. is_again: the member's field `again`.
@@ -424,9 +499,12 @@ groups = function()
 
     function t.end_member(group, id, from, state, retention)
         if from == 'unconfirmed' then
-            t.count_all(group, {id})
+            t.count_member(id)
         end
         t.end_all(group, {id}, state, retention, sum_up('set:' .. group, id, state))
+        if call('HEXISTS', 'set:' .. group, 'retain') == 1 then -- tasks.lua does this for the jobs of bundles
+            needs().keep_job(id)
+        end
     end
 
     -- ---- the group as a whole ----
@@ -471,7 +549,8 @@ groups = function()
     end
 
     -- Appends what clients see to `answer`: state, name, created, accepted, pending, in-progress, retrying, completed,
-    -- failed, cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete.
+    -- failed, cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete,
+    -- id, sender, description, size, retain, raised.
     -- With `retention`, the call counts as a use of the group; lists pass nil.
     function t.view(group, answer, retention)
         local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
@@ -487,7 +566,8 @@ groups = function()
             call('ZCOUNT', live, RUNNING, '(' .. WAITING), call('ZCOUNT', live, WAITING, '+inf'), s.completed or '0',
             s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. group), s.callback or '',
             s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0',
-            errors_of(s), t.is_incomplete(group) or '0',
+            errors_of(s), t.is_incomplete(group) or '0', group, s.sender or '', s.description or '', s.size or '0',
+            s.retain or '0', s.raised or '0',
         }) do
             answer[#answer + 1] = value
         end

@@ -36,7 +36,8 @@
 --     callback-mark, callback-tries, callback-since   which end is being reported to the callback, how often so far,
 --                   and since when; called: JSON, the outcome
 --     input         1: in:ID exists
---     message       the packed message of a job whose input is in blobs; sent: how often it was lost and republished
+--     message       the packed message of a job whose input is in blobs, or of a `run` job without input; sent: how
+--                   often it was lost and republished
 --     watch         1: publish the end on millrace:ended
 --     pulled        1: pull.lua returned the result before Redis lost data, and must not return it again
 --     forgotten     1: a client deleted the record in the last two minutes
@@ -82,7 +83,7 @@
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended.
 local call = redis.call
-local fetched, find, groups, links, needs, rare, tiles, transition -- set by the library of the same name
+local fetched, find, groups, links, needs, rare, replace, tiles, transition -- set by the library of the same name
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

@@ -64,13 +64,14 @@ links = function()
     -- The job's own blobs are deleted only when Redis has surely persisted the end; until then it may have to run
     -- again.
     function t.on_end(id, from, state, retention)
-        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited')
+        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited', 'kind')
         local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
         t.need_blobs(id, till)
         for name in string.gmatch(r[4] or '', '%S+') do
             call('ZADD', 'spent', till or clock() + WRITTEN_MS, name)
         end
-        if state ~= 'failed' then
+        local may_be_replaced = state == 'cancelled' and r[7] == 'run' and not r[4] -- replace.lua needs the message
+        if state ~= 'failed' and not may_be_replaced then
             call('HDEL', 'job:' .. id, 'message')
         end
         if r[2] then

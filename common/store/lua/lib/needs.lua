@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
--- needs.lua - keeps blobs, records and results for as long as a job or a schedule refers to them.
+-- needs.lua - keeps blobs, records and results for as long as a job or a schedule refers to them, or a group retains
+-- them. Retaining only delays an expiry: clients can still delete a retained job or its result.
 --
 --   blob:NAME     zset of the holders that need NAME, by until when; +inf if unknown. It expires with its last entry.
 --                 A holder is a job's id, schedule:ID, or `submit` (lend.lua).
@@ -7,8 +8,8 @@
 --                   the name of a blob or a program
 --                   end-ID      the record of a completed job, or of a group, that other jobs come after
 --                   result-ID   the same with the job's result, or the results of the group's members
---   work:needed   zset of the IDs in such names, by when tasks.lua must renew or release them;
---                 work:needed:ID is its cursor in the members of a group
+--   work:needed   zset of the IDs in such names and of the groups with `retain`, by when tasks.lua must renew or
+--                 release them; work:needed:ID is its cursor in the members of a group
 --   job:ID, set:ID   also expires: the record's own expiry, while it is kept for longer
 --   set:ID        also members-kept: 1 if some members may be kept for longer
 --   job:ID        also withheld: the result is removed for clients, but its bytes are needed. Its blob, or ''
@@ -40,11 +41,29 @@ needs = function()
         return math.max(t.result_till(id), t.till('end-' .. id))
     end
 
+    -- Returns until when a group retains its ended members: a time, math.huge before its end, or 0.
+    function t.retained_till(group)
+        local key = 'set:' .. group
+        local s = call('HMGET', key, 'retain', 'closed', 'finished', 'expires')
+        if not s[1] then
+            return 0
+        elseif call('ZCARD', 'set-live:' .. group) > 0 then
+            return math.huge
+        end
+        local till = math.max(s[2] or 0, s[3] or 0) + s[1]
+        if s[2] then
+            return till
+        end
+        -- An open group never ends. It is abandoned once its own expiry has passed, too.
+        return math.max(till, s[4] or now + call('PTTL', key)) > now and math.huge or 0
+    end
+
     local function leased(till)
         return math.min(till, now + LEASE_MS)
     end
 
-    -- Lets the record `key` and these other keys expire at `till`, or at their own time if that is later.
+    -- Lets the record `key` and these other keys expire at `till`, or at their own time if that is later. Returns the
+    -- new expiry, or nil if it has changed nothing.
     local function expire_at(till, key, ...)
         local ttl, noted = call('PTTL', key), call('HGET', key, 'expires')
         local own = tonumber(noted) or now + ttl
@@ -59,22 +78,42 @@ needs = function()
         for _, each in ipairs({key, ...}) do
             call('PEXPIREAT', each, at)
         end
+        return at
     end
 
-    -- Sets the expiry of a completed job to what is needed now, which may be earlier than before.
+    -- A failed job keeps its input as long as its record, so that it can be retried.
+    local function keep_input(id, till)
+        call('PEXPIREAT', 'in:' .. id, till)
+        call('ZADD', 'kept', 'XX', till, id .. '|' .. call('STRLEN', 'in:' .. id))
+        t.set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
+    end
+
+    -- Sets the expiry of an ended job to what is needed now, which may be earlier than before.
     function t.keep_job(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'withheld')
-        if r[1] ~= 'completed' then
+        local r = call('HMGET', 'job:' .. id, 'state', 'withheld', 'group', 'input')
+        if not is_end(r[1]) then
             return
         elseif r[2] then
             t.set(id, r[2], math.max(now + 1, leased(t.result_till(id))))
         end
-        expire_at(t.record_till(id), 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
+        local till = math.max(r[1] == 'completed' and t.record_till(id) or 0, r[3] and t.retained_till(r[3]) or 0)
+        local at = expire_at(till, 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
+        if at and r[1] == 'failed' and r[4] == '1' then
+            keep_input(id, at)
+        end
     end
 
     -- Sets the expiry of a group, but not of its members: tasks.lua does that in steps.
     function t.keep_group(id)
-        expire_at(t.record_till(id), 'set:' .. id, 'set-ends:' .. id)
+        expire_at(math.max(t.record_till(id), t.retained_till(id)), 'set:' .. id, 'set-ends:' .. id,
+                  'set-ends:' .. id .. ':replaced')
+    end
+
+    -- Has tasks.lua review the members of a group that retains them, because the time of its end has changed.
+    function t.review_retained(group)
+        if call('HEXISTS', 'set:' .. group, 'retain') == 1 then
+            call('ZADD', 'work:needed', 'LT', now, group)
+        end
     end
 
     local function review(id, is_needed)

@@ -305,7 +305,7 @@ rare = function()
         if options.after then
             call('HSET', key, 'waits', options.after)
         end
-        if options.callback or options.delay or options.not_before or options.after then
+        if options.callback or options.delay or options.not_before or options.after or options.replaces then
             call('HSET', key, 'ties', 1)
             return '1'
         end

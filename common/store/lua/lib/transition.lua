@@ -338,7 +338,7 @@ local function define(t, name)
             call('SET', 'in:' .. id, packed)
             call('HSET', key, 'waits', others)
         end
-        call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before')
+        call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires')
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then
             call('PERSIST', 'idem:' .. job.idem)
@@ -351,6 +351,17 @@ local function define(t, name)
             groups().revive(id, true)
             tiles().next_round(id)
         end
+    end
+
+    -- Creates a pending job from `b`, as recreate() does. Its message enters the outbox.
+    function t.create_in_outbox(id, b, packed, now)
+        local waits = b.options.after
+        if waits then
+            call('SET', 'in:' .. id, packed)
+        end
+        requeue({id = id, kind = b.kind, ties = t.recreate(id, b)}, now, 'input', waits and 1 or 0)
+        call('SET', 'ob:' .. id, packed)
+        rare().outbox_add(id, now)
     end
 
     -- Makes a tile pending. A tile that has ended starts anew, with only its fence; a live one stays counted.
@@ -415,6 +426,7 @@ local function define(t, name)
                 call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
                 call('ZREM', 'listed:' .. job.kind, id)
                 if job.ties then
+                    call('HDEL', key, 'expires')
                     groups().revive(id)
                 end
             end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched find groups links needs rare transition
+-- uses: fetched find groups links needs rare replace transition
 -- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
 -- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
 -- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
@@ -13,8 +13,8 @@
 --   look          checks jobs that wait for others, and publishes those that may start
 --   expire        fails jobs whose deadline has passed, unless claim.lua is first
 --
--- Each call also renews or releases some records that are kept for other jobs (needs.lua). While more of those are due
--- and there is no task, the id in the answer is `needed`.
+-- Each call also renews or releases some records that are kept for other jobs or by their group (needs.lua). While more
+-- of those are due and there is no task, the id in the answer is `needed`.
 local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 500, 100, 100, 100, 1000
 local CHECK_STEP, NEEDED_STEP = 50, 100
@@ -100,12 +100,12 @@ end
 -- ---- bulk operations ----
 
 -- The verbs of bulk operations. Each returns true if it was (or would be) applied to the job, false if the job refuses
--- it, and nil if it does not concern the job. parent: the id of a tile's parent.
+-- it, and nil if it does not concern the job. parent: the id of a tile's parent. change: for replace.lua.
 local FORGOTTEN_MS = 120000
 local verbs = {}
 
 function verbs.retry(job, parent, is_dry)
-    if job.state ~= 'failed' or parent then
+    if job.state ~= 'failed' or parent or call('HEXISTS', 'job:' .. job.id, 'replaced-by') == 1 then
         return nil
     elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
@@ -114,6 +114,10 @@ function verbs.retry(job, parent, is_dry)
         publish('millrace:outbox', '')
     end
     return true
+end
+
+function verbs.replace(job, _, is_dry, change)
+    return replace(job, change, is_dry, ARGV[2])
 end
 
 function verbs.cancel(job, parent, is_dry)
@@ -172,11 +176,14 @@ function steps.act(_, subject)
     if not a[1] then
         return false -- the operation has expired
     end
-    local page = find(cjson.decode(a[2]), BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
+    local filter = cjson.decode(a[2])
+    local change = filter.change
+    filter.change = nil
+    local page = find(filter, BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)
-        local done = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1')
+        local done = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1', change)
         if done ~= nil then
             counts[done] = counts[done] + 1
         end
@@ -225,11 +232,12 @@ local function review_job(id)
     end
 end
 
--- Reviews the next ended members. Starts over when their results are needed until another time, and after RENEW_MS.
+-- Reviews the next ended members. Starts over when they are to be kept until another time, and after RENEW_MS.
 -- Returns whether it has reached the last member.
 local function review_members(group)
-    local key, till = 'work:needed:' .. group, tostring(needs().till('result-' .. group))
-    if call('HEXISTS', 'set:' .. group, 'members-kept') == 0 then
+    local key, s = 'work:needed:' .. group, call('HMGET', 'set:' .. group, 'members-kept', 'retain')
+    local till = needs().till('result-' .. group) .. (s[2] and ' ' .. needs().retained_till(group) or '')
+    if not s[1] and not s[2] then
         return true
     elseif call('HGET', key, 'till') ~= till then
         call('HSET', key, 'till', till, 'at', '0')
@@ -251,7 +259,7 @@ local function review(id)
         return call('ZADD', 'work:needed', now, id) -- after the others that are due
     end
     needs().keep_group(id)
-    if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 then
+    if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 and needs().retained_till(id) <= now then
         call('ZREM', 'work:needed', id)
         call('DEL', 'work:needed:' .. id)
         call('HDEL', 'set:' .. id, 'members-kept')
@@ -314,7 +322,7 @@ local function members_of(group)
         ends = call('XRANGE', 'set-ends:' .. group, from, '+', 'COUNT', JOINED_JOBS)
         for _, entry in ipairs(ends) do
             local id = entry[2][2]
-            if not created[id] then -- a retried member has several ends
+            if not created[id] and not groups().is_replaced(group, id) then -- a retried member has several ends
                 created[id] = tonumber(call('ZSCORE', 'jobs', id) or 0)
                 members[#members + 1] = id
             end
