@@ -1,7 +1,7 @@
 # The command-line client. map/core needs no gateway, so it is a library that the unit tests link too.
-set(core target plan nameset names choice walk journal state batch record halt joblog progress html timeline)
+set(core target plan nameset names choice walk journal state batch record halt joblog html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
-add_library(map_core STATIC query.c replace.c ${core})
+add_library(map_core STATIC progress.c query.c replace.c ${core})
 target_link_libraries(map_core PUBLIC ground PkgConfig::jansson)
 # Likewise the parts of `millrace place` that need no kubectl.
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c
@@ -10,10 +10,13 @@ target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 # Likewise the packer behind --with.
 add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
-file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c verbs/*.c map/run/*.c)
+# Likewise how `millrace sweep` turns its arguments into command lines.
+add_library(sweep_core STATIC scratch.c sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)
+target_link_libraries(sweep_core PUBLIC ground)
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} map/map.c place/place.c
-    place/kubectl.c program/send.c)
-target_link_libraries(millrace PRIVATE map_core place_core pack_core ground sha256 PkgConfig::libcurl)
+    place/kubectl.c program/send.c sweep/sweep.c)
+target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

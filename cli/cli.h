@@ -14,6 +14,7 @@
 
 #include "cli/messages.h"
 
+struct buf;
 struct http;
 struct cli;
 
@@ -100,6 +101,7 @@ struct cli {
     struct line  line;
     struct http *http; /* NULL for verbs that are offline */
     bool         is_json;
+    struct buf  *no_job; /* if set, the 404 of a call about a job is put here and not reported: the id may be a group's */
 };
 
 /* help.c */

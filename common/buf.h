@@ -48,4 +48,7 @@ void *xrealloc(void *p, size_t bytes);
 char *xstrdup(const char *text);
 void *xmemdup(const void *p, size_t bytes);
 
+/* Frees a list that ends with NULL, and its strings. Accepts NULL. */
+void strings_free(char **list);
+
 #endif

@@ -12,7 +12,7 @@ files_of(matrix_spec matrix/spec
     origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill quote quote_shell quote_code sent multipart language)
+files_of(command_spec command/spec spec list entry fill sent multipart language)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/warm.py)
 file(READ command/run/warm.py warm_python HEX)

@@ -9,16 +9,25 @@
 
 #define POLL_US 500000
 
-static void print_counts(const json_t *operation, const char *done)
+static const char *refusal_of(const char *act)
+{
+    if (!strcmp(act, "replace"))
+        return "the fleet keeps the input only of failed jobs, other jobs wait for them, or another key sent them";
+    return strcmp(act, "forget") ? "their input is no longer kept" : "other jobs or schedules still need them";
+}
+
+void bulk_print(const struct cli *cli, const json_t *operation, const char *done)
 {
     long long jobs = count_of(operation, "jobs"), refused = count_of(operation, "refused");
     bool      is_dry = json_is_true(json_object_get(operation, "dry_run"));
 
+    if (cli->is_json) {
+        print_json(operation);
+        return;
+    }
     printf("%lld job%s%s %s\n", jobs, jobs == 1 ? "" : "s", is_dry ? " would be" : "", done);
     if (refused)
-        printf("%lld could not be: %s\n", refused,
-               strcmp(text_of(operation, "act"), "forget") ? "their input is no longer kept"
-                                                           : "other jobs or schedules still need them");
+        printf("%lld could not be: %s\n", refused, refusal_of(text_of(operation, "act")));
 }
 
 /* Polls an operation that the gateways continue in the background. Replaces *operation with its final state. */
@@ -37,29 +46,31 @@ static enum outcome wait_for_end(struct cli *cli, json_t **operation)
     return o;
 }
 
-static enum outcome run_operation(struct cli *cli, const struct bulk *what, struct buf *path)
+enum outcome bulk_call(struct cli *cli, const char *method, struct buf *path, json_t **operation)
 {
     struct transfer t;
-    json_t         *operation;
     enum outcome    o;
 
     if (line_has(&cli->line, BULK_DRY_RUN))
         query_put(path, "dry_run", "1");
-    transfer_init(&t, what->method, "%.*s", (int)path->len, path->data);
-    o = call_json(cli, &t, &operation);
-    if (!o)
-        o = wait_for_end(cli, &operation);
+    transfer_init(&t, method, "%.*s", (int)path->len, path->data);
+    o = call_json(cli, &t, operation);
+    return o ? o : wait_for_end(cli, operation);
+}
+
+static enum outcome run_operation(struct cli *cli, const struct bulk *what, struct buf *path)
+{
+    json_t      *operation;
+    enum outcome o = bulk_call(cli, what->method, path, &operation);
+
     if (o)
         return o;
-    if (cli->is_json)
-        print_json(operation);
-    else
-        print_counts(operation, what->done);
+    bulk_print(cli, operation, what->done);
     json_decref(operation);
     return EXIT_OK;
 }
 
-enum outcome bulk_run(struct cli *cli, const struct bulk *what, enum outcome (*each)(struct cli *cli, const char *id))
+enum outcome bulk_run(struct cli *cli, const struct bulk *what, job_fn *each, group_fn *each_group)
 {
     struct buf   path = {0};
     int          conditions;
@@ -75,7 +86,7 @@ enum outcome bulk_run(struct cli *cli, const struct bulk *what, enum outcome (*e
         o = give_up(EXIT_USAGE, "say which jobs: %sby options such as --state or --kind",
                     each ? "by their ids, or " : "");
     else
-        o = for_each_operand(cli, 0, each);
+        o = for_each_id(cli, each, each_group);
     buf_free(&path);
     return o;
 }

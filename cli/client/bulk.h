@@ -4,6 +4,7 @@
 #define MILLRACE_CLI_BULK_H
 
 #include "cli/client/filter.h"
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 
 enum { BULK_DRY_RUN = FILTER_COUNT };
@@ -14,7 +15,11 @@ struct bulk {
     const char *done; /* for the report, such as "retried" */
 };
 
-/* With filter options, runs the bulk operation. With ids, calls each for every id (NULL: the verb accepts no ids). */
-enum outcome bulk_run(struct cli *cli, const struct bulk *what, enum outcome (*each)(struct cli *cli, const char *id));
+/* With filter options, runs the bulk operation. With ids, does for_each_id (each NULL: the verb accepts no ids). */
+enum outcome bulk_run(struct cli *cli, const struct bulk *what, job_fn *each, group_fn *each_group);
+
+/* Runs the operation of path, which has its filter, to its end. *operation is owned; NULL after an error. */
+enum outcome bulk_call(struct cli *cli, const char *method, struct buf *path, json_t **operation);
+void         bulk_print(const struct cli *cli, const json_t *operation, const char *done);
 
 #endif

@@ -25,7 +25,7 @@ enum {
     [FILTER_STATE] = {"state", 's', OPTION_TEXT, "STATE", "only jobs in this state", 0, 0, \
                       "pending in-progress retrying completed failed cancelled"}, \
     [FILTER_KIND] = {"kind", 'k', OPTION_TEXT, "KIND", "only jobs of this kind", 0, 0, NULL}, \
-    [FILTER_GROUP] = {"group", 'g', OPTION_TEXT, "ID", "only members of this group", 0, 0, NULL}, \
+    [FILTER_GROUP] = {"group", 'g', OPTION_TEXT, "GROUP", "only members of this group: its name or id", 0, 0, NULL}, \
     [FILTER_LABEL] = {"label", 0, OPTION_TEXT, "TEXT", "only jobs with this label", 0, 0, NULL}, \
     [FILTER_SENDER] = {"sender", 0, OPTION_TEXT, "NAME", "only jobs sent with the key of this name", 0, 0, NULL}, \
     [FILTER_CODE] = {"code", 0, OPTION_TEXT, "CODE", "only jobs whose error has this code", 0, 0, NULL}, \

@@ -23,6 +23,7 @@
 void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key)
 {
     *b = (struct job_batch){.cli = cli, .number = 1, .limit = JOBS_MAX};
+    b->patience_ms = line_count(&cli->line, OPTION_PATIENCE, 10) * 1000;
     job_id_new(b->own_key);
     b->key = key ? key : b->own_key;
     if (group) {
@@ -73,6 +74,9 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
                  text_of(error, "code"), text_of(error, "detail"));
     if (error && b->worst < EXIT_REFUSED)
         b->worst = EXIT_REFUSED;
+    b->accepted += !error;
+    if (b->is_quiet)
+        return;
     if (b->cli->is_json)
         print_json(answer);
     else if (!error)
@@ -127,7 +131,7 @@ static enum outcome show_all(struct job_batch *b, const struct buf *answers, int
 /* Sends the lines, and retries after a 5xx until --patience runs out. */
 static enum outcome send_all(struct job_batch *b, const char *lines, size_t len, struct transfer *t)
 {
-    int64_t until = mono_ms() + line_count(&b->cli->line, OPTION_PATIENCE, 10) * 1000, pause = PAUSE_MS;
+    int64_t until = mono_ms() + b->patience_ms, pause = PAUSE_MS;
 
     for (;; pause = pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS) {
         transfer_init(t, "POST", "%s%" PRId64, b->path.data, b->number);
@@ -170,7 +174,7 @@ static const char *skip_lines(const char *at, int count)
     return at;
 }
 
-static enum outcome flush(struct job_batch *b)
+enum outcome job_batch_flush(struct job_batch *b)
 {
     const char  *at = b->lines.data;
     enum outcome o = EXIT_OK;
@@ -190,12 +194,12 @@ enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len)
 {
     buf_append(&b->lines, line, len);
     buf_text(&b->lines, "\n");
-    return ++b->count < JOBS_MAX && b->lines.len < BYTES_MAX ? EXIT_OK : flush(b);
+    return ++b->count < JOBS_MAX && b->lines.len < BYTES_MAX ? EXIT_OK : job_batch_flush(b);
 }
 
 enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to)
 {
-    enum outcome o = flush(b);
+    enum outcome o = job_batch_flush(b);
 
     for (int done = 0; from <= to && !o; from += done) {
         int64_t    last = to - from < b->limit ? to : from + b->limit - 1;
@@ -212,7 +216,7 @@ enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, in
 enum outcome job_batch_end(struct job_batch *b)
 {
     if (b->worst <= EXIT_REFUSED)
-        flush(b);
+        job_batch_flush(b);
     buf_free(&b->path);
     buf_free(&b->lines);
     return b->worst;
@@ -224,4 +228,22 @@ bool job_batch_range(const char *text, int64_t *from, int64_t *to)
         return true;
     complain("'%.60s' is not a range such as 1-1000; the largest number is %d", text, ARRAY_MAX);
     return false;
+}
+
+bool job_batch_put_param(json_t *params, const char *text)
+{
+    const char *equals = strchr(text, '=');
+    char       *name = equals && equals > text ? xmemdup(text, (size_t)(equals - text)) : NULL;
+    json_t     *old = name ? json_object_get(params, name) : NULL, *value = json_string(equals ? equals + 1 : "");
+    bool        is_param = name && value;
+
+    if (!is_param)
+        complain("'%.60s' is no parameter; one is NAME=VALUE, in UTF-8", text);
+    else if (json_is_array(old))
+        json_array_append(old, value);
+    else
+        json_object_set_new(params, name, old ? json_pack("[O, O]", old, value) : json_incref(value));
+    json_decref(value);
+    free(name);
+    return is_param;
 }

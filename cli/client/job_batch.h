@@ -22,6 +22,9 @@ struct job_batch {
     int          count;  /* jobs in lines */
     int64_t      number; /* of the first job in lines */
     int          limit;  /* jobs in the next request; shrinks after a 429 */
+    int64_t      accepted;    /* jobs so far */
+    int64_t      patience_ms; /* for a 5xx; by default that of --patience */
+    bool         is_quiet;    /* prints no ids */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };
@@ -33,8 +36,15 @@ void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, con
 enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len); /* without a newline */
 enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to);
 
+/* Sends the jobs that were added so far. */
+enum outcome job_batch_flush(struct job_batch *b);
+
 /* Sends the remaining jobs. Returns the worst outcome of all requests. */
 enum outcome job_batch_end(struct job_batch *b);
+
+/* Adds "NAME=VALUE" to the params of a line; a name that is given again becomes a list. Prints an error and returns
+ * false if it is malformed. */
+bool job_batch_put_param(json_t *params, const char *text);
 
 /* Parses "A-B". Prints an error and returns false if it is malformed. */
 bool job_batch_range(const char *text, int64_t *from, int64_t *to);

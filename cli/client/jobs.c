@@ -25,6 +25,14 @@ int64_t count_of(const json_t *doc, const char *name) { return json_integer_valu
 
 /* ---- calls -------------------------------------------------------------------- */
 
+static void report_job_error(struct cli *cli, const struct transfer *t, const char *id)
+{
+    if (cli->no_job && t->status == 404)
+        buf_printf(cli->no_job, "%s (job %s)", t->reason, id);
+    else
+        complain("%s (job %s)", t->reason, id);
+}
+
 /* What has become of t, which is freed. id: the job that it was about, for the complaint; NULL: none. */
 static enum outcome read_json(struct cli *cli, struct transfer *t, const char *id, json_t **out)
 {
@@ -32,7 +40,7 @@ static enum outcome read_json(struct cli *cli, struct transfer *t, const char *i
 
     *out = o == EXIT_OK ? json_loadb(t->answer.data, t->answer.len, 0, NULL) : NULL;
     if (o != EXIT_OK && id && o != EXIT_INTERRUPTED)
-        complain("%s (job %s)", t->reason, id);
+        report_job_error(cli, t, id);
     else if (o != EXIT_OK)
         complain("%s", t->reason);
     else if (!json_is_object(*out))
@@ -169,14 +177,14 @@ enum outcome job_result(struct cli *cli, const char *id, const char *accept, con
     t.accept = accept;
     o = fetch_into(cli->http, &t, file);
     if (o == EXIT_REFUSED || o == EXIT_AWAY)
-        complain("%s (job %s)", t.reason, id);
+        report_job_error(cli, &t, id);
     else if (o)
         complain("%s", t.reason);
     transfer_free(&t);
     return o;
 }
 
-enum outcome for_each_operand(struct cli *cli, int first, enum outcome (*each)(struct cli *cli, const char *id))
+enum outcome for_each_operand(struct cli *cli, int first, job_fn *each)
 {
     enum outcome worst = EXIT_OK;
 

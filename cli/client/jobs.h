@@ -40,9 +40,11 @@ const char *accept_of(const char *file);
  */
 enum outcome job_result(struct cli *cli, const char *id, const char *accept, const char *file);
 
+typedef enum outcome job_fn(struct cli *cli, const char *id);
+
 /* For verbs that do one thing to each job: calls each for every operand, goes on after one that fails, and returns
  * the worst outcome. An interrupt ends it, and an output that nobody reads any more. */
-enum outcome for_each_operand(struct cli *cli, int first, enum outcome (*each)(struct cli *cli, const char *id));
+enum outcome for_each_operand(struct cli *cli, int first, job_fn *each);
 
 /* ---- showing ---------------------------------------------------------------- */
 

@@ -44,6 +44,15 @@ static enum outcome upload(struct cli *cli, const struct buf *tar)
     return o;
 }
 
+const char **program_files_given(const struct line *line, int option)
+{
+    const char **with = xcalloc((size_t)line->given_count + 1, sizeof *with);
+
+    for (int at = 0, count = 0; (with[count] = line_next(line, option, &at));)
+        count++;
+    return with;
+}
+
 enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES])
 {
     struct buf     tar = {0}, notice = {0};

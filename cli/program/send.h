@@ -16,6 +16,9 @@ struct sent_program {
     bool               is_dry;      /* upload nothing */
 };
 
+/* Returns the values of the option --with, and NULL after them. The list is owned, its texts are borrowed. */
+const char **program_files_given(const struct line *line, int option);
+
 /* Uploads the files (at least one) unless the fleet has them, and sets the program's id. Prints any error. */
 enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES]);
 

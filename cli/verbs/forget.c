@@ -5,7 +5,7 @@
 static const struct option options[] = {BULK_ROWS, {0}};
 static const struct bulk   all = {"POST", "/jobs/forget", "deleted"};
 
-static enum outcome run(struct cli *cli) { return bulk_run(cli, &all, NULL); }
+static enum outcome run(struct cli *cli) { return bulk_run(cli, &all, NULL, NULL); }
 
 const struct verb verb_forget = {
     .name = "forget",

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 #include "common/base64.h"
 #include "common/text.h"
@@ -154,13 +155,13 @@ static enum outcome read_output(struct reading *r, const char *id, bool is_follo
     }
 }
 
-static enum outcome run(struct cli *cli)
+static enum outcome show_job(struct cli *cli, const char *id)
 {
     const struct line *line = &cli->line;
     struct reading     r = {.cli = cli,
                             .wanted = line_count(line, ATTEMPT_OPTION, 0),
                             .is_raw = line_has(line, RAW_OPTION) || !isatty(STDOUT_FILENO)};
-    enum outcome       o = read_output(&r, line->operands[0], line_has(line, FOLLOW_OPTION));
+    enum outcome       o = read_output(&r, id, line_has(line, FOLLOW_OPTION));
 
     show(&r, true);
     if (r.is_mid_line)
@@ -169,13 +170,35 @@ static enum outcome run(struct cli *cli)
     return o;
 }
 
+/* A group has too many outputs to show them all. The one that somebody looks for is that of a failure. */
+static enum outcome show_group(struct cli *cli, const json_t *group)
+{
+    const json_t *jobs = json_object_get(group, "jobs");
+    const char   *state = count_of(jobs, "failed") ? "failed" : count_of(jobs, "in-progress") ? "in-progress" : "";
+    json_t       *job;
+    enum outcome  o = group_newest_job(cli, group, state, &job);
+
+    if (!o && !job)
+        o = give_up(EXIT_REFUSED, "%s has no job whose output could be shown", group_title(group));
+    if (!o) {
+        complain("job %s, %s%s%s; `millrace ls --group %s` lists the others", text_of(job, "id"), text_of(job, "state"),
+                 *text_of(job, "label") ? ", " : "", text_of(job, "label"), group_title(group));
+        o = show_job(cli, text_of(job, "id"));
+    }
+    json_decref(job);
+    return o;
+}
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, show_job, show_group); }
+
 const struct verb verb_logs = {
     .name = "logs",
     .operands = "ID",
     .summary = "Show what the program of a job prints",
     .text = "Shows the standard output and standard error of a command, while it runs or afterwards. On a terminal,\n"
             "control characters appear as \"?\". New attempts and gaps are reported on standard error. The exit\n"
-            "status tells whether the output could be read, not how the job ended.\n",
+            "status tells whether the output could be read, not how the job ended.\n"
+            "For the name or id of a group, it shows one job: a failed one, else a running one, else the last.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

@@ -3,7 +3,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
+#include "cli/results/collect.h"
 
 enum { OUTPUT_OPTION, ACCEPT_OPTION, WAIT_OPTION };
 
@@ -17,10 +19,10 @@ static const struct option options[] = {
     {0},
 };
 
-static enum outcome run(struct cli *cli)
+static enum outcome fetch(struct cli *cli, const char *id)
 {
     const struct line *line = &cli->line;
-    const char        *id = line->operands[0], *file = line_text(line, OUTPUT_OPTION, NULL);
+    const char        *file = line_text(line, OUTPUT_OPTION, NULL);
     const char        *form = file ? accept_of(file) : NULL;
     json_t            *record = NULL;
     enum outcome       o = line_has(line, WAIT_OPTION) ? job_complete(cli, id, &record) : EXIT_OK;
@@ -31,13 +33,23 @@ static enum outcome run(struct cli *cli)
     return o ? o : job_result(cli, id, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL);
 }
 
+static enum outcome fetch_group(struct cli *cli, const json_t *group)
+{
+    if (line_has(&cli->line, OUTPUT_OPTION) || line_has(&cli->line, ACCEPT_OPTION))
+        return give_up(EXIT_USAGE, "%s is a group; `millrace results` writes its results into files", group_title(group));
+    return collect_results(cli, group, &(struct output_options){0}, line_has(&cli->line, WAIT_OPTION));
+}
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, fetch, fetch_group); }
+
 const struct verb verb_result = {
     .name = "result",
     .operands = "ID",
     .summary = "Fetch the result of a job",
     .text =
         "It goes to stdout, or with -o into a file, which appears under its name when it is whole. A download that\n"
-        "breaks off goes on where it was. A job that has not completed is refused (3), or with -w waited for.\n",
+        "breaks off goes on where it was. A job that has not completed is refused (3), or with -w waited for.\n"
+        "For the name or id of a group, it prints what `millrace results` does.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

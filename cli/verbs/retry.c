@@ -1,20 +1,148 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* retry.c - millrace retry ID..., or with options: failed jobs once more, with the input they had. */
+/* retry.c - millrace retry: runs failed jobs again, or with --with replaces what has not completed. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "cli/client/bulk.h"
+#include "cli/program/send.h"
+#include "cli/query.h"
 
-static const struct option options[] = {BULK_ROWS, {0}};
-static const struct bulk   all = {"POST", "/jobs/retry", "retried"};
+enum { WITH = BULK_DRY_RUN + 1 };
 
-static enum outcome retry(struct cli *cli, const char *id) { return job_change(cli, "POST", id, "/retry"); }
+static const struct option options[] = {
+    BULK_ROWS,
+    [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder of the new program; may be repeated", 0, 0, NULL},
+    {0},
+};
 
-static enum outcome run(struct cli *cli) { return bulk_run(cli, &all, retry); }
+/* Finds the program of a failed job among those that the conditions select: "" if it has none, NULL if there is no such
+ * `run` job. The result is owned. */
+static enum outcome find_old_program(struct cli *cli, const struct buf *conditions, char **program)
+{
+    struct buf   query = {0};
+    json_t      *job;
+    enum outcome o;
+
+    buf_printf(&query, "%.*s%s", (int)conditions->len, conditions->data,
+               line_has(&cli->line, FILTER_STATE) ? "" : "&state=failed");
+    o = job_find(cli, query.data, &job);
+    *program = strcmp(text_of(job, "kind"), "run") ? NULL : xstrdup(text_of(json_object_get(job, "params"), "program"));
+    json_decref(job);
+    buf_free(&query);
+    return o;
+}
+
+static enum outcome send_files(struct cli *cli, char id[SHA256_HEX_BYTES])
+{
+    const char **with = program_files_given(&cli->line, WITH);
+    enum outcome o = program_send_files(cli, &(struct sent_program){.with = with}, id);
+
+    free(with);
+    return o;
+}
+
+/* Says which program the jobs now have. old: as from find_old_program. */
+static void report(const struct cli *cli, const json_t *operation, const char *old, const char *program)
+{
+    char done[80];
+
+    snprintf(done, sizeof done, "restarted with the new program %.12s", program);
+    bulk_print(cli, operation, *program && (!old || strcmp(old, program) != 0) ? done : "retried");
+    if (!old || !count_of(operation, "jobs"))
+        return;
+    if (!*program && *old)
+        complain("they run the files that were sent with them; add --with to send changed ones");
+    else if (*program && !strcmp(old, program))
+        complain("the files of --with have not changed since the jobs were sent");
+}
+
+/* name: of a further condition, `group` or `job`; or NULL. */
+static enum outcome retry_all(struct cli *cli, const char *name, const char *value)
+{
+    struct buf   conditions = {0}, path = {0};
+    char         program[SHA256_HEX_BYTES] = "", *old = NULL;
+    json_t      *operation = NULL;
+    enum outcome o = line_has(&cli->line, WITH) ? send_files(cli, program) : EXIT_OK;
+
+    filter_put(&cli->line, &conditions);
+    if (name)
+        query_put(&conditions, name, value);
+    if (!o)
+        o = find_old_program(cli, &conditions, &old);
+    buf_printf(&path, "/jobs/retry%.*s%s%s", (int)conditions.len, conditions.data, *program ? "&program=" : "", program);
+    if (!o)
+        o = bulk_call(cli, "POST", &path, &operation);
+    if (!o)
+        report(cli, operation, old, program);
+    if (!o && *program && count_of(operation, "refused"))
+        o = EXIT_REFUSED;
+    json_decref(operation);
+    free(old);
+    buf_free(&conditions);
+    buf_free(&path);
+    return o;
+}
+
+static enum outcome retry_group(struct cli *cli, const json_t *group)
+{
+    enum outcome o = retry_all(cli, "group", text_of(group, "id"));
+
+    if (!o && count_of(group, "raised"))
+        complain("calls that raised an exception are not retried here; use rerun() of Executor().attach() in Python");
+    if (!o && !line_has(&cli->line, WITH) && count_of(json_object_get(group, "jobs"), "cancelled"))
+        complain("cancelled jobs run again only with --with");
+    return o;
+}
+
+static bool has_filter(const struct line *line)
+{
+    for (int i = 0; i < FILTER_COUNT; i++)
+        if (line_has(line, i))
+            return true;
+    return false;
+}
+
+static enum outcome retry_job(struct cli *cli, const char *id)
+{
+    const struct line *line = &cli->line;
+    json_t            *job;
+    enum outcome       o;
+
+    if (!line_has(line, WITH) && !has_filter(line) && !line_has(line, BULK_DRY_RUN))
+        return job_change(cli, "POST", id, "/retry");
+    o = job_call(cli, "GET", id, "", &job);
+    if (!o && (has_filter(line) || !line_has(line, WITH)))
+        o = give_up(EXIT_USAGE, "give job ids or filter options, not both");
+    else if (!o && (strcmp(text_of(job, "kind"), "run") != 0 || !strcmp(text_of(job, "state"), "completed")))
+        o = give_up(EXIT_REFUSED, "--with is for a job of the kind run that has not completed (job %s)", id);
+    else if (!o && *text_of(job, "replaced_by"))
+        o = give_up(EXIT_REFUSED, "job %s was replaced by %s; retry that one", id, text_of(job, "replaced_by"));
+    json_decref(job);
+    return o ? o : retry_all(cli, "job", id);
+}
+
+static enum outcome run(struct cli *cli)
+{
+    if (cli->line.operand_count && line_has(&cli->line, FILTER_GROUP))
+        return give_up(EXIT_USAGE, "give ids and names or --group, not both");
+    if (cli->line.operand_count)
+        return for_each_id(cli, retry_job, retry_group);
+    if (!has_filter(&cli->line))
+        return give_up(EXIT_USAGE, "say which jobs: by their ids, by the name of their group, or by options such as "
+                                   "--state or --kind");
+    return retry_all(cli, NULL, NULL);
+}
 
 const struct verb verb_retry = {
     .name = "retry",
     .operands = "[ID...]",
-    .summary = "Run failed jobs again with their original input",
-    .text = "A job that has not failed is refused (3), as is one whose input is no longer kept. With options all\n"
-            "failed jobs that fit are retried.\n",
+    .summary = "Run failed jobs again, or with a changed program",
+    .text = "A job that has not failed is refused (3), as is one whose input is no longer kept. With options, or the\n"
+            "name or id of a group, all failed jobs that fit are retried.\n"
+            "\n"
+            "With --with, new jobs with these files replace all that have not completed: failed, cancelled, waiting\n"
+            "and running ones. Add --state failed to leave the others alone. Name all files again, not only the\n"
+            "changed ones: millrace retry fits --with .\n",
     .options = options,
     .operands_max = -1,
     .completes = OPERAND_JOB,

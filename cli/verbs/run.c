@@ -24,14 +24,11 @@ static const struct option options[] = {
 static enum outcome make_path(struct cli *cli, struct buf *path)
 {
     const struct line  *line = &cli->line;
-    const char        **with = xcalloc((size_t)line->given_count + 1, sizeof *with), *value;
+    const char        **with = program_files_given(line, WITH), *value;
     struct sent_program program = {
         .with = with, .environment = line_text(line, ENVIRONMENT, NULL), .arguments = line->program};
     enum outcome o;
-    size_t       count = 0;
 
-    for (int at = 0; (value = line_next(line, WITH, &at));)
-        with[count++] = value;
     buf_text(path, "/jobs/");
     o = program_send(cli, &program, path);
     for (int at = 0; !o && (value = line_next(line, PARAM, &at));)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* status.c - millrace status ID...: how jobs are at this moment. */
+/* status.c - millrace status ID...: how jobs and groups are at this moment. */
+#include "cli/client/group_status.h"
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 
 static enum outcome show(struct cli *cli, const char *id)
@@ -20,13 +22,14 @@ static enum outcome show(struct cli *cli, const char *id)
     return EXIT_OK;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_operand(cli, 0, show); }
+static enum outcome run(struct cli *cli) { return for_each_id(cli, show, group_show); }
 
 const struct verb verb_status = {
     .name = "status",
     .operands = "ID...",
-    .summary = "Show the records of jobs",
-    .text = "The exit status says whether the jobs could be asked for, not how they are.\n",
+    .summary = "Show the records of jobs, or how far groups are",
+    .text = "An ID may also be the name or id of a group, such as a sweep. Its failed jobs are counted by cause.\n"
+            "The exit status says whether the jobs could be asked for, not how they are.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

@@ -59,26 +59,12 @@ static bool make_path(const struct line *line, struct buf *path)
 
 /* ---- many ---------------------------------------------------------------------- */
 
-/* NAME=VALUE of each operand; one that is given again becomes a list. False after a complaint. */
+/* False after a complaint. */
 static bool put_params(const struct line *line, json_t *params)
 {
-    for (int i = 1; i < line->operand_count; i++) {
-        const char *text = line->operands[i], *equals = strchr(text, '=');
-        char       *name = equals && equals > text ? xmemdup(text, (size_t)(equals - text)) : NULL;
-        json_t     *old = name ? json_object_get(params, name) : NULL, *value = json_string(equals ? equals + 1 : "");
-
-        if (!name || !value) {
-            json_decref(value);
-            free(name);
-            complain("'%.60s' is no parameter; one is NAME=VALUE, in UTF-8", text);
+    for (int i = 1; i < line->operand_count; i++)
+        if (!job_batch_put_param(params, line->operands[i]))
             return false;
-        }
-        if (json_is_array(old))
-            json_array_append_new(old, value);
-        else
-            json_object_set_new(params, name, old ? json_pack("[O, o]", old, value) : value);
-        free(name);
-    }
     return true;
 }
 
@@ -313,14 +299,11 @@ static char *pair_of(const char *name, const char *value)
 /* id: "" if it has no files. */
 static enum outcome send_files(struct cli *cli, char id[SHA256_HEX_BYTES])
 {
-    const char **with = xcalloc((size_t)cli->line.given_count + 1, sizeof *with), *value;
-    size_t       count = 0;
+    const char **with = program_files_given(&cli->line, WITH_OPTION);
     enum outcome o;
 
-    for (int at = 0; (value = line_next(&cli->line, WITH_OPTION, &at));)
-        with[count++] = value;
     *id = 0;
-    o = count ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+    o = *with ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
     free(with);
     return o;
 }

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* wait.c - millrace wait ID...: until jobs have ended. */
+/* wait.c - millrace wait ID...: until jobs and groups have ended. */
+#include "cli/client/group_status.h"
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 
 static enum outcome await(struct cli *cli, const char *id)
@@ -15,14 +17,30 @@ static enum outcome await(struct cli *cli, const char *id)
     return o;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_operand(cli, 0, await); }
+static enum outcome await_group(struct cli *cli, const json_t *group)
+{
+    struct group_watch watch;
+    enum outcome       o;
+
+    group_watch_init(&watch, cli, group);
+    o = group_wait(&watch);
+    if (!o)
+        o = group_show(cli, watch.group);
+    if (!o && !group_has_succeeded(watch.group))
+        o = EXIT_JOB;
+    group_watch_fini(&watch);
+    return o;
+}
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, await, await_group); }
 
 const struct verb verb_wait = {
     .name = "wait",
     .operands = "ID...",
-    .summary = "Wait until jobs have ended",
-    .text = "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. The exit\n"
-            "status is 0 only if all of them completed.\n",
+    .summary = "Wait until jobs or groups have ended",
+    .text = "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. For the name\n"
+            "or id of a group it prints what `millrace status` does. The exit status is 0 only if all jobs completed,\n"
+            "and no Python call of a group raised an exception.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

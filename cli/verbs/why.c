@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.c - millrace why ID...: what jobs wait for, or how they ended, in one sentence each. */
+#include "cli/client/group_status.h"
+#include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 
 static enum outcome show(struct cli *cli, const char *id)
@@ -23,13 +25,14 @@ static enum outcome show(struct cli *cli, const char *id)
     return EXIT_OK;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_operand(cli, 0, show); }
+static enum outcome run(struct cli *cli) { return for_each_id(cli, show, group_show); }
 
 const struct verb verb_why = {
     .name = "why",
     .operands = "ID...",
     .summary = "Explain what jobs wait for, or how they ended",
-    .text = "For a queued job, shows how many jobs are ahead of it and when it should start.\n",
+    .text = "For a queued job, shows how many jobs are ahead of it and when it should start. For a group,\n"
+            "shows the same as `millrace status`.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "kinds/command/spec/quote.h"
+#include "common/sys/quote.h"
 
 #define WORDS_MAX 16
 

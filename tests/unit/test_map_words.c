@@ -4,7 +4,7 @@
 
 #include "cli/map/core/halt.h"
 #include "cli/map/core/html.h"
-#include "cli/map/core/progress.h"
+#include "cli/progress.h"
 #include "cli/map/core/record.h"
 #include "cli/map/core/timeline.h"
 #include "tests/unit/check.h"

@@ -18,7 +18,7 @@
 #include "cli/client/http.h"
 #include "cli/map/core/halt.h"
 #include "cli/map/core/plan.h"
-#include "cli/map/core/progress.h"
+#include "cli/progress.h"
 #include "cli/map/core/state.h"
 
 struct run_config {

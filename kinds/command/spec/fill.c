@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "kinds/command/spec/quote.h"
+#include "common/sys/quote.h"
 #include "kinds/command/spec/rows.h"
 
 #define SHOWN_MAX 60 /* bytes of a refused value that the detail repeats */
@@ -184,11 +184,4 @@ char **command_argv(const struct command *c, const struct args *args, const stru
 
     (void)fill_all(c, args, places, &argv); /* command_choose has tried the name */
     return argv;
-}
-
-void strings_free(char **list)
-{
-    for (char **s = list; s && *s; s++)
-        free(*s);
-    free(list);
 }

@@ -46,7 +46,4 @@ const char *command_input_name(const struct args *args);
 /* The arguments for args that were chosen so, NULL behind the last. Owned: strings_free. */
 char **command_argv(const struct command *c, const struct args *args, const struct places *places);
 
-/* Frees a list with NULL behind its last string; accepts NULL. */
-void strings_free(char **list);
-
 #endif

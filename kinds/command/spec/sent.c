@@ -12,14 +12,14 @@
 #include "common/job/job.h"
 #include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
-#include "kinds/command/spec/quote.h"
+#include "common/sys/quote.h"
 #include "kinds/render.h"
 
 #define NAME_MAX_BYTES 255     /* of a file name, on most file systems */
 #define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is lower */
 #define INPUT_NAME "input"
 
-enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT };
+enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR };
 
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
@@ -29,6 +29,8 @@ static const struct param params[] = {
     [ROW_BLOB] = {"blob", PARAM_LIST, 38, 37 + NAME_MAX_BYTES, false, NAN, "",
                   "ID/FILE: a blob as one more input file"},
     [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: return {out} as a tar even if it has one file"},
+    [ROW_SEPARATOR] = {"separator", PARAM_TEXT, 1, 16, false, NAN, "",
+                       "a text that is removed from the arguments; within {in} it prevents the placeholder"},
     {.type = PARAM_END},
 };
 
@@ -64,7 +66,7 @@ static const char *find_state(const char *arg)
 }
 
 /* Sets argv[index]. Returns false if a path could not be quoted. */
-static bool fill(const char *arg, const struct places *places, char **argv, size_t index)
+static bool fill(const char *arg, const char *separator, const struct places *places, char **argv, size_t index)
 {
     struct buf  filled = {0};
     const char *state = find_state(arg);
@@ -76,11 +78,14 @@ static bool fill(const char *arg, const struct places *places, char **argv, size
                            : is_placeholder_at(arg, at, SENT_OUT) ? places->out
                                                                   : NULL;
 
-        if (path)
+        if (path) {
             is_quoted &= quote_path(argv, index, &filled, path);
-        else
-            buf_append(&filled, at, 1);
-        at += path ? strcspn(at, "}") + 1 : 1;
+            at += strcspn(at, "}") + 1;
+        } else if (separator && strncmp(at, separator, strlen(separator)) == 0) {
+            at += strlen(separator);
+        } else {
+            buf_append(&filled, at++, 1);
+        }
     }
     argv[index] = buf_detach(&filled);
     return is_quoted;
@@ -97,7 +102,7 @@ static bool fill_all(const struct args *args, const struct places *places, char 
         count++;
     *out = xcalloc(count + 1, sizeof **out);
     for (at = count = 0; (arg = args_next(args, "arg", &at));)
-        is_quoted &= fill(arg, places, *out, count++);
+        is_quoted &= fill(arg, args_text(args, ROW_SEPARATOR), places, *out, count++);
     return is_quoted;
 }
 

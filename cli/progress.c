@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* progress.c - see the header. */
-#include "cli/map/core/progress.h"
+#include "cli/progress.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -85,7 +85,7 @@ static int terminal_columns(void)
     return ioctl(STDERR_FILENO, TIOCGWINSZ, &size) || !size.ws_col ? 80 : size.ws_col;
 }
 
-static void wipe(struct progress *p)
+void progress_wipe(struct progress *p)
 {
     if (p->is_bar_up)
         fputs("\r\033[K", stderr);
@@ -103,7 +103,7 @@ void progress_show(struct progress *p, int64_t now, bool is_last)
         return;
     p->shown_ms = now;
     progress_text(p, now, p->is_terminal ? terminal_columns() : 0, &text);
-    wipe(p);
+    progress_wipe(p);
     fprintf(stderr, "%.*s%s", (int)text.len, text.data, p->is_terminal && !is_last ? "" : "\n");
     p->is_bar_up = p->is_terminal && !is_last;
     fflush(stderr);
@@ -119,7 +119,7 @@ void progress_say(struct progress *p, const char *fmt, ...)
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     text_tame(text, strlen(text));
-    wipe(p);
+    progress_wipe(p);
     fprintf(stderr, "%s\n", text);
     p->shown_ms = p->is_terminal ? 0 : p->shown_ms; /* the bar comes back at once */
 }

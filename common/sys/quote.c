@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* quote.c - finds out whether an argument is program text, and for which interpreter. */
-#include "kinds/command/spec/quote_impl.h"
+#include "common/sys/quote_impl.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -175,9 +175,10 @@ bool quote_in_stdin(char *const *words, size_t count, const char *before, struct
     return true;
 }
 
-static bool is_plain(const char *path)
+/* marks: the characters that are plain besides letters and digits. */
+static bool is_plain(const char *path, const char *marks)
 {
-    while (isalnum((unsigned char)*path) || (unsigned char)*path > 127 || (*path && strchr("/._-", *path)))
+    while (isalnum((unsigned char)*path) || (unsigned char)*path > 127 || (*path && strchr(marks, *path)))
         path++;
     return !*path;
 }
@@ -188,9 +189,89 @@ bool quote_path(char *const *words, size_t count, struct buf *arg, const char *p
     bool       is_quoted;
 
     buf_text(&quoted, path);
-    is_quoted =
-        is_plain(path) || (arg->len < ARGUMENT_MAX && quote_in_argument(words, count, quote_text(arg), &quoted, 0));
+    is_quoted = is_plain(path, "/._-") ||
+                (arg->len < ARGUMENT_MAX && quote_in_argument(words, count, quote_text(arg), &quoted, 0));
     buf_text(arg, is_quoted ? quote_text(&quoted) : path);
     buf_free(&quoted);
     return is_quoted;
+}
+
+/* ---- values ---- */
+
+enum position { IN_DATA, IN_STRING, IN_CODE }; /* IN_STRING: also a word of a shell line */
+
+/* Finds out what follows `before` from how a text with every kind of quote would be written there. */
+static enum position position_after(char *const *words, size_t count, const char *before)
+{
+    static const char probe[] = "/'\"\\$ ";
+    struct buf        quoted = {0};
+    enum position     position = IN_CODE;
+
+    buf_text(&quoted, probe);
+    if (quote_in_argument(words, count, before, &quoted, 0))
+        position = strcmp(quote_text(&quoted), probe) ? IN_STRING : IN_DATA;
+    buf_free(&quoted);
+    return position;
+}
+
+/* Returns true if text ends in a backslash or a $variable, which would take in the start of a value. */
+static bool ends_open(const char *text)
+{
+    size_t len = strlen(text), name = len, escapes = len;
+
+    while (name && (isalnum((unsigned char)text[name - 1]) || text[name - 1] == '_'))
+        name--;
+    while (escapes && text[escapes - 1] == '\\')
+        escapes--;
+    return (len - escapes) % 2 || (name && text[name - 1] == '$' && !isdigit((unsigned char)text[name]));
+}
+
+/* A shell evaluates even quoted text between (( and )). */
+static bool is_in_arithmetic(const char *text)
+{
+    const char *open = strstr(text, "$((");
+
+    while (open && strstr(open, "))"))
+        open = strstr(strstr(open, "))"), "$((");
+    return open;
+}
+
+/* Plain values stay bare, so that they work in {1..N} and $((N)). But a shell would misread `done` and `2>file`. */
+static bool may_stay_bare(const char *value, const char *rest)
+{
+    static const char keywords[] = "case coproc do done elif else esac fi for function if in select then time until while";
+
+    return !is_listed(keywords, value, strlen(value)) && *rest != '<' && *rest != '>';
+}
+
+bool quote_value(char *const *words, size_t count, struct buf *arg, const char *value, const char *rest)
+{
+    const char   *before = arg->len ? quote_text(arg) : " "; /* quote_in_argument needs text before the value */
+    enum position position = arg->len || *rest ? position_after(words, count, before) : IN_DATA;
+    bool          is_word = *value && is_plain(value, "/._+-"), is_quoted = position == IN_DATA || !ends_open(before);
+    struct buf    quoted = {0};
+
+    buf_text(&quoted, value);
+    if (position == IN_CODE || (position == IN_STRING && is_in_arithmetic(before)))
+        is_quoted = is_quoted && is_word;
+    else if (is_quoted && (arg->len || *rest) && !(is_word && may_stay_bare(value, rest)))
+        is_quoted = quote_in_argument(words, count, before, &quoted, 0);
+    buf_text(arg, is_quoted ? quote_text(&quoted) : value);
+    buf_free(&quoted);
+    return is_quoted;
+}
+
+/* ---- command lines ---- */
+
+void quote_words(struct buf *out, const char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct buf word = {0};
+        bool       is_bare = *words[i] && is_plain(words[i], i ? "/._+-=:@%{}" : "/._+-") && !strstr(words[i], "..");
+
+        buf_text(&word, words[i]);
+        quote_each(&word, "'", "'\\", "'");
+        buf_printf(out, is_bare ? "%s%s" : "%s'%s'", i ? " " : "", quote_text(&word));
+        buf_free(&word);
+    }
 }

@@ -3,8 +3,8 @@
  *
  *   [##########..............] 412 of 1000, 3 failed, 41.2/s, 15 s left
  */
-#ifndef MILLRACE_CLI_MAP_PROGRESS_H
-#define MILLRACE_CLI_MAP_PROGRESS_H
+#ifndef MILLRACE_CLI_PROGRESS_H
+#define MILLRACE_CLI_PROGRESS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -35,6 +35,9 @@ void progress_ended(struct progress *p, bool is_done);
 
 /* Shows how far it is, if it is time for that again, or is_last. */
 void progress_show(struct progress *p, int64_t now, bool is_last);
+
+/* Removes the bar from the terminal, before other output. The next progress_show brings it back. */
+void progress_wipe(struct progress *p);
 
 /* A line between: of a file that failed, or of trouble. Control characters become '?'. */
 void progress_say(struct progress *p, const char *fmt, ...) PRINTF_LIKE(2, 3);

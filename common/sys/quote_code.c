@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* quote_code.c - quotes a path inside a string literal of Python, Perl, JavaScript or a similar language. */
-#include "kinds/command/spec/quote_impl.h"
+#include "common/sys/quote_impl.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -101,7 +101,7 @@ bool quote_in_code(const struct literals *l, const char *before, struct buf *pat
         quote_each(path, "}", "}", "");
     }
     if (has_letter(prefix, open.quote, 'r')) /* a raw string cannot contain its own quote */
-        return !strchr(quote_text(path), *quote) && path->data[path->len - 1] != '\\';
+        return !strchr(quote_text(path), *quote) && (!path->len || path->data[path->len - 1] != '\\');
     quote_each(path, "\\", "\\", "");
     quote_each(path, quote, "\\", "");
     if (*quote != '\'')

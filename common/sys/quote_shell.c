@@ -5,12 +5,10 @@
  * ends quotes the path; its callers add their own layer of quoting, if any, as they return.
  *
  * Source: "Shell Command Language" of POSIX.1-2017, 2.2 (quoting), 2.3 (tokens), 2.6.3 and 2.7.4. */
-#include "kinds/command/spec/quote_impl.h"
+#include "common/sys/quote_impl.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-#include "kinds/command/spec/fill.h"
 
 #define NESTING_MAX 64
 
@@ -73,13 +71,14 @@ static void write_in_double(struct buf *path)
 
 static void write_in_single(struct buf *path) { quote_each(path, "\\'", "'\\", "'"); }
 
-/* The slash stays outside the quotes, so that a backslash before the path does no harm. */
+/* A leading slash stays outside the quotes, so that a backslash before a path does no harm. */
 static void write_unquoted(struct buf *path)
 {
     struct buf out = {0};
+    int        slashes = *quote_text(path) == '/';
 
     write_in_double(path);
-    buf_printf(&out, "/\"%s\"", quote_text(path) + 1);
+    buf_printf(&out, "%.*s\"%s\"", slashes, "/", quote_text(path) + slashes);
     buf_free(path);
     *path = out;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote.h - inserts a path into an argument so that it stays one path, whatever characters it contains.
+/* quote.h - inserts a path or value into an argument so that it stays one word, whatever characters it contains.
  *
  * Most arguments need no quoting. But in `sh -c TEXT` or `python3 -c TEXT` an interpreter parses the argument, and a
  * space or quote in a file name would change the program. The right quoting depends only on the text before the path:
@@ -9,8 +9,8 @@
  *   quote.c         which arguments are program text, and in which language
  *   quote_shell.c   shell lines
  *   quote_code.c    string literals of Python, Perl and similar languages */
-#ifndef MILLRACE_COMMAND_QUOTE_H
-#define MILLRACE_COMMAND_QUOTE_H
+#ifndef MILLRACE_QUOTE_H
+#define MILLRACE_QUOTE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,5 +20,12 @@
 /* Appends an absolute path to arg, the start of the argument that follows the first `count` words of a command. Returns
  * false if the path cannot be quoted there; it is then appended unchanged. */
 bool quote_path(char *const *words, size_t count, struct buf *arg, const char *path);
+
+/* The same for any text, which may be empty. rest: what follows it in the argument. A value that is the whole argument
+ * is not quoted. Outside a string literal of Python and the like, only a number or a plain word can be inserted. */
+bool quote_value(char *const *words, size_t count, struct buf *arg, const char *value, const char *rest);
+
+/* Appends the words as a line that a POSIX shell splits into them again. */
+void quote_words(struct buf *out, const char *const *words, size_t count);
 
 #endif

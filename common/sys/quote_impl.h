@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* quote_impl.h - shared by quote.c, quote_shell.c and quote_code.c.
  *
- * Each quote_in_* function quotes *path, which starts with a slash, for the position after the text `before`, and
+ * Each quote_in_* function quotes *path (or a value) for the position after the text `before`, and
  * returns false if that is impossible. depth is the number of enclosing program texts. */
-#ifndef MILLRACE_COMMAND_QUOTE_IMPL_H
-#define MILLRACE_COMMAND_QUOTE_IMPL_H
+#ifndef MILLRACE_QUOTE_IMPL_H
+#define MILLRACE_QUOTE_IMPL_H
 
-#include "kinds/command/spec/quote.h"
+#include "common/sys/quote.h"
 
 #define QUOTE_DEPTH_MAX 6 /* each level can double the length */
 

@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* groups.c - creates, finds and waits for groups. */
+#include "cli/client/groups.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/query.h"
+#include "common/clock.h"
+#include "common/job/job.h"
+#include "common/text.h"
+
+#define DESCRIPTION_BYTES 1000
+#define WAIT_SECONDS 3   /* of one long poll; the checks of a watch are made in between */
+#define BROKEN_SECONDS 30 /* without a new job, unless --patience is given */
+#define QUIET_MS 3000     /* without an ended job, before the first question why */
+#define ASK_AGAIN_MS 30000
+
+static bool is_id(const char *text)
+{
+    char *lower = xstrdup(text);
+    bool  is;
+
+    job_id_lower(lower);
+    is = job_id_is_valid(lower);
+    free(lower);
+    return is;
+}
+
+bool group_name_is_usable(const char *name)
+{
+    if (*name && *name != '-' && !strpbrk(name, "/,") && name[strspn(name, ".")] && !is_id(name))
+        return true;
+    complain("'%.60s' cannot be the name of a group: use a word such as fits, without a slash, comma or leading dash", name);
+    return false;
+}
+
+enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group)
+{
+    struct transfer t;
+    struct buf      path = {0};
+    size_t          len = wanted->description ? strnlen(wanted->description, DESCRIPTION_BYTES) : 0;
+    char           *description = xmemdup(wanted->description, len - text_unfinished(wanted->description, len));
+    char            size[24];
+
+    snprintf(size, sizeof size, "%lld", (long long)wanted->size);
+    buf_text(&path, "/groups");
+    if (wanted->name)
+        query_put(&path, "name", wanted->name);
+    if (*description)
+        query_put(&path, "description", description);
+    if (wanted->retain)
+        query_put(&path, "retain", wanted->retain);
+    if (wanted->size)
+        query_put(&path, "size", size);
+    transfer_init(&t, "POST", "%.*s", (int)path.len, path.data);
+    buf_free(&path);
+    free(description);
+    return job_submit(cli, &t, 0, group);
+}
+
+static void group_transfer(struct transfer *t, const char *method, const char *id, const char *suffix)
+{
+    struct buf escaped = {0};
+
+    query_escape(&escaped, id);
+    transfer_init(t, method, "/groups/%.*s%s", (int)escaped.len, escaped.len ? escaped.data : "", suffix);
+    t->idempotency = strcmp(method, "GET") ? "group" : NULL; /* closing and cancelling can be repeated */
+    buf_free(&escaped);
+}
+
+enum outcome group_call(struct cli *cli, const char *method, const char *id, const char *suffix, json_t **group)
+{
+    struct transfer t;
+
+    *group = NULL;
+    if (!*id)
+        return give_up(EXIT_REFUSED, "the id or name is empty");
+    group_transfer(&t, method, id, suffix);
+    return call_json(cli, &t, group);
+}
+
+const char *group_title(const json_t *group) { return text_of(group, *text_of(group, "name") ? "name" : "id"); }
+
+enum outcome job_find(struct cli *cli, const char *conditions, json_t **job)
+{
+    json_t      *page = NULL, *next;
+    enum outcome o;
+
+    do { /* a page may be empty although later ones are not */
+        struct transfer t;
+
+        transfer_init(&t, "GET", "/jobs%s&limit=1%s%s", conditions, page ? "&after=" : "", text_of(page, "next"));
+        o = call_json(cli, &t, &next);
+        json_decref(page);
+        page = next;
+        *job = json_incref(json_array_get(json_object_get(page, "jobs"), 0));
+    } while (!*job && *text_of(page, "next"));
+    json_decref(page);
+    return o;
+}
+
+enum outcome group_newest_job(struct cli *cli, const json_t *group, const char *state, json_t **job)
+{
+    struct buf   conditions = {0};
+    enum outcome o;
+
+    query_put(&conditions, "group", text_of(group, "id"));
+    buf_printf(&conditions, "&state=%s", state);
+    o = job_find(cli, conditions.data, job);
+    buf_free(&conditions);
+    return o;
+}
+
+/* ---- operands ---- */
+
+/* Reports nothing: the caller has an error about a job to show. */
+static json_t *try_group(struct cli *cli, const char *id)
+{
+    struct transfer t;
+    json_t         *group;
+
+    group_transfer(&t, "GET", id, "");
+    group = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    transfer_free(&t);
+    return group;
+}
+
+/* Jobs and groups have ids of one form. Most are jobs', so a group is tried only after a 404. */
+static enum outcome for_id(struct cli *cli, const char *id, job_fn *each_job, group_fn *each_group)
+{
+    struct buf   no_job = {0};
+    json_t      *group = NULL;
+    enum outcome o;
+
+    if (is_id(id)) {
+        cli->no_job = &no_job;
+        o = each_job(cli, id);
+        cli->no_job = NULL;
+        group = no_job.len ? try_group(cli, id) : NULL;
+    } else {
+        o = group_call(cli, "GET", id, "", &group);
+    }
+    if (group)
+        o = each_group(cli, group);
+    else if (no_job.len)
+        complain("%s", no_job.data);
+    json_decref(group);
+    buf_free(&no_job);
+    return o;
+}
+
+enum outcome for_each_id(struct cli *cli, job_fn *each_job, group_fn *each_group)
+{
+    enum outcome worst = EXIT_OK;
+
+    for (int i = 0; i < cli->line.operand_count && worst != EXIT_INTERRUPTED && !ferror(stdout); i++) {
+        enum outcome o = for_id(cli, cli->line.operands[i], each_job, each_group);
+
+        worst = o > worst ? o : worst;
+    }
+    return worst;
+}
+
+/* ---- waiting ---- */
+
+static int64_t count_jobs(const json_t *group, const char *state)
+{
+    return count_of(json_object_get(group, "jobs"), state);
+}
+
+static int64_t count_live(const json_t *group)
+{
+    return count_jobs(group, "pending") + count_jobs(group, "in-progress") + count_jobs(group, "retrying");
+}
+
+static bool is_over(const struct group_watch *w)
+{
+    int64_t size = count_of(w->group, "size");
+    int64_t broken_ms = line_count(&w->cli->line, OPTION_PATIENCE, BROKEN_SECONDS) * 1000;
+
+    if (!size || count_live(w->group) || strcmp(text_of(w->group, "state"), "open") != 0)
+        return !strcmp(text_of(w->group, "state"), "ended");
+    return count_jobs(w->group, "accepted") >= size || mono_ms() - w->changed_ms >= broken_ms;
+}
+
+void group_watch_init(struct group_watch *w, struct cli *cli, const json_t *group)
+{
+    *w = (struct group_watch){cli, json_deep_copy(group), false, mono_ms(), mono_ms() + QUIET_MS};
+    w->is_over = is_over(w);
+}
+
+void group_watch_fini(struct group_watch *w) { json_decref(w->group); }
+
+/* Only the answer about a single job says whether it is blocked. */
+static enum outcome ask_why(struct group_watch *w, struct buf *notice)
+{
+    json_t      *job, *record = NULL;
+    enum outcome o = group_newest_job(w->cli, w->group, "pending", &job);
+    const char  *reason;
+
+    if (job)
+        o = job_call(w->cli, "GET", text_of(job, "id"), "", &record);
+    reason = text_of(json_object_get(record, "blocked"), "detail");
+    if (*reason)
+        buf_printf(notice, "%s waits: %s", group_title(w->group), reason);
+    json_decref(record);
+    json_decref(job);
+    w->ask_why_ms = mono_ms() + ASK_AGAIN_MS;
+    return o;
+}
+
+enum outcome group_watch_look(struct group_watch *w, int wait_s, struct buf *notice)
+{
+    char         suffix[32];
+    json_t      *group;
+    enum outcome o;
+
+    snprintf(suffix, sizeof suffix, "?wait=%d", wait_s);
+    o = group_call(w->cli, "GET", text_of(w->group, "id"), suffix, &group);
+    if (o)
+        return o;
+    if (count_live(group) || count_jobs(group, "accepted") != count_jobs(w->group, "accepted"))
+        w->changed_ms = mono_ms();
+    if (count_jobs(group, "in-progress") || count_of(group, "ends") != count_of(w->group, "ends"))
+        w->ask_why_ms = mono_ms() + QUIET_MS;
+    json_decref(w->group);
+    w->group = group;
+    w->is_over = is_over(w);
+    return count_jobs(group, "pending") && mono_ms() >= w->ask_why_ms ? ask_why(w, notice) : EXIT_OK;
+}
+
+enum outcome group_wait(struct group_watch *w)
+{
+    enum outcome o = EXIT_OK;
+
+    if (!w->is_over && !count_of(w->group, "size") && !strcmp(text_of(w->group, "state"), "open"))
+        complain("%s is open, and ends only after it is closed", group_title(w->group));
+    while (!o && !w->is_over) {
+        struct buf notice = {0};
+
+        o = group_watch_look(w, WAIT_SECONDS, &notice);
+        if (notice.len)
+            complain("%s", notice.data);
+        buf_free(&notice);
+    }
+    return o;
+}

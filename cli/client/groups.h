@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* groups.h - calls about groups (docs/guide/groups.md). A group is the JSON object of GET /groups/ID.
+ *
+ * Each function reports its errors. A json_t that it returns through a pointer is owned, and NULL after an error. */
+#ifndef MILLRACE_CLI_GROUPS_H
+#define MILLRACE_CLI_GROUPS_H
+
+#include "cli/client/jobs.h"
+
+/* What a new group is given. NULL or 0: nothing. */
+struct new_group {
+    const char *name;
+    const char *description; /* is cut to the length that the gateway accepts */
+    const char *retain;      /* a duration */
+    int64_t     size;
+};
+
+/* clang-format off */
+#define GROUP_RETAIN_ROW {"retain", 0, OPTION_SECONDS, "DURATION", \
+                          "keep the results for so long after the last job has ended (the fleet's retention)", 0, 31536000, NULL}
+/* clang-format on */
+
+/* Returns false after a complaint if the other verbs could not find a group of this name. */
+bool group_name_is_usable(const char *name);
+
+enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group);
+
+/* Calls "METHOD /groups/ID" with `suffix` after it. id may be a name. */
+enum outcome group_call(struct cli *cli, const char *method, const char *id, const char *suffix, json_t **group);
+
+/* The name, or else the id. Borrowed from group. */
+const char *group_title(const json_t *group);
+
+/* Finds the last job of the group that is in this state ("": any). *job is NULL if there is none. */
+enum outcome group_newest_job(struct cli *cli, const json_t *group, const char *state, json_t **job);
+
+/* Finds the newest job that matches the conditions, a query string that starts with '?'. *job is NULL if none does. */
+enum outcome job_find(struct cli *cli, const char *conditions, json_t **job);
+
+typedef enum outcome group_fn(struct cli *cli, const json_t *group);
+
+/* Like for_each_operand, but an operand may also be the name or id of a group. */
+enum outcome for_each_id(struct cli *cli, job_fn *each_job, group_fn *each_group);
+
+/* ---- waiting ---- */
+
+/* A group with a size is over when so many jobs have ended, even if it is open. If jobs are missing and none has come
+ * for a while, its submit has broken off, and waiting would never end. */
+struct group_watch {
+    struct cli *cli;
+    json_t     *group; /* owned: as last seen */
+    bool        is_over;
+    int64_t     changed_ms; /* mono: when the group last had a live job or got a new one */
+    int64_t     ask_why_ms; /* mono: when to ask whether a worker can take the jobs, unless one ends before */
+};
+
+void group_watch_init(struct group_watch *w, struct cli *cli, const json_t *group);
+void group_watch_fini(struct group_watch *w);
+
+/* Reads the group again, after waiting up to wait_s seconds for its end. Sets *notice (empty before) if the jobs wait
+ * for a reason that the user should know. */
+enum outcome group_watch_look(struct group_watch *w, int wait_s, struct buf *notice);
+
+/* Looks until is_over. */
+enum outcome group_wait(struct group_watch *w);
+
+#endif

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* collect.h - fetches the results of a group and writes them in order. */
+#ifndef MILLRACE_CLI_COLLECT_H
+#define MILLRACE_CLI_COLLECT_H
+
+#include "cli/results/output.h"
+
+/* Lets the client outlast a restart of the gateway, unless --patience is given. Returns the patience in ms. */
+int64_t collect_be_patient(struct cli *cli);
+
+/* Writes the results so far, or with is_waiting all of them as they come. Progress, failures and a summary go to
+ * standard error. EXIT_JOB: some job has given no result. */
+enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options, bool is_waiting);
+
+#endif

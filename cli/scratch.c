@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scratch.c - tmpfile would ignore TMPDIR, and not every file system has O_TMPFILE. */
+#include "cli/scratch.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+int scratch_open(void)
+{
+    const char *folder = getenv("TMPDIR");
+    char        path[PATH_MAX];
+    int         fd;
+
+    snprintf(path, sizeof path, "%s/millrace-XXXXXX", folder && *folder ? folder : "/tmp");
+    fd = mkostemp(path, O_CLOEXEC);
+    if (fd >= 0)
+        unlink(path);
+    return fd;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* csv.h - reads the rows of a CSV or TSV file as spreadsheets and editors save it, or plain lines.
+ *
+ * UTF-8 or UTF-16, any line ends, quotes as in RFC 4180. The first row, or a line `sep=;` before it, decides whether
+ * tabs, commas, semicolons or bars separate the cells. Blanks around a cell are dropped unless they are quoted. Empty
+ * rows are skipped. Errors are ERR_IO or ERR_BODY, and name the file and the line. */
+#ifndef MILLRACE_CLI_CSV_H
+#define MILLRACE_CLI_CSV_H
+
+#include <stdbool.h>
+#include <stdio.h>
+
+#include "common/buf.h"
+
+struct csv {
+    FILE       *file; /* a temporary copy, in UTF-8 */
+    const char *name; /* borrowed */
+    bool        is_table;
+    int         separator; /* EOF: each line is one cell */
+    int64_t     lines;     /* that were read */
+    int64_t     line;      /* on which the current row starts */
+    struct buf  cells;     /* of the current row, each with a NUL */
+    size_t      count;     /* of those; 0: the file has ended */
+};
+
+/* Reads fd to its end. Without is_table, a row is a line as it stands. Call csv_close also after an error. */
+enum err csv_open(struct csv *c, int fd, const char *name, bool is_table, struct fault *why) MUST_CHECK;
+void     csv_close(struct csv *c);
+
+void     csv_rewind(struct csv *c);
+enum err csv_next(struct csv *c, struct fault *why) MUST_CHECK;
+
+#endif

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* grid.h - the values of a sweep: every combination of one entry from each source. The last source varies fastest.
+ *
+ * Start with a zeroed struct and add the sources. Then for each pass: grid_start, and grid_next before each further one
+ * of the `runs` runs. */
+#ifndef MILLRACE_CLI_GRID_H
+#define MILLRACE_CLI_GRID_H
+
+#include "cli/sweep/csv.h"
+
+enum source_kind { SOURCE_LIST, SOURCE_RANGE, SOURCE_LINES, SOURCE_TABLE };
+
+/* A table has a column for each cell of its first row; any other source is one column. */
+struct column {
+    enum source_kind kind;
+    char            *name;  /* owned: of a table's column, or "" */
+    const char      *value; /* of the current run; borrowed */
+};
+
+struct grid {
+    struct source *sources;
+    struct column *columns;
+    size_t         source_count, column_count;
+    int64_t        runs;              /* INT64_MAX if there are more */
+    struct csv     csv;               /* of the one source that is a file */
+    char           number[24];        /* the value of the one range */
+    char           decimal_comma[24]; /* a value such as 0,5 in a table, or "" */
+};
+
+/* values is borrowed. */
+void grid_add_list(struct grid *g, const char *const *values, int64_t count);
+void grid_add_range(struct grid *g, int64_t from, int64_t to);
+
+/* Reads and checks all of fd. kind: SOURCE_LINES or SOURCE_TABLE. */
+enum err grid_add_file(struct grid *g, enum source_kind kind, int fd, const char *name, struct fault *why) MUST_CHECK;
+
+enum err grid_start(struct grid *g, struct fault *why) MUST_CHECK;
+enum err grid_next(struct grid *g, struct fault *why) MUST_CHECK;
+void     grid_free(struct grid *g);
+
+#endif

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sweep.c - millrace sweep: a named group with one job for each set of arguments. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/client/group_status.h"
+#include "cli/client/groups.h"
+#include "cli/client/job_batch.h"
+#include "cli/interrupt.h"
+#include "cli/program/send.h"
+#include "cli/results/collect.h"
+#include "cli/sweep/command_line.h"
+#include "common/amount.h"
+#include "common/sys/quote.h"
+#include "common/text.h"
+
+#define LIST_MARK ":::"
+#define RUNS_UNASKED 1000000
+#define DEFAULT_NAME "sweep"
+
+enum { NAME = OUTPUT_COUNT, WITH, ENVIRONMENT, PARAM, TABLE, ARRAY, DETACH, RETAIN, DRY_RUN, YES };
+
+static const struct option options[] = {
+    OUTPUT_ROWS,
+    [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, retry and results find the sweep (" DEFAULT_NAME ")", 0, 0, NULL},
+    [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0, NULL},
+    [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL},
+    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of each job, as timeout=60; may be repeated", 0, 0, NULL},
+    [TABLE] = {"params", 0, OPTION_FILE, "FILE", "a CSV or TSV file with a run in each row; - for stdin", 0, 0, NULL},
+    [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number from A to B, which {index} stands for", 0, 0, NULL},
+    [DETACH] = {"detach", 'd', OPTION_FLAG, NULL, "return when the fleet has all runs, and print the group's id", 0, 0, NULL},
+    [RETAIN] = GROUP_RETAIN_ROW,
+    [DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "only print the command lines", 0, 0, NULL},
+    [YES] = {"yes", 'y', OPTION_FLAG, NULL, "allow more than 1,000,000 runs", 0, 0, NULL},
+    {0},
+};
+
+struct sweep {
+    struct cli           *cli;
+    const char           *name;
+    size_t                word_count; /* of the command, before the first list */
+    struct grid           grid;
+    struct template       template;
+    json_t               *params; /* owned: those that all jobs have */
+    struct output_options output;
+    json_t               *group; /* owned */
+    struct job_batch      batch;
+    struct buf            job; /* a line of the batch */
+    size_t                job_start; /* bytes of it that are the same for all jobs */
+};
+
+/* ---- the arguments ---- */
+
+static enum outcome add_file(struct sweep *s, enum source_kind kind, const char *path)
+{
+    bool         is_stdin = strcmp(path, "-") == 0;
+    int          fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    struct fault why;
+    enum err     e;
+
+    if (fd < 0)
+        return give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno));
+    e = grid_add_file(&s->grid, kind, fd, is_stdin ? "the standard input" : path, &why);
+    if (!is_stdin)
+        close(fd);
+    if (!e && *s->grid.decimal_comma)
+        complain("%s has numbers such as %s; the program gets them with the comma", path, s->grid.decimal_comma);
+    return interrupt_count() ? EXIT_INTERRUPTED : e ? give_up(EXIT_LOCAL, "%s", why.detail) : EXIT_OK;
+}
+
+static size_t count_until_list(const char *const *words)
+{
+    size_t count = 0;
+
+    while (words[count] && strncmp(words[count], LIST_MARK, strlen(LIST_MARK)) != 0)
+        count++;
+    return count;
+}
+
+/* words: from the first LIST_MARK on. */
+static enum outcome add_lists(struct sweep *s, const char *const *words)
+{
+    for (size_t count; *words; words += 1 + count) {
+        count = count_until_list(words + 1);
+        if (strcmp(*words, LIST_MARK) != 0)
+            return give_up(EXIT_USAGE, "'%.20s' is not " LIST_MARK "; for values from a file use --params or the standard input", *words);
+        if (!count)
+            return give_up(EXIT_USAGE, "a " LIST_MARK " has no values after it");
+        grid_add_list(&s->grid, words + 1, (int64_t)count);
+    }
+    return EXIT_OK;
+}
+
+static enum outcome read_sources(struct sweep *s)
+{
+    const struct line *line = &s->cli->line;
+    const char        *table = line_text(line, TABLE, NULL), *range = line_text(line, ARRAY, NULL);
+    enum outcome       o = table ? add_file(s, SOURCE_TABLE, table) : EXIT_OK;
+    int64_t            from, to;
+
+    if (!o && range && !job_batch_range(range, &from, &to))
+        o = EXIT_USAGE;
+    if (!o && range)
+        grid_add_range(&s->grid, from, to);
+    if (!o)
+        o = add_lists(s, line->program + s->word_count);
+    if (o || s->grid.source_count)
+        return o;
+    if (isatty(STDIN_FILENO))
+        return give_up(EXIT_USAGE, "give the values: after " LIST_MARK ", by --params or --array, or as lines on stdin");
+    return add_file(s, SOURCE_LINES, "-");
+}
+
+static enum outcome read_params(struct sweep *s)
+{
+    static const char *const own[] = {"arg", "program", "separator", "group", "index", "values"};
+    const struct line       *line = &s->cli->line;
+    const char              *text;
+
+    for (int at = 0; (text = line_next(line, PARAM, &at));)
+        if (!job_batch_put_param(s->params, text))
+            return EXIT_USAGE;
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+        if (json_object_get(s->params, own[i]))
+            return give_up(EXIT_USAGE, "sweep sets the parameter %s itself", own[i]);
+    if (line_has(line, ENVIRONMENT))
+        json_object_set_new(s->params, "env", json_string(line_text(line, ENVIRONMENT, NULL)));
+    return EXIT_OK;
+}
+
+static enum outcome read_arguments(struct sweep *s)
+{
+    const struct line *line = &s->cli->line;
+    struct fault       why;
+    enum outcome       o;
+
+    s->word_count = line->program && !line->operand_count ? count_until_list(line->program) : 0;
+    if (!s->word_count)
+        return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {1} ::: 1 2 3");
+    if (line_has(line, DETACH) && (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV)))
+        return give_up(EXIT_USAGE, "--detach fetches no results; give --out and --csv to `millrace results`");
+    o = group_name_is_usable(s->name) ? read_params(s) : EXIT_USAGE;
+    if (!o)
+        o = read_sources(s);
+    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
+        o = give_up(EXIT_USAGE, "%s", why.detail);
+    return o;
+}
+
+/* ---- passes over all runs ---- */
+
+typedef enum outcome run_fn(struct sweep *s, int64_t number, const struct command_line *line);
+
+static enum outcome refuse_run(const struct sweep *s, int64_t number, const struct fault *why)
+{
+    if (s->grid.csv.file)
+        return give_up(EXIT_LOCAL, "%s, line %lld: %s", s->grid.csv.name, (long long)s->grid.csv.line, why->detail);
+    return give_up(EXIT_USAGE, "run %lld: %s", (long long)number, why->detail);
+}
+
+/* each: NULL only checks the runs. */
+static enum outcome for_each_run(struct sweep *s, run_fn *each)
+{
+    enum outcome o = EXIT_OK;
+
+    for (int64_t number = 1; number <= s->grid.runs && !o; number++) {
+        struct command_line line = {0};
+        struct fault        why;
+
+        if ((number == 1 ? grid_start : grid_next)(&s->grid, &why) || command_line_fill(&s->template, number, &line, &why))
+            o = refuse_run(s, number, &why);
+        else if (interrupt_count())
+            o = EXIT_INTERRUPTED;
+        else if (each)
+            o = each(s, number, &line);
+        command_line_free(&line);
+    }
+    return o;
+}
+
+static void put_words(struct buf *out, char *const *words)
+{
+    for (char *const *word = words; *word; word++) {
+        buf_text(out, word == words ? "[" : ",");
+        buf_json(out, *word);
+    }
+    buf_text(out, "]");
+}
+
+static enum outcome print_run(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    struct buf text = {0};
+
+    if (s->cli->is_json) {
+        buf_printf(&text, "{\"index\":%lld,\"values\":%.*s,\"arg\":", (long long)number, (int)line->values.len, line->values.data);
+        put_words(&text, line->words);
+        buf_text(&text, "}");
+    } else {
+        quote_words(&text, (const char *const *)line->words, s->template.count);
+    }
+    buf_text(&text, "\n");
+    fwrite(text.data, 1, text.len, stdout);
+    buf_free(&text);
+    return ferror(stdout) ? EXIT_LOCAL : EXIT_OK;
+}
+
+/* The first job goes alone: if the gateway refuses its parameters, it would refuse those of all. */
+static enum outcome submit_run(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    struct buf  *job = &s->job;
+    enum outcome o;
+
+    job->len = s->job_start;
+    put_words(job, line->sent ? line->sent : line->words);
+    if (line->sent)
+        buf_printf(job, ",\"separator\":\"%s\"", line->separator);
+    if (line->label.len && !json_object_get(s->params, "label")) {
+        buf_text(job, ",\"label\":");
+        buf_json_bytes(job, line->label.data, line->label.len);
+    }
+    buf_text(job, ",\"values\":");
+    buf_json_bytes(job, line->values.data, line->values.len);
+    buf_printf(job, ",\"index\":%lld}}", (long long)number);
+    o = job_batch_add(&s->batch, job->data, job->len);
+    if (!o && number == 1)
+        o = job_batch_flush(&s->batch);
+    return o ? o : s->batch.worst;
+}
+
+/* ---- submitting ---- */
+
+static enum outcome check_size(const struct sweep *s)
+{
+    struct buf   runs = {0};
+    enum outcome o = EXIT_OK;
+
+    put_thousands(&runs, s->grid.runs);
+    if (s->grid.runs > ARRAY_MAX)
+        o = give_up(EXIT_USAGE, "a sweep may have 1,000,000,000 runs, and this one has more; nothing was sent");
+    else if (s->grid.runs > RUNS_UNASKED && !line_has(&s->cli->line, YES))
+        o = give_up(EXIT_USAGE, "this sweep has %s runs; nothing was sent. Add --yes if you want so many", runs.data);
+    buf_free(&runs);
+    return o;
+}
+
+static enum outcome send_program(struct sweep *s)
+{
+    const char **with = program_files_given(&s->cli->line, WITH);
+    char         id[SHA256_HEX_BYTES];
+    enum outcome o = *with ? program_send_files(s->cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+
+    if (!o && *with)
+        json_object_set_new(s->params, "program", json_string(id));
+    free(with);
+    return o;
+}
+
+static enum outcome create_group(struct sweep *s)
+{
+    struct buf   command = {0};
+    enum outcome o;
+
+    quote_words(&command, s->cli->line.program, s->word_count);
+    buf_append(&command, "", 1);
+    o = group_create(s->cli, &(struct new_group){s->name, command.data, line_text(&s->cli->line, RETAIN, NULL), s->grid.runs},
+                     &s->group);
+    buf_free(&command);
+    return o;
+}
+
+static enum outcome submit_all(struct sweep *s, int64_t patience_ms)
+{
+    char        *params = json_dumps(s->params, JSON_COMPACT);
+    enum outcome o, last;
+
+    buf_printf(&s->job, "{\"kind\":\"run\",\"params\":%.*s%s\"arg\":", (int)strlen(params) - 1, params,
+               json_object_size(s->params) ? "," : "");
+    s->job_start = s->job.len;
+    free(params);
+    job_batch_init(&s->batch, s->cli, text_of(s->group, "id"), text_of(s->group, "id"));
+    s->batch.is_quiet = true;
+    s->batch.patience_ms = patience_ms;
+    o = for_each_run(s, submit_run);
+    s->batch.count = o ? 0 : s->batch.count;
+    last = job_batch_end(&s->batch);
+    return o > last ? o : last;
+}
+
+/* Also a sweep that broke off is closed, if the gateway answers at once. Then nobody waits for the rest of it. */
+static enum outcome close_group(struct sweep *s, enum outcome submitted)
+{
+    json_t      *closed = NULL;
+    enum outcome o = EXIT_OK;
+
+    if (submitted) {
+        http_forgive(s->cli->http);
+        http_set_patience(s->cli->http, 0, NULL, NULL);
+    }
+    if (submitted != EXIT_AWAY)
+        o = group_call(s->cli, "POST", text_of(s->group, "id"), "/close", &closed);
+    if (closed) {
+        json_decref(s->group);
+        s->group = closed;
+    }
+    if (submitted && (s->batch.accepted || submitted != EXIT_REFUSED))
+        complain("the submit broke off, and the fleet has only a part of the sweep; `millrace status %s` shows how much, "
+                 "`millrace cancel %s` ends it", s->name, s->name);
+    return submitted ? submitted : o;
+}
+
+static void report_detached(const struct sweep *s)
+{
+    struct buf runs = {0};
+
+    if (s->cli->is_json)
+        print_json(s->group);
+    else
+        print_line(text_of(s->group, "id"));
+    put_thousands(&runs, s->grid.runs);
+    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait`.\n", runs.data,
+            s->name, s->name, s->name);
+    buf_free(&runs);
+}
+
+static enum outcome start(struct sweep *s)
+{
+    enum outcome o = check_size(s);
+
+    if (!o)
+        o = for_each_run(s, NULL);
+    if (!o)
+        o = output_read_options(s->cli, &s->output);
+    if (!o)
+        o = send_program(s);
+    if (!o)
+        o = create_group(s);
+    return o ? o : close_group(s, submit_all(s, collect_be_patient(s->cli)));
+}
+
+static enum outcome run(struct cli *cli)
+{
+    struct sweep s = {.cli = cli, .name = line_text(&cli->line, NAME, DEFAULT_NAME), .params = json_object()};
+    bool         is_dry = line_has(&cli->line, DRY_RUN);
+    enum outcome o = read_arguments(&s);
+
+    if (!o)
+        o = is_dry ? for_each_run(&s, print_run) : start(&s);
+    if (!o && !is_dry && line_has(&cli->line, DETACH))
+        report_detached(&s);
+    else if (!o && !is_dry)
+        o = collect_results(cli, s.group, &s.output, true);
+    template_free(&s.template);
+    grid_free(&s.grid);
+    json_decref(s.params);
+    json_decref(s.group);
+    buf_free(&s.job);
+    return o;
+}
+
+const struct verb verb_sweep = {
+    .name = "sweep",
+    .operands = "-- PROGRAM ARGUMENT... [::: VALUE...]...",
+    .summary = "Run a local program once for each set of arguments",
+    .text = "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the value of\n"
+            "the first list, {2} for that of the second: millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n"
+            "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
+            "standard input is a run. A value stays one word, also in a shell line.\n"
+            "\n"
+            "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs from\n"
+            "the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take the name.\n",
+    .options = options,
+    .takes_program = true,
+    .operands_max = -1,
+    .run = run,
+};

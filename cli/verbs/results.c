@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* results.c - millrace results GROUP: the results of all jobs of a group, in order. */
+#include "cli/client/groups.h"
+#include "cli/results/collect.h"
+
+enum { WAIT = OUTPUT_COUNT };
+
+static const struct option options[] = {
+    OUTPUT_ROWS,
+    [WAIT] = {"wait", 'w', OPTION_FLAG, NULL, "go on until all jobs have ended", 0, 0, NULL},
+    {0},
+};
+
+static enum outcome run(struct cli *cli)
+{
+    struct output_options output;
+    json_t               *group = NULL;
+    enum outcome          o = output_read_options(cli, &output);
+
+    if (!o)
+        o = group_call(cli, "GET", cli->line.operands[0], "", &group);
+    if (!o)
+        o = collect_results(cli, group, &output, line_has(&cli->line, WAIT));
+    json_decref(group);
+    return o;
+}
+
+const struct verb verb_results = {
+    .name = "results",
+    .operands = "GROUP",
+    .summary = "Fetch all results of a sweep or another group, in order",
+    .text = "GROUP is a name or an id. The results go to stdout, one after the other, in the order of the arguments of\n"
+            "a sweep or else of the submits. Failed jobs are listed on stderr. The exit status is 1 unless every job\n"
+            "has given its result.\n",
+    .options = options,
+    .operands_min = 1,
+    .operands_max = 1,
+    .run = run,
+};
