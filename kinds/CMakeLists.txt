@@ -30,7 +30,7 @@ target_link_libraries(kind_raw PUBLIC ground)
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run launch sent program_cache sandbox landlock warm guard tree walls folder filelist
     collect state unpack media tail progress hint syscall_proxy copy descriptors exec leftovers process
-    kept answer handover)
+    kept answer handover cause failure)
 add_library(kind_command STATIC ${command_run})
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 

@@ -8,6 +8,7 @@
 #include <stddef.h>
 
 #include "common/job/checkpoint.h"
+#include "common/job/report.h"
 #include "common/checksum.h"
 #include "common/err.h"
 #include "kinds/kind.h"
@@ -50,6 +51,7 @@ struct task {
     size_t       ringbuf_bytes;
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
+    struct program_report report; /* set by run of a program */
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
      * which returns one, or -1. */
     const struct process_order *process;

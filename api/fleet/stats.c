@@ -143,6 +143,17 @@ static json_t *all_queue_stats(const struct gateway *gw, json_t *store)
     return queues;
 }
 
+/* A counter that the scripts keep beside the histograms. */
+static double count_of(json_t *histograms, const char *name)
+{
+    return json_number_value(json_object_get(json_object_get(histograms, name), "count"));
+}
+
+static json_t *raised_calls(json_t *store)
+{
+    return json_integer((json_int_t)count_of(json_object_get(store, "histograms"), "raised"));
+}
+
 static void answer_stats(struct request *r, json_t *store)
 {
     struct gateway *gw = request_gateway(r);
@@ -153,6 +164,7 @@ static void answer_stats(struct request *r, json_t *store)
     all = json_pack("{s:I, s:O, s:o, s:O, s:O, s:{s:b}}", "epoch", (json_int_t)number(store, "epoch"), "jobs",
                     json_object_get(store, "jobs"), "queues", queues, "outbox", json_object_get(store, "outbox"),
                     "workers", json_object_get(store, "workers"), "store", "durable", store_is_durable(gw->store));
+    json_object_set_new(all, "raised", raised_calls(store));
     text = json_dumps(all, JSON_COMPACT | JSON_PRESERVE_ORDER);
     json_decref(all);
     buf_text(&body, text ? text : "{}");
@@ -178,12 +190,6 @@ static void set_histogram(struct metrics *m, enum metric id, const char *kind, j
     }
     snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
     series_replace(metrics_series(m, id, labels), buckets, json_number_value(json_object_get(samples, "sum")));
-}
-
-/* A counter that the scripts keep beside the histograms. */
-static double count_of(json_t *histograms, const char *name)
-{
-    return json_number_value(json_object_get(json_object_get(histograms, name), "count"));
 }
 
 /* What the scripts count of one kind. */
@@ -392,6 +398,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
     else
         buf_text(out, "{\"ready\":false,\"detail\":\"" OUTBOX_FULL "\"}");
     put_member("jobs", json_incref(json_object_get(store, "jobs")), out);
+    put_member("raised", raised_calls(store), out);
     put_member("queues", queues_with_pending(gw, store), out);
     put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
     put_member("workers", worker_totals(json_object_get(store, "workers")), out);

@@ -19,6 +19,7 @@
 #include "api/groups/tar.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "api/reply/job_error.h"
 #include "api/reply/longpoll.h"
 #include "api/results/pieces.h"
 #include "api/results/result.h"
@@ -154,11 +155,9 @@ static void put_head(struct page_entry *e, const struct record *record)
         }
     if (*record->replaced_by)
         buf_printf(&e->head, ",\"replaced_by\":\"%s\"", record->replaced_by);
-    if (record->state == JOB_FAILED) {
-        buf_printf(&e->head, ",\"error\":{\"code\":\"%s\",\"detail\":", record->error_code);
-        buf_json(&e->head, record->error_detail);
-        buf_text(&e->head, "}");
-    }
+    if (record->state == JOB_FAILED)
+        job_error_put(&e->head, record->error_code, record->error_detail, strlen(record->error_detail), "");
+    job_raised_put(&e->head, record);
 }
 
 static int compare(const void *a, const void *b) { return strcmp(a, b); }

@@ -63,6 +63,12 @@ static enum err put_code(const char *code, struct buf *out, struct fault *why)
     return fault_set(why, ERR_PARAM, "there is no error code '%.60s'", code);
 }
 
+static enum err put_raised(const char *text, struct buf *out, struct fault *why)
+{
+    buf_text(out, "true");
+    return strcmp(text, "1") ? fault_set(why, ERR_PARAM, "raised is '%.40s'; use 1, or leave it out", text) : ERR_OK;
+}
+
 static enum err put_time(const char *text, struct buf *out, struct fault *why)
 {
     int64_t wall = wall_parse(text);
@@ -77,6 +83,7 @@ static const struct {
 } conditions[] = {
     {"state", put_state}, {"kind", put_kind},  {"group", put_group}, {"label", put_text},  {"sender", put_text},
     {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time}, {"job", put_job},
+    {"cause", put_text},  {"raised", put_raised},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */

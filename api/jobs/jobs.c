@@ -21,7 +21,7 @@
 /* The record, with its attempts. */
 static void job_to_json(const struct request *r, const struct record *record, struct buf *out)
 {
-    record_to_json(request_gateway(r), request_prefix(r), record, out);
+    record_with_output_to_json(r, record, out);
     out->len -= sizeof RECORD_END - 1;
     attempts_put(record, out);
     buf_text(out, RECORD_END);

@@ -11,6 +11,7 @@
 #include "api/jobs/forecast.h"
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
+#include "api/reply/job_error.h"
 #include "api/reply/record_json.h"
 
 #define SPREAD_LEAST 0.15 /* relative error of a forecast, in each direction */
@@ -28,6 +29,15 @@ static int64_t number(const json_t *object, const char *name)
     return json_integer_value(json_object_get(object, name));
 }
 
+static void put_failure(struct question *q)
+{
+    const char *stored = *q->job->error_detail ? q->job->error_detail : q->job->error_code;
+    size_t      len = strlen(stored);
+
+    buf_printf(q->sentence, "It failed: %.*s", (int)job_error_cause_len(stored, len), stored);
+    job_error_put(q->more, q->job->error_code, stored, len, q->job->error_output);
+}
+
 static bool has_ended(struct question *q)
 {
     const struct record *job = q->job;
@@ -35,7 +45,10 @@ static bool has_ended(struct question *q)
     if (!job_state_is_terminal(job->state))
         return false;
     if (job->state == JOB_FAILED)
-        buf_printf(q->sentence, "It failed: %s", *job->error_detail ? job->error_detail : job->error_code);
+        put_failure(q);
+    else if (job->state == JOB_COMPLETED && job->raised)
+        buf_printf(q->sentence, "It has completed, but %lld of its calls raised an exception%s%s",
+                   (long long)job->raised, *job->raised_cause ? ": " : "", job->raised_cause);
     else
         buf_printf(q->sentence, job->state == JOB_COMPLETED ? "It has completed" : "It was cancelled");
     json_put_time(q->more, "since", job->finished_ms);
@@ -275,7 +288,8 @@ static void answer_reason(struct request *r, const struct record *job, const jso
         i++;
     buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"reason\":\"%s\",\"says\":", job->id,
                job_state_name(job->state), reasons[i].name);
-    buf_text(&sentence, ".");
+    if (!sentence.len || sentence.data[sentence.len - 1] != '.')
+        buf_text(&sentence, ".");
     buf_json_bytes(&body, sentence.data, sentence.len);
     buf_append(&body, more.data, more.len);
     buf_text(&body, "}\n");

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "api/reply/job_error.h"
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/store/record.h"
@@ -95,11 +96,8 @@ static void put_end(struct buf *out, const struct attempt *a)
 {
     put_time(out, "finished", a->finished_ms);
     buf_printf(out, ",\"ended_by\":\"%s\"", ended_by(a->code));
-    if (has_error(a->code)) {
-        buf_printf(out, ",\"error\":{\"code\":\"%s\",\"detail\":", a->code);
-        buf_json_bytes(out, a->detail ? a->detail : "", a->detail_len);
-        buf_text(out, "}");
-    }
+    if (has_error(a->code))
+        job_error_put(out, a->code, a->detail ? a->detail : "", a->detail_len, "");
     if (a->status && WIFSIGNALED(a->status) && sigabbrev_np(WTERMSIG(a->status)))
         buf_printf(out, ",\"signal\":\"SIG%s\"", sigabbrev_np(WTERMSIG(a->status)));
     else if (a->status && WIFEXITED(a->status))

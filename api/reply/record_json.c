@@ -2,7 +2,10 @@
 /* record_json.c - a record as clients see it: RFC 3339 times, what is absent is left out. */
 #include "api/reply/record_json.h"
 
+#include <string.h>
+
 #include "api/gateway.h"
+#include "api/reply/job_error.h"
 #include "common/clock.h"
 
 void json_put_time(struct buf *out, const char *name, int64_t wall)
@@ -59,7 +62,8 @@ static void put_options(struct buf *out, const struct record *r)
         }
 }
 
-void record_to_json(const struct gateway *gw, const char *prefix, const struct record *r, struct buf *out)
+static void put_record(const struct gateway *gw, const char *prefix, const struct record *r, const char *output,
+                       struct buf *out)
 {
     buf_printf(out, "{\"id\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\"", r->id, r->kind, job_state_name(r->state));
     buf_printf(out, ",\"attempt\":%lld,\"max_attempts\":%lld,\"losses\":%lld,\"errors\":%lld", (long long)r->attempt,
@@ -76,13 +80,9 @@ void record_to_json(const struct gateway *gw, const char *prefix, const struct r
     put_durations(out, r);
     put_text(out, "worker", r->worker);
     buf_printf(out, ",\"progress\":%.4g", r->state == JOB_COMPLETED ? 1.0 : r->progress);
-    if (r->error_code && *r->error_code) {
-        buf_text(out, ",\"error\":{\"code\":");
-        buf_json(out, r->error_code);
-        buf_text(out, ",\"detail\":");
-        buf_json(out, r->error_detail ? r->error_detail : "");
-        buf_text(out, "}");
-    }
+    if (r->error_code && *r->error_code)
+        job_error_put(out, r->error_code, r->error_detail, strlen(r->error_detail), output);
+    job_raised_put(out, r);
     put_group(out, r);
     put_text(out, "replaced_by", r->replaced_by);
     put_options(out, r);
@@ -101,6 +101,16 @@ void record_to_json(const struct gateway *gw, const char *prefix, const struct r
         buf_printf(out, ",\"called\":%s", r->called);
     buf_printf(out, ",\"links\":{\"self\":\"%s/jobs/%s\",\"result\":\"%s/jobs/%s/result\"}}\n", prefix, r->id, prefix,
                r->id);
+}
+
+void record_to_json(const struct gateway *gw, const char *prefix, const struct record *r, struct buf *out)
+{
+    put_record(gw, prefix, r, "", out);
+}
+
+void record_with_output_to_json(const struct request *request, const struct record *r, struct buf *out)
+{
+    put_record(request_gateway(request), request_prefix(request), r, r->error_output, out);
 }
 
 void records_to_json(const struct request *r, const struct record *records, size_t count, struct buf *out)

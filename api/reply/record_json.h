@@ -17,6 +17,9 @@ void json_put_time(struct buf *out, const char *name, int64_t wall);
 /* Appends the record as clients see it. prefix: the path prefix of its links (request_prefix). */
 void record_to_json(const struct gateway *gw, const char *prefix, const struct record *record, struct buf *out);
 
+/* The same with `error.output`, for a response about this one job. */
+void record_with_output_to_json(const struct request *request, const struct record *record, struct buf *out);
+
 /* Appends an array of records. An expired record appears as {"id","state":"expired"}. */
 void records_to_json(const struct request *r, const struct record *records, size_t count, struct buf *out);
 

@@ -18,6 +18,7 @@
 #include "api/http/query.h"
 #include "api/http/range.h"
 #include "api/reply/errors.h"
+#include "api/reply/job_error.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/results/pieces.h"
@@ -402,7 +403,8 @@ static void answer_not_completed(struct request *r, const struct record *record)
         return;
     }
     if (record->state == JOB_FAILED)
-        fault_set(&why, ERR_NO_RESULT, "the job failed: %s: %.180s", record->error_code, record->error_detail);
+        fault_set(&why, ERR_NO_RESULT, "the job failed: %s: %.*s", record->error_code,
+                  (int)job_error_cause_len(record->error_detail, strlen(record->error_detail)), record->error_detail);
     else
         fault_set(&why, ERR_NO_RESULT, "the job was %s: it will have no result", state);
     request_fail_with(r, &why, "state", state);

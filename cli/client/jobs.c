@@ -13,6 +13,7 @@
 
 #define WAIT_SECONDS 30      /* of one long poll */
 #define FIRST_WAIT_SECONDS 3 /* then it is time to say why a job does not run */
+#define VALUE_COLUMN 11      /* of the rows of a record */
 
 const char *text_of(const json_t *doc, const char *name)
 {
@@ -22,6 +23,8 @@ const char *text_of(const json_t *doc, const char *name)
 }
 
 int64_t count_of(const json_t *doc, const char *name) { return json_integer_value(json_object_get(doc, name)); }
+
+const char *error_cause(const json_t *error) { return text_of(error, *text_of(error, "cause") ? "cause" : "detail"); }
 
 /* ---- calls -------------------------------------------------------------------- */
 
@@ -145,9 +148,12 @@ enum outcome job_complete(struct cli *cli, const char *id, json_t **out)
     enum outcome  o = job_wait(cli, id, out);
     const json_t *error = *out ? json_object_get(*out, "error") : NULL;
 
-    if (o == EXIT_JOB)
-        complain("job %s is %s%s%s: %s", id, text_of(*out, "state"), error ? ", " : "", text_of(error, "code"),
-                 error ? text_of(error, "detail") : "there is no result");
+    if (o == EXIT_JOB && error) {
+        complain("%s (job %s is %s, %s)", error_cause(error), id, text_of(*out, "state"), text_of(error, "code"));
+        print_error_output(stderr, error, OUTPUT_INDENT);
+    } else if (o == EXIT_JOB) {
+        complain("job %s is %s: there is no result", id, text_of(*out, "state"));
+    }
     if (o == EXIT_INTERRUPTED)
         complain("job %s goes on; millrace result -w %s fetches its result, millrace cancel %s ends it", id, id, id);
     return o;
@@ -240,6 +246,23 @@ void print_line(const char *text)
     putchar('\n');
 }
 
+static void print_indented(FILE *to, const char *text, int indent)
+{
+    char *copy = xstrdup(text), *rest = *copy ? copy : NULL;
+
+    for (char *line; (line = strsep(&rest, "\n"));) {
+        text_tame(line, strlen(line));
+        fprintf(to, "%*s%s\n", *line ? indent : 0, "", line);
+    }
+    free(copy);
+}
+
+void print_error_output(FILE *to, const json_t *error, int indent)
+{
+    if (strcmp(text_of(error, "output"), error_cause(error)) != 0)
+        print_indented(to, text_of(error, "output"), indent);
+}
+
 static void print_row(const char *name, const char *text)
 {
     if (!*text)
@@ -259,10 +282,11 @@ void print_state(const json_t *record)
         printf(" ");
         print_text(text_of(error, "code"));
         printf(": ");
-        print_text(text_of(error, "detail"));
+        print_text(error_cause(error));
     }
     putchar('\n');
     fflush(stdout);
+    print_error_output(stderr, error, OUTPUT_INDENT); /* scripts read one line for each job from stdout */
 }
 
 static void print_seconds(const char *name, const json_t *seconds)
@@ -284,8 +308,8 @@ static void print_attempts(const json_t *record)
         printf("%-10s %lld of %lld, lost %lld times\n", "attempt", attempt, errors_max, losses);
 }
 
-/* "error after 0.4 s, exit code 3, 12.1 s of CPU"; behind it what the program said last. */
-static void print_run(const json_t *run)
+/* "error after 0.4 s, exit code 3, 12.1 s of CPU"; then what the program printed last, if shows_output. */
+static void print_run(const json_t *run, bool shows_output)
 {
     const json_t *exit_code = json_object_get(run, "exit_code"), *cpu = json_object_get(run, "cpu_seconds");
     struct buf    text = {0};
@@ -303,7 +327,8 @@ static void print_run(const json_t *run)
                    (long long)(count_of(run, "peak_memory") >> 20));
     printf("run %-6lld ", (long long)count_of(run, "number"));
     print_line(text.data);
-    print_row("", text_of(run, "said"));
+    if (shows_output)
+        print_indented(stdout, text_of(run, "said"), VALUE_COLUMN);
     buf_free(&text);
 }
 
@@ -313,23 +338,38 @@ static void print_runs(const json_t *record)
     const json_t *runs = json_object_get(record, "attempts"), *run;
     bool          is_plain = json_array_size(runs) == 1 && !json_object_get(json_array_get(runs, 0), "cpu_seconds") &&
                     !json_object_get(json_array_get(runs, 0), "error");
+    bool   has_output = *text_of(json_object_get(record, "error"), "output"); /* of the last run that failed */
     size_t i;
 
     json_array_foreach(runs, i, run)
     {
         if (!is_plain)
-            print_run(run);
+            print_run(run, !has_output || i + 1 < json_array_size(runs));
+    }
+}
+
+static void print_cause(const json_t *record)
+{
+    const json_t *error = json_object_get(record, "error"), *raised = json_object_get(record, "raised");
+    int64_t       calls = count_of(raised, "calls");
+
+    print_row("cause", error_cause(error));
+    print_error_output(stdout, error, VALUE_COLUMN + 2);
+    print_row("error", text_of(error, "code"));
+    if (calls) {
+        printf("%-10s %lld call%s: ", "raised", (long long)calls, calls == 1 ? "" : "s, such as");
+        print_line(text_of(raised, "cause"));
     }
 }
 
 void print_record(const json_t *record)
 {
-    const json_t *error = json_object_get(record, "error"), *tiles = json_object_get(record, "tiles");
-    const json_t *result = json_object_get(record, "result");
+    const json_t *tiles = json_object_get(record, "tiles"), *result = json_object_get(record, "result");
 
     print_row("id", text_of(record, "id"));
     print_row("kind", text_of(record, "kind"));
     print_row("state", text_of(record, "state"));
+    print_cause(record);
     print_row("waits", text_of(json_object_get(record, "blocked"), "detail"));
     print_attempts(record);
     print_row("created", text_of(record, "created"));
@@ -351,8 +391,6 @@ void print_record(const json_t *record)
         printf("%-10s %lld of %lld\n", "tiles", (long long)count_of(tiles, "done"),
                (long long)count_of(tiles, "total"));
     print_runs(record);
-    print_row("error", text_of(error, "code"));
-    print_row("", text_of(error, "detail"));
     if (result) {
         printf("%-10s %lld bytes, ", "result", (long long)count_of(result, "size"));
         print_line(text_of(result, "content_type"));

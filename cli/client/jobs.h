@@ -65,4 +65,11 @@ void print_state(const json_t *record);
 const char *text_of(const json_t *doc, const char *name);
 int64_t     count_of(const json_t *doc, const char *name);
 
+/* The one-line cause in an `error` object; its detail if the gateway is too old to give one. */
+const char *error_cause(const json_t *error);
+
+/* Prints the program's last lines from an `error` object, unless they only repeat the cause. */
+#define OUTPUT_INDENT 4
+void print_error_output(FILE *to, const json_t *error, int indent);
+
 #endif

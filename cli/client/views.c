@@ -44,6 +44,10 @@ void view_jobs(const json_t *stats, struct buf *out)
         table_add(&t, "%s", job_state_name(s));
         table_add(&t, "%lld", (long long)count_of(jobs, job_state_name(s)));
     }
+    if (count_of(stats, "raised")) {
+        table_add(&t, "calls raised");
+        table_add(&t, "%lld", (long long)count_of(stats, "raised"));
+    }
     if (count_of(outbox, "count")) {
         table_add(&t, "in outbox");
         table_add(&t, "%lld", (long long)count_of(outbox, "count"));

@@ -16,10 +16,12 @@ static enum outcome show(struct cli *cli, const char *id)
     if (*text_of(why, "until"))
         buf_printf(&line, " It waits until %s.", text_of(why, "until"));
     buf_append(&line, "", 1);
-    if (cli->is_json)
+    if (cli->is_json) {
         print_json(why);
-    else
+    } else {
         print_line(line.data);
+        print_error_output(stdout, json_object_get(why, "error"), OUTPUT_INDENT);
+    }
     buf_free(&line);
     json_decref(why);
     return EXIT_OK;

@@ -27,7 +27,10 @@ struct record {
     int64_t        removed_ms;         /* the result was discarded then, because somebody had it */
     double         progress;           /* 0 to 1 */
     const char    *worker;             /* owner of the last claim */
-    const char    *error_code, *error_detail;
+    const char    *error_code, *error_detail; /* the detail may start with a line that has the cause */
+    const char    *error_output;              /* the last lines of the program that failed */
+    int64_t        raised;                    /* calls that raised an exception, such as raised_cause */
+    const char    *raised_cause;
     const char    *tries;        /* earlier runs, as lua/lib/lib.lua has them */
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */

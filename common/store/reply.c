@@ -44,6 +44,9 @@ static const struct {
     {"owner", TEXT, AT(worker)},
     {"code", TEXT, AT(error_code)},
     {"detail", TEXT, AT(error_detail)},
+    {"tail", TEXT, AT(error_output)},
+    {"raised", INTEGER, AT(raised)},
+    {"raised-cause", TEXT, AT(raised_cause)},
     {"type", TEXT, AT(content_type)},
     {"blob", TEXT, AT(result_blob)},
     {"verified", TEXT, AT(verified)},
@@ -102,7 +105,7 @@ static void read_nothing(struct record *record)
 {
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
-    record->waits = record->replaced_by = "";
+    record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }

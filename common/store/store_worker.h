@@ -17,7 +17,7 @@ struct lease {
     bool              is_tiled;           /* the job is already split into tiles */
     struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
-    const char       *report;             /* for fail and drain: JSON of how the attempt ended, borrowed, or NULL */
+    const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
 };
 
 /* Recreates a missing record if the message is of an older epoch. second: the answer 400 ms ago was ASK.

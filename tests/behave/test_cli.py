@@ -124,7 +124,7 @@ def test_a_failed_job_is_retried(client, tmp_path):
     numpy.save(tmp_path / "a.npy", numpy.full((1, 2), 2**62))
     numpy.save(tmp_path / "b.npy", numpy.full((2, 1), 2**62))
     failed = client.run("matmul", tmp_path / "a.npy", tmp_path / "b.npy", "-o", tmp_path / "c.npy", status=JOB)
-    assert "failed, overflow: " in failed.stderr and not (tmp_path / "c.npy").exists()
+    assert "is failed, overflow)" in failed.stderr and not (tmp_path / "c.npy").exists()
     job = failed.stderr.split()[2]
     assert client.out("retry", job) == f"{job} pending"
     assert client.out("wait", job, status=JOB).startswith(f"{job} failed overflow: ")

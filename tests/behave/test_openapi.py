@@ -395,6 +395,13 @@ def program_calls(client):
     worker = client.fleet.start_worker(MILLRACE_KINDS="run")
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
+    group = client("POST", "/groups", 201).json()["id"]
+    for line in "echo+raised+2+KeyError+>%263", "exit+1":
+        client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
+    assert client("GET", "/jobs", 200, query="raised=1").json()["jobs"][0]["raised"]["calls"] == 2
+    assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]
+    for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
+        client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     client("DELETE", "/jobs/{id}/result", 204, first["id"])
     client("POST", "/jobs/run", 410, query=f"arg=rev&result={first['id']}/x", data=b"x")
     assert client("GET", "/environments", 200).json()["environments"][0]["versions"] == {}

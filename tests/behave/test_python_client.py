@@ -116,7 +116,7 @@ def test_same_idempotency_key_returns_the_same_job(client):
 def test_failed_job_raises_its_error_and_can_be_retried(client):
     job = client.submit("command", b"", command="fail")
     for _ in range(2):
-        with pytest.raises(millrace.JobFailed, match=f"job {job.id} failed, command-failed: .*no luck") as caught:
+        with pytest.raises(millrace.JobFailed, match=rf"no luck \(job {job.id} failed, command-failed\)") as caught:
             job.result()
         assert caught.value.code == "command-failed" and job.state == "failed"
         job.retry()

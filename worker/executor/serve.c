@@ -225,7 +225,7 @@ void serve_close_files(const struct frame_job *job, const int *fds)
 
 void serve_answer(const struct server *x, const struct frame_job *job, const struct task *task, enum err e)
 {
-    struct frame_done done = {.type = FRAME_DONE, .err = e, .position = job->position};
+    struct frame_done done = {.type = FRAME_DONE, .err = e, .position = job->position, .report = task->report};
 
     if (e) {
         done.why = task->why;

@@ -362,6 +362,7 @@ static enum step conclude(struct slot *s)
         bounds.room_max = s->order.result_max;
     if (outcome_of_done(&s->done, &bounds, &why))
         return fail(s, &why);
+    usage_report_raised(s, &s->done.report);
     if (bounds.is_open_ended)
         s->order.is_blob = s->done.is_file;
     if (!s->order.is_blob) {
@@ -387,6 +388,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
     s->done = *done;
     s->ended_by = done->status;
+    s->usage.failure = done->err ? &s->done.report : NULL;
     slot_go(s, done->err || done->is_continued ? attempt_checkpoint(s) : conclude(s));
 }
 

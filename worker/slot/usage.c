@@ -150,6 +150,21 @@ static void put_tail(struct buf *out, const struct child *c)
     buf_json_bytes(out, text + from, len - from);
 }
 
+/* The texts of a program_report come from the executor, and may lack their NUL. */
+static void put_text(struct buf *out, const char *name, const char *text, size_t most)
+{
+    if (!*text)
+        return;
+    buf_printf(out, ",\"%s\":", name);
+    buf_json_bytes(out, text, strnlen(text, most));
+}
+
+static void end_report(struct slot *s)
+{
+    buf_printf(&s->usage.report, "}");
+    s->lease.report = s->usage.report.data;
+}
+
 void usage_report(struct slot *s, int status)
 {
     struct usage *u = &s->usage;
@@ -160,8 +175,20 @@ void usage_report(struct slot *s, int status)
     buf_printf(&u->report, "{\"status\":%d,\"cpu\":%lld,\"peak\":%lld", status, (long long)s->lease.cpu_ms,
                (long long)s->lease.peak_bytes);
     put_tail(&u->report, u->child);
-    buf_text(&u->report, "}");
-    buf_append(&u->report, "", 1);
+    if (u->failure) {
+        put_text(&u->report, "cause", u->failure->cause, sizeof u->failure->cause);
+        put_text(&u->report, "tail", u->failure->output, sizeof u->failure->output);
+    }
     u->child = NULL;
-    s->lease.report = u->report.data;
+    end_report(s);
+}
+
+void usage_report_raised(struct slot *s, const struct program_report *report)
+{
+    if (report->raised <= 0 || report->raised > INT32_MAX)
+        return;
+    s->usage.report.len = 0;
+    buf_printf(&s->usage.report, "{\"raised\":%lld", (long long)report->raised);
+    put_text(&s->usage.report, "cause", report->cause, sizeof report->cause);
+    end_report(s);
 }

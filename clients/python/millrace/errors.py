@@ -4,7 +4,7 @@
     MillraceError
         GatewayAway    no gateway is reachable, or all kept failing; also a ConnectionError
         Refused        a gateway refused the request; docs/reference/errors.md lists .status, .code and .detail
-        JobFailed      the job ended without a result; .code and .detail give the reason
+        JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason
         JobCancelled   the job was cancelled
         WrongPython    the workers have a different Python version than this program
 
@@ -13,6 +13,8 @@ A wait that takes too long raises TimeoutError; a wrong argument raises TypeErro
 from __future__ import annotations
 
 import json
+import textwrap
+from collections.abc import Mapping
 
 ADVICE = {  # by error code: appended to the gateway's detail
     "no-key": "Set MILLRACE_API_KEY, or pass key=; '@FILE' reads it from a file.",
@@ -47,14 +49,24 @@ class Refused(MillraceError):
 
 
 class JobFailed(MillraceError):
-    """The job has failed permanently; client.job(id).retry() runs it again with the same input."""
+    """The job has failed permanently; client.job(id).retry() runs it again with the same input.
 
-    def __init__(self, job: str, code: str, detail: str) -> None:
+    cause is one line; output has the last lines that the job's program printed, if the gateway gave them.
+    """
+
+    def __init__(self, job: str, code: str, detail: str, cause: str = "", output: str = "") -> None:
         super().__init__(job, code, detail)
         self.job, self.code, self.detail = job, code, detail
+        self.cause, self.output = cause or detail, output
+
+    @classmethod
+    def from_error(cls, job: str, error: Mapping[str, str]) -> JobFailed:
+        """Builds the exception from a job's `error` object. An older gateway gives no cause."""
+        return cls(job, error.get("code", "unknown"), *(error.get(name, "") for name in ("detail", "cause", "output")))
 
     def __str__(self) -> str:
-        return f"job {self.job} failed, {self.code}: {self.detail}"
+        lines = "" if self.output in ("", self.cause) else "\n" + textwrap.indent(self.output, "    ")
+        return f"{self.cause} (job {self.job} failed, {self.code}){lines}"
 
 
 class JobCancelled(MillraceError):

@@ -185,12 +185,9 @@ static enum err read_answer(struct answer *answer)
 
 static enum err fail_unanswered(const char *what)
 {
-    char output[TAIL_BYTES + 1];
-
-    tail_print(&kept.run.tail, output);
-    return fault_set(&kept.run.task->why, ERR_COMMAND,
-                     "%.40s %s without a complete answer; with process= it must answer each job on %s%s%s",
-                     kept.command.name, what, LAUNCH_JOBS_VARIABLE, *output ? ": " : "", output);
+    return failure_explain(&kept.run, ERR_COMMAND,
+                           "%.40s %s without a complete answer; with process= it must answer each job on %s",
+                           kept.command.name, what, LAUNCH_JOBS_VARIABLE);
 }
 
 /* The guard has a report, so the program has ended or did not start. */
@@ -202,7 +199,7 @@ static enum err explain_exit(void)
 
     drain(r->guard.errors, launch_read_errors);
     if (!e)
-        e = launch_check_exit_status(r, &report);
+        e = failure_of_status(r, &report);
     return e ? e : fail_unanswered("exited");
 }
 
@@ -236,13 +233,15 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
     enum err      e;
 
     r->task = task;
-    r->tail.len = r->progress.len = 0;
+    r->tail.len = 0;
+    r->progress = (struct progress){0};
     outlet_open(&answer.outlet, task);
     e = send_job(job);
     if (!e)
         e = await_answer(&answer, has_died);
     drain(r->guard.errors, launch_read_errors);
     drain(r->guard.progress, launch_read_progress);
+    failure_end_report(r, e);
     if (e)
         outlet_drop(&answer.outlet);
     else
@@ -289,6 +288,7 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
     if (!*needs_new)
         return e;
     task->status = 0;
+    task->report = (struct program_report){0};
     atomic_store_explicit(task->progress, 0.0, memory_order_relaxed);
     if (task->output_fd >= 0 && ftruncate(task->output_fd, 0))
         return fault_set(&task->why, ERR_IO, "discarding an incomplete result: %s", strerror(errno));

@@ -21,7 +21,6 @@
 #include "common/clock.h"
 #include "common/sys/proctree.h"
 #include "common/sys/ringbuf.h"
-#include "kinds/command/run/hint.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/spec/fill.h"
 
@@ -130,8 +129,7 @@ static char **make_argv(const struct run *r, const char *home)
     return argv;
 }
 
-/* The memory limit of each process. A job cannot raise a limit that the operator has set. */
-static uint64_t process_memory(const struct run *r)
+uint64_t launch_process_memory(const struct run *r)
 {
     uint64_t listed = r->command->memory_max, requested = r->task->memory;
 
@@ -158,7 +156,7 @@ static enum err start(struct run *r, int jobs)
            .argv = argv,
            .envp = environment,
            .walls = {.has_network = c->has_network,
-                     .memory_max = process_memory(r),
+                     .memory_max = launch_process_memory(r),
                      .file_max = r->task->output_max,
                      .keepers = {getppid(), getpid()},
                      .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0},
@@ -242,15 +240,6 @@ size_t launch_read_progress(struct run *r)
     return len;
 }
 
-static enum err fail_timeout(struct run *r)
-{
-    char output[TAIL_BYTES + 1];
-
-    tail_print(&r->tail, output);
-    return fault_set(&r->task->why, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s%s%s",
-                     (long long)r->command->timeout_s, r->command->name, *output ? ": " : "", output);
-}
-
 /* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
 enum err launch_check_memory(struct run *r)
 {
@@ -263,13 +252,7 @@ enum err launch_check_memory(struct run *r)
     if (r->warm) /* the program is the interpreter's child */
         bytes += proctree_memory(r->warm->pid, r->memory_max);
     r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
-    if (bytes <= r->memory_max)
-        return ERR_OK;
-    return fault_set(&r->task->why, ERR_MEMORY,
-                     "%s was ended at %llu MiB of memory, all its processes together; it may take %llu MiB (%s)",
-                     r->command->name, (unsigned long long)bytes >> 20, (unsigned long long)r->memory_max >> 20,
-                     r->task->memory ? "as its job asked for"
-                                     : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
+    return bytes <= r->memory_max ? ERR_OK : failure_of_memory(r, bytes);
 }
 
 /* Adds a line (taken) to the program's output. */
@@ -336,7 +319,8 @@ static void check_leftovers(struct run *r)
 static enum err supervise(struct run *r)
 {
     if (mono_ms() >= r->deadline_ms)
-        return fail_timeout(r);
+        return failure_explain(r, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s",
+                               (long long)r->command->timeout_s, r->command->name);
     if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
         check_leftovers(r);
     return launch_check_memory(r);
@@ -424,38 +408,6 @@ static bool has_paused(struct run *r, const struct guard_report *report, enum er
     return *e || r->task->is_continued;
 }
 
-enum err launch_check_exit_status(struct run *r, const struct guard_report *report)
-{
-    struct fault *why = &r->task->why;
-    int           status = report->status;
-    int           code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-    enum err      e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
-    char          output[TAIL_BYTES + 1];
-    const char   *hint;
-
-    if (report->fault.err) {
-        *why = report->fault;
-        return why->err;
-    }
-    if (!code)
-        return ERR_OK;
-    r->task->status = status;
-    tail_print(&r->tail, output);
-    hint =
-        hint_for(output, (struct hint_facts){.is_sent = r->launch->sandbox && r->launch->sandbox->mode != SANDBOX_NONE,
-                                             .has_network = r->command->has_network,
-                                             .has_landlock = has_landlock(r),
-                                             .has_proxy = r->proxy.home != NULL});
-    if (!WIFSIGNALED(status) && hint) /* the hint comes first, so that the detail ends with the output */
-        return fault_set(why, e, "%.40s exited with status %d (%s): %s", r->command->name, code, hint, output);
-    if (!WIFSIGNALED(status))
-        return fault_set(why, e, "%s exited with status %d%s%s", r->command->name, code, *output ? ": " : "", output);
-    return fault_set(why, e, "%s was ended by signal %d (SIG%s)%s%s%s", r->command->name, WTERMSIG(status),
-                     sigabbrev_np(WTERMSIG(status)) ? sigabbrev_np(WTERMSIG(status)) : "?",
-                     WTERMSIG(status) == SIGXFSZ ? ": a file became larger than a result may be" : "",
-                     *output ? ": " : "", output);
-}
-
 static enum err collect_output_folder(struct run *r)
 {
     int      fd = openat(r->folder.fd, FOLDER_OUT, OPEN_FOLDER);
@@ -484,7 +436,7 @@ static enum err run_to_end(struct run *r)
     if (!e && has_paused(r, &report, &e))
         return e;
     if (!e)
-        e = launch_check_exit_status(r, &report);
+        e = failure_of_status(r, &report);
     if (!e && r->command->output != OUTPUT_STDOUT)
         e = collect_output_folder(r);
     if (err_class(e) == ERR_CLASS_TRANSIENT)
@@ -536,6 +488,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
         return e;
     collect_open(&r.collect, task);
     e = run_to_end(&r);
+    failure_end_report(&r, e);
     if (e || task->is_continued)
         collect_drop(&r.collect);
     else

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs. */
+/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, and failure.c
+ * describes a failed run. */
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
@@ -39,6 +40,9 @@ struct run {
 enum err launch_start(struct run *r, struct task *task, const struct launch *launch, int jobs) MUST_CHECK;
 void     launch_end(struct run *r);
 
+/* The memory limit of each process, in bytes. A job cannot raise a limit that the operator has set. */
+uint64_t launch_process_memory(const struct run *r);
+
 /* Each reads once from a readable pipe, and returns the number of bytes. */
 size_t launch_read_errors(struct run *r);
 size_t launch_read_progress(struct run *r);
@@ -46,6 +50,15 @@ size_t launch_read_progress(struct run *r);
 /* These set the fault of r->task. */
 enum err launch_check_memory(struct run *r) MUST_CHECK; /* does nothing before memory_check_ms */
 enum err launch_read_report(struct run *r, struct guard_report *report) MUST_CHECK;
-enum err launch_check_exit_status(struct run *r, const struct guard_report *report) MUST_CHECK;
+
+/* ---- failure.c: these set the fault of r->task and the cause in its report, and return the error ---- */
+
+/* The format gives the cause. The detail is the cause followed by the end of the output. */
+enum err failure_explain(struct run *r, enum err e, const char *format, ...) PRINTF_LIKE(3, 4) MUST_CHECK;
+enum err failure_of_memory(struct run *r, uint64_t bytes) MUST_CHECK;                    /* all processes had `bytes` */
+enum err failure_of_status(struct run *r, const struct guard_report *report) MUST_CHECK; /* ERR_OK for exit status 0 */
+
+/* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised. */
+void failure_end_report(struct run *r, enum err e);
 
 #endif

@@ -2,12 +2,30 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: find rare
 -- counts(epoch, chunk, filter, score, id): one step of counting the jobs that list.lua would return. Returns ok, 1 if
--- there may be more (else 0), the next score and id, and JSON: {"states": {STATE: jobs}, "codes": {CODE: failed jobs}}.
+-- there may be more (else 0), the next score and id, and JSON:
+--   states   STATE -> jobs
+--   codes    CODE -> failed jobs
+--   causes   of the failed jobs, a list of {cause, code, count, example: the oldest job, labels: of the oldest jobs}
+--   raised   calls that raised an exception; complete only if the filter has `raised`
 local chunk, filter, score, last = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
-local states, codes = {}, {}
+local LABELS_MAX = 3
+local states, codes, causes, by_cause, raised = {}, {}, {}, {}, 0
 
 local function add(counts, name, count)
     counts[name] = (counts[name] or 0) + count
+end
+
+local function add_cause(id, code, detail, label)
+    local cause = string.match(detail, '^[^\n]*')
+    local key = code .. ' ' .. cause
+    local entry = by_cause[key] or {cause = cause, code = code, count = 0, example = id, labels = {}}
+    if entry.count == 0 then
+        by_cause[key], causes[#causes + 1] = entry, entry
+    end
+    entry.count = entry.count + 1
+    if label and #entry.labels < LABELS_MAX then
+        table.insert(entry.labels, label)
+    end
 end
 
 local function is_by_kind_alone()
@@ -36,12 +54,14 @@ if is_by_kind_alone() then -- only failed jobs' records are read, for their code
     end
 end
 local page = find(filter, chunk, chunk, last == '' and 1e13 or score, last)
-for _, id in ipairs(page.ids) do
-    local r = call('HMGET', 'job:' .. id, 'state', 'code')
+for i = #page.ids, 1, -1 do -- the oldest first
+    local r = call('HMGET', 'job:' .. page.ids[i], 'state', 'code', 'detail', 'label', 'raised')
     add(states, r[1], 1)
+    raised = raised + (r[5] or 0)
     if r[1] == 'failed' and r[2] then
         add(codes, r[2], 1)
+        add_cause(page.ids[i], r[2], r[3] or '', r[4])
     end
 end
 return {'ok', page.has_more and 1 or 0, string.format('%.0f', page.score), page.last,
-        cjson.encode({states = states, codes = codes})}
+        cjson.encode({states = states, codes = codes, causes = causes, raised = raised})}

@@ -31,17 +31,21 @@ elseif class == 'loss' then
     is_final = is_final or not has_advanced and losses > tonumber(ARGV[11])
     code = is_final and 'lost' or code
 end
-local now = clock()
-rare().record_try(id, now, code, ARGV[9], ARGV[5])
+local now, ended = clock(), cjson.decode(ARGV[5]).ended or {}
+local detail = string.gsub(ARGV[9], '\n', ' ')
+if ended.cause and ended.cause ~= detail then
+    detail = string.gsub(ended.cause, '\n', ' ') .. '\n' .. detail
+end
+rare().record_try(id, now, code, detail, ARGV[5])
 if not is_final then
     transition.back_off(job, now + ARGV[10], ARGV[13], 'errors', errors, 'losses', losses, 'code', code,
-                        'detail', ARGV[9])
+                        'detail', detail)
     return 'retrying'
 end
 local is_tile = job.ties and call('HEXISTS', key, 'parent') == 1 -- only its parent can be retried
-transition.fail(job, now, retention, code, ARGV[9], not is_tile and ARGV[13], ARGV[12], 'errors', errors,
+transition.fail(job, now, retention, code, detail, not is_tile and ARGV[13], ARGV[12], 'errors', errors,
                 'losses', losses)
 if is_tile then
-    tiles().on_failed(id, code, ARGV[9], retention, ARGV[12])
+    tiles().on_failed(id, code, detail, retention, ARGV[12])
 end
 return 'failed'

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: tiles transition
+-- uses: rare tiles transition
 -- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified, blob, bytes[, answer]]):
 -- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. A replay passes its
 -- first answer: the result was already accepted, so it wins over a newer claim.
@@ -14,6 +14,9 @@ if job.state ~= 'in-progress' then
 end
 local now = string.format('%d', (clock()))
 local verified, blob = ARGV[10] or '', ARGV[11] or ''
+if string.find(ARGV[5], '"ended":', 1, true) then -- cheaper than decoding it for every job
+    rare().record_raised(id, ARGV[5])
+end
 if blob == '' then
     transition.complete(job, now, retention, result, verified, 'type', ARGV[7], 'bytes', string.format('%d', #result))
 else

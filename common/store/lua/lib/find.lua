@@ -9,6 +9,8 @@
 -- Conditions of the filter, all optional:
 --   state, kind, group, label, sender, ..   the record's field has this value; code: that of the error it shows
 --   error          the error's code or detail contains this text, in any case
+--   cause          the error has exactly this cause
+--   raised         calls of the job raised an exception, and no other job repeats them
 --   job            the job has this id
 --   since, before  the job was accepted at or after, or before, this time
 --
@@ -153,11 +155,13 @@ find = function(filter, limit, chunk, score, last)
 
     -- ---- one job ----
 
-    local OTHERS = {error = true, since = true, before = true, job = true} -- conditions that are not fields of the record
+    -- Conditions that are not compared with a field of the record.
+    local OTHERS = {error = true, cause = true, raised = true, since = true, before = true, job = true}
 
     -- Returns a function that tests whether a job matches the filter.
     local function matcher()
-        local names, wants_error = {'state', 'code', 'detail'}, filter.code or filter.error
+        local names, wants_error = {'state', 'code', 'detail', 'raised', 'replaced-by'}, filter.code or filter.error or
+            filter.cause
         local text = filter.error and string.lower(filter.error)
         for name in pairs(filter) do
             if not OTHERS[name] then
@@ -171,7 +175,11 @@ find = function(filter, limit, chunk, score, last)
                 state == 'cancelled') then
                 return false
             end
-            for i = 4, #names do
+            if filter.raised and (not r[4] or r[5]) or
+                filter.cause and string.match(r[3] or '', '^[^\n]*') ~= filter.cause then
+                return false
+            end
+            for i = 6, #names do
                 if r[i] ~= filter[names[i]] then
                     return false
                 end
@@ -187,6 +195,8 @@ find = function(filter, limit, chunk, score, last)
     local ids = filter.job and {filter.job} or few_of_group()
     if ids then
         add_unsorted(ids)
+    elseif filter.raised then
+        add(read_set('listed:raised', 0, chunk))
     elseif not add_by_index() then
         add(read_set('jobs', 0, chunk))
     end

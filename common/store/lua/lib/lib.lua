@@ -22,7 +22,10 @@
 --     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts
 --     tries         the last 10 attempts without a result, newest first. Each is a line ATTEMPT OWNER STARTED FINISHED
 --                   CODE STATUS CPU PEAK DETAIL SAID, then DETAIL bytes of the error and SAID bytes of the last output
---     errors, losses   counts so far; code, detail: of the last one; next: when a retrying job is due
+--     errors, losses   counts so far; code, detail: of the last one; next: when a retrying job is due.
+--                   The first line of detail is the cause; a second line, if any, is the detail that clients see
+--     tail          the last lines of the program, if the last attempt ended without a result
+--     raised, raised-cause   of a completed job: calls that raised an exception, and one of the exceptions
 --     finished, type, bytes   time of the end; content type and size of the result; verified: JSON of its check
 --     out           the result, if it has at most 64 bytes; blob: its name, if it is a blob
 --     spare         when the result was marked as fetched; fetched: when it was removed (fetched.lua)
@@ -51,6 +54,7 @@
 --   jobs            zset of all counted jobs, by `created`. overdue.lua removes expired ones; jobs:round is its cursor
 --   listed:KIND     zset for lists by state. An ended job has LISTED[state] + its score in `jobs`. A job that is
 --                   pending again has that score alone, as its score in ix: is later; such an entry may be outdated
+--   listed:raised   zset of the jobs that have `raised`, by their score in `jobs`
 --   count           hash STATE:KIND -> jobs, for accepted, completed, failed and cancelled; ix: counts the live states
 --   unlisted        hash STATE:KIND -> ended jobs that `count` has and listed: lacks, because their records expired.
 --                   Release 0.1.0 writes neither listed: nor this key. After it has ended or retried a job, the numbers
@@ -79,6 +83,9 @@
 --   paused          hash KIND -> since when
 --   environments    hash NAME -> JSON of the versions that a worker found in this environment
 --   listeners       since when a client follows events, 60 s; `events` is then a stream of the jobs' new states
+--
+-- An owner's `born` may have `ended`: status, cpu, peak, said, cause and tail of an attempt without a result, or raised
+-- and cause of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended.

@@ -126,6 +126,7 @@ rare = function()
         end
         call('ZREM', 'jobs', unpack(ids))
         call('ZREM', 'deadlines', unpack(ids))
+        call('ZREM', 'listed:raised', unpack(ids))
         for _, kind in ipairs(t.kinds()) do
             for _, score in ipairs(call('ZMSCORE', 'listed:' .. kind, unpack(ids))) do
                 adjust_unlisted(kind, score, 1)
@@ -212,13 +213,26 @@ rare = function()
         local r = call('HMGET', key, 'attempt', 'owner', 'started', 'cpu', 'peak', 'tries')
         local e = born and cjson.decode(born).ended or {}
         local output = e.said or ''
-        detail = string.sub(detail, 1, TRY_DETAIL_BYTES)
+        detail = string.sub(detail, 1, (string.find(detail, '\n', 1, true) or 0) + TRY_DETAIL_BYTES)
         local entry = string.format('%s %s %s %.0f %s %s %s %s %d %d\n', r[1] or 0, r[2] or '-', r[3] or 0, now, code,
                                     e.status or 0, e.cpu or r[4] or 0, e.peak or r[5] or 0, #detail, #output)
         call('HSET', key, 'tries', entry .. detail .. output .. first_tries(r[6] or '', TRIES_MAX - 1))
-        call('HDEL', key, 'cpu', 'peak')
+        call('HDEL', key, 'cpu', 'peak', 'tail')
+        if e.tail or e.said then
+            call('HSET', key, 'tail', e.tail or e.said)
+        end
         if r[4] then
             call('HINCRBY', key, 'cpu-before', r[4])
+        end
+    end
+
+    -- Records the calls that raised an exception, before the job completes. born: the owner's.
+    function t.record_raised(id, born)
+        local e = cjson.decode(born).ended
+        if e and e.raised then
+            call('HSET', 'job:' .. id, 'raised', e.raised, 'raised-cause', e.cause or '')
+            call('ZADD', 'listed:raised', call('ZSCORE', 'jobs', id) or 0, id)
+            call('HINCRBY', 'hist', 'raised|count', e.raised)
         end
     end
 

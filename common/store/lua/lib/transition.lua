@@ -338,7 +338,8 @@ local function define(t, name)
             call('SET', 'in:' .. id, packed)
             call('HSET', key, 'waits', others)
         end
-        call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires')
+        call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
+             'tail')
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then
             call('PERSIST', 'idem:' .. job.idem)

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job_error.c - splits the stored text of an error into cause and detail. */
+#include "api/reply/job_error.h"
+
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/store/record.h"
+
+size_t job_error_cause_len(const char *stored, size_t len)
+{
+    const char *end = memchr(stored, '\n', len);
+
+    return end ? (size_t)(end - stored) : len;
+}
+
+void job_error_put(struct buf *out, const char *code, const char *stored, size_t len, const char *output)
+{
+    size_t cause_len = job_error_cause_len(stored, len);
+    size_t detail_at = cause_len + 1 < len ? cause_len + 1 : 0;
+
+    buf_text(out, ",\"error\":{\"code\":");
+    buf_json(out, code);
+    buf_text(out, ",\"cause\":");
+    buf_json_bytes(out, stored, cause_len);
+    buf_text(out, ",\"detail\":");
+    buf_json_bytes(out, stored + detail_at, len - detail_at);
+    if (*output) {
+        buf_text(out, ",\"output\":");
+        buf_json(out, output);
+    }
+    buf_text(out, "}");
+}
+
+void job_raised_put(struct buf *out, const struct record *record)
+{
+    if (record->state != JOB_COMPLETED || !record->raised)
+        return;
+    buf_printf(out, ",\"raised\":{\"calls\":%lld,\"cause\":", (long long)record->raised);
+    buf_json(out, record->raised_cause);
+    buf_text(out, "}");
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* report.h - what an executor has learned from a program's output, for the job's record. */
+#ifndef MILLRACE_JOB_REPORT_H
+#define MILLRACE_JOB_REPORT_H
+
+#include <stdint.h>
+
+#define REPORT_CAUSE_BYTES 400
+#define REPORT_OUTPUT_BYTES 4096
+
+/* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */
+struct program_report {
+    int64_t raised;                      /* of a job that completed: calls that raised an exception */
+    char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, or the exception of such a call */
+    char    output[REPORT_OUTPUT_BYTES]; /* of a job that failed: the last lines of the program's stderr */
+};
+
+#endif

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* failure.c - describes a run that failed: the fault's detail, and the cause and output in the task's report.
+ *
+ * Jobs are counted by cause, so a cause has no number that differs between runs that hit the same limit. */
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#include "kinds/command/run/cause.h"
+#include "kinds/command/run/hint.h"
+#include "kinds/command/run/launch_impl.h"
+
+#define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)"
+
+static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(r->task->report.cause, sizeof r->task->report.cause, format, args);
+    va_end(args);
+}
+
+static void find_cause(const struct tail *tail, char out[CAUSE_LINE_BYTES])
+{
+    char *lines = tail_lines(tail, TAIL_KEPT_BYTES);
+
+    cause_find(lines, out);
+    free(lines);
+}
+
+/* Names the setting that a limit of this size comes from. */
+static void set_memory_cause(struct run *r, uint64_t limit)
+{
+    const char *listed = r->launch->sandbox ? "memory_mib of the environment" : "memory_mib of the command";
+
+    set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20,
+              limit == r->command->memory_max ? listed
+              : r->task->memory               ? "the job's memory="
+                                              : "the worker's default; ask for more with memory=");
+}
+
+enum err failure_explain(struct run *r, enum err e, const char *format, ...)
+{
+    char    output[TAIL_BYTES + 1], *cause = r->task->report.cause;
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(cause, sizeof r->task->report.cause, format, args);
+    va_end(args);
+    tail_print(&r->tail, output);
+    return fault_set(&r->task->why, e, "%s%s%s", cause, *output ? ": " : "", output);
+}
+
+enum err failure_of_memory(struct run *r, uint64_t bytes)
+{
+    set_memory_cause(r, r->memory_max);
+    return fault_set(&r->task->why, ERR_MEMORY,
+                     "%s was ended at %llu MiB of memory, all its processes together; it may take %llu MiB (%s)",
+                     r->command->name, (unsigned long long)bytes >> 20, (unsigned long long)r->memory_max >> 20,
+                     r->task->memory ? "as its job asked for"
+                                     : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
+}
+
+/* A program that aborts has usually printed why. Before other signals, the last line is unrelated. */
+static enum err explain_signal(struct run *r, enum err e, int number, const char *line)
+{
+    const char *name = sigabbrev_np(number);
+
+    e = failure_explain(r, e, "%.40s was ended by signal %d (SIG%s)%s", r->command->name, number, name ? name : "?",
+                        number == SIGXFSZ ? ": a file became larger than a result may be" : "");
+    if (number == SIGXFSZ)
+        set_cause(r, "a file grew beyond the limit of %llu bytes for a result (SIGXFSZ)",
+                  (unsigned long long)r->task->output_max);
+    else if (number == SIGABRT && cause_is_memory(line))
+        set_memory_cause(r, launch_process_memory(r));
+    else if (number == SIGABRT && *line)
+        set_cause(r, "%s (SIGABRT)", line);
+    return e;
+}
+
+static const char *find_hint(const struct run *r)
+{
+    const struct sandbox *sandbox = r->launch->sandbox;
+    char                  output[TAIL_BYTES + 1];
+
+    tail_print(&r->tail, output);
+    return hint_for(output, (struct hint_facts){.is_sent = sandbox && sandbox->mode != SANDBOX_NONE,
+                                                .has_network = r->command->has_network,
+                                                .has_landlock = sandbox && sandbox->mode == SANDBOX_LANDLOCK,
+                                                .has_proxy = r->proxy.home != NULL});
+}
+
+static enum err explain_exit_code(struct run *r, enum err e, int code, const char *line)
+{
+    const char *hint = find_hint(r);
+
+    /* The hint comes first in the detail, so that the detail ends with the output. */
+    e = failure_explain(r, e, "%.40s exited with status %d%s%s%s", r->command->name, code, hint ? " (" : "",
+                        hint ? hint : "", hint ? ")" : "");
+    if (cause_is_memory(line))
+        set_memory_cause(r, launch_process_memory(r));
+    else if (hint)
+        set_cause(r, "%s (%s)", line, hint);
+    else if (*line)
+        set_cause(r, "%s", line);
+    return e;
+}
+
+enum err failure_of_status(struct run *r, const struct guard_report *report)
+{
+    int      status = report->status;
+    int      code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    enum err e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
+    char     line[CAUSE_LINE_BYTES];
+
+    if (report->fault.err) {
+        r->task->why = report->fault;
+        return report->fault.err;
+    }
+    if (!code)
+        return ERR_OK;
+    r->task->status = status;
+    find_cause(&r->tail, line);
+    return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), line) : explain_exit_code(r, e, code, line);
+}
+
+static void report_raised(struct run *r)
+{
+    struct tail text = {.len = 0};
+    char        line[CAUSE_LINE_BYTES];
+
+    tail_add(&text, r->progress.exception, strlen(r->progress.exception));
+    find_cause(&text, line);
+    r->task->report.raised = r->progress.raised;
+    if (cause_is_memory(line))
+        set_memory_cause(r, launch_process_memory(r));
+    else
+        set_cause(r, "%s", line);
+}
+
+void failure_end_report(struct run *r, enum err e)
+{
+    if (e) {
+        char *lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
+
+        memcpy(r->task->report.output, lines, strlen(lines) + 1);
+        free(lines);
+    } else if (r->progress.raised) {
+        report_raised(r);
+    }
+}
