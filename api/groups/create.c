@@ -115,17 +115,16 @@ static enum err read_size(const char *text, int64_t *out, struct fault *why)
     return fault_set(why, ERR_PARAM, "size must be a whole number from 1 to %d, not '%.40s'", ARRAY_MAX, text);
 }
 
-/* Only a group with a name retains its jobs by default: somebody means to come back to it. */
 static enum err read_retain(const struct gateway *gw, const char *text, struct store_group *group, struct fault *why)
 {
-    int64_t            usual = gw->settings.retention_s, seconds = *group->name ? usual : 0;
+    int64_t            usual = gw->settings.retention_s, seconds = 0;
     int64_t            max = gw->settings.retain_max_s > usual ? gw->settings.retain_max_s : usual;
     struct amount_text longest = amount_format(max, UNIT_SECONDS);
 
     if (text && (!amount_read(text, UNIT_SECONDS, &seconds) || seconds > max))
         return fault_set(why, ERR_PARAM, "retain must be a duration of up to %s (MILLRACE_RETAIN_MAX_SECONDS), not '%.40s'",
                          longest.text, text);
-    group->retain_ms = seconds * 1000;
+    group->retain_ms = text ? seconds * 1000 : -1;
     return ERR_OK;
 }
 

@@ -111,8 +111,8 @@ static enum outcome retry_job(struct cli *cli, const char *id)
     if (!line_has(line, WITH) && !has_filter(line) && !line_has(line, BULK_DRY_RUN))
         return job_change(cli, "POST", id, "/retry");
     o = job_call(cli, "GET", id, "", &job);
-    if (!o && (has_filter(line) || !line_has(line, WITH)))
-        o = give_up(EXIT_USAGE, "give job ids or filter options, not both");
+    if (has_filter(line) || !line_has(line, WITH)) /* the call was made only to find out that id is no group's */
+        o = o ? EXIT_USAGE : give_up(EXIT_USAGE, "give job ids or filter options, not both");
     else if (!o && (strcmp(text_of(job, "kind"), "run") != 0 || !strcmp(text_of(job, "state"), "completed")))
         o = give_up(EXIT_REFUSED, "--with is for a job of the kind run that has not completed (job %s)", id);
     else if (!o && *text_of(job, "replaced_by"))

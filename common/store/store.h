@@ -65,7 +65,8 @@ struct store_group {
     enum { GROUP_OPEN, GROUP_CLOSED, GROUP_ENDED } state; /* ended: closed, and no member is live */
     const char *id, *name, *sender, *description;
     int64_t     size;      /* jobs that its client has announced; 0: unknown */
-    int64_t     retain_ms; /* for so long after its end it keeps its jobs; 0: each expires by itself */
+    int64_t     retain_ms; /* for so long after its end it keeps its jobs; 0: each expires by itself. To create a
+                            * group, -1: the default of group_make.lua */
     int64_t     raised;    /* calls that raised an exception, in completed jobs */
     int64_t     created_ms;
     int64_t     accepted;              /* the sum of jobs */

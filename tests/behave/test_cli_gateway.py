@@ -20,6 +20,7 @@ from cli import AWAY, JOB, LOCAL, PROGRAM, REFUSED, Client
 from harness import eventually
 
 PROBLEM = "application/problem+json"
+ID = "00000000-0000-7000-8000-000000000000"  # any other word would be the name of a group
 
 
 Call = collections.namedtuple("Call", "command path headers client")
@@ -128,7 +129,7 @@ def test_a_repeated_submit_is_one_job(gateway, client, tmp_path):
 
 def test_what_may_have_been_done_is_not_done_again(gateway, client):
     gateway.answers = [breaks_off, says(202, {"id": "a", "state": "cancelled"})]
-    client.run("cancel", "a", status=AWAY)
+    client.run("cancel", ID, status=AWAY)
     assert len(gateway.calls) == 1
 
 
@@ -142,9 +143,9 @@ def test_a_pipe_is_not_sent_twice(gateway, client):
 def test_a_long_poll_that_breaks_off_is_begun_again(gateway, client):
     gateway.answers = [breaks_off, says(200, {"id": "a", "state": "pending"}), breaks_off,
                        says(200, {"id": "a", "state": "completed"})]
-    assert client.out("wait", "a") == "a completed"
+    assert client.out("wait", ID) == "a completed"
     waits = [3, 3, 30, 30]  # a short one first: to tell soon why a job does not run
-    assert [call.path for call in gateway.calls] == [f"/jobs/a?wait={seconds}" for seconds in waits]
+    assert [call.path for call in gateway.calls] == [f"/jobs/{ID}?wait={seconds}" for seconds in waits]
 
 
 # ---- downloads ---------------------------------------------------------------------------
@@ -172,11 +173,11 @@ def rest(call):
 
 def test_a_download_goes_on_where_it_broke_off(gateway, client, tmp_path):
     gateway.answers = [part(WHOLE, 200000, ETag='"one"'), rest]
-    client.run("result", "a", "-o", tmp_path / "r")
+    client.run("result", ID, "-o", tmp_path / "r")
     assert (tmp_path / "r").read_bytes() == WHOLE and os.listdir(tmp_path) == ["r"]
     assert gateway.calls[1].headers["Range"] == "bytes=200000-"
     gateway.answers = [part(WHOLE, 200000, ETag='"one"'), rest]
-    assert client.run("result", "a", text=False).stdout == WHOLE
+    assert client.run("result", ID, text=False).stdout == WHOLE
 
 
 def test_a_download_that_changed_meanwhile_is_made_from_its_start(gateway, client, tmp_path):
@@ -185,35 +186,35 @@ def test_a_download_that_changed_meanwhile_is_made_from_its_start(gateway, clien
         headers = [{} if etag is None else {"ETag": etag.decode()} for etag in (first, second)]
         gateway.answers = [part(WHOLE, 200000, **headers[0]),
                            lambda call: call.send(200, other, "application/octet-stream", **headers[1])]
-        client.run("result", "a", "-o", tmp_path / "r")
+        client.run("result", ID, "-o", tmp_path / "r")
         assert (tmp_path / "r").read_bytes() == other
 
 
 def test_what_is_written_to_stdout_is_not_taken_back(gateway, client):
     gateway.answers = [part(WHOLE, 200000), lambda call: call.send(200, WHOLE)]
-    assert client.run("result", "a", text=False, status=AWAY).stdout == WHOLE[:200000]
+    assert client.run("result", ID, text=False, status=AWAY).stdout == WHOLE[:200000]
     gateway.answers = [part(WHOLE, 200000, ETag='"one"'), lambda call: call.send(200, WHOLE[::-1], ETag='"two"')]
-    changed = client.run("result", "a", text=False, status=AWAY)
+    changed = client.run("result", ID, text=False, status=AWAY)
     assert changed.stdout == WHOLE[:200000] and b"broke off after 200000 bytes" in changed.stderr
 
 
 def test_a_download_that_fails_leaves_no_file_and_the_old_one(gateway, client, tmp_path):
     (tmp_path / "r").write_text("old")
     gateway.answers = [part(WHOLE, 200000)] * 50
-    client.run("result", "a", "-o", tmp_path / "r", "--patience", "0", status=AWAY)
+    client.run("result", ID, "-o", tmp_path / "r", "--patience", "0", status=AWAY)
     assert os.listdir(tmp_path) == ["r"] and (tmp_path / "r").read_text() == "old"
 
 
 def test_an_empty_result_is_an_empty_file(gateway, client, tmp_path):
     gateway.answers = [lambda call: call.send(200, b"")]
-    client.run("result", "a", "-o", tmp_path / "r")
+    client.run("result", ID, "-o", tmp_path / "r")
     assert (tmp_path / "r").read_bytes() == b""
 
 
 def test_the_name_of_a_file_asks_for_its_form(gateway, client, tmp_path):
     gateway.answers = [lambda call: call.send(200, b"x")] * 3
     for name in "C.npy", "C.NPY", "C.txt":
-        client.run("result", "a", "-o", tmp_path / name)
+        client.run("result", ID, "-o", tmp_path / name)
     assert [call.headers["Accept"] == "application/x-npy" for call in gateway.calls] == [True, True, False]
 
 
@@ -257,7 +258,7 @@ def test_uploads_and_downloads_take_little_memory_and_tell_their_length(gateway,
 
     gateway.answers = [swallow, flood]
     assert peak_memory(client, "submit", "hash", "iterations=1", "-f", tmp_path / "large") < 32 << 20
-    assert peak_memory(client, "result", "a", "-o", tmp_path / "r") < 32 << 20
+    assert peak_memory(client, "result", ID, "-o", tmp_path / "r") < 32 << 20
     assert os.path.getsize(tmp_path / "r") == size
 
 
@@ -308,8 +309,8 @@ def test_nothing_that_is_told_reaches_the_terminal_as_a_command(gateway, client)
     gateway.answers = [problem(422, "x\033]0;", "line\nline\033[31m"), says(200, record), says(200, record),
                        says(200, {"jobs": [record], "next": None})]
     assert client.run("stats", status=REFUSED).stderr == "millrace: 422 x?]0;: line?line?[31m\n"
-    assert client.run("wait", "a", status=JOB).stdout == "a?[2J failed x?: y??z\n"
-    assert "\033" not in client.run("status", "a").stdout
+    assert client.run("wait", ID, status=JOB).stdout == "a?[2J failed x?: y??z\n"
+    assert "\033" not in client.run("status", ID).stdout
     assert "\033" not in client.run("ls").stdout
     gateway.answers = [says(200, {"ok": False, "exceptions": [{"id": "a\033", "why": "b\x9b"}], "unchecked": ["c\033", 7]}),
                        says(202, {"id": "d\033"})]

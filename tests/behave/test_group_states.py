@@ -99,7 +99,7 @@ def test_states__of_a_tiled_product_list_its_tiles(renewed_fleet):
     ("/groups?after=12-x", 400, "bad-parameter", "after"),
     ("/groups?state=open", 400, "bad-parameter", "state"),
     (f"/groups/{uuid.UUID(int=0)}/states", 404, "not-found", "no such group"),
-    ("/groups/plants/states", 404, "not-found", "UUID"),
+    ("/groups/no-such/states", 404, "not-found", "no group called"),
     (f"/jobs/{uuid.UUID(int=0)}/states", 404, "not-found", "no such job"),
     ("/jobs/plants/states", 404, "not-found", "UUID"),
     *((f"/{what}/{uuid.UUID(int=0)}/states?ids={ids}", 400, "bad-parameter", "ids")

@@ -275,7 +275,7 @@ def test_what_a_call_does_not_take_is_refused_by_name(renewed_fleet):
 def test_a_group_that_nobody_knows_is_a_404(renewed_fleet, method, path):
     fleet = renewed_fleet
     refused(fleet.call(method, f"/groups/{uuid.uuid4()}{path}"), 404, "not-found", "group")
-    refused(fleet.call(method, f"/groups/plants{path}"), 404, "not-found", "UUID")
+    refused(fleet.call(method, f"/groups/no-such{path}"), 404, "not-found", "no group called 'no-such'")
 
 
 # ---- attempts -------------------------------------------------------------------------------------

@@ -263,6 +263,8 @@ def group_calls(client):
     client.contract.check_body("POST", "/groups", "application/json", name)
     group = client("POST", "/groups", 201, json=name).json()["id"]
     client("POST", "/groups", 400, data=b"{")
+    for status, size in (201, 1), (422, 2):
+        client("POST", "/groups", status, query=f"size={size}", headers={"Idempotency-Key": "one group"})
     client("POST", "/groups", 413, data=bytes(70_000))
     member = client.end(client.submit("/jobs/hash", f"iterations=1&group={group}", b"z"))
     client("GET", "/groups", 200, query="limit=1")
@@ -380,6 +382,19 @@ def blob_calls(client):
     client("DELETE", "/blobs/{id}", 404, blob)
 
 
+def replaced_job(client):
+    settings = {"name": "fits", "description": "true", "size": 1, "retain": "2h"}
+    client.contract.check_body("POST", "/groups", "application/json", settings)
+    group = client("POST", "/groups", 201, json=settings, headers=SENDER).json()["id"]
+    query = f'arg=true&group={group}&index=1&values={{"seed":"7"}}'
+    old = client.end(client.submit("/jobs/run", query))
+    client.end(client.submit("/jobs/run", f"{query}&replaces={old}"))
+    client("GET", "/jobs/{id}", 200, old)
+    for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
+        client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
+    client("POST", "/jobs/retry", 422, query=f"group={group}&program={'0' * 64}", headers=SENDER)
+
+
 def program_calls(client):
     program = client("PUT", "/programs", 201, query="name=run.sh", data=b"echo").json()["id"]
     client("PUT", "/programs", 200, query="name=run.sh", data=b"echo")
@@ -402,6 +417,7 @@ def program_calls(client):
     assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
+    replaced_job(client)
     client("DELETE", "/jobs/{id}/result", 204, first["id"])
     client("POST", "/jobs/run", 410, query=f"arg=rev&result={first['id']}/x", data=b"x")
     assert client("GET", "/environments", 200).json()["environments"][0]["versions"] == {}

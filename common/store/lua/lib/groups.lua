@@ -11,6 +11,7 @@
 --   set:ID         hash: name, created; closed, cancelled (times); last (position of the last end);
 --                  accepted, completed, failed, cancelled-jobs (counts); raised: the sum of the members' `raised`;
 --                  sender, description, size, retain (ms; needs.lua): as the client gave them;
+--                  retain-closed: becomes `retain` when the group is closed;
 --                  remade: the group was lost and recreated by a member. Whether it was closed is unknown, so it
 --                  accepts members and counts as ended whenever none is live;
 --                  incomplete: the group was lost and then closed; members that had ended before are unknown;
@@ -37,7 +38,7 @@
 groups = function()
     local ENDS_MAX, OPEN_MS, COMING_MS, CANCEL_AGAIN_MS = 1000000, 86400000, 60000, 1000
     local WALK_STEP = 500
-    local REPLACED_MS = 3600000 -- the least time for which the record of a superseded job names its successor
+    local REPLACED_MS = 3600000 -- the least time for which the record of a replaced job names the new one
     local t = {}
     groups = function()
         return t
@@ -106,6 +107,18 @@ groups = function()
         call('HDEL', 'set:' .. group, 'expires')
         needs().keep_group(group)
         needs().review_retained(group)
+    end
+
+    -- Returns whether the group was open until now.
+    local function mark_closed(group, now)
+        local key = 'set:' .. group
+        local retain = call('HGET', key, 'retain-closed')
+        if retain then
+            call('HSET', key, 'retain', retain)
+            call('HDEL', key, 'retain-closed')
+            needs().review_retained(group)
+        end
+        return call('HSETNX', key, 'closed', now) == 1
     end
 
     -- Extends the TTL of an open group that a client has used.
@@ -433,7 +446,7 @@ groups = function()
     -- Stops a group that has reached `on-fail`. tasks.lua cancels its members, unless a claim or renewal is first.
     local function stop(group, key)
         local now = (clock())
-        call('HSETNX', key, 'closed', now)
+        mark_closed(group, now)
         call('HSET', key, 'cancelled', now, 'stopped', 1)
         call('ZADD', 'works', now, 'cancel:' .. group)
     end
@@ -520,7 +533,7 @@ groups = function()
             t.make(group, '', retention, '')
             call('HSET', key, 'incomplete', 1)
         end
-        local is_first = call('HSETNX', key, 'closed', now) == 1
+        local is_first = mark_closed(group, now)
         if call('HDEL', key, 'remade') == 1 then
             call('HSET', key, 'incomplete', 1)
         end

@@ -1,0 +1,230 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`millrace sweep`, `results` and `retry --with` on a fleet."""
+
+import csv
+import io
+import json
+import os
+import signal
+import subprocess
+import uuid
+
+import pytest
+
+from callers import Caller, KeyFile, start_fleet
+from cli import INTERRUPTED, JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
+from harness import eventually
+from test_sweep_lines import HOSTILE
+
+DIVIDE = "import sys; print(60 // (int(sys.argv[2]) % 5))"
+FIXED = "import sys; print('fixed', sys.argv[2])"
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    keys = KeyFile(tmp_path_factory.mktemp("keys") / "keys")
+    keys.write(keys.line("ann", "admin"))
+    return start_fleet(keys, standing_servers, make_standing_fleet)
+
+
+@pytest.fixture
+def ann(fleet):
+    return Caller(fleet, "ann")
+
+
+@pytest.fixture
+def client(fleet, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "fit.py").write_text(DIVIDE)
+    return Client(fleet.gateways[0].url, MILLRACE_API_KEY="key-of-ann")
+
+
+@pytest.fixture
+def name():
+    return f"s{uuid.uuid4().hex[:8]}"
+
+
+@pytest.fixture
+def paused(ann):
+    """Jobs wait until the test calls the result."""
+    assert ann("POST", "/kinds/run/pause").ok
+
+    def resume():
+        assert ann("POST", "/kinds/run/resume").ok
+    yield resume
+    resume()
+
+
+def sweep_seeds(client, name, *options, status=0):
+    """Of ten runs, the fifth and the tenth divide by zero."""
+    return client.run("sweep", "--name", name, "--with", "fit.py", "--array", "1-10", *options, "--", "python3", "-S",
+                      "fit.py", "--seed", "{index}", status=status)
+
+
+def table(text):
+    return list(csv.reader(io.StringIO(text)))
+
+
+# ---- outputs
+
+
+def test_outputs__come_in_the_order_of_the_arguments_not_of_the_ends(client):
+    ended = client.run("sweep", "--", "sh", "-c", "sleep {1}; echo {1}{2}", ":::", "0.4", "0", ":::", "a", "b")
+    assert ended.stdout == "0.4a\n0.4b\n0a\n0b\n"
+    assert ended.stderr.endswith("4 of 4 done.\n")
+
+
+def test_values__reach_the_program_unchanged_beside_a_placeholder_of_the_worker(client):
+    for line in ["sh", "-c", "printf '[%s]' {1} > {out}"], ["printf", "[%s]", "{1}"]:
+        assert client.run("sweep", "--", *line, ":::", *HOSTILE).stdout == "".join(f"[{value}]" for value in HOSTILE)
+
+
+def test_large_and_binary_results__are_written_whole_and_in_order(client, name, tmp_path):
+    sizes = [700_000, 0, 3, 300_000]
+    code = "import random, sys; sys.stdout.buffer.write(b'\\xff' * min(1, {1}) + random.Random({1}).randbytes({1}))"
+    local = [subprocess.check_output(["/usr/bin/python3", "-c", code.replace("{1}", str(size))]) for size in sizes]
+    assert client.run("sweep", "--name", name, "--", "python3", "-c", code, ":::", *sizes, text=False).stdout == b"".join(local)
+    client.run("results", name, "--out", "all")
+    assert [path.read_bytes() for path in sorted((tmp_path / "all").iterdir())] == local
+    assert "3 results are too large or no UTF-8 text" in client.run("results", name, "--csv", status=JOB).stderr
+    assert "is not a folder" in client.run("results", name, "--out", "fit.py", status=LOCAL).stderr
+
+
+def test_csv__has_the_arguments_as_columns_and_no_formula(client):
+    values = ["=1+1", "@x", "-1.5", "+cmd", 'a,"b"\nc']
+    got = table(client.run("sweep", "--csv", "--", "sh", "-c", 'printf "%s\\n" "$2"', "sh", "--output", "{1}", ":::", *values).stdout)
+    cells = ["'=1+1", "'@x", "-1.5", "'+cmd", 'a,"b"\nc']
+    assert got == [["output", "state", "output_", "error"], *([cell, "completed", cell, ""] for cell in cells)]
+
+
+def test_program_that_only_writes_a_file__is_told_where_a_result_goes(client):
+    assert "All results are empty" in client.run("sweep", "--", "touch", "{1}", ":::", "out.csv").stderr
+
+
+def test_group_without_a_size__gives_its_results_in_the_order_of_the_submits(client, ann, name):
+    ann.made("POST", f"/groups?name={name}")
+    for pause in "0.3", "0":
+        ann.made("POST", f"/jobs/run?group={name}&arg=sh&arg=-c&arg=sleep {pause}%3B echo {pause}")
+    assert ann("POST", f"/groups/{name}/close").ok
+    assert client.run("results", name, "--wait").stdout == "0.3\n0\n"
+
+
+# ---- failures, and new code
+
+
+def test_failures__are_listed_with_arguments_and_cause(client, name):
+    ended = sweep_seeds(client, name, status=JOB)
+    assert ended.stdout.split() == ["60", "30", "20", "15"] * 2
+    cause = "ZeroDivisionError: integer division or modulo by zero"
+    assert [line for line in ended.stderr.splitlines() if line.startswith("failed")] == [
+        f"failed: --seed 5: {cause}", f"failed: --seed 10: {cause}"]
+    assert client.out("status", name) == f"8 of 10 done. 2 failed: {cause} (--seed 5, --seed 10)"
+    assert "Traceback" in client.run("logs", name).stdout
+    assert table(client.run("results", name, "--csv", status=JOB).stdout)[5] == ["5", "failed", "", cause]
+
+
+def test_retry_with_new_code__replaces_only_the_failed_runs(client, ann, name, tmp_path):
+    sweep_seeds(client, name, status=JOB)
+    assert "add --with to send changed ones" in client.run("retry", name).stderr
+    client.run("wait", name, status=JOB)
+    assert "have not changed" in client.run("retry", name, "--with", "fit.py").stderr
+    client.run("wait", name, status=JOB)
+    (tmp_path / "fit.py").write_text(FIXED)
+    assert client.out("retry", name, "--with", "fit.py", "--dry-run").startswith("2 jobs would be restarted")
+    assert client.out("retry", name, "--with", "fit.py").startswith("2 jobs restarted with the new program")
+    lines = client.run("results", name, "--wait").stdout.splitlines()
+    assert lines == ["60", "30", "20", "15", "fixed 5", "60", "30", "20", "15", "fixed 10"]
+    assert client.out("status", name) == "10 of 10 done."
+    programs = {job["index"]: job["params"]["program"] for job in ann("GET", f"/jobs?group={name}").json()["jobs"]}
+    assert len(programs) == 10
+    assert programs[5] == programs[10] != programs[1] == programs[9]
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_retry_with_new_code__also_replaces_waiting_and_cancelled_runs(client, name, paused, tmp_path, is_cancelled):
+    sweep_seeds(client, name, "--detach")
+    if is_cancelled:
+        client.run("cancel", name)
+        assert client.run("wait", name, status=JOB).stdout == "0 of 10 done, 10 cancelled.\n"
+    (tmp_path / "fit.py").write_text(FIXED)
+    assert client.out("retry", name, "--with", "fit.py").startswith("10 jobs restarted")
+    paused()
+    assert client.run("results", name, "--wait").stdout == "".join(f"fixed {seed}\n" for seed in range(1, 11))
+
+
+def test_retry_with_new_code__stops_a_run_that_hangs(client, ann, name, tmp_path):
+    (tmp_path / "fit.py").write_text("import time; time.sleep(3600)")
+    client.run("sweep", "--name", name, "--detach", "--with", "fit.py", "--", "python3", "fit.py", "--seed", "{1}", ":::", 1)
+    eventually(lambda: ann("GET", f"/groups/{name}").json()["jobs"]["in-progress"], deadline=60)
+    (tmp_path / "fit.py").write_text(FIXED)
+    client.run("retry", name, "--with", "fit.py")
+    assert client.run("results", name, "--wait").stdout == "fixed 1\n"
+
+
+def test_single_job__is_replaced_once_and_names_the_new_one(client, ann, name, tmp_path):
+    sweep_seeds(client, name, status=JOB)
+    old = ann("GET", f"/jobs?group={name}&state=failed").json()["jobs"][0]["id"]
+    (tmp_path / "fit.py").write_text(FIXED)
+    client.run("retry", old, "--with", "fit.py")
+    new = ann("GET", f"/jobs/{old}").json()["replaced_by"]
+    assert client.out("result", new, "--wait") == "fixed 10"
+    assert f"was replaced by {new}" in client.run("retry", old, "--with", "fit.py", status=REFUSED).stderr
+    assert "has not completed" in client.run("retry", new, "--with", "fit.py", status=REFUSED).stderr
+    client.run("retry", old, status=REFUSED)
+    assert client.out("status", name).startswith("9 of 10 done. 1 failed")
+
+
+# ---- the client goes away
+
+
+@pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGHUP, signal.SIGKILL])
+def test_client_that_is_stopped_after_the_submit__leaves_the_whole_sweep(client, ann, name, paused, sent):
+    with client.start("sweep", "--name", name, "--array", "1-30", "--", "echo") as process:
+        eventually(lambda: ann("GET", f"/groups/{name}").json().get("state") == "closed", deadline=60)
+        assert "waits" in process.stderr.readline() or "waits" in process.stderr.readline()
+        process.send_signal(sent)
+        said = process.communicate()[1]
+    if sent == signal.SIGINT:
+        assert process.returncode in (INTERRUPTED, -sent)
+        assert f"`millrace results {name} --wait` fetches their results" in said
+    assert client.out("status", name) == "0 of 30 done, 30 waiting."
+    assert "--wait` waits for the rest" in client.run("results", name, status=JOB).stderr
+    paused()
+    assert client.run("results", name, "--wait").stdout.split() == [str(number) for number in range(1, 31)]
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_submit_that_broke_off__is_reported(client, ann, name, is_closed):
+    ann.made("POST", f"/groups?name={name}&size=3")
+    ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=first")
+    if is_closed:
+        assert ann("POST", f"/groups/{name}/close").ok
+    ended = client.run("results", name, "--wait", "--patience", 1, status=JOB)
+    assert ended.stdout == "first\n"
+    assert "Only 1 of the 3 jobs were submitted" in ended.stderr
+    client.run("wait", name, "--patience", 1, status=JOB)
+
+
+def test_sweep_that_the_gateway_refuses__hides_no_earlier_one(client, name):
+    client.run("sweep", "--name", name, "--", "echo", ":::", "first")
+    assert "no-such" in client.run("sweep", "--name", name, "--env", "no-such", "--", "echo", ":::", 1, 2, status=REFUSED).stderr
+    assert client.out("results", name) == "first"
+
+
+def test_progress_bar__is_drawn_on_a_terminal_with_the_time_left(client):
+    main, terminal = os.openpty()
+    with subprocess.Popen([PROGRAM, "sweep", "--array", "1-12", "--", "sh", "-c", "sleep 0.5", "{index}"], env=client.env,
+                          stdout=subprocess.DEVNULL, stderr=terminal), open(main, "rb", buffering=0) as screen:
+        os.close(terminal)
+        shown = b""
+        while b"12 of 12 done." not in shown:
+            shown += screen.read(4096)
+    assert b"\r" in shown and b"left" in shown
+
+
+def test_unknown_name_and_options_that_conflict__are_refused(client):
+    assert "no group called 'nothing'" in client.run("status", "nothing", status=REFUSED).stderr
+    client.run("results", "nothing", "--csv", "--json", status=USAGE)
+    client.run("sweep", "--detach", "--csv", "--", "echo", ":::", 1, status=USAGE)
+    assert "MILLRACE_RETAIN_MAX_SECONDS" in client.run("sweep", "--retain", "300d", "--", "echo", ":::", 1, status=REFUSED).stderr
+    assert json.loads(client.out("sweep", "--detach", "--json", "--retain", "3d", "--", "echo", ":::", 1))["retain_seconds"] == 259200
