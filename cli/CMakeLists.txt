@@ -15,7 +15,7 @@ add_library(sweep_core STATIC scratch.c sweep/command_line.c sweep/csv.c sweep/g
 target_link_libraries(sweep_core PUBLIC ground)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} map/map.c place/place.c
-    place/kubectl.c program/send.c sweep/sweep.c)
+    place/kubectl.c program/job_spec.c program/send.c sweep/sweep.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)

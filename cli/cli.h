@@ -52,6 +52,9 @@ struct verb {
     bool                 is_offline;                 /* needs no gateway: cli_http is NULL */
     bool                 is_hidden;
     enum outcome (*run)(struct cli *cli);
+    /* Or, in place of options and run, the verbs that its first operand chooses from. Their names have both words, as
+     * in "group new". Ends with a NULL name. */
+    const struct verb *subverbs;
 };
 
 #define VERB(name) extern const struct verb verb_##name;
@@ -61,6 +64,10 @@ struct verb {
 extern const struct option common_options[]; /* taken before the verb, too */
 
 const struct verb *verb_find(const struct verb *const *verbs, const char *name); /* NULL: there is none */
+
+/* The word that chooses a subverb: "new" of "group new". */
+const char *subverb_word(const struct verb *subverb);
+const struct verb *subverb_find(const struct verb *verb, const char *word); /* NULL: there is none */
 
 /* ---- the command line ------------------------------------------------------ */
 

@@ -20,7 +20,7 @@ static void print_program(FILE *to, const struct verb *const *verbs)
           to);
     for (const struct verb *const *v = verbs; *v; v++)
         if (!(*v)->is_hidden)
-            fprintf(to, "  %-11s %-24s %s\n", (*v)->name, (*v)->operands, (*v)->summary);
+            fprintf(to, "  %-12s %-24s %s\n", (*v)->name, (*v)->operands, (*v)->summary);
     fputs("\nWith every verb, before or behind it:\n", to);
     print_options(to, common_options);
     fputs("\nExit status:\n", to);
@@ -29,12 +29,8 @@ static void print_program(FILE *to, const struct verb *const *verbs)
 #undef EXIT
 }
 
-void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb)
+static void print_verb(FILE *to, const struct verb *verb)
 {
-    if (!verb) {
-        print_program(to, verbs);
-        return;
-    }
     fprintf(to, "usage: millrace %s%s%s%s\n\n%s.\n", verb->name, verb->options ? " [OPTION...]" : "",
             *verb->operands ? " " : "", verb->operands, verb->summary);
     if (verb->text)
@@ -42,16 +38,36 @@ void help_print(FILE *to, const struct verb *const *verbs, const struct verb *ve
     fputs("\n", to);
     if (verb->options)
         print_options(to, verb->options);
+}
+
+static void print_subverbs(FILE *to, const struct verb *verb)
+{
+    for (const struct verb *sub = verb->subverbs; sub->name; sub++)
+        fprintf(to, "  %-24s %s\n", sub->name, sub->summary);
+    fprintf(to, "\n`millrace help %s %s` says more about one.\n\n", verb->name, subverb_word(verb->subverbs));
+}
+
+void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb)
+{
+    if (!verb) {
+        print_program(to, verbs);
+        return;
+    }
+    print_verb(to, verb);
+    if (verb->subverbs)
+        print_subverbs(to, verb);
     print_options(to, common_options);
 }
 
 static enum outcome run(struct cli *cli)
 {
-    const char        *name = cli->line.operand_count ? cli->line.operands[0] : NULL;
-    const struct verb *verb = name ? verb_find(cli->line.verbs, name) : NULL;
+    const char *const *words = cli->line.operands;
+    const struct verb *verb = words[0] ? verb_find(cli->line.verbs, words[0]) : NULL;
 
-    if (name && !verb)
-        return give_up(EXIT_USAGE, "'%.40s' is no verb; see millrace help", name);
+    if (words[0] && !verb)
+        return give_up(EXIT_USAGE, "'%.40s' is no verb; see millrace help", words[0]);
+    if (verb && words[1] && !(verb = subverb_find(verb, words[1])))
+        return give_up(EXIT_USAGE, "'%s %.40s' is no verb; see millrace help %s", words[0], words[1], words[0]);
     help_print(stdout, cli->line.verbs, verb);
     return EXIT_OK;
 }
@@ -60,7 +76,7 @@ const struct verb verb_help = {
     .name = "help",
     .operands = "[VERB]",
     .summary = "Say what the program, or a verb, does and takes",
-    .operands_max = 1,
+    .operands_max = 2,
     .completes = OPERAND_VERB,
     .is_offline = true,
     .run = run,

@@ -32,6 +32,15 @@ const struct option common_options[] = {
     {0},
 };
 
+/* Two spellings of one option. The option's row has one of them, which the help shows; the other is accepted too. */
+static const struct {
+    const char *verb; /* NULL: every verb that has the option */
+    const char *names[2];
+} synonyms[] = {
+    {NULL, {"out", "output"}},
+    {"hash", {"iterations", "times"}},
+};
+
 struct parser {
     int          argc, at;
     char       **argv;
@@ -41,11 +50,25 @@ struct parser {
 
 /* ---- looking up ------------------------------------------------------------- */
 
+static bool is_named(const char *name, const char *word, size_t len)
+{
+    return strlen(name) == len && !memcmp(name, word, len);
+}
+
 static int find_in(const struct option *table, const char *name, size_t len, char letter)
 {
     for (int i = 0; table && table[i].name; i++)
-        if (letter ? table[i].letter == letter : strlen(table[i].name) == len && !memcmp(table[i].name, name, len))
+        if (letter ? table[i].letter == letter : is_named(table[i].name, name, len))
             return i;
+    return -1;
+}
+
+static int find_synonym(const struct verb *verb, const char *name, size_t len)
+{
+    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+        for (int side = 0; side < 2 && (!synonyms[i].verb || !strcmp(synonyms[i].verb, verb->name)); side++)
+            if (is_named(synonyms[i].names[side], name, len))
+                return find_in(verb->options, synonyms[i].names[!side], strlen(synonyms[i].names[!side]), 0);
     return -1;
 }
 
@@ -55,6 +78,8 @@ static int find_option(const struct line *line, const char *name, size_t len, ch
     int own = line->verb ? find_in(line->verb->options, name, len, letter) : -1;
     int common = own < 0 ? find_in(common_options, name, len, letter) : -1;
 
+    if (own < 0 && line->verb)
+        own = find_synonym(line->verb, name, len);
     return own >= 0 ? own : common >= 0 ? COMMON + common : -1;
 }
 
@@ -161,18 +186,48 @@ const struct verb *verb_find(const struct verb *const *verbs, const char *name)
     return *verbs;
 }
 
+const char *subverb_word(const struct verb *subverb) { return strchr(subverb->name, ' ') + 1; }
+
+const struct verb *subverb_find(const struct verb *verb, const char *word)
+{
+    for (const struct verb *sub = verb->subverbs; sub && sub->name; sub++)
+        if (!strcmp(subverb_word(sub), word))
+            return sub;
+    return NULL;
+}
+
+/* Suggests a verb that begins like the word, as for "groups" or "env". */
+static bool refuse_verb(const struct verb *const *verbs, const char *word, struct fault *why)
+{
+    for (; *verbs && strlen(word) > 2; verbs++)
+        if (!(*verbs)->is_hidden && !strncmp((*verbs)->name, word, strnlen(word, strlen((*verbs)->name))))
+            return fault_set(why, ERR_PARAM, "'%.40s' is no verb; did you mean '%s'? See millrace help", word,
+                             (*verbs)->name) == ERR_OK;
+    return fault_set(why, ERR_PARAM, "'%.40s' is no verb; see millrace help", word) == ERR_OK;
+}
+
+static bool refuse_subverb(const struct verb *verb, struct fault *why)
+{
+    struct buf words = {0};
+
+    for (const struct verb *sub = verb->subverbs; sub->name; sub++)
+        buf_printf(&words, "%s'%s'", !words.len ? "" : sub[1].name ? ", " : " or ", subverb_word(sub));
+    fault_set(why, ERR_PARAM, "'%s' is followed by %s; see millrace help %s", verb->name, words.data, verb->name);
+    buf_free(&words);
+    return false;
+}
+
 static bool take_operand(struct parser *p, const char *word, struct fault *why)
 {
-    struct line *line = p->line;
+    struct line       *line = p->line;
+    const struct verb *verb = line->verb;
 
-    if (line->verb) {
+    if (verb && !verb->subverbs) {
         line->operands[line->operand_count++] = word;
         return true;
     }
-    line->verb = verb_find(line->verbs, word);
-    if (!line->verb)
-        fault_set(why, ERR_PARAM, "'%.40s' is no verb; see millrace help", word);
-    return line->verb;
+    line->verb = verb ? subverb_find(verb, word) : verb_find(line->verbs, word);
+    return line->verb || (verb ? refuse_subverb(verb, why) : refuse_verb(line->verbs, word, why));
 }
 
 /* ---- the line -------------------------------------------------------------------- */
@@ -183,6 +238,8 @@ static bool check_operands(const struct line *line, struct fault *why)
 
     if (!verb || line_has(line, OPTION_HELP) || line_has(line, OPTION_VERSION))
         return true;
+    if (verb->subverbs)
+        return refuse_subverb(verb, why);
     if (line->operand_count >= verb->operands_min &&
         (verb->operands_max < 0 || line->operand_count <= verb->operands_max))
         return true;

@@ -42,8 +42,11 @@ static enum outcome connect_gateway(struct cli *cli)
     config.key = line_text(&cli->line, OPTION_KEY, variable("MILLRACE_API_KEY", NULL));
     config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file);
     config.proxy = variable("MILLRACE_PROXY", NULL);
-    if (!config.key && !config.proxy) /* the key of this machine must not leave it */
+    config.key_source = line_has(&cli->line, OPTION_KEY) ? "--key" : "MILLRACE_API_KEY";
+    if (!config.key && !config.proxy) { /* the key of this machine must not leave it */
         config.key = text = local_key(config.url);
+        config.key_source = "the file that `./run up` wrote into ~/.config/millrace";
+    }
     config.notice = isatty(STDERR_FILENO) ? notice_retry : NULL;
     if (config.key && !text && config.key[0] == '@') {
         if (textfile_read_key(config.key + 1, &text, &why))

@@ -36,3 +36,9 @@ bool query_put_pair(struct buf *out, const char *text)
     buf_free(&name);
     return true;
 }
+
+const char *query_text(struct buf *path)
+{
+    *buf_reserve(path, 1) = '\0';
+    return path->data;
+}

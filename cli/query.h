@@ -16,4 +16,7 @@ void query_put(struct buf *out, const char *name, const char *value);
 /* The same of NAME=VALUE; false: the text is none. */
 bool query_put_pair(struct buf *out, const char *text);
 
+/* Returns the path with a NUL after it, which len does not count. Borrowed from path. */
+const char *query_text(struct buf *path);
+
 #endif

@@ -15,6 +15,8 @@ enum {
     FILTER_SENDER,
     FILTER_CODE,
     FILTER_ERROR,
+    FILTER_CAUSE,
+    FILTER_RAISED,
     FILTER_SINCE,
     FILTER_BEFORE,
     FILTER_COUNT
@@ -30,9 +32,14 @@ enum {
     [FILTER_SENDER] = {"sender", 0, OPTION_TEXT, "NAME", "only jobs sent with the key of this name", 0, 0, NULL}, \
     [FILTER_CODE] = {"code", 0, OPTION_TEXT, "CODE", "only jobs whose error has this code", 0, 0, NULL}, \
     [FILTER_ERROR] = {"error", 0, OPTION_TEXT, "TEXT", "only jobs whose error contains this text", 0, 0, NULL}, \
-    [FILTER_SINCE] = {"since", 0, OPTION_TEXT, "TIME", "only jobs accepted then or later: 2026-12-31T23:59:59Z", \
+    [FILTER_CAUSE] = {"cause", 0, OPTION_TEXT, "TEXT", "only jobs with exactly this cause, as `counts` shows it", \
                       0, 0, NULL}, \
-    [FILTER_BEFORE] = {"before", 0, OPTION_TEXT, "TIME", "only jobs accepted before this time", 0, 0, NULL}
+    [FILTER_RAISED] = {"raised", 0, OPTION_FLAG, NULL, "only jobs in which a Python call raised an exception", \
+                       0, 0, NULL}, \
+    [FILTER_SINCE] = {"since", 0, OPTION_TEXT, "TIME", \
+                      "only jobs accepted then or later: 2026-12-31T23:59:59Z, or 1h for an hour ago", 0, 0, NULL}, \
+    [FILTER_BEFORE] = {"before", 0, OPTION_TEXT, "TIME", "only jobs accepted before this time, or so long ago", \
+                       0, 0, NULL}
 /* clang-format on */
 
 /* Appends the given filter options to the query string of path. Returns their number. */

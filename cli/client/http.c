@@ -34,6 +34,7 @@ struct http {
     char   *ca_file;
     char   *proxy; /* NULL: none */
     int64_t patience_ms;
+    const char *key_source;
     void (*notice)(void *ctx, const char *text);
     void            *notice_ctx;
     struct exchange *waiting, *running;
@@ -190,11 +191,33 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
     return (retry_after_ms > 0 ? retry_after_ms : LIMIT_WAIT_MS) + mono_us() % LIMIT_SPREAD_MS;
 }
 
+/* The gateway answers a missing key and an unknown one with one sentence about a header, which is replaced here. */
+static void advise_on_key(const struct http *h, struct transfer *t)
+{
+    bool   is_general = strstr(t->reason, "Authorization: Bearer");
+    size_t len = is_general ? strcspn(t->reason, ":") : strlen(t->reason);
+    char  *end = t->reason + len;
+
+    if (!h->bearer)
+        snprintf(end, sizeof t->reason - len,
+                 "%s; set MILLRACE_API_KEY or give --key @FILE. The fleet's operator makes keys with `millrace key new`",
+                 is_general ? ": this gateway needs a key, and none was sent" : "");
+    else if (is_general)
+        snprintf(end, sizeof t->reason - len,
+                 ": the gateway does not know the key from %s; check that it is this fleet's key and not its hash, or ask "
+                 "the fleet's operator for a new one", h->key_source);
+    else
+        snprintf(end, sizeof t->reason - len, "; the key is from %s. Ask the fleet's operator for another one",
+                 h->key_source);
+}
+
 static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
 {
     enum verdict verdict = exchange_end(x, code, h->urls[x->gateway]);
     int64_t      wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
 
+    if (x->t->status == 401 && !strcmp(x->t->code, "no-key"))
+        advise_on_key(h, x->t);
     if (verdict == VERDICT_LATER) {
         x->failing_since_ms = 0;
         x->failures = 0;
@@ -339,6 +362,7 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
         buf_printf(&bearer, "Authorization: Bearer %s", config->key);
         h->bearer = buf_detach(&bearer);
     }
+    h->key_source = config->key_source;
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
     h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;
     http_set_patience(h, config->patience_ms, config->notice, config->notice_ctx);

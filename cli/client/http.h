@@ -42,6 +42,7 @@ struct exchange; /* http.c: the side of libcurl */
 struct http_config {
     const char *url;         /* http://host:port, or https; or several gateways of one fleet, with commas; copied */
     const char *key;         /* bearer key, NULL: none; copied, and in no message */
+    const char *key_source;  /* where the key is from, for the advice after a 401: "--key"; static */
     const char *ca_file;     /* PEM: authorities that are trusted beside those of the system; NULL: none; copied */
     const char *proxy;       /* MILLRACE_PROXY; NULL: none; copied, and its password is in no message */
     int64_t     patience_ms; /* 0: no gateway is asked twice */

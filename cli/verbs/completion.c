@@ -32,17 +32,36 @@ static void put_verbs(const struct verb *const *verbs)
             printf(" %s", (*v)->name);
 }
 
+static void put_subverbs(const struct verb *v)
+{
+    for (const struct verb *sub = v->subverbs; sub && sub->name; sub++)
+        printf(" %s", subverb_word(sub));
+}
+
+/* Calls put for each verb that is not hidden, and for its subverbs. */
+static void for_each_verb(const struct verb *const *verbs,
+                          void (*put)(const struct verb *const *verbs, const struct verb *v))
+{
+    for (const struct verb *const *v = verbs; *v; v++) {
+        if (!(*v)->is_hidden)
+            put(verbs, *v);
+        for (const struct verb *sub = (*v)->subverbs; sub && sub->name; sub++)
+            put(verbs, sub);
+    }
+}
+
 /* ---- bash ----------------------------------------------------------------- */
 
 /* Cases on "verb:word before the cursor": what completes the value of an option. */
-static void put_bash_values(const struct verb *v)
+static void put_bash_values(const struct verb *const *verbs, const struct verb *v)
 {
+    (void)verbs;
     for (const struct option *o = v->options; o && o->name; o++) {
         if (o->type == OPTION_FLAG)
             continue;
-        printf("    %s:--%s", v->name, o->name);
+        printf("    '%s':--%s", v->name, o->name);
         if (o->letter)
-            printf("|%s:-%c", v->name, o->letter);
+            printf("|'%s':-%c", v->name, o->letter);
         if (o->type == OPTION_FILE)
             puts(") _millrace_files \"$word\"; return ;;");
         else
@@ -52,13 +71,14 @@ static void put_bash_values(const struct verb *v)
 
 static void put_bash_operands(const struct verb *const *verbs, const struct verb *v)
 {
-    printf("    %s) options='", v->name);
+    printf("    '%s') options='", v->name);
     put_options(v->options);
     printf("' operands='");
     if (v->completes == OPERAND_WORD)
         printf("%s", v->words);
     if (v->completes == OPERAND_VERB)
         put_verbs(verbs);
+    put_subverbs(v);
     printf("' files=%d ;;\n", v->completes == OPERAND_FILE);
 }
 
@@ -80,22 +100,24 @@ static void print_bash(const struct verb *const *verbs)
     put_value_options(common_options);
     puts(") skip=1 ;;\n"
          "        -*) ;;\n"
-         "        *) verb=${COMP_WORDS[i]}; break ;;\n"
+         "        *) verb=${verb:+$verb }${COMP_WORDS[i]}");
+    fputs("            case $verb in ''", stdout);
+    for (const struct verb *const *v = verbs; *v; v++)
+        if ((*v)->subverbs)
+            printf("|%s", (*v)->name);
+    puts(") ;; *) break ;; esac ;;\n"
          "        esac\n"
          "    done\n"
          "    case $before in");
     fputs("    ''", stdout);
     put_value_options(common_options);
     puts(") return ;;\n    esac\n    case $verb:$before in");
-    for (const struct verb *const *v = verbs; *v; v++)
-        put_bash_values(*v);
+    for_each_verb(verbs, put_bash_values);
     puts("    esac\n    case $verb in");
     fputs("    '') operands='", stdout);
     put_verbs(verbs);
     puts("' ;;");
-    for (const struct verb *const *v = verbs; *v; v++)
-        if (!(*v)->is_hidden)
-            put_bash_operands(verbs, *v);
+    for_each_verb(verbs, put_bash_operands);
     fputs("    esac\n    if [[ $word == -* ]]; then\n        COMPREPLY=($(compgen -W \"$options", stdout);
     put_options(common_options);
     puts("\" -- \"$word\"))\n"
@@ -148,16 +170,23 @@ static void put_zsh_options(const struct option *table)
 
 static void put_zsh_verb(const struct verb *const *verbs, const struct verb *v)
 {
-    printf("    %s) _arguments", v->name);
+    printf("    '%s') _arguments", v->name);
     put_zsh_options(v->options);
     put_zsh_options(common_options);
     if (v->completes == OPERAND_FILE)
         fputs(" \\\n        '*:file:_files'", stdout);
+    if (v->operands_max && (v->completes == OPERAND_NONE || v->completes == OPERAND_JOB))
+        fputs(" \\\n        '*: :'", stdout); /* else no option is offered after an operand */
     if (v->completes == OPERAND_WORD)
         printf(" \\\n        '1:what:(%s)'", v->words);
     if (v->completes == OPERAND_VERB) {
         fputs(" \\\n        '1:verb:(", stdout);
         put_verbs(verbs);
+        fputs(")'", stdout);
+    }
+    if (v->subverbs) {
+        fputs(" \\\n        '1:verb:(", stdout);
+        put_subverbs(v);
         fputs(")'", stdout);
     }
     puts(" ;;");
@@ -183,10 +212,14 @@ static void print_zsh(const struct verb *const *verbs)
     puts(" \\\n        '1: :->verb' '*:: :->rest' && ret=0\n"
          "    [[ $state == verb ]] && { _describe verb verbs; return }\n"
          "    [[ $state == rest ]] || return ret\n"
-         "    case $words[1] in");
+         "    local verb=$words[1]");
+    fputs("    case $verb in ''", stdout);
     for (const struct verb *const *v = verbs; *v; v++)
-        if (!(*v)->is_hidden)
-            put_zsh_verb(verbs, *v);
+        if ((*v)->subverbs)
+            printf("|%s", (*v)->name);
+    puts(") (( CURRENT > 2 )) && { verb+=\" $words[2]\"; shift words; (( CURRENT-- )) } ;; esac\n"
+         "    case $verb in");
+    for_each_verb(verbs, put_zsh_verb);
     puts("    esac\n}\n"
          "if [[ $funcstack[1] == _millrace ]]; then _millrace \"$@\"; else compdef _millrace millrace; fi");
 }
@@ -222,12 +255,16 @@ static void put_fish_options(const char *condition, const struct option *table)
 
 static void put_fish_verb(const struct verb *const *verbs, const struct verb *v)
 {
-    char condition[80];
+    int  first = (int)strcspn(v->name, " ");
+    char condition[120];
 
-    printf("complete -c millrace -n __fish_use_subcommand -a %s -d '", v->name);
+    if (v->name[first])
+        printf("complete -c millrace -n '__millrace_verb %.*s' -a %s -d '", first, v->name, subverb_word(v));
+    else
+        printf("complete -c millrace -n __fish_use_subcommand -a %s -d '", v->name);
     put_fish(v->summary);
     puts("'");
-    snprintf(condition, sizeof condition, " -n '__fish_seen_subcommand_from %s'", v->name);
+    snprintf(condition, sizeof condition, " -n '__millrace_verb %s'", v->name);
     put_fish_options(condition, v->options);
     if (v->completes == OPERAND_FILE)
         printf("complete -c millrace%s -F\n", condition);
@@ -242,11 +279,31 @@ static void put_fish_verb(const struct verb *const *verbs, const struct verb *v)
 
 static void print_fish(const struct verb *const *verbs)
 {
-    puts("# fish completion of millrace, printed by: millrace completion fish\ncomplete -c millrace -f");
-    put_fish_options("", common_options);
+    fputs("# fish completion of millrace, printed by: millrace completion fish\n"
+          "function __millrace_verb # true if the line's verb, with its subverb if it has one, is $argv\n"
+          "    set -l verb\n"
+          "    set -l skip 1\n"
+          "    for word in (commandline -opc)\n"
+          "        if test $skip = 1\n"
+          "            set skip 0\n"
+          "        else if string match -qr -- '^(--", stdout);
+    put_value_options(common_options);
+    fputs(")$' $word\n"
+          "            set skip 1\n"
+          "        else if not string match -q -- '-*' $word\n"
+          "            set -a verb $word\n"
+          "            contains -- \"$verb\"", stdout);
     for (const struct verb *const *v = verbs; *v; v++)
-        if (!(*v)->is_hidden)
-            put_fish_verb(verbs, *v);
+        if ((*v)->subverbs)
+            printf(" %s", (*v)->name);
+    puts("; or break\n"
+         "        end\n"
+         "    end\n"
+         "    test \"$verb\" = \"$argv\"\n"
+         "end\n"
+         "complete -c millrace -f");
+    put_fish_options("", common_options);
+    for_each_verb(verbs, put_fish_verb);
 }
 
 /* ---- the verb ---------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 enum { TIMES_OPTION };
 
 static const struct option options[] = {
-    [TIMES_OPTION] = {"times", 'n', OPTION_COUNT, "N", "how often SHA-512 is applied (1)", 1, 1e12, NULL},
+    [TIMES_OPTION] = {"iterations", 'n', OPTION_COUNT, "N", "how often SHA-512 is applied (1)", 1, 1e12, NULL},
     {0},
 };
 

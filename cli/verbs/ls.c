@@ -1,91 +1,83 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ls.c - millrace ls: jobs, the newest first. */
-#include "cli/client/filter.h"
-#include "cli/client/jobs.h"
-#include "cli/query.h"
-#include "cli/table.h"
+#include <string.h>
 
-#define PAGE_MAX 1000 /* records in one answer */
+#include "cli/client/calls.h"
+#include "cli/client/filter.h"
+#include "cli/client/listing.h"
+#include "cli/query.h"
 
 enum { LIMIT_OPTION = FILTER_COUNT };
 
-static const struct option options[] = {
-    FILTER_ROWS,
-    [LIMIT_OPTION] = {"limit", 'l', OPTION_COUNT, "N", "at most so many (100)", 1, 1e9, NULL},
+static const struct option options[] = {FILTER_ROWS, [LIMIT_OPTION] = LISTING_LIMIT_ROW, {0}};
+
+/* An older gateway reports no cause. A job that completed may still have the error of an earlier attempt. */
+static void put_cause(const json_t *job, struct buf *out)
+{
+    const json_t *error = json_object_get(job, "error"), *raised = json_object_get(job, "raised");
+    long long     calls = count_of(raised, "calls");
+
+    if (calls)
+        buf_printf(out, "%lld call%s raised %s", calls, calls == 1 ? "" : "s", text_of(raised, "cause"));
+    else if (strcmp(text_of(job, "state"), "completed") != 0)
+        buf_text(out, text_of(error, *text_of(error, "cause") ? "cause" : "code"));
+}
+
+static const struct column columns[] = {
+    {"ID", "id", cell_text},
+    {"KIND", "kind", cell_text},
+    {"STATE", "state", cell_text},
+    {"CREATED", "created", cell_time},
+    {"SENDER", "sender", cell_text},
+    {"GROUP", "group", cell_text},
+    {"COMMAND", NULL, cell_command},
+    {"CAUSE", NULL, put_cause},
     {0},
 };
 
-/* One page, behind the cursor (NULL: from the newest). */
-static enum outcome get_page(struct cli *cli, int64_t count, const char *after, json_t **out)
+/* Returns the group's name, or its id if it has none or cannot be read; owned. Reports nothing: the job is listed anyway. */
+static json_t *get_title(struct cli *cli, const char *id)
 {
     struct transfer t;
-    struct buf      path = {0};
+    json_t         *group, *title;
 
-    buf_printf(&path, "/jobs?limit=%lld", (long long)count);
-    filter_put(&cli->line, &path);
-    if (after)
-        query_put(&path, "after", after);
-    transfer_init(&t, "GET", "%.*s", (int)path.len, path.data);
-    buf_free(&path);
-    return call_json(cli, &t, out);
+    transfer_init_object(&t, "GET", "groups", id, "");
+    group = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    title = json_string(*text_of(group, "name") ? text_of(group, "name") : id);
+    if (t.outcome == EXIT_AWAY) /* the other groups must not wait for the gateway again */
+        http_set_patience(cli->http, 0, NULL, NULL);
+    json_decref(group);
+    transfer_free(&t);
+    return title;
 }
 
-static void add_row(struct table *table, const json_t *job)
+/* Replaces the id of each job's group by its name, with one request for each group. */
+static void name_groups(struct cli *cli, json_t *jobs)
 {
-    table_add(table, "%s", text_of(job, "id"));
-    table_add(table, "%s", text_of(job, "kind"));
-    table_add(table, "%s", text_of(job, "state"));
-    table_add(table, "%s", text_of(job, "created"));
-    table_add(table, "%s", text_of(json_object_get(job, "error"), "code"));
-}
+    json_t *titles = json_object();
 
-static void print_page(struct cli *cli, const json_t *jobs, bool is_first)
-{
-    static const char *const heads[] = {"ID", "KIND", "STATE", "CREATED", "ERROR"};
-    struct table             table;
-    struct buf               text = {0};
-    size_t                   i;
-    const json_t            *job;
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        json_t     *job = json_array_get(jobs, i);
+        const char *id = text_of(job, "group");
 
-    table_init(&table, 5, 0);
-    for (i = 0; is_first && i < 5; i++)
-        table_add(&table, "%s", heads[i]);
-    json_array_foreach(jobs, i, job)
-    {
-        if (cli->is_json)
-            print_json(job);
-        else
-            add_row(&table, job);
+        if (*id && !json_object_get(titles, id))
+            json_object_set_new(titles, id, get_title(cli, id));
+        if (*id)
+            json_object_set(job, "group", json_object_get(titles, id));
     }
-    table_end(&table, &text);
-    if (!cli->is_json)
-        fwrite(text.data ? text.data : "", 1, text.len, stdout);
-    fflush(stdout);
-    buf_free(&text);
+    json_decref(titles);
 }
 
 static enum outcome run(struct cli *cli)
 {
-    int64_t      left = line_count(&cli->line, LIMIT_OPTION, 100);
-    json_t      *page = NULL, *next;
-    const char  *after = NULL;
-    enum outcome o = EXIT_OK;
+    struct listing list = {"jobs", columns, line_count(&cli->line, LIMIT_OPTION, LISTING_LIMIT), name_groups};
+    struct buf     path = {0};
+    enum outcome   o;
 
-    /* Whoever reads it may have read enough. */
-    for (bool is_first = true; left > 0 && (is_first || after) && !ferror(stdout); is_first = false) {
-        const json_t *jobs;
-
-        o = get_page(cli, left < PAGE_MAX ? left : PAGE_MAX, after, &next);
-        json_decref(page); /* after was in it */
-        page = next;
-        if (o)
-            break;
-        jobs = json_object_get(page, "jobs");
-        print_page(cli, jobs, is_first);
-        left -= (int64_t)json_array_size(jobs);
-        after = json_string_value(json_object_get(page, "next")); /* also of a page that is short, or empty */
-    }
-    json_decref(page);
+    buf_text(&path, "/jobs");
+    filter_put(&cli->line, &path);
+    o = listing_print(cli, &list, query_text(&path));
+    buf_free(&path);
     return o;
 }
 
@@ -93,7 +85,8 @@ const struct verb verb_ls = {
     .name = "ls",
     .operands = "",
     .summary = "List jobs, the newest first",
-    .text = "With --json a record a line.\n",
+    .text = "COMMAND is the command line of a program, or the parameters of another kind; then the name of the input or\n"
+            "the label in parentheses. The middle of a long one is left out. --json prints whole records, one a line.\n",
     .options = options,
     .run = run,
 };

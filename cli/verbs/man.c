@@ -39,8 +39,11 @@ static enum outcome run(struct cli *cli)
     put_options(common_options);
     puts(".SH VERBS");
     for (const struct verb *const *v = cli->line.verbs; *v; v++)
-        if (!(*v)->is_hidden)
+        if (!(*v)->is_hidden) {
             put_verb(*v);
+            for (const struct verb *sub = (*v)->subverbs; sub && sub->name; sub++)
+                put_verb(sub);
+        }
     puts(".SH EXIT STATUS");
 #define EXIT(name, status, sentence)                                                                                   \
     man_term(#status, NULL);                                                                                           \

@@ -6,7 +6,7 @@
 enum { OUTPUT_OPTION };
 
 static const struct option options[] = {
-    [OUTPUT_OPTION] = {"output", 'o', OPTION_FILE, "FILE",
+    [OUTPUT_OPTION] = {"out", 'o', OPTION_FILE, "FILE",
                        "the product, as CSV or TSV if it is called *.csv or *.tsv, else as .npy; needed", 0, 0, NULL},
     {0},
 };

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "cli/client/jobs.h"
+#include "cli/program/job_spec.h"
 #include "cli/program/send.h"
 #include "cli/query.h"
 
@@ -74,11 +75,15 @@ static enum outcome run(struct cli *cli)
 
     if (!cli->line.program || !*cli->line.program)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
+    job_spec_hint_at_sweep(cli->line.program);
     o = submit(cli, &job);
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
-        o = job_result(cli, text_of(job, "id"), NULL, out);
+        o = job_result(cli, text_of(job, "id"), NULL, out && strcmp(out, "-") != 0 ? out : NULL);
+    if (!o && !count_of(json_object_get(record, "result"), "size"))
+        complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
+                 "writes to {out} if an argument has that; other files are not kept");
     json_decref(record);
     json_decref(job);
     return o;

@@ -7,27 +7,24 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/client/job_batch.h"
+#include "cli/client/calls.h"
 #include "cli/client/fetch.h"
+#include "cli/client/groups.h"
+#include "cli/client/job_batch.h"
 #include "cli/client/jobs.h"
-#include "cli/program/send.h"
+#include "cli/program/job_spec.h"
 #include "cli/query.h"
-#include "common/base64.h"
 #include "common/encoding.h"
+#include "common/sys/quote.h"
 #include "common/textfile.h"
 #include "common/verbatim.h"
 
-#define ARRAY_INPUT_MAX (256 << 10) /* bytes: it travels with each job */
 #define CHUNK_BYTES 65536
-#define INDEX "{index}"
 
-enum { FILE_OPTION, TYPE_OPTION, IDEMPOTENCY_OPTION, ARRAY_OPTION, JOBS_OPTION, GROUP_OPTION, WITH_OPTION };
+enum { IDEMPOTENCY_OPTION = SPEC_COUNT, ARRAY_OPTION, JOBS_OPTION, GROUP_OPTION, NAME_OPTION, RETAIN_OPTION };
 
 static const struct option options[] = {
-    [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the job's input; - for stdin", 0, 0, NULL},
-    [TYPE_OPTION] = {"type", 't', OPTION_TEXT, "TYPE",
-                     "content type of the input (application/json for *.json, else application/octet-stream)", 0, 0,
-                     NULL},
+    SPEC_ROWS,
     [IDEMPOTENCY_OPTION] = {"idempotency-key", 0, OPTION_TEXT, "TEXT",
                             "the same text again gives the job that there is already", 0, 0, NULL},
     [ARRAY_OPTION] = {"array", 0, OPTION_TEXT, "A-B",
@@ -35,125 +32,38 @@ static const struct option options[] = {
                       0, 0, NULL},
     [JOBS_OPTION] = {"jobs", 'j', OPTION_FILE, "FILE",
                      "the jobs of a file, a JSON object on each line; - for stdin. There is no KIND then", 0, 0, NULL},
-    [GROUP_OPTION] = {"group", 0, OPTION_TEXT, "ID", "the group that the jobs join", 0, 0, NULL},
-    [WITH_OPTION] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0,
-                     NULL},
+    [GROUP_OPTION] = {"group", 'g', OPTION_TEXT, "GROUP", "the group that the jobs join: its name or id", 0, 0, NULL},
+    [NAME_OPTION] = {"name", 0, OPTION_TEXT, "NAME", "make the array a new group, which status and results find by NAME",
+                     0, 0, NULL},
+    [RETAIN_OPTION] = GROUP_RETAIN_ROW,
     {0},
 };
 
-/* "/jobs/KIND?name=value&...": false after a complaint. */
-static bool make_path(const struct line *line, struct buf *path)
+static void begin_batch(struct cli *cli, struct job_batch *b)
 {
-    buf_text(path, "/jobs/");
-    query_escape(path, line->operands[0]);
-    for (int i = 1; i < line->operand_count; i++)
-        if (!query_put_pair(path, line->operands[i])) {
-            complain("'%.60s' is no parameter; one is NAME=VALUE", line->operands[i]);
-            return false;
-        }
-    if (line_has(line, GROUP_OPTION))
-        query_put(path, "group", line_text(line, GROUP_OPTION, ""));
-    buf_append(path, "", 1);
-    return true;
+    job_batch_init(b, cli, line_text(&cli->line, GROUP_OPTION, NULL), line_text(&cli->line, IDEMPOTENCY_OPTION, NULL));
 }
 
-/* ---- many ---------------------------------------------------------------------- */
-
-/* False after a complaint. */
-static bool put_params(const struct line *line, json_t *params)
+/* o: the outcome so far. */
+static enum outcome end_batch(struct job_batch *b, enum outcome o)
 {
-    for (int i = 1; i < line->operand_count; i++)
-        if (!job_batch_put_param(params, line->operands[i]))
-            return false;
-    return true;
+    enum outcome worst = job_batch_end(b);
+
+    return o > worst ? o : worst;
 }
 
-static enum outcome read_input(const char *file, struct buf *out)
+static enum outcome add_job(struct job_batch *b, const json_t *job)
 {
-    int fd = strcmp(file, "-") ? open(file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
-    int fault = fd < 0 ? errno : read_to_end(fd, ARRAY_INPUT_MAX, out);
-
-    if (fd > STDIN_FILENO)
-        close(fd);
-    *buf_reserve(out, 1) = 0; /* an empty file has bytes to point at, too */
-    if (fault == EFBIG)
-        return give_up(EXIT_LOCAL, "%s has more than %d bytes: too many to send with each job", file, ARRAY_INPUT_MAX);
-    return fault ? give_up(EXIT_LOCAL, "%s: %s", file, strerror(fault)) : EXIT_OK;
-}
-
-/* The gateway reads the input of a matrix as JSON only if the line has it as an object. */
-static enum outcome put_document(const char *file, struct buf *text, json_t *job)
-{
-    json_error_t error;
-    json_t      *input;
-
-    textfile_plain(text);
-    input = verbatim_load(text->data, text->len, &error);
-    if (json_is_object(input))
-        return json_object_set_new(job, "input", input) ? EXIT_LOCAL : EXIT_OK;
-    json_decref(input);
-    return give_up(EXIT_LOCAL, "%s holds no JSON object: %s", file, input ? "it is another value" : error.text);
-}
-
-/* As text where it is UTF-8, else as base64, in which the gateway replaces nothing. */
-static enum outcome put_bytes(const char *file, struct buf *bytes, json_t *job)
-{
-    json_t    *text = memchr(bytes->data, 0, bytes->len) ? NULL : json_stringn(bytes->data, bytes->len);
-    struct buf base64 = {0};
-
-    if (text)
-        return json_object_set_new(job, "input", text) ? EXIT_LOCAL : EXIT_OK;
-    base64_put(&base64, bytes->data, bytes->len);
-    json_object_set_new(job, "base64", json_stringn(base64.data, base64.len));
-    buf_free(&base64);
-    textfile_plain(bytes);
-    if (!memmem(bytes->data, bytes->len, INDEX, strlen(INDEX)))
-        return EXIT_OK;
-    if (strlen(bytes->data) == bytes->len)
-        return give_up(EXIT_LOCAL, "%s has " INDEX ", which is replaced in UTF-8 only; save the file as UTF-8", file);
-    complain("%s is no text, so " INDEX " in it stays as it is; pass the number in a parameter", file);
-    return EXIT_OK;
-}
-
-static const char *type_of(const struct line *line, const char *file)
-{
-    return line_text(line, TYPE_OPTION,
-                     file_is_called(file, ".json") ? "application/json" : "application/octet-stream");
-}
-
-/* Other kinds than matrix get the bytes of a JSON file unchanged, as they do without --array. */
-static enum outcome put_input(const struct line *line, json_t *job)
-{
-    const char  *file = line_text(line, FILE_OPTION, NULL);
-    struct buf   bytes = {0};
+    struct buf   text = {0};
     enum outcome o;
 
-    if (!file)
-        return EXIT_OK;
-    o = read_input(file, &bytes);
-    if (!o && !strcmp(line->operands[0], "matrix") && !strcmp(type_of(line, file), "application/json"))
-        o = put_document(file, &bytes, job);
-    else if (!o)
-        o = put_bytes(file, &bytes, job);
-    buf_free(&bytes);
+    verbatim_put(job, &text);
+    o = job_batch_add(b, text.data, text.len);
+    buf_free(&text);
     return o;
 }
 
-static enum outcome submit_array(const struct line *line, struct job_batch *b)
-{
-    json_t      *job = json_object(), *params = json_object();
-    int64_t      from, to;
-    enum outcome o = EXIT_USAGE;
-
-    json_object_set_new(job, "kind", json_string(line->operands[0]));
-    json_object_set_new(job, "params", params);
-    if (job_batch_range(line_text(line, ARRAY_OPTION, ""), &from, &to) && put_params(line, params))
-        o = put_input(line, job);
-    if (!o)
-        o = job_batch_array(b, job, from, to);
-    json_decref(job);
-    return o;
-}
+/* ---- a file of jobs ---- */
 
 /* A line with an array is cut into calls as one of the command line is. */
 static enum outcome submit_line(struct job_batch *b, const char *text, size_t len)
@@ -232,133 +142,171 @@ static enum outcome submit_file(const char *name, struct job_batch *b)
     return o;
 }
 
-static enum outcome run_many(struct cli *cli)
+static enum outcome run_file(struct cli *cli)
 {
     const struct line *line = &cli->line;
-    const char        *file = line_text(line, JOBS_OPTION, NULL);
+    bool               has_more = *line->operands || line_has(line, ARRAY_OPTION);
     struct job_batch   b;
-    enum outcome       o, worst;
 
-    if (file && (line->operand_count || line_has(line, ARRAY_OPTION) || line_has(line, FILE_OPTION)))
+    for (int option = 0; option < SPEC_COUNT; option++)
+        has_more |= option != SPEC_TYPE && line_has(line, option);
+    if (has_more)
         return give_up(EXIT_USAGE, "with --jobs, the file says all of each job");
-    job_batch_init(&b, cli, line_text(line, GROUP_OPTION, NULL), line_text(line, IDEMPOTENCY_OPTION, NULL));
-    o = file ? submit_file(file, &b) : submit_array(line, &b);
-    worst = job_batch_end(&b);
-    return o > worst ? o : worst;
+    begin_batch(cli, &b);
+    return end_batch(&b, submit_file(line_text(line, JOBS_OPTION, NULL), &b));
 }
 
-/* ---- one ------------------------------------------------------------------------ */
+/* ---- an array as a named group ---- */
 
-static enum outcome run_one(struct cli *cli)
+static enum outcome check_naming(const struct line *line)
+{
+    if (!line_has(line, NAME_OPTION))
+        return line_has(line, RETAIN_OPTION) ? give_up(EXIT_USAGE, "--retain is a setting of a new group; add --name")
+                                             : EXIT_OK;
+    if (!line_has(line, ARRAY_OPTION) || line_has(line, GROUP_OPTION) || line_has(line, IDEMPOTENCY_OPTION))
+        return give_up(EXIT_USAGE, "--name needs --array, without --group or --idempotency-key; for other submits, "
+                                   "create the group with `millrace group new NAME` and give --group NAME");
+    return group_name_is_usable(line_text(line, NAME_OPTION, NULL)) ? EXIT_OK : EXIT_USAGE;
+}
+
+/* A group counts its jobs from 1. So only an array that starts there can leave the numbering to the gateway. */
+static enum outcome add_numbered(struct job_batch *b, json_t *job, int64_t from, int64_t to)
+{
+    json_t      *params = json_object_get(job, "params");
+    enum outcome o = EXIT_OK;
+
+    if (!json_object_get(params, "label"))
+        json_object_set_new(params, "label", json_string("{index}"));
+    if (!json_object_get(params, "values"))
+        json_object_set_new(params, "values", json_string("{\"index\":\"{index}\"}"));
+    json_object_set_new(params, "index", json_string("{index}"));
+    if (from == 1)
+        return job_batch_array(b, job, from, to);
+    for (int64_t number = from; number <= to && !o; number++) {
+        json_object_set_new(job, "array", json_sprintf("%lld-%lld", (long long)number, (long long)number));
+        json_object_set_new(params, "index", json_integer(number - from + 1));
+        o = add_job(b, job);
+    }
+    return o;
+}
+
+static enum outcome create_group(struct cli *cli, int64_t size, json_t **group)
+{
+    const struct line *line = &cli->line;
+    struct buf         words = {0};
+    size_t             count = 0;
+    enum outcome       o;
+
+    while (line->operands[count])
+        count++;
+    quote_words(&words, line->operands, count);
+    o = group_create(cli, &(struct new_group){.name = line_text(line, NAME_OPTION, NULL), .description = words.data,
+                                              .retain = line_text(line, RETAIN_OPTION, NULL), .size = size}, group);
+    buf_free(&words);
+    return o;
+}
+
+/* The group is closed also after a submit that broke off, so that nobody waits for the missing jobs. */
+static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int64_t to)
+{
+    const json_t    *params = json_object_get(job, "params");
+    json_t          *group, *closed = NULL;
+    struct job_batch b;
+    enum outcome     o, closing = EXIT_OK;
+
+    if (json_object_get(params, "index") || json_object_get(params, "group"))
+        return give_up(EXIT_USAGE, "--name sets the parameters index and group itself");
+    o = create_group(cli, to - from + 1, &group);
+    if (o)
+        return o;
+    job_batch_init(&b, cli, text_of(group, "id"), NULL);
+    o = end_batch(&b, add_numbered(&b, job, from, to));
+    http_forgive(cli->http);
+    if (o != EXIT_AWAY)
+        closing = group_call(cli, "POST", text_of(group, "id"), "/close", &closed);
+    if (o && b.accepted)
+        complain("the fleet may have only a part of the array; `millrace status %s` shows how much", group_title(group));
+    json_decref(closed);
+    json_decref(group);
+    return o ? o : closing;
+}
+
+/* ---- the job of the command line ---- */
+
+/* An array, or a job whose input is a blob: only a line of a batch can say these. */
+static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
+{
+    const char      *range = line_text(&cli->line, ARRAY_OPTION, NULL);
+    int64_t          from = 0, to = 0;
+    json_t          *job;
+    struct job_batch b;
+    enum outcome     o;
+
+    if (range && !job_batch_range(range, &from, &to))
+        return EXIT_USAGE;
+    o = job_spec_line(&cli->line, spec, &job);
+    if (!o && line_has(&cli->line, NAME_OPTION)) {
+        o = submit_named(cli, job, from, to);
+    } else if (!o) {
+        begin_batch(cli, &b);
+        o = end_batch(&b, range ? job_batch_array(&b, job, from, to) : add_job(&b, job));
+    }
+    json_decref(job);
+    return o;
+}
+
+/* "/jobs/KIND?name=value&...": false after a complaint. */
+static bool make_path(const struct line *line, const struct job_spec *spec, struct buf *path)
+{
+    query_escape(path, spec->kind);
+    for (int i = 0; i < spec->count; i++)
+        if (!query_put_pair(path, spec->pairs[i])) {
+            complain("'%.60s' is no parameter; one is NAME=VALUE", spec->pairs[i]);
+            return false;
+        }
+    if (line_has(line, GROUP_OPTION))
+        query_put(path, "group", line_text(line, GROUP_OPTION, ""));
+    buf_append(path, "", 1);
+    return true;
+}
+
+static enum outcome run_one(struct cli *cli, const struct job_spec *spec)
 {
     const struct line *line = &cli->line;
     struct transfer    t;
-    struct buf         path = {0};
-    const char        *file = line_text(line, FILE_OPTION, NULL);
+    const char        *file = line_text(line, SPEC_FILE, NULL);
     json_t            *job;
     enum outcome       o;
 
-    transfer_init(&t, "POST", "/");
-    if (!make_path(line, &path)) {
-        buf_free(&path);
+    transfer_init(&t, "POST", "/jobs/");
+    if (!make_path(line, spec, &t.path)) {
         transfer_free(&t);
         return EXIT_USAGE;
     }
-    buf_free(&t.path);
-    t.path = path;
     t.idempotency = line_text(line, IDEMPOTENCY_OPTION, NULL);
     t.body_file = file && !strcmp(file, "-") ? "/dev/stdin" : file;
     if (file)
-        t.content_type = type_of(line, file);
+        t.content_type = job_spec_type(line, file);
     o = job_submit(cli, &t, file ? file_bytes(file) : 0, &job);
-    if (o)
-        return o;
-    if (cli->is_json)
-        print_json(job);
-    else
-        print_line(text_of(job, "id"));
-    json_decref(job);
-    return EXIT_OK;
-}
-
-static enum outcome run_kind(struct cli *cli)
-{
-    return line_has(&cli->line, ARRAY_OPTION) ? run_many(cli) : run_one(cli);
-}
-
-/* ---- a program ------------------------------------------------------------------- */
-
-static char *pair_of(const char *name, const char *value)
-{
-    struct buf text = {0};
-
-    buf_printf(&text, "%s=%s", name, value);
-    return buf_detach(&text);
-}
-
-/* id: "" if it has no files. */
-static enum outcome send_files(struct cli *cli, char id[SHA256_HEX_BYTES])
-{
-    const char **with = program_files_given(&cli->line, WITH_OPTION);
-    enum outcome o;
-
-    *id = 0;
-    o = *with ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
-    free(with);
+    print_created(cli, job);
     return o;
-}
-
-/* "NAME=VALUE.. -- PROGRAM ARGUMENT.." is short for "run NAME=VALUE.. arg=PROGRAM arg=ARGUMENT.. program=ID". */
-static enum outcome run_program(struct cli *cli)
-{
-    const struct line given = cli->line;
-    char              id[SHA256_HEX_BYTES], **words;
-    int               count = 0;
-    enum outcome      o = send_files(cli, id);
-
-    if (o)
-        return o;
-    words = xcalloc((size_t)given.operand_count + 3, sizeof *words);
-    words[count++] = xstrdup("run");
-    for (int i = 0; i < given.operand_count; i++)
-        words[count++] =
-            given.operands + i < given.program ? xstrdup(given.operands[i]) : pair_of("arg", given.operands[i]);
-    if (*id)
-        words[count++] = pair_of("program", id);
-    cli->line.operands = (const char **)words;
-    cli->line.operand_count = count;
-    o = run_kind(cli);
-    cli->line = given;
-    while (count)
-        free(words[--count]);
-    free(words);
-    return o;
-}
-
-/* "--" may also just end the options: after a KIND, or before what reads as KIND NAME=VALUE... */
-static bool has_program(const struct line *line)
-{
-    if (!line->program || !*line->program)
-        return false;
-    if (line->program != line->operands)
-        return strchr(line->operands[0], '=');
-    for (int i = 1; i < line->operand_count; i++)
-        if (!strchr(line->operands[i], '=') || *line->operands[i] == '-')
-            return true;
-    return line_has(line, WITH_OPTION) || strchr(line->operands[0], '/');
 }
 
 static enum outcome run(struct cli *cli)
 {
-    for (int i = 0; cli->line.program && cli->line.program[i]; i++) /* they follow the operands in one array */
-        cli->line.operand_count++;
-    if (line_has(&cli->line, WITH_OPTION) && !has_program(&cli->line))
-        return give_up(EXIT_USAGE, "--with needs a program and no KIND, as in: -- python3 fit.py {index}");
-    if (line_has(&cli->line, JOBS_OPTION))
-        return run_many(cli);
-    if (!cli->line.operand_count)
-        return give_up(EXIT_USAGE, "submit takes a KIND, or --jobs FILE; `millrace help submit` shows how");
-    return has_program(&cli->line) ? run_program(cli) : run_kind(cli);
+    const struct line *line = &cli->line;
+    struct job_spec    spec;
+    enum outcome       o = check_naming(line);
+
+    if (o)
+        return o;
+    if (line_has(line, JOBS_OPTION))
+        return run_file(cli);
+    o = job_spec_read(cli, &spec);
+    if (!o)
+        o = line_has(line, ARRAY_OPTION) || line_has(line, SPEC_BLOB) ? run_line(cli, &spec) : run_one(cli, &spec);
+    job_spec_free(&spec);
+    return o;
 }
 
 const struct verb verb_submit = {
@@ -376,8 +324,8 @@ const struct verb verb_submit = {
             "With --array or --jobs some thousand jobs travel in each call. An id is printed for each, in order.\n"
             "What is refused is complained of, and the others go on.\n"
             "\n"
-            "In place of a KIND, a program may follow \"--\", as for `millrace run`; env=NAME is its environment:\n"
-            "millrace submit --array 1-1000 --with fit.py -- python3 fit.py {index}\n",
+            "In place of a KIND, a program may follow \"--\", as for `millrace run`:\n"
+            "millrace submit --array 1-1000 --name fits --with fit.py -- python3 fit.py {index}\n",
     .takes_program = true,
     .options = options,
     .operands_min = 0,

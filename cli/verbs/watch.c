@@ -15,7 +15,7 @@ enum { KIND_OPTION, GROUP_OPTION };
 
 static const struct option options[] = {
     [KIND_OPTION] = {"kind", 'k', OPTION_TEXT, "KIND", "only jobs of this kind", 0, 0, NULL},
-    [GROUP_OPTION] = {"group", 'g', OPTION_TEXT, "ID", "only members of this group", 0, 0, NULL},
+    [GROUP_OPTION] = {"group", 'g', OPTION_TEXT, "GROUP", "only members of this group: its name or id", 0, 0, NULL},
     {0},
 };
 

@@ -231,7 +231,7 @@ def test_ls_lists_the_newest_first_by_kind_state_and_group(client, fleet):
     jobs = [client.out("submit", "spin", "seconds=0.01", f"group={group}") for _ in range(3)]
     client.run("wait", *jobs)
     lines = [line.split() for line in client.out("ls", "--group", group).splitlines()]
-    assert lines[0] == ["ID", "KIND", "STATE", "CREATED", "ERROR"]
+    assert lines[0] == ["ID", "KIND", "STATE", "CREATED", "SENDER", "GROUP", "COMMAND", "CAUSE"]
     assert [line[:3] for line in lines[1:]] == [[job, "spin", "completed"] for job in reversed(jobs)]
     records = client.run("ls", "--json", "-k", "spin", "-s", "completed", "-l", 2).stdout.splitlines()
     assert [json.loads(line)["id"] for line in records] == jobs[:0:-1]
@@ -453,6 +453,15 @@ def test_help_man_and_completions_know_every_verb():
         assert helped.startswith(f"usage: millrace {verb}") and "--url" in helped and helped == printed("help", verb)
 
 
+def test_help_and_man_describe_each_subverb():
+    subverbs = [name for verb in listed_verbs() for name in re.findall(rf"^  ({verb} \w+)  ", printed("help", verb), re.M)]
+    assert {"group new", "schedule rm", "blob put", "key new", "dead ls"} <= set(subverbs)
+    for name in subverbs:
+        helped = printed(*name.split(), "--help")
+        assert helped.startswith(f"usage: millrace {name}") and helped == printed("help", *name.split())
+        assert f'.SS "{name}' in printed("man")
+
+
 def test_every_exit_status_is_in_the_help_the_manual_and_the_docs():
     with open(os.path.join(REPOSITORY, "cli", "exits.def"), encoding="utf-8") as file:
         rows = re.findall(r'^EXIT\(\w+, +(\d+), +"(.*)"\)$', file.read(), re.MULTILINE)
@@ -490,9 +499,11 @@ def test_bash_completes_verbs_options_and_words(tmp_path):
     (tmp_path / "photo.jpg").write_text("")
     assert complete_in_bash("millrace st") == ["status", "stats"]
     assert complete_in_bash("millrace --url http://x ca") == ["cancel"]
-    assert complete_in_bash("millrace matmul --out") == ["--output"]
+    assert complete_in_bash("millrace matmul --ou") == ["--out"]
     assert complete_in_bash("millrace hash --pat") == ["--patience"]
     assert complete_in_bash("millrace dead ") == ["ls", "replay"]
+    assert complete_in_bash("millrace group --json new --ret") == ["--retain"]
+    assert complete_in_bash("millrace key new ann --role ") == ["submit", "read", "admin", "worker"]
     assert complete_in_bash("millrace ls --state ") == ["pending", "in-progress", "retrying", "completed", "failed",
                                                         "cancelled"]
     assert complete_in_bash(f"millrace hash {tmp_path}/ph") == [f"{tmp_path}/photo.jpg"]
@@ -512,7 +523,9 @@ def test_fish_completes_them_too(tmp_path):
         return [each.split("\t")[0] for each in offered.splitlines()]
 
     assert sorted(complete("millrace st")) == ["stats", "status"]
-    assert complete("millrace matmul --out") == ["--output"]
+    assert complete("millrace matmul --ou") == ["--out"]
+    assert complete("millrace --url http://x group new --ret") == ["--retain"]
+    assert complete("millrace group ls --sta") == [] and complete("millrace ls --sta") == ["--state"]
     assert complete("millrace dead r") == ["replay"]
     assert "--patience" in complete("millrace hash --pat")
 

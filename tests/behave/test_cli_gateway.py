@@ -328,15 +328,35 @@ def test_ls_follows_the_pages_up_to_its_limit(gateway, client):
 
     gateway.answers = [page(1, 2, next="c d"), page(3)]
     lines = client.out("ls", "--state", "failed", "--kind", "spin", "--group", "g&h", "--limit", "3").splitlines()
-    assert [line.split() for line in lines] == [["ID", "KIND", "STATE", "CREATED", "ERROR"]] + [
-        [f"job-{n}", "spin", "failed", "then", "lost"] for n in (1, 2, 3)]
-    assert gateway.calls[0].path == "/jobs?limit=3&state=failed&kind=spin&group=g%26h"
-    assert gateway.calls[1].path == "/jobs?limit=1&state=failed&kind=spin&group=g%26h&after=c%20d"
+    assert [line.split() for line in lines] == [["ID", "KIND", "STATE", "CREATED", "SENDER", "GROUP", "COMMAND", "CAUSE"]] + [
+        [f"job-{n}", "spin", "failed", "then", "-", "-", "-", "lost"] for n in (1, 2, 3)]
+    assert gateway.calls[0].path == "/jobs?state=failed&kind=spin&group=g%26h&limit=3"
+    assert gateway.calls[1].path == "/jobs?state=failed&kind=spin&group=g%26h&limit=1&after=c%20d"
     assert gateway.calls[0].client == gateway.calls[1].client  # on one connection
     gateway.answers = [page(1, next="x"), page(next="y"), page(2)]  # an empty page is not the end
     assert len(client.run("ls", "--json").stdout.splitlines()) == 2
     gateway.answers = [page()]
     assert client.run("ls", "--json").stdout == ""
+
+
+def test_ls_asks_once_for_each_group_and_shows_the_id_of_one_that_is_gone(gateway, client):
+    jobs = [{"id": "j", "group": group} for group in ("g1", "g2", "g1")]
+    gateway.answers = [says(200, {"jobs": jobs, "next": None}), says(200, {"name": "fits"}), problem(404, "not-found")]
+    listed = client.run("ls")
+    assert [line.split()[5] for line in listed.stdout.splitlines()[1:]] == ["fits", "g2", "fits"] and not listed.stderr
+
+
+def test_history_merges_intervals_and_kinds_and_skips_what_is_unknown(gateway, client):
+    def kind(number):
+        return dict.fromkeys(("pending", "accepted", "completed", "failed"), [99] * 6 + [None] * 3 + [number] * 21)
+
+    gauge = [99] * 6 + [None] * 3 + [2] + [1, 2] * 10
+    series = {"workers": gauge, "slots": gauge, "busy": gauge, "kinds": {"hash": kind(1), "run": kind(10)}}
+    gateway.answers = [says(200, {"step": 10, "from": "2027-01-01T00:00:00.000Z", "series": series})] * 2
+    assert [line.split() for line in client.out("history", "--since", "4m").splitlines()[1:4]] == [
+        ["2027-01-01T00:01:00Z", *"-" * 7], ["2027-01-01T00:01:20Z", "2.0", "2.0", "2.0", "11.0", "11", "11", "11"],
+        ["2027-01-01T00:01:40Z", "1.5", "1.5", "1.5", "11.0", "22", "22", "22"]]
+    assert client.out("history", "--since", "4m", "-k", "run").split()[-4:] == ["10.0", "20", "20", "20"]
 
 
 @pytest.mark.parametrize("options", [(), ("--json",)])

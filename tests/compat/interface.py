@@ -39,11 +39,19 @@ def _rows(tree: str, macro: str, *names: str) -> List[List[str]]:
     return list(csv.reader(rows, skipinitialspace=True, escapechar="\\"))
 
 
-def _verbs(programs: str) -> Dict[str, Dict[str, Any]]:
+def _accepts(program: str, verb: str, name: str, option: Dict[str, Any]) -> bool:
+    """True if the parser takes the option by its name and by its letter."""
+    spellings = [f"--{name}"] + ([f"-{option['letter']}"] if option["letter"] else [])
+    words = [word for spelling in spellings for word in [spelling] + (["1"] if option["value"] else [])]
+    return subprocess.run([program, *verb.split(), *words, "--help"], check=False, capture_output=True).returncode == 0
+
+
+def _verbs(programs: str, old: Dict[str, Dict[str, Any]]) -> Dict[str, Dict[str, Any]]:
     """Returns verb -> option -> its letter and whether it takes a value. The verb "" holds the global options. Parses
-    the completion script for fish, which has one line per verb and option."""
-    script = subprocess.run([os.path.join(programs, "millrace"), "completion", "fish"], check=True, capture_output=True,
-                            text=True).stdout
+    the completion script for fish, which has one line per verb and option. It offers one spelling of each, so the
+    options of `old` that it lacks are tried."""
+    program = os.path.join(programs, "millrace")
+    script = subprocess.run([program, "completion", "fish"], check=True, capture_output=True, text=True).stdout
     found: Dict[str, Dict[str, Any]] = {"": {}}
     for line in script.splitlines():
         words = shlex.split(line.replace("\\'", "")) if line.startswith("complete ") else []
@@ -51,8 +59,11 @@ def _verbs(programs: str) -> Dict[str, Dict[str, Any]]:
         if given.get("-n") == "__fish_use_subcommand":
             found[given["-a"]] = {}
         elif "-l" in words:
-            verb = given.get("-n", "").partition("__fish_seen_subcommand_from ")[2]
-            found[verb][given["-l"]] = {"letter": given.get("-s", ""), "value": "-r" in words or "-x" in words}
+            options = found.setdefault(given.get("-n", "").partition(" ")[2], {})
+            options[given["-l"]] = {"letter": given.get("-s", ""), "value": "-r" in words or "-x" in words}
+    for verb in old.keys() & found.keys():
+        found[verb] |= {name: option for name, option in old[verb].items()
+                        if name not in found[verb] and _accepts(program, verb, name, option)}
     return found
 
 
@@ -119,7 +130,7 @@ def of(tree: str, programs: str, gateway: Gateway, old: Optional[Interface] = No
         "errors": {row[1]: {"status": row[2], "attempt": row[3]} for row in _rows(tree, "ERR", "common", "err.def")},
         "metrics": {row[2]: row[1] for row in _rows(tree, "METRIC", "common", "metrics.def")},
         "events": {row[2]: "" for row in _rows(tree, "EVENT", "common", "events.def")},
-        "verbs": _verbs(programs),
+        "verbs": _verbs(programs, (old or {}).get("verbs", {})),
         "exit statuses": {row[1]: row[0] for row in _rows(tree, "EXIT", "cli", "exits.def")},
     }
 
@@ -136,6 +147,11 @@ def _setting_breaks(name: str, old: Dict[str, str], new: Dict[str, str]) -> Iter
         yield f"setting {name}: took {old['least']} to {old['most']}, takes {new['least']} to {new['most']}"
 
 
+def _keeps(old: Dict[str, Any], new: Optional[Dict[str, Any]]) -> bool:
+    """An option may gain a letter."""
+    return new is not None and new["value"] == old["value"] and old["letter"] in ("", new["letter"])
+
+
 def breaks(old: Interface, new: Interface) -> List[str]:
     """Returns one sentence for each thing that the new interface lacks or changes."""
     found: List[str] = []
@@ -150,7 +166,7 @@ def breaks(old: Interface, new: Interface) -> List[str]:
                 found += [f"{name}: the parameter {each} is missing" for each in row if each not in current]
             elif table == "verbs":
                 found += [f"millrace {name}: --{each} was {row[each]}, is {current.get(each, 'missing')}"
-                          for each in row if current.get(each) != row[each]]
+                          for each in row if not _keeps(row[each], current.get(each))]
             elif current != row:
                 found.append(f"{table}: {name} was {row}, is {current}")
     return found

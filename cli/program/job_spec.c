@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job_spec.c - reads the kind, parameters and input of a job from the command line. */
+#include "cli/program/job_spec.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/client/fetch.h"
+#include "cli/client/job_batch.h"
+#include "cli/program/send.h"
+#include "common/base64.h"
+#include "common/textfile.h"
+#include "common/verbatim.h"
+
+#define LINE_INPUT_MAX (256 << 10) /* bytes: it travels with each job */
+#define INDEX "{index}"
+
+/* ---- kind and parameters ---- */
+
+/* name NULL: value is the whole pair. */
+static void add_pair(struct job_spec *spec, const char *name, const char *value)
+{
+    struct buf pair = {0};
+
+    buf_printf(&pair, "%s%s%s", name ? name : "", name ? "=" : "", value);
+    spec->pairs = xrealloc(spec->pairs, (size_t)(spec->count + 1) * sizeof *spec->pairs);
+    spec->pairs[spec->count++] = buf_detach(&pair);
+}
+
+/* "--" may also just end the options: after a KIND, or before what reads as KIND NAME=VALUE... */
+static bool has_program(const struct line *line)
+{
+    if (!line->program || !*line->program)
+        return false;
+    if (line->program != line->operands)
+        return strchr(line->operands[0], '=');
+    for (const char *const *word = line->program + 1; *word; word++)
+        if (!strchr(*word, '=') || **word == '-')
+            return true;
+    return line_has(line, SPEC_WITH) || line_has(line, SPEC_ENVIRONMENT) || strchr(line->operands[0], '/');
+}
+
+/* "-- PROGRAM ARGUMENT.." is short for "run arg=PROGRAM arg=ARGUMENT.. program=ID". */
+static enum outcome add_program(struct cli *cli, struct job_spec *spec)
+{
+    const char **with = program_files_given(&cli->line, SPEC_WITH);
+    char         id[SHA256_HEX_BYTES];
+    enum outcome o = *with ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+
+    job_spec_hint_at_sweep(cli->line.program);
+    for (const char *const *word = cli->line.program; *word; word++)
+        add_pair(spec, "arg", *word);
+    if (!o && *with)
+        add_pair(spec, "program", id);
+    free(with);
+    return o;
+}
+
+enum outcome job_spec_read(struct cli *cli, struct job_spec *spec)
+{
+    const struct line *line = &cli->line;
+    bool               is_program = has_program(line);
+    const char        *pair;
+
+    *spec = (struct job_spec){.kind = is_program ? "run" : line->operands[0]};
+    if (line_has(line, SPEC_WITH) && !is_program)
+        return give_up(EXIT_USAGE, "--with needs a program and no KIND, as in: -- python3 fit.py {index}");
+    if (!spec->kind)
+        return give_up(EXIT_USAGE, "%s takes a KIND, or a program after \"--\"; `millrace help %s` shows how",
+                       line->verb->name, line->verb->name);
+    if (line_has(line, SPEC_FILE) && line_has(line, SPEC_BLOB))
+        return give_up(EXIT_USAGE, "a job has one input: give --file or --blob, not both");
+    for (int i = !is_program; line->operands[i] && (!is_program || i < line->operand_count); i++)
+        add_pair(spec, NULL, line->operands[i]);
+    for (int at = 0; (pair = line_next(line, SPEC_PARAM, &at));)
+        add_pair(spec, NULL, pair);
+    if (line_has(line, SPEC_ENVIRONMENT))
+        add_pair(spec, "env", line_text(line, SPEC_ENVIRONMENT, NULL));
+    return is_program ? add_program(cli, spec) : EXIT_OK;
+}
+
+void job_spec_free(struct job_spec *spec)
+{
+    while (spec->count)
+        free(spec->pairs[--spec->count]);
+    free(spec->pairs);
+}
+
+void job_spec_hint_at_sweep(const char *const *words)
+{
+    while (*words && strcmp(*words, ":::") != 0)
+        words++;
+    if (*words)
+        complain("the program gets ::: and the values after it as plain arguments; for a run with each value, use "
+                 "`millrace sweep`");
+}
+
+/* ---- the input ---- */
+
+static enum outcome read_input(const char *file, struct buf *out)
+{
+    int fd = strcmp(file, "-") ? open(file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    int fault = fd < 0 ? errno : read_to_end(fd, LINE_INPUT_MAX, out);
+
+    if (fd > STDIN_FILENO)
+        close(fd);
+    *buf_reserve(out, 1) = 0; /* an empty file has bytes to point at, too */
+    if (fault == EFBIG)
+        return give_up(EXIT_LOCAL,
+                       "%s has more than %d bytes: too many to send with each job; upload it with "
+                       "`millrace blob put` and give --blob",
+                       file, LINE_INPUT_MAX);
+    return fault ? give_up(EXIT_LOCAL, "%s: %s", file, strerror(fault)) : EXIT_OK;
+}
+
+/* The gateway reads the input of a matrix as JSON only if the line has it as an object. */
+static enum outcome put_document(const char *file, struct buf *text, json_t *job)
+{
+    json_error_t error;
+    json_t      *input;
+
+    textfile_plain(text);
+    input = verbatim_load(text->data, text->len, &error);
+    if (json_is_object(input))
+        return json_object_set_new(job, "input", input) ? EXIT_LOCAL : EXIT_OK;
+    json_decref(input);
+    return give_up(EXIT_LOCAL, "%s holds no JSON object: %s", file, input ? "it is another value" : error.text);
+}
+
+/* As text where it is UTF-8, else as base64, in which the gateway replaces nothing. */
+static enum outcome put_bytes(const char *file, struct buf *bytes, json_t *job)
+{
+    json_t    *text = memchr(bytes->data, 0, bytes->len) ? NULL : json_stringn(bytes->data, bytes->len);
+    struct buf base64 = {0};
+
+    if (text)
+        return json_object_set_new(job, "input", text) ? EXIT_LOCAL : EXIT_OK;
+    base64_put(&base64, bytes->data, bytes->len);
+    json_object_set_new(job, "base64", json_stringn(base64.data, base64.len));
+    buf_free(&base64);
+    textfile_plain(bytes);
+    if (!memmem(bytes->data, bytes->len, INDEX, strlen(INDEX)))
+        return EXIT_OK;
+    if (strlen(bytes->data) == bytes->len)
+        return give_up(EXIT_LOCAL, "%s has " INDEX ", which is replaced in UTF-8 only; save the file as UTF-8", file);
+    complain("%s is no text, so " INDEX " in it stays as it is; pass the number in a parameter", file);
+    return EXIT_OK;
+}
+
+const char *job_spec_type(const struct line *line, const char *file)
+{
+    return line_text(line, SPEC_TYPE, file_is_called(file, ".json") ? "application/json" : "application/octet-stream");
+}
+
+/* Other kinds than matrix get the bytes of a JSON file unchanged, as they do without --array. */
+static enum outcome put_input(const struct line *line, const char *kind, json_t *job)
+{
+    const char  *file = line_text(line, SPEC_FILE, NULL);
+    struct buf   bytes = {0};
+    enum outcome o;
+
+    if (!file)
+        return EXIT_OK;
+    o = read_input(file, &bytes);
+    if (!o && !strcmp(kind, "matrix") && !strcmp(job_spec_type(line, file), "application/json"))
+        o = put_document(file, &bytes, job);
+    else if (!o)
+        o = put_bytes(file, &bytes, job);
+    buf_free(&bytes);
+    return o;
+}
+
+enum outcome job_spec_line(const struct line *line, const struct job_spec *spec, json_t **job)
+{
+    json_t *params = json_object();
+
+    *job = json_object();
+    json_object_set_new(*job, "kind", json_string(spec->kind));
+    json_object_set_new(*job, "params", params);
+    for (int i = 0; i < spec->count; i++)
+        if (!job_batch_put_param(params, spec->pairs[i]))
+            return EXIT_USAGE;
+    if (line_has(line, SPEC_BLOB) && json_object_set_new(*job, "blob", json_string(line_text(line, SPEC_BLOB, ""))))
+        return give_up(EXIT_USAGE, "--blob takes the id that `millrace blob put` printed");
+    return put_input(line, spec->kind, *job);
+}

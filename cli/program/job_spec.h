@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* job_spec.h - a job as `submit` and `schedule new` take it: [KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]. */
+#ifndef MILLRACE_CLI_JOB_SPEC_H
+#define MILLRACE_CLI_JOB_SPEC_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+
+/* The first rows of the verb's option table. Its own options start at SPEC_COUNT. */
+enum { SPEC_FILE, SPEC_TYPE, SPEC_BLOB, SPEC_WITH, SPEC_ENVIRONMENT, SPEC_PARAM, SPEC_COUNT };
+
+/* clang-format off */
+#define SPEC_ROWS \
+    [SPEC_FILE] = {"file", 'f', OPTION_FILE, "FILE", "the job's input; - for stdin", 0, 0, NULL}, \
+    [SPEC_TYPE] = {"type", 't', OPTION_TEXT, "TYPE", \
+                   "content type of the input (application/json for *.json, else application/octet-stream)", \
+                   0, 0, NULL}, \
+    [SPEC_BLOB] = {"blob", 0, OPTION_TEXT, "ID", "an uploaded file as the job's input", 0, 0, NULL}, \
+    [SPEC_WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", \
+                   0, 0, NULL}, \
+    [SPEC_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL}, \
+    [SPEC_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the job, as timeout=60; may be repeated", \
+                    0, 0, NULL}
+/* clang-format on */
+
+struct job_spec {
+    const char *kind;  /* borrowed */
+    char      **pairs; /* owned: the parameters as NAME=VALUE, not yet checked */
+    int         count;
+};
+
+/* Reads the command line, and uploads the files of --with. Prints any error. Call job_spec_free in any case. */
+enum outcome job_spec_read(struct cli *cli, struct job_spec *spec);
+void         job_spec_free(struct job_spec *spec);
+
+/* Builds the job as a line of a batch, with its input, for verbatim_put. Prints any error. *job is owned in any case.
+ */
+enum outcome job_spec_line(const struct line *line, const struct job_spec *spec, json_t **job);
+
+/* The content type of the input file. */
+const char *job_spec_type(const struct line *line, const char *file);
+
+/* Warns if a program's words, which end with NULL, contain the ::: that only `sweep` expands. */
+void job_spec_hint_at_sweep(const char *const *words);
+
+#endif
