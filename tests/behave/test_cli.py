@@ -125,7 +125,7 @@ def test_a_failed_job_is_retried(client, tmp_path):
     numpy.save(tmp_path / "b.npy", numpy.full((2, 1), 2**62))
     failed = client.run("matmul", tmp_path / "a.npy", tmp_path / "b.npy", "-o", tmp_path / "c.npy", status=JOB)
     assert "is failed, overflow)" in failed.stderr and not (tmp_path / "c.npy").exists()
-    job = failed.stderr.split()[2]
+    job = re.search(r"[0-9a-f-]{36}", failed.stderr)[0]
     assert client.out("retry", job) == f"{job} pending"
     assert client.out("wait", job, status=JOB).startswith(f"{job} failed overflow: ")
 
