@@ -69,7 +69,8 @@ static enum outcome retry_all(struct cli *cli, const char *name, const char *val
         query_put(&conditions, name, value);
     if (!o)
         o = find_old_program(cli, &conditions, &old);
-    buf_printf(&path, "/jobs/retry%.*s%s%s", (int)conditions.len, conditions.data, *program ? "&program=" : "", program);
+    buf_printf(&path, "/jobs/retry%.*s%s%s", (int)conditions.len, conditions.data, *program ? "&program=" : "",
+               program);
     if (!o)
         o = bulk_call(cli, "POST", &path, &operation);
     if (!o)
@@ -85,8 +86,13 @@ static enum outcome retry_all(struct cli *cli, const char *name, const char *val
 
 static enum outcome retry_group(struct cli *cli, const json_t *group)
 {
-    enum outcome o = retry_all(cli, "group", text_of(group, "id"));
+    static const char PYTHON_MAP[] = "Python map of "; /* as in clients/python/millrace/named_sending.py */
+    enum outcome      o;
 
+    if (line_has(&cli->line, WITH) && !strncmp(text_of(group, "description"), PYTHON_MAP, strlen(PYTHON_MAP)))
+        return give_up(EXIT_REFUSED, "--with cannot change the function of a Python map; use rerun() of "
+                                     "Executor().attach() in Python");
+    o = retry_all(cli, "group", text_of(group, "id"));
     if (!o && count_of(group, "raised"))
         complain("calls that raised an exception are not retried here; use rerun() of Executor().attach() in Python");
     if (!o && !line_has(&cli->line, WITH) && count_of(json_object_get(group, "jobs"), "cancelled"))

@@ -134,7 +134,7 @@ def test_cancelled_job_raises_and_an_ended_job_cannot_be_cancelled(client):
 
 
 def test_jobs_are_found_by_id_and_listed_over_several_pages(client, monkeypatch):
-    monkeypatch.setattr("millrace.client.PAGE_JOBS", 2)
+    monkeypatch.setattr("millrace.client.PAGE_RECORDS", 2)
     group = client.group("five")
     jobs = [group.submit("spin", seconds=0) for _ in range(5)]
     assert list(client.jobs(group=group, kind="spin")) == jobs[::-1]

@@ -87,12 +87,18 @@ def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, pr
 
 
 NEW_CLIENT = """
-import numpy, millrace
+import numpy, millrace, sys
 with millrace.Executor(env="python3") as fleet:
     assert list(fleet.map(abs, range(-500, 0))) == list(range(500, 0, -1))
     table = fleet.submit(numpy.multiply, fleet.put(numpy.ones(100_000)), 2)
     assert fleet.submit(numpy.sum, table).result() == 200_000
     assert type(fleet.submit(divmod, 1, 0).exception()) is ZeroDivisionError
+    try:
+        named = fleet.map(divmod, [1, 1], [0, 1], name="old", detach=True)
+    except millrace.MillraceError as error:
+        assert sys.argv[1] == "gateway and worker" and "upgrade the fleet" in str(error), error
+    else:
+        assert sys.argv[1] == "worker" and list(named.rerun(max)) == [1, (1, 0)]
 """
 
 
@@ -106,7 +112,7 @@ def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_s
     gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
     fleet.build = versions.programs(version)
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
-    subprocess.run(["/usr/bin/python3", "-c", NEW_CLIENT], check=True, timeout=300, env={
+    subprocess.run(["/usr/bin/python3", "-c", NEW_CLIENT, old], check=True, timeout=300, env={
         "MILLRACE_URL": gateway.url, "MILLRACE_API_KEY": KEY, "PYTHONDONTWRITEBYTECODE": "1",
         "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python")})
 

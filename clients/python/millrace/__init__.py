@@ -20,10 +20,17 @@ Executor, in the client
     ends, results           follows the ends of the jobs; reads their results, with unpacking
     hazards, lookups        warn when a call would behave differently on the fleet
 
+Named maps, which outlive their client
+    named, named_ends       the interface; follows the ends of the jobs
+    named_results           reads the outcomes of a job's calls, and the arguments of failed ones
+    named_sending           pickles and submits all calls
+    named_calling           runs a job on the worker
+    portable                definitions for a program that did not send them; used on both sides
+
 Executor, on the worker (this package is sent with each program)
     call, serving           the entry point; gets jobs and returns their results
     calling, main_module    runs the calls of a job; keeps __main__ and its variables
-    watching                records the calls' file accesses
+    watching, raised        records the calls' file accesses; reports the calls that raised to the worker
     pickling, rebuild, state    used on both sides. Pickles refer to the functions of rebuild by name
 
 A *definition* is a function or class that a worker cannot import, so it is pickled by value. An *own module* is one of
@@ -34,8 +41,11 @@ from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
 from .executor import Executor
 from .group import Group
 from .job import Job
+from .named import NamedMap
+from .named_ends import MapIncomplete
+from .named_results import CallResult
 from .pool import Pool
 
 __version__ = "0.3.0"
-__all__ = ["Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed", "MillraceError", "Pool",
-           "Refused", "WrongPython"]
+__all__ = ["CallResult", "Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed",
+           "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "WrongPython"]

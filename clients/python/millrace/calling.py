@@ -31,7 +31,7 @@ import traceback
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from . import rebuild, state, watching
+from . import raised, rebuild, state, watching
 
 Part = bytes | tuple[str, int, int]
 Packed = tuple[list[Part], list[Part]]
@@ -45,6 +45,7 @@ class Outcome(NamedTuple):
     seconds: float | None  # None: the function was not called
     parts: Sequence[bytes | memoryview]  # the pickle, then its buffers
     cpu: float = 0
+    cause: str = ""  # of a call that raised: the exception in one line
 
 
 class Answer(NamedTuple):
@@ -63,6 +64,7 @@ class Runner:
         self._loaded: Packed | None = None
         self._calls = 0
         self._is_out_of_memory = False
+        self._progress = raised.open_progress()
 
     @functools.cached_property
     def _main(self) -> Any:
@@ -71,8 +73,16 @@ class Runner:
 
     def run_job(self, files: Mapping[str, int], start: float) -> Answer:
         """files: descriptors by name. start: time.perf_counter() at the start of the job."""
+        head, calls = self._begin_job(files, "input")
+        budget, bytes_max, calls_max = head["limits"]
+        outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
+        self._calls += len(outcomes)
+        return self._end_job(outcomes, start, self._calls == calls_max, late=is_late)
+
+    def _begin_job(self, files: Mapping[str, int], name: str) -> tuple[dict[str, Any], list[Any]]:
+        """Returns the two pickles of the input file with this name."""
         self._files = files
-        with open(files["input"], "rb", closefd=False) as file:
+        with open(files[name], "rb", closefd=False) as file:
             file.seek(0)
             head = pickle.load(file)
             check_version(head["python"])
@@ -81,15 +91,18 @@ class Runner:
         self._observer.begin_job(head["modules"], head["variables"])
         if self._main.has_closures():  # they are arguments rather than globals, so their variables start anew
             self._loaded = None
-        budget, bytes_max, calls_max = head["limits"]
-        outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
-        self._calls += len(outcomes)
+        return head, calls
+
+    def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, trailer: bytes = b"",
+                 **fields: Any) -> Answer:
+        """fields: more members of the result's JSON. trailer: follows the parts of the calls."""
+        raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])
         use = self._watcher.report()
         parts = _result(outcomes, {
-            "late": is_late, "cost": self._cost(outcomes, start), "numpy": rebuild.numpy_version(), "files": use,
+            **fields, "cost": self._cost(outcomes, start), "numpy": rebuild.numpy_version(), "files": use,
             "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()})
         has_wrong_files = bool(use.changed)  # the next job needs them as they were sent
-        return Answer(parts, self._calls == calls_max or has_wrong_files or self._is_out_of_memory)
+        return Answer([*parts, trailer] if trailer else parts, is_last or has_wrong_files or self._is_out_of_memory)
 
     def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
         """Also returns whether the budget ran out."""
@@ -150,7 +163,8 @@ class Runner:
         while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next
         text = "".join(traceback.format_exception(type(error), error, frames))
-        return Outcome(False, seconds, [pickle.dumps((self._main.dump_exception(error), text))])
+        data = pickle.dumps((self._main.dump_exception(error), text))
+        return Outcome(False, seconds, [data], cause=raised.cause_of(error))
 
 
 class Mappings:

@@ -2,6 +2,7 @@
 """Client: submits jobs and manages blobs. See docs/guide/python.md, and docs/guide/http.md for the routes."""
 from __future__ import annotations
 
+import math
 import os
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -24,7 +25,7 @@ from .settings import addresses, bearer_key, trust
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
-PAGE_JOBS = 100
+PAGE_RECORDS = 100
 
 
 class Client:
@@ -95,17 +96,36 @@ class Client:
 
     def jobs(self, **conditions: Any) -> Iterator[Job]:
         """Yields the jobs that match the conditions (`state`, `kind`, `group`), newest first."""
+        return (Job(self, record) for record in self._list("jobs", conditions))
+
+    def group(self, name: str = "", *, description: str | None = None, size: int | None = None,
+              retain: Duration | None = None, idempotency_key: str | None = None) -> Group:
+        """Creates a group, whose jobs can be awaited and cancelled together. Retries never create a second one.
+
+        size     how many jobs will join it
+        retain   how long its jobs are kept after the group has ended
+        """
+        seconds = None if retain is None else math.ceil(seconds_of(retain))
+        settings = plain({"description": description, "size": size, "retain": seconds})  # 0.2.0 ignores them in a body
+        headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
+        return Group(self, self.call("POST", "/groups", settings, headers=headers, name=name or None).json())
+
+    def find_group(self, name: str) -> Group:
+        """Fetches the key's newest group with this name, or the group with this id."""
+        return Group(self, self.call("GET", f"/groups/{quote(name, safe='')}").json())
+
+    def groups(self, name: str | None = None) -> Iterator[Group]:
+        """Yields all groups, or those with this name, newest first."""
+        return (Group(self, record) for record in self._list("groups", {"name": name}))
+
+    def _list(self, things: str, conditions: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
         after = None
         while True:
-            page = self.call("GET", "/jobs", limit=PAGE_JOBS, after=after, **conditions).json()
-            yield from (Job(self, record) for record in page["jobs"])
+            page = self.call("GET", f"/{things}", limit=PAGE_RECORDS, after=after, **conditions).json()
+            yield from page[things]
             after = page["next"]
             if after is None:
                 return
-
-    def group(self, name: str = "") -> Group:
-        """Creates a group, whose jobs can be awaited and cancelled together."""
-        return Group(self, self.call("POST", "/groups", name=name or None, is_repeatable=True).json())
 
     def matmul(self, a: NDArray[Any], b: NDArray[Any], timeout: Duration | None = None) -> NDArray[Any]:
         """a @ b, computed by the fleet."""

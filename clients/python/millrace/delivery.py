@@ -23,7 +23,7 @@ from .futures import Future
 from .job import ENDS
 from .pace import BUDGET_SECONDS, Cost
 from .packing import FILES_MAX, Call, Limits, Outcome, Packer, Pickled, Series, Snapshot, Span
-from .results import Results
+from .results import Results, show_output
 from .sources import Sources, Version
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
@@ -52,9 +52,9 @@ class JobLost(Exception):
 class Delivery:
     def __init__(self, client: Client, options: Options) -> None:
         self._client, self._options = client, options
-        self._environment = Environment(client, options.env)
-        self._environment.check_parameters(options.parameters)
-        self._sources = Sources(options.files)
+        self.environment = Environment(client, options.env)
+        self.environment.check_parameters(options.parameters)
+        self.sources = Sources(options.files)
         from .snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self.snapshots = Snapshots(options.initializer)
         self._arrays, self._results = Arrays(client), Results(client)
@@ -64,13 +64,14 @@ class Delivery:
         self._new_group()
 
     def _new_group(self) -> None:
-        self.cursor = Cursor(self._client.group(os.path.basename(sys.argv[0]) or "python"))  # the name shown to users
+        name = os.path.basename(sys.argv[0]) or "python"  # shown to users
+        self.cursor = Cursor(self._client.group(name, retain=0))  # it may stay open for months
         self._results.group = self.cursor.group.id
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
         """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
-        snapshot = self.snapshots.take(call, self._sources.current().modules, series)
-        return snapshot, self._sources.current(snapshot.definitions.imports)
+        snapshot = self.snapshots.take(call, self.sources.current().modules, series)
+        return snapshot, self.sources.current(snapshot.definitions.imports)
 
     # -- submitting
 
@@ -108,7 +109,7 @@ class Delivery:
         """Removes the cause of a refusal if that is possible, and then returns JobLost."""
         if refused.code == "no-blob":  # the fleet deletes unused blobs after a day
             self._arrays.forget()
-            self._environment.forget()
+            self.environment.forget()
         elif refused.status == 400 and NEW_PARAMETERS.search(refused.detail):
             self._is_old_fleet = True
         elif refused.status == 404 and "group" in refused.detail and not self._is_cancelled:
@@ -124,7 +125,7 @@ class Delivery:
         limits = Limits(batch.budget, JOB_BYTES, self._options.calls_per_process)
         body = packer.pack([task.snapshot for task in batch.tasks], limits)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
-        parameters = self._environment.parameters(batch.tasks[0].version) | self._options.parameters
+        parameters = self.environment.parameters(batch.tasks[0].version) | self._options.parameters
         parameters["process"] = None if self._is_old_fleet else self._process
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
@@ -156,14 +157,14 @@ class Delivery:
     def collect(self, batch: Batch, end: End) -> tuple[list[Outcome], Cost]:
         """Returns the outcomes of the calls that the job has run. An exception may be the fault of a single call."""
         if end.has_output and (end.state == "completed" or len(batch.tasks) == 1):
-            self._results.show_output(end.job)
+            show_output(self._client, end.job)
         _raise_unless_completed(end)
         calls = [task.snapshot for task in batch.tasks]
         try:
             report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
         except Refused as refused:
             raise JobLost(refused) if refused.status in (404, 410) else refused
-        self._environment.explain(report, batch.tasks[0].version)
+        self.environment.explain(report, batch.tasks[0].version)
         hazards.check_state(report, calls[:len(report.outcomes)])
         times = [one.seconds or 0 for one in report.outcomes] or [BUDGET_SECONDS]  # none: out of memory
         seconds = max(times) if report.is_over_budget else sum(times) / len(times)  # more slow calls may follow
@@ -223,10 +224,15 @@ def _is_small(batch: Batch) -> bool:
             and sum(call.new_bytes for call in calls) <= LINE_BYTES)
 
 
-def _raise_unless_completed(end: End) -> None:
-    if end.state == "cancelled":
-        raise JobCancelled(end.job)
+def failure_of(end: End) -> MillraceError | None:
+    """Returns the exception for a job that failed or was cancelled."""
     if end.state == "failed":
-        raise JobFailed(end.job, end.error.get("code", "unknown"), end.error.get("detail", ""))
+        return JobFailed.from_error(end.job, end.error)
+    return JobCancelled(end.job) if end.state == "cancelled" else None
+
+
+def _raise_unless_completed(end: End) -> None:
+    if failure := failure_of(end):
+        raise failure
     if end.state != "completed":
         raise JobLost(JobFailed(end.job, "lost", "the fleet has lost this call's job several times; check its Redis"))

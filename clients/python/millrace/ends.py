@@ -36,6 +36,12 @@ def end_of_record(record: dict[str, Any]) -> End:
     return End(record["id"], record["state"], record.get("error", {}))
 
 
+def end_of_line(line: dict[str, Any]) -> End:
+    """line: of a group's results."""
+    data = base64.b64decode(line["base64"]) if "base64" in line else None
+    return End(line["id"], line["state"], line.get("error", {}), data, "bytes" in line, "output" in line)
+
+
 class Cursor:
     """A group, and the position of the last end that was read."""
 
@@ -90,8 +96,7 @@ class Ends:
                     self._take_line(json.loads(text))
 
     def _take_line(self, line: dict[str, Any]) -> None:
-        data = base64.b64decode(line["base64"]) if "base64" in line else None
-        self._on_end(End(line["id"], line["state"], line.get("error", {}), data, "bytes" in line, "output" in line))
+        self._on_end(end_of_line(line))
         self.cursor.position = line.get("position", self.cursor.position)
 
     def _poll(self) -> bool:

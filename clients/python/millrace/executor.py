@@ -11,8 +11,9 @@ import os
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from itertools import islice, repeat
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar, overload
 
 from . import dask
 from .backlog import Task
@@ -20,7 +21,11 @@ from .client import Client
 from .delivery import Delivery, Options
 from .dispatcher import Dispatcher, is_ctrl_c
 from .durations import Duration, seconds_of
+from .errors import Refused
 from .futures import Future
+from .group import Group
+from .named import NamedMap
+from .named_sending import Sender
 from .packing import Call, Series
 from .progress import Progress
 from .slots import Slots
@@ -68,6 +73,7 @@ class Executor(concurrent.futures.Executor):
         self._delivery = Delivery(self._client, self._options)
         self._slots = Slots(self._client, self._limit)
         self._dispatcher = Dispatcher(self._delivery, self._slots, progress)
+        self._awaited: list[Group] = []  # of the named maps that are not detached
 
     def _follow_fork(self) -> None:
         """The child of a fork gets its own threads, group and processes on the workers."""
@@ -82,20 +88,56 @@ class Executor(concurrent.futures.Executor):
         self._dispatcher.wait_for_memory()
         return self.add(Call(fn, args, kwargs))
 
+    @overload
     def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Duration | None = None,
-            chunksize: int = 1, buffersize: int | None = None) -> Iterator[T]:
+            chunksize: int | None = None, buffersize: int | None = None, name: str | None = None,
+            retain: Duration | None = None) -> Iterator[T]: ...
+
+    @overload
+    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], chunksize: int | None = None, name: str,
+            retain: Duration | None = None, detach: Literal[True]) -> NamedMap[T]: ...
+
+    def map(self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: Duration | None = None,
+            chunksize: int | None = None, buffersize: int | None = None, name: str | None = None,
+            retain: Duration | None = None, detach: bool = False) -> Iterator[T] | NamedMap[T]:
         """Yields the results in the order of the arguments.
 
-        chunksize    ignored: the number of calls per job follows from their measured duration
+        chunksize    the calls per job of a named map. Otherwise that follows from their measured duration
         buffersize   how many arguments are read ahead; None reads all at once
+        name         sends all calls before it returns. They run on without this program, and attach() finds them
+        retain       how long a named map is kept after its last call has ended
+        detach       returns the NamedMap, and shutdown() does not wait for its calls
         """
         if chunksize is not None and chunksize < 1:
             raise ValueError("chunksize must be >= 1")
         _check_count("buffersize", buffersize)
         end = None if timeout is None else time.monotonic() + seconds_of(timeout)
         is_steady = buffersize is None and all(type(one) in (list, tuple, range, repeat) for one in iterables)
-        futures = self._add_each(fn, zip(*iterables), Series(is_steady))
-        return _results(deque(islice(futures, buffersize)), futures, end)
+        if name is None and not detach and retain is None:
+            futures = self._add_each(fn, zip(*iterables), Series(is_steady))
+            return _results(deque(islice(futures, buffersize)), futures, end)
+        if not name or "/" in name:
+            raise ValueError("a map that outlives its program needs name=, a text without a slash")
+        if buffersize is not None or detach and timeout is not None:
+            raise ValueError("a named map sends all its calls at once, so it takes no buffersize; with detach=True, "
+                             "pass timeout to results()")
+        self._follow_fork()
+        self._dispatcher.check_open()
+        sender = self._sender()
+        group = sender.send_map(fn, zip(*iterables), Series(is_steady), name, chunksize, retain)
+        named: NamedMap[T] = NamedMap(group, sender, self._has_progress)
+        if detach:
+            return named
+        self._awaited.append(group)
+        return named.results(None if end is None else end - time.monotonic())
+
+    def attach(self, name: str) -> NamedMap[Any]:
+        """Returns the key's newest map with this name, or the map whose group has this id."""
+        self._follow_fork()
+        return NamedMap(self._client.find_group(name), self._sender(), self._has_progress)
+
+    def _sender(self) -> Sender:
+        return Sender(self._client, self._delivery, self._options, self._limit)
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:
@@ -151,14 +193,24 @@ class Executor(concurrent.futures.Executor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Stops accepting calls. wait: blocks until all have finished. cancel_futures: cancels unsent calls."""
         self._dispatcher.close(wait=wait, cancel_futures=cancel_futures)
+        if wait and not cancel_futures:
+            self._wait_for_named_maps()
+
+    def _wait_for_named_maps(self) -> None:
+        while self._awaited and self._dispatcher.is_in_this_process():
+            with self._client, suppress(Refused):  # the group has expired
+                self._awaited.pop().wait()
 
     def abort(self) -> None:
-        """Stops accepting calls, and cancels both queued and running ones."""
+        """Stops accepting calls, and cancels both queued and running ones, except those of named maps."""
+        self._awaited.clear()
         self._dispatcher.abort()
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> None:
         """After Ctrl-C, also cancels the running calls."""
         self._dispatcher.close_or_abort(is_ctrl_c(error))
+        if error is None:
+            self._wait_for_named_maps()
 
 
 def _check_count(name: str, value: object) -> None:

@@ -26,6 +26,7 @@ class Group:
     def __init__(self, client: Client, record: dict[str, Any]) -> None:
         self._client = client
         self.id: str = record["id"]
+        self.name: str = record.get("name", "")
         self.record = record
 
     def __repr__(self) -> str:

@@ -95,8 +95,7 @@ class Job:
         if refused.code == "no-result":
             if self.refresh().state == "cancelled":
                 raise JobCancelled(self.id) from None
-            error = self.record.get("error", {})
-            raise JobFailed(self.id, error.get("code", "unknown"), error.get("detail", "")) from None
+            raise JobFailed.from_error(self.id, self.record.get("error", {})) from None
         if refused.code != "wrong-state":
             raise refused
 

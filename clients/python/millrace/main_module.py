@@ -46,11 +46,23 @@ class Loaded(NamedTuple):
     aliases: list[tuple[str, str]]
 
 
+class Places(dict[int, int]):
+    """Maps the id() of each definition to its index. used: the indexes that a pickler has looked up."""
+
+    def __init__(self, definitions: Sequence[Any] = ()) -> None:
+        super().__init__((id(thing), place) for place, thing in enumerate(definitions))
+        self.used: set[int] = set()
+
+    def __getitem__(self, key: int) -> int:
+        self.used.add(place := super().__getitem__(key))
+        return place
+
+
 class MainModule:
     def __init__(self, observer: state.Observer) -> None:
         self._observer = observer
         self.definitions: list[Any] = []
-        self._places: dict[int, int] = {}  # id() -> index in self.definitions
+        self.places = Places()
         self._cells: list[tuple[types.CellType, Any]] = []  # of closures, with their contents as sent
         self._is_fragile = False  # the initializer may change state that loading resets, and that is no variable
         self._start_anew()
@@ -94,11 +106,11 @@ class MainModule:
         return loaded, self._merge(before, files)
 
     def _load(self, file: rebuild.Unpickler) -> Loaded:
-        self.definitions, self._places, self._cells = [], {}, []
+        self.definitions, self.places, self._cells = [], Places(), []
         initializer = file.load()
         _, settings = file.load()
         self.definitions, names, used, aliases, self._is_fragile = file.load()
-        self._places = {id(thing): place for place, thing in enumerate(self.definitions)}
+        self.places = Places(self.definitions)
         if not self._is_fragile:
             self._cells = [(cell, _contents(cell)) for thing in self.definitions if pickling.is_closure(thing)
                            for cell in thing.__closure__ or ()]
@@ -149,10 +161,10 @@ class MainModule:
         return any(_contents(cell) is not sent for cell, sent in self._cells)
 
     def dump(self, value: Any) -> list[bytes | memoryview]:
-        return pickling.dump_result(value, self._places)
+        return pickling.dump_result(value, self.places)
 
     def dump_exception(self, error: BaseException) -> bytes:
-        return pickling.dump_exception(error, self._places, self.definitions)
+        return pickling.dump_exception(error, self.places, self.definitions)
 
 
 def _contents(cell: types.CellType) -> Any:

@@ -121,6 +121,16 @@ class Limits(NamedTuple):
     calls_per_process: int | None
 
 
+def input_head(calls: Sequence[Snapshot], limits: Limits) -> bytes:
+    """Returns the first pickle of a job's input."""
+    import cloudpickle
+    states = {id(one.state): one.state for one in calls}.values()
+    return pickle.dumps({
+        "python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "limits": tuple(limits),
+        "modules": sorted({name for state in states for name in state.modules}),
+        "variables": sorted({place for state in states for place in state.variables})})
+
+
 class Packer:
     """Builds the input of one job.
 
@@ -135,17 +145,12 @@ class Packer:
         self.results: set[str] = set()
 
     def pack(self, calls: Sequence[Snapshot], limits: Limits) -> Body:
-        import cloudpickle
         distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
         shared = {key: self._plain(pickled) for key, pickled in distinct.items()}
         values = {future: self._value(future) for future in dict.fromkeys(f for one in calls for f in one.futures)}
-        states = {id(one.state): one.state for one in calls}.values()
-        head = {"python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "limits": tuple(limits),
-                "modules": sorted({name for state in states for name in state.modules}),
-                "variables": sorted({place for state in states for place in state.variables})}
         data = [(shared[id(one.definitions.pickled)], self._plain(one.call), [values[f] for f in one.futures],
                  one.state.argv) for one in calls]
-        return Body("application/octet-stream", pickle.dumps(head), pickle.dumps(data, protocol=5))
+        return Body("application/octet-stream", input_head(calls, limits), pickle.dumps(data, protocol=5))
 
     def _has_room(self) -> bool:
         return len(self.blobs) + len(self.results) < FILES_MAX

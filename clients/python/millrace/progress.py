@@ -15,10 +15,10 @@ class Progress:
                 raise ImportError("progress=True needs tqdm: apt install python3-tqdm, or pip install tqdm") from error
             self._bar = tqdm(total=0, unit="call")
 
-    def add(self) -> None:
-        """Adds one call to the total. The bar shows it at its next update."""
+    def add(self, count: int = 1) -> None:
+        """Adds calls to the total. The bar shows it at its next update."""
         if self._bar is not None:
-            self._bar.total += 1
+            self._bar.total += count
 
     def done(self, count: int) -> None:
         if self._bar is not None:

@@ -159,6 +159,11 @@ def lock(is_reentrant: bool) -> Any:
     return threading.RLock() if is_reentrant else threading.Lock()
 
 
+def call(function: Callable[..., Any], arguments: Iterable[Any]) -> Any:
+    """Runs a call of a named map, whose arguments have a pickle of their own."""
+    return function(*arguments)
+
+
 def call_each(function: Callable[..., Any], chunk: Iterable[Iterable[Any]]) -> list[Any]:
     """Runs a chunk of Pool.map(). It is in this module so that a worker need not import the whole package."""
     return [function(*arguments) for arguments in chunk]

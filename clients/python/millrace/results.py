@@ -75,29 +75,19 @@ class Results:
         return unpacking.unpack(data, calls, end.job)
 
     def download(self, job: str) -> memoryview:
-        download = MemoryDownload()
-        self._client.receive(f"/jobs/{job}/result", download)
-        return download.data
+        return download(self._client, f"/jobs/{job}/result")
 
     def _leave(self, job: str, calls: Sequence[Snapshot]) -> Report | None:
         """Reads only the first line of the result. Returns None if more is needed, such as an exception."""
-        start = self._client.call("GET", f"/jobs/{job}/result", headers={"Range": f"bytes=0-{HEAD_BYTES - 1}"}).body
-        line, is_whole, _ = start.partition(b"\n")
-        head = json.loads(line) if is_whole else None
-        if not head or not all(has_returned for has_returned, _, _ in head["calls"]):
+        if not (line := head_of_success(self._client, job)):
             return None
+        head = json.loads(line)
         result = RemoteResult(self, job)
         self._remote.add(result)
         weakref.finalize(result, self._unneeded.append, job).atexit = False
         return unpacking.report(head, [
             Outcome(None, None, seconds, RemoteValue(result, spans, call.definitions.objects))
             for call, (_, seconds, spans) in zip(calls, unpacking.entries(head, len(line) + 1, job))])
-
-    def show_output(self, job: str) -> None:
-        """Copies what the job has printed to standard error."""
-        with suppress(MillraceError, OSError, ValueError, AttributeError):  # stderr may be closed, or None
-            sys.stderr.write(self._client.call("GET", f"/jobs/{job}/output").body.decode(errors="replace"))
-            sys.stderr.flush()
 
     def is_deletion_due(self) -> bool:
         return self._has_large or len(self._unneeded) >= DELETE_AT_ONCE
@@ -135,3 +125,23 @@ class Results:
         if process == os.getpid():
             self._unneeded.extend(result.job for result in self._remote)
             self.delete_unneeded()
+
+
+def download(client: Client, path: str) -> memoryview:
+    receiver = MemoryDownload()
+    client.receive(path, receiver)
+    return receiver.data
+
+
+def head_of_success(client: Client, job: str) -> bytes | None:
+    """Returns the first line of a job's result if that is short and shows that all calls have returned."""
+    start = client.call("GET", f"/jobs/{job}/result", headers={"Range": f"bytes=0-{HEAD_BYTES - 1}"}).body
+    line, is_whole, _ = start.partition(b"\n")
+    return line if is_whole and all(has_returned for has_returned, _, _ in json.loads(line)["calls"]) else None
+
+
+def show_output(client: Client, job: str) -> None:
+    """Copies what the job has printed to standard error."""
+    with suppress(MillraceError, OSError, ValueError, AttributeError):  # stderr may be closed, or None
+        sys.stderr.write(client.call("GET", f"/jobs/{job}/output").body.decode(errors="replace"))
+        sys.stderr.flush()

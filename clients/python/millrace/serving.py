@@ -8,6 +8,7 @@ import os
 import sys
 import threading
 import time
+from collections.abc import Iterable
 from contextlib import suppress
 
 from .calling import Answer, Runner
@@ -29,15 +30,15 @@ def main(source: str, target: str, start: float) -> None:
 
 def run_once(source: str, target: str, start: float) -> None:
     paths = {name: os.path.join(source, name) for name in os.listdir(source)} if os.path.isdir(source) else {
-        "input": source}
-    answer = Runner().run_job({name: os.open(path, os.O_RDONLY) for name, path in paths.items()}, start)
+        "input": source, os.path.basename(source): source}  # the name of a pack selects the job's calls
+    answer = _runner(paths).run_job({name: os.open(path, os.O_RDONLY) for name, path in paths.items()}, start)
     with open(target, "wb") as file:
         file.writelines(answer.parts)
 
 
 def serve(descriptor: int, start: float) -> None:
     import socket  # a process for one job does not need it
-    runner, is_first = Runner(), True
+    runner, is_first = None, True
     with socket.socket(fileno=descriptor) as jobs:
         jobs.set_inheritable(False)
         jobs.settimeout(None)
@@ -50,6 +51,7 @@ def serve(descriptor: int, start: float) -> None:
             for one in descriptors:
                 os.set_inheritable(one, False)
             files = dict(zip(json.loads(line)["files"], descriptors))
+            runner = runner or _runner(files)
             answer = runner.run_job(files, start if is_first else time.perf_counter())
             for one in descriptors:
                 os.close(one)
@@ -60,6 +62,14 @@ def serve(descriptor: int, start: float) -> None:
                 return
             is_first = False
             del answer, part  # they may hold much memory
+
+
+def _runner(files: Iterable[str]) -> Runner:
+    """A process gets only jobs of a named map, or only others."""
+    if not any(name.startswith("calls-") for name in files):
+        return Runner()
+    from .named_calling import NamedRunner
+    return NamedRunner()
 
 
 def _framed(answer: Answer) -> list[bytes | memoryview]:

@@ -11,6 +11,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import io
+import operator
 import os
 import pickle
 import sys
@@ -61,6 +62,17 @@ class CallPickler(Pickler):
         if is_in_modules(thing, self._own_modules):
             self.own.append(thing)
         hazards.check_argument(thing)
+        return super().reducer_override(thing)
+
+
+class ArgumentPickler(CallPickler):
+    """Pickles the arguments of a call of a named map, which must be readable alone. Waits for futures."""
+
+    def reducer_override(self, thing: Any) -> Any:
+        if type(thing) is Future:
+            return operator.getitem, ([thing.result()], 0)
+        if is_closure(thing) and is_definition(thing):
+            return Pickler.reducer_override(self, thing)
         return super().reducer_override(thing)
 
 
@@ -163,6 +175,13 @@ class Snapshots:
         pickler = ValuePickler(file)
         pickler.dump(value)
         return _stored([file.getvalue(), *pickler.buffers]), pickler.roots
+
+    def take_arguments(self, arguments: Sequence[Any], series: Series) -> tuple[Pickled, list[Any]]:
+        """Like take_value(), but equal pieces are shared with other calls."""
+        file = Writer(self._pieces, series)
+        pickler = ArgumentPickler(file, ())
+        pickler.dump(arguments)
+        return file.pickled(), pickler.roots
 
     def take_result(self, value: Any, definitions: Sequence[Any]) -> Pickled:
         """Pickles the value that a call with these definitions has returned, as its worker did."""

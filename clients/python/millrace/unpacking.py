@@ -16,6 +16,8 @@ from .watching import FileUse
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 FIRST_LINE = re.compile(rb".*\n")
 
+Entry = tuple[bool, float | None, list[Span]]  # whether a call returned, its run time, and where its parts are
+
 
 class RemoteTraceback(Exception):
     """Set as __cause__ of a call's exception, to show the traceback from the worker."""
@@ -31,21 +33,23 @@ class RemoteTraceback(Exception):
 def unpack(result: memoryview, calls: Sequence[Snapshot], job: str) -> Report:
     """The report has fewer outcomes than calls if the job did not start the last ones."""
     line = next(FIRST_LINE.finditer(result))[0]
-    head, outcomes = json.loads(line), []
-    for call, (has_returned, seconds, spans) in zip(calls, entries(head, len(line), job)):
-        definitions = call.definitions.objects
-        try:
-            value = value_at(result, spans, definitions)
-        except BaseException as error:  # unpickling may import a module that raises SystemExit
-            outcomes.append(Outcome(None, error, seconds))
-        else:
-            outcomes.append(Outcome(value, None, seconds) if has_returned
-                            else Outcome(None, _exception(value[0], value[1], definitions), seconds))
-    return report(head, outcomes)
+    head = json.loads(line)
+    return report(head, [outcome(result, entry, call.definitions.objects)
+                         for call, entry in zip(calls, entries(head, len(line), job))])
 
 
-def entries(head: dict[str, Any], start: int, job: str) -> Iterator[tuple[bool, float | None, list[Span]]]:
-    """Yields for each call whether it returned, its run time, and where its pickle and buffers are."""
+def outcome(result: memoryview, entry: Entry, definitions: Sequence[Any]) -> Outcome:
+    has_returned, seconds, spans = entry
+    try:
+        value = value_at(result, spans, definitions)
+    except BaseException as error:  # unpickling may import a module that raises SystemExit
+        return Outcome(None, error, seconds)
+    if has_returned:
+        return Outcome(value, None, seconds)
+    return Outcome(None, _exception(value[0], value[1], definitions), seconds)
+
+
+def entries(head: dict[str, Any], start: int, job: str) -> Iterator[Entry]:
     for has_returned, seconds, places in head["calls"]:
         yield has_returned, seconds, [(job, start + offset, length) for offset, length in places]
 

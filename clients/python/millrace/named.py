@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""NamedMap: a map whose calls and results are all in the fleet, so that any program can follow it."""
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby
+from typing import Any, Generic, TypeVar
+
+from . import hazards
+from .durations import Duration
+from .group import Group
+from .named_ends import Chain, Chains, describe_missing
+from .named_results import ArgumentsGone, CallResult, Reader
+from .named_sending import Layout, PlannedJob, Sender
+from .packing import Series
+from .progress import Progress
+
+T = TypeVar("T")
+
+
+class NamedMap(Generic[T]):
+    """What Executor.attach() and map(detach=True) return. Reading deletes nothing, so it can be repeated.
+
+    Methods that wait raise TimeoutError after `timeout`, while the calls keep running, and MapIncomplete if calls are
+    missing.
+    """
+
+    def __init__(self, group: Group, sender: Sender, has_progress: bool) -> None:
+        self.group, self._sender, self._has_progress = group, sender, has_progress
+        self._layout = Layout.of(group)
+        if missing := describe_missing(group):
+            hazards.warn(missing)
+
+    def __repr__(self) -> str:
+        return f"<NamedMap {self.group.name!r} of {len(self)} calls, group {self.group.id}>"
+
+    def __len__(self) -> int:
+        return self._layout.calls
+
+    def __iter__(self) -> Iterator[T]:
+        return self.results()
+
+    def results(self, timeout: Duration | None = None) -> Iterator[T]:
+        """Yields the values in the order of the arguments. Raises the exception of the first call that failed."""
+        return (call.result() for call in self.calls(timeout))
+
+    def calls(self, timeout: Duration | None = None) -> Iterator[CallResult[T]]:
+        """Yields each call in the order of the arguments, whether it returned or failed."""
+        return self._read(self._chains(timeout).in_order())
+
+    def as_completed(self, timeout: Duration | None = None) -> Iterator[CallResult[T]]:
+        """Yields each call as it ends."""
+        return self._read(self._chains(timeout).as_ended())
+
+    def failures(self, timeout: Duration | None = None) -> list[CallResult[T]]:
+        """Waits for all calls. Returns those that raised, or whose job failed or was cancelled, in order."""
+        return sorted(self._read(self._chains(timeout).as_ended(), only_failed=True), key=lambda call: call.index)
+
+    def rerun(self, function: Callable[..., T], timeout: Duration | None = None) -> NamedMap[T]:
+        """Submits the calls of failures() again with this function, and with the files and options of the executor.
+
+        Returns this map when the fleet has them. Their outcomes replace the old ones, for all readers.
+        """
+        failed = {call.index: call for call in self.failures(timeout)}
+        calls = self._sender.pickle_calls(function, _arguments_of(failed.values()), Series(is_steady=True))
+        jobs = [(index, list(own)) for index, own in groupby(calls, lambda call: self._layout.index_of(call.number))]
+        self._sender.submit(self.group, [PlannedJob(index, own, failed[own[0].number].job) for index, own in jobs])
+        return self
+
+    def cancel(self) -> None:
+        """Cancels the calls that have not ended. rerun() starts them again."""
+        self.group.cancel()
+
+    def _chains(self, timeout: Duration | None) -> Chains:
+        return Chains(self._sender.client, self.group, self._layout.jobs(), timeout)
+
+    def _read(self, chains: Iterable[Chain], only_failed: bool = False) -> Iterator[CallResult[T]]:
+        reader, progress = Reader(self._sender, self._layout, only_failed), Progress(self._has_progress)
+        progress.add(len(self))
+        try:
+            for chain in chains:
+                progress.done(len(self._layout.numbers(chain.index_in_map)))
+                yield from reader.calls(chain)
+        finally:
+            progress.close()
+
+
+def _arguments_of(failed: Iterable[CallResult[Any]]) -> Iterator[tuple[int, Sequence[Any]]]:
+    """Skips all failed calls of a job if the arguments of one are gone: replacing the job would lose its exception."""
+    skipped = []
+    for _, same_job in groupby(failed, lambda call: call.job):
+        calls = list(same_job)
+        try:
+            yield from [(call.index, call.arguments or ()) for call in calls]
+        except ArgumentsGone:
+            skipped += [call.index for call in calls]
+    if skipped:
+        hazards.warn(f"{len(skipped)} failed calls, the first with the index {skipped[0]}, are not run again, because "
+                     "the fleet no longer has their arguments. Pass those to a new map.")

@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the outcomes of a named map's calls and the arguments of failed ones. named_calling.py has the formats."""
+from __future__ import annotations
+
+import functools
+import io
+import json
+import pickle
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from . import rebuild, unpacking
+from .delivery import failure_of
+from .ends import End
+from .errors import JobFailed, MillraceError, Refused
+from .named_calling import find_pack
+from .named_ends import Chain
+from .named_sending import Layout, Sender
+from .packing import Outcome
+from .portable import Table
+from .results import download, head_of_success, show_output
+
+if TYPE_CHECKING:
+    from .calling import Packed
+
+T = TypeVar("T")
+GONE = 404, 410
+BLOBS_CACHED = 16
+
+
+class ArgumentsGone(MillraceError):
+    """The fleet no longer has the arguments of a call."""
+
+
+class CallResult(Generic[T]):
+    """The outcome of one call of a named map.
+
+    index     its place among the map's arguments, from 0
+    job       the id of its job
+    seconds   its run time; None if that is unknown
+    """
+
+    def __init__(self, index: int, job: str, outcome: Outcome,
+                 load_arguments: Callable[[], tuple[Any, ...]] | None) -> None:
+        self.index, self.job, self.seconds = index, job, outcome.seconds
+        self._outcome, self._load_arguments = outcome, load_arguments
+
+    def __repr__(self) -> str:
+        error = self._outcome.error
+        return f"<CallResult {self.index} {'returned' if error is None else f'raised {error!r}'}>"
+
+    def result(self) -> T:
+        """Returns what the call has returned, or raises its exception."""
+        if self._outcome.error is not None:
+            raise self._outcome.error
+        value: T = self._outcome.value
+        return value
+
+    def exception(self) -> BaseException | None:
+        """The call's own, or JobFailed or JobCancelled, or the reason why its value cannot be unpickled here."""
+        return self._outcome.error
+
+    @functools.cached_property
+    def arguments(self) -> tuple[Any, ...] | None:
+        """Those of a failed call, as they were at the submit. None if the call has returned."""
+        return self._load_arguments() if self._load_arguments else None
+
+
+class Reader:
+    """only_failed: skips the calls that have returned, without downloading large results."""
+
+    def __init__(self, sender: Sender, layout: Layout, only_failed: bool) -> None:
+        self._sender, self._client, self._layout, self._only_failed = sender, sender.client, layout, only_failed
+        self._blob = functools.lru_cache(BLOBS_CACHED)(self._download_blob)
+        self._pack = functools.lru_cache(1)(self._load_pack)
+
+    def calls(self, chain: Chain) -> list[CallResult[Any]]:
+        """Returns the calls of an index in their order."""
+        found: dict[int, CallResult[Any] | None] = {}
+        last, numbers = chain.last, self._layout.numbers(chain.index_in_map)
+        if self._only_failed and last.state == "completed" and self._has_only_returned(last):
+            return []
+        for end in *chain.replaced, last:
+            if end.has_output and not self._only_failed:
+                show_output(self._client, end.job)
+            if data := self._result(end):
+                found.update(self._unpack(data, end.job, has_failed_ones=end is last))
+        for number in (number for number in numbers if number not in found):
+            error = failure_of(last) or JobFailed(last.job, "result-gone", "this call's result was deleted or lost")
+            found[number] = CallResult(number, last.job, Outcome(None, error, None),
+                                       functools.partial(self._arguments_in_pack, last.job, number))
+        return [call for number in numbers if (call := found[number])]
+
+    def _has_only_returned(self, end: End) -> bool:
+        try:
+            return end.is_large and bool(head_of_success(self._client, end.job))
+        except Refused as refused:
+            if refused.status not in GONE:
+                raise
+            return False
+
+    def _result(self, end: End) -> memoryview | None:
+        try:
+            if end.is_large:
+                return download(self._client, f"/jobs/{end.job}/result")
+        except Refused as refused:
+            if refused.status not in GONE:
+                raise
+        return memoryview(bytearray(end.data)) if end.data else None
+
+    def _unpack(self, data: memoryview, job: str,
+                has_failed_ones: bool) -> Iterator[tuple[int, CallResult[Any] | None]]:
+        """has_failed_ones: False if a later job has run the failed calls again."""
+        line = next(unpacking.FIRST_LINE.finditer(data))[0]
+        head, outcomes = json.loads(line), []
+        notes = pickle.loads(data[len(line) + head["size"]:])
+        for entry, (number, table, arguments) in zip(unpacking.entries(head, len(line), job), notes):
+            if not arguments and self._only_failed:
+                yield number, None
+            elif not arguments or has_failed_ones:
+                outcomes.append(unpacking.outcome(data, entry, self._sender.definitions(table)))
+                load = functools.partial(self._load_arguments, *arguments) if arguments else None
+                yield number, CallResult(number, job, outcomes[-1], load)
+        self._sender.explain(unpacking.report(head, outcomes), notes[0][1])
+
+    # -- arguments
+
+    def _arguments_in_pack(self, job: str, number: int) -> tuple[Any, ...]:
+        if number not in (pack := self._pack(job)):
+            raise ArgumentsGone(f"the fleet has neither the result nor the arguments of call {number}")
+        return self._load_arguments(*pack[number])
+
+    def _load_pack(self, job: str) -> dict[int, tuple[Packed, Table]]:
+        name, own = find_pack(self._client.job(job).record["params"]["blob"])
+        file = io.BytesIO(self._blob(name.partition("/")[0]))
+        pickle.load(file)  # the head
+        return {number: (call[2][0], table) for number, _, call, table in pickle.load(file)[own]}
+
+    def _load_arguments(self, packed: Packed, table: Table) -> tuple[Any, ...]:
+        parts: Sequence[Any] = packed[0]
+        buffers = [self._blob(one[0]) if isinstance(one, tuple) else bytearray(one) for one in packed[1]]
+        return tuple(rebuild.Unpickler(io.BytesIO(b"".join(parts)), self._sender.definitions(table), buffers).load())
+
+    def _download_blob(self, blob: str) -> memoryview:
+        try:
+            return download(self._client, f"/blobs/{blob}")
+        except Refused as refused:
+            if refused.status not in GONE:
+                raise
+            raise ArgumentsGone(f"the upload {blob} with arguments of this call has expired or was deleted; pass the "
+                                "arguments to a new map") from None

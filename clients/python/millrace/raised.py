@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells the worker how many calls of a job raised an exception: `raised N CAUSE` on the progress descriptor."""
+from __future__ import annotations
+
+import os
+import stat
+from collections.abc import Sequence
+from contextlib import suppress
+
+PROGRESS_FD = 3
+CAUSE_BYTES = 200
+
+
+def open_progress() -> int | None:
+    """Returns a copy of the descriptor, since a call may close it and reuse its number; None if there is none."""
+    with suppress(OSError):
+        if stat.S_ISFIFO(os.fstat(PROGRESS_FD).st_mode):
+            return os.dup(PROGRESS_FD)
+    return None
+
+
+def cause_of(error: BaseException) -> str:
+    """Returns the exception's type and the first line of its message."""
+    message = ""
+    with suppress(Exception):  # __str__ may be the user's
+        message = str(error).strip().partition("\n")[0]
+    text = f"{type(error).__qualname__}: {message}" if message else type(error).__qualname__
+    return one_line(text, CAUSE_BYTES)
+
+
+def one_line(text: str, bytes_max: int) -> str:
+    """Replaces what is not printable with spaces, and cuts the text to this length in UTF-8."""
+    data = "".join(one if one.isprintable() else " " for one in text[:bytes_max + 1]).encode()
+    return data.decode() if len(data) <= bytes_max else data[:bytes_max - 3].decode(errors="ignore") + "..."
+
+
+def report(progress: int | None, causes: Sequence[str]) -> None:
+    """causes: one for each call that raised. An older worker ignores the line."""
+    if causes and progress is not None:
+        with suppress(OSError):  # the first line end completes what a call may have written
+            os.write(progress, f"\nraised {len(causes)} {causes[0]}\n".encode())
