@@ -28,6 +28,7 @@ nav:
           - guide/output.md
           - guide/checkpoints.md
       - Many jobs:
+          - guide/sweeps.md
           - guide/groups.md
           - guide/later.md
           - guide/schedules.md

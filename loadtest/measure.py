@@ -5,6 +5,7 @@ CPU comes in clock ticks (10 ms): fine for runs of a second and more. For
 single jobs on_cpu_seconds has nanoseconds, of threads that are still alive.
 """
 
+import concurrent.futures
 import os
 import time
 
@@ -87,6 +88,24 @@ def memory_mb(pid):
                 if field in ("Rss", "Pss", "VmHWM"):
                     sizes[field] = int(value.split()[0]) / 1024
     return {"rss_mb": sizes["Rss"], "pss_mb": sizes["Pss"], "peak_rss_mb": sizes["VmHWM"]}
+
+
+def watch_peak_mb(pid):
+    """A future of the largest RSS, polled until the process ends: that of wait4 includes this interpreter before the exec."""
+    def watch():
+        peak = 0
+        while True:
+            try:
+                peak = max(peak, memory_mb(pid)["peak_rss_mb"])
+            except (OSError, KeyError):  # it has ended, or is about to
+                return peak
+            time.sleep(0.02)
+
+    pool = concurrent.futures.ThreadPoolExecutor(1)
+    try:
+        return pool.submit(watch)
+    finally:
+        pool.shutdown(wait=False)
 
 
 def reset_peak(pid):

@@ -31,7 +31,7 @@ static const struct schema_field job_fields[] = {
     {"parent?", "id", "Of a tile: the product."},
     {"member?", "integer", "Of a tile: its number."},
     {"group?", "id", ""},
-    {"replaced_by?", "id", "The job that has superseded it."},
+    {"replaced_by?", "id", "The job that has replaced it."},
     {"result?", "ResultInfo", ""},
     {"verified?", "Verified", ""},
     {"called?", "Called", "The callback's outcome."},

@@ -133,7 +133,7 @@ struct store_end {
     const char        *id;
     int64_t            position;
     bool               has_output; /* the job has printed something */
-    bool               is_replaced; /* the job was superseded, and job is empty */
+    bool               is_replaced; /* the job was replaced, and job is empty */
     struct store_reply job;        /* as from store_result */
 };
 

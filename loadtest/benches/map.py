@@ -7,7 +7,6 @@ tiny    a dataset of 100,000 tiny files (quick: 10,000): plan, run, resume, and 
 """
 
 import collections
-import concurrent.futures
 import json
 import os
 import shutil
@@ -60,7 +59,7 @@ def _map(port, dataset, output, *arguments):
     with tempfile.TemporaryFile("w+") as said:
         client = subprocess.Popen([built("millrace"), "map", "--json", "--url", f"http://127.0.0.1:{port}", *arguments,
                                    dataset, output], env=clean_environment(), stdout=said, stderr=said)
-        peak = _watch_peak(client.pid)
+        peak = measure.watch_peak_mb(client.pid)
         _, status, usage = os.wait4(client.pid, 0)
         seconds, client.returncode = time.monotonic() - began, os.waitstatus_to_exitcode(status)
         said.seek(0)
@@ -69,24 +68,6 @@ def _map(port, dataset, output, *arguments):
         raise Failed(f"map ended with {client.returncode}: {lines[-1:]}")
     summary = next((json.loads(line) for line in lines if line.startswith('{"files"')), {})
     return Run(seconds, peak.result(), usage.ru_utime + usage.ru_stime, summary)
-
-
-def _watch_peak(pid):
-    """Its largest RSS so far, looked at until it ends: what wait4 tells includes this interpreter before the exec."""
-    def watch():
-        peak = 0
-        while True:
-            try:
-                peak = max(peak, measure.memory_mb(pid)["peak_rss_mb"])
-            except (OSError, KeyError):  # it has ended, or is about to
-                return peak
-            time.sleep(0.02)
-
-    pool = concurrent.futures.ThreadPoolExecutor(1)
-    try:
-        return pool.submit(watch)
-    finally:
-        pool.shutdown(wait=False)
 
 
 def _write_tiny(folder, count):

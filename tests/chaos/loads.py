@@ -25,6 +25,7 @@ from cli import PROGRAM, environment
 from client import SENDERS, Unanswered
 from harness import REPOSITORY
 from ledger import LIVE, Job
+from program_faults import write
 
 LARGE_BYTES = 300_000  # large enough to be stored as a blob
 PYTHON_USER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "python_user.py")
@@ -221,6 +222,31 @@ def files(user):
     shutil.rmtree(folder)
 
 
+def sweep(user):
+    """A sweep gets new code while it runs. It then has each result once and in order, from one of the two programs."""
+    folder, name, count = tempfile.mkdtemp(dir=user.testbed.folder), f"sweep-{user.name()}", 12
+    script = os.path.join(folder, "job.sh")
+
+    def millrace(*words, stdout=subprocess.DEVNULL):
+        return run_client(user, [PROGRAM, *words], stdout, subprocess.DEVNULL, MILLRACE_API_KEY=SENDERS[0])
+
+    write(script, 'test $(($1 % 3)) != 0 && echo "$1"')
+    if millrace("sweep", "--name", name, "--detach", "--with", script, "--array", f"1-{count}", "--", "sh", "job.sh"):
+        return  # a gateway of the previous release refuses it
+    write(script, 'echo "$1"')
+    status, numbers = 1, []
+    while status and not user.client.is_over() and not user.testbed.lost:
+        millrace("retry", name, "--with", script)
+        with tempfile.TemporaryFile(dir=folder) as output:
+            status = millrace("results", name, "--wait", stdout=output)
+            output.seek(0)
+            numbers = list(map(int, output))
+    is_whole = numbers == list(range(1, count + 1))
+    if numbers != sorted(set(numbers)) or not (is_whole or (status and user.testbed.lost)):
+        user.ledger.unexpected.append(f"{name} ended with status {status} and the results {numbers}")
+    shutil.rmtree(folder)
+
+
 def map_files(user, *words):
     return run_client(user, [PROGRAM, "map", *words], subprocess.DEVNULL, subprocess.DEVNULL,
                       MILLRACE_API_KEY=SENDERS[0])
@@ -265,4 +291,4 @@ LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
-    (sent_program, 2), (python_calls, 1))
+    (sent_program, 2), (python_calls, 1), (sweep, 0.5))

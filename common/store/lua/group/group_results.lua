@@ -4,7 +4,7 @@
 -- group_results(epoch, group, retention, after, limit, watch): group_ends.lua with the members' results. Returns ok,
 -- the group's state, 1 if ends that followed `after` are forgotten (else 0), then for each end
 -- {id, record (nil if expired), result as from get.lua, position, 1 if the job has printed something (else 0)}. Of a
--- superseded job it returns only {id, position}.
+-- replaced job it returns only {id, position}.
 -- watch 1: if these are all ends so far, publish the next one, or the group's, on millrace:group.
 local group, after = ARGV[2], ARGV[4] .. '-0'
 local key = 'set:' .. group

@@ -8,7 +8,7 @@
 -- blobs of both are kept. Refused when memory is full. Answers other than ok:
 --   exists id kind state   the Idempotency-Key has a job; publish nothing. mismatch: that job has another digest
 --   closed, no-group       the group accepts no member
---   refused                the option `replaces` names no ended member of the group, or one that is superseded
+--   refused                the option `replaces` names no ended member of the group, or one that is replaced
 --   no-other, open-other   the job would come after an unknown id, or after an open group
 local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
 local key = 'job:' .. id

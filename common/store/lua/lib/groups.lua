@@ -7,7 +7,7 @@
 --
 -- Keys. Released programs fix their names, in which `set` means a group.
 --   job:ID         also group; again: a client retried the job after the group was cancelled; failed-as: the error code
---                  under which the group counts the job; replaced-by: the job that has superseded it
+--                  under which the group counts the job; replaced-by: the job that has replaced it
 --   set:ID         hash: name, created; closed, cancelled (times); last (position of the last end);
 --                  accepted, completed, failed, cancelled-jobs (counts); raised: the sum of the members' `raised`;
 --                  sender, description, size, retain (ms; needs.lua): as the client gave them;
@@ -26,7 +26,7 @@
 --   set-ends:ID    stream of the last million ends: POSITION-0 id ID at SCORE. SCORE is the job's in `jobs`; release
 --                  0.2.0 omits it
 --   set-ends:ID:order   zset of the same members by SCORE, while a client reads them in that order (group_order.lua)
---   set-ends:ID:replaced   zset of the jobs that have ends in the stream, but were superseded and are members no more
+--   set-ends:ID:replaced   zset of the jobs that have ends in the stream, but were replaced and are members no more
 --   idem:group:KEY   the id of the group that was created with this Idempotency-Key, a space, and the request's digest
 --   groups         zset of all groups by `created`, including some that have expired
 --
@@ -174,7 +174,7 @@ groups = function()
 
     -- ---- members ----
 
-    -- Returns why the group accepts no new member, or nil. replaced: the job that the new one is to supersede, if any;
+    -- Returns why the group accepts no new member, or nil. replaced: the job that the new one is to replace, if any;
     -- then the group may be closed.
     function t.refuses(group, replaced)
         local s = call('HMGET', 'set:' .. group, 'created', 'closed')
@@ -215,7 +215,7 @@ groups = function()
             t.count_all(r[1], {id})
         end
         if r[1] and r[2] then
-            t.supersede(r[2], id)
+            t.mark_replaced(r[2], id)
         end
     end
 
@@ -392,7 +392,7 @@ groups = function()
 
     -- Lets the job `new` take the place of the ended job `old`; idempotent. Both are in the same group, or in none. A
     -- completed job stays a member with its result, and only its calls that raised are counted no more.
-    function t.supersede(old, new)
+    function t.mark_replaced(old, new)
         local key = 'job:' .. old
         local r = call('HMGET', key, 'state', 'group', 'replaced-by', 'raised', 'blobs')
         local state, group = r[1], r[2]

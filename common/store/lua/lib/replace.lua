@@ -100,6 +100,6 @@ replace = function(job, change, is_dry, retention)
     if is_live then -- only now, or its group could end in between
         transition.cancel(job, retention)
     end
-    groups().supersede(job.id, id)
+    groups().mark_replaced(job.id, id)
     return true
 end

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Jobs that get a changed program, when Redis loses the change and gateways and workers repeat it."""
+
+import json
+import uuid
+
+import pytest
+
+import store_scripts
+from store_scripts import DAY, KEPT_MAX, Job, server, store  # noqa: F401  (fixtures)
+
+# ruff: noqa: F811  (the fixtures are imported)
+
+OLD, NEW = "a" * 64, "b" * 64
+
+
+@pytest.fixture(autouse=True)
+def _kind_run(monkeypatch):
+    monkeypatch.setattr(store_scripts, "KIND", "run")
+
+
+def submit(store, group, state):
+    job = Job(store, group=group)
+    line = {"id": job.id, "kind": "run", "group": group, "params": json.dumps({"program": OLD}, separators=(",", ":")),
+            "index": "1", "body": 0}
+    packed = json.dumps(line, separators=(",", ":")) + "\n"
+    assert store.call("create", job.id, "run", job.created, 0, 3, "", "", "", "", group, packed) == "ok"
+    assert store.accept(job) == "ok"
+    job.lease = store.leased(job) if state in ("in-progress", "failed") else None
+    if state == "failed":
+        store.fail(job.lease, why="permanent", packed=packed)
+    elif state == "cancelled":
+        store.cancel(job)
+    assert store.state(job) == state
+    return job
+
+
+def replace(store, operation, *replay, environments=("",)):
+    """Returns the numbers of jobs done and refused, and the start of the operation."""
+    change = {"act": operation, "program": NEW, "blob": "new-blob", "sender": "",
+              "environments": dict.fromkeys(environments, True)}
+    begun = store.call("bulk", operation, DAY, "replace", json.dumps({"kind": "run", "change": change}), 0, *replay)[-1]
+    while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
+        pass
+    return *store.call("bulk", operation, DAY)[2:4], begun
+
+
+def relay(store):
+    """Takes the only message out of the outbox, and returns its job."""
+    _, until, name, packed = store.call("outbox_take", 1000)
+    store.call("outbox_done", name, until)
+    job = Job(store, id=name)
+    job.line = json.loads(packed.split("\n")[0])
+    job.group, job.refs = job.line["group"], job.line["input"]
+    return job
+
+
+def counts(store, group):
+    view = store.view(group)
+    return {state: view[state] for state in ("accepted", *store_scripts.STATES) if view[state]}
+
+
+@pytest.mark.parametrize("state", ["pending", "in-progress", "failed", "cancelled"])
+def test_replaced_job__leaves_the_group_and_its_message_runs_no_more(store, state):
+    group = store.make_set()
+    old = submit(store, group, state)
+    store.close_set(group)
+    assert replace(store, str(uuid.uuid4()))[:2] == (1, 0)
+    new = relay(store)
+    assert (json.loads(new.line["params"]), new.line["index"], new.line["replaces"]) == ({"program": NEW}, "1", old.id)
+    assert store.claim(old, copy=uuid.uuid4().hex)[0] != "run"
+    if state == "in-progress":
+        assert store.finish(old.lease) != "ok"
+    assert counts(store, group) == {"accepted": 1, "pending": 1}
+    assert replace(store, str(uuid.uuid4()))[:2] == (0, 0), "it has this program already"
+    assert store.finish(store.leased(new), with_pull=0) == "ok"
+    assert counts(store, group) == {"accepted": 1, "completed": 1}
+    assert store.view(group)["state"] == "ended"
+
+
+@pytest.mark.parametrize("state", ["pending", "failed"])
+@pytest.mark.parametrize("is_worker_first", [False, True])
+def test_replacement_that_redis_lost__is_repeated_without_a_second_job(store, state, is_worker_first):
+    group, operation = store.make_set(), str(uuid.uuid4())
+    old = submit(store, group, state)
+    store.close_set(group)
+    before = store.snapshot()
+    begun = replace(store, operation)[2]
+    new = relay(store)
+    store.roll_back(before)
+    store.new_epoch()
+    if is_worker_first:
+        store.leased(new, options={"replaces": old.id})
+    replace(store, operation, begun + 1)
+    assert store.record(old)["replaced-by"] == new.id
+    assert counts(store, group) == {"accepted": 1, "in-progress" if is_worker_first else "pending": 1}
+
+
+def test_job_in_an_environment_that_the_sender_has_lost__is_refused(store):
+    old = submit(store, store.make_set(), "failed")
+    assert replace(store, str(uuid.uuid4()), environments=("other",))[:2] == (0, 1)
+    assert "replaced-by" not in store.record(old)
