@@ -197,7 +197,8 @@ bool access_names_group(const struct request *r)
 {
     enum access access = request_route(r)->access;
 
-    return rules[access].resource == GROUP || (access == ACCESS_SUBMIT && !strncmp(request_route(r)->path, "/groups/", 8));
+    return rules[access].resource == GROUP ||
+           (access == ACCESS_SUBMIT && !strncmp(request_route(r)->path, "/groups/", 8));
 }
 
 void access_end(struct request *r)

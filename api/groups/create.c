@@ -122,7 +122,8 @@ static enum err read_retain(const struct gateway *gw, const char *text, struct s
     struct amount_text longest = amount_format(max, UNIT_SECONDS);
 
     if (text && (!amount_read(text, UNIT_SECONDS, &seconds) || seconds > max))
-        return fault_set(why, ERR_PARAM, "retain must be a duration of up to %s (MILLRACE_RETAIN_MAX_SECONDS), not '%.40s'",
+        return fault_set(why, ERR_PARAM,
+                         "retain must be a duration of up to %s (MILLRACE_RETAIN_MAX_SECONDS), not '%.40s'",
                          longest.text, text);
     group->retain_ms = text ? seconds * 1000 : -1;
     return ERR_OK;

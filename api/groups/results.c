@@ -383,7 +383,10 @@ static void check_for_missing_jobs(struct results *s)
 
 /* ---- entries ------------------------------------------------------------------------------ */
 
-static bool is_json(const struct page_entry *e) { return !e->results->is_base64 && !strcmp(e->type, "application/json"); }
+static bool is_json(const struct page_entry *e)
+{
+    return !e->results->is_base64 && !strcmp(e->type, "application/json");
+}
 
 /* Writes the line of an entry that has no result. */
 static void put_bare_line(struct buf *out, const struct page_entry *e)

@@ -32,7 +32,8 @@ static enum err put_group(const char *text, struct buf *out, struct fault *why)
     char id[JOB_ID_BYTES];
 
     if (!query_id(text, id))
-        return fault_set(why, ERR_PARAM, "group is '%.60s', which is neither an id nor the name of a group of yours", text);
+        return fault_set(why, ERR_PARAM, "group is '%.60s', which is neither an id nor the name of a group of yours",
+                         text);
     buf_json(out, id);
     return ERR_OK;
 }
@@ -81,9 +82,9 @@ static const struct {
     const char *name;
     enum err (*put)(const char *value, struct buf *out, struct fault *why);
 } conditions[] = {
-    {"state", put_state}, {"kind", put_kind},  {"group", put_group}, {"label", put_text},  {"sender", put_text},
-    {"code", put_code},   {"error", put_text}, {"since", put_time},  {"before", put_time}, {"job", put_job},
-    {"cause", put_text},  {"raised", put_raised},
+    {"state", put_state}, {"kind", put_kind}, {"group", put_group}, {"label", put_text},
+    {"sender", put_text}, {"code", put_code}, {"error", put_text},  {"since", put_time},
+    {"before", put_time}, {"job", put_job},   {"cause", put_text},  {"raised", put_raised},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */

@@ -38,7 +38,8 @@ enum err replace_add_change(const struct request *r, const char *act, struct buf
         return fault_set(why, ERR_NO_BLOB, "the fleet has no program %.64s; PUT /programs sends it", program);
     blob_name_digest(blob, program);
     filter->len--; /* the closing brace */
-    buf_printf(filter, ",\"change\":{\"act\":\"%s\",\"program\":\"%s\",\"blob\":\"%s\",\"has_quota\":%s,\"sender\":", act,
+    buf_printf(filter,
+               ",\"change\":{\"act\":\"%s\",\"program\":\"%s\",\"blob\":\"%s\",\"has_quota\":%s,\"sender\":", act,
                program, blob, quota->waiting || quota->bytes ? "true" : "false");
     buf_json(filter, sender);
     buf_text(filter, ",\"environments\":{");

@@ -11,7 +11,7 @@
 #include "common/text.h"
 
 #define DESCRIPTION_BYTES 1000
-#define WAIT_SECONDS 3   /* of one long poll; the checks of a watch are made in between */
+#define WAIT_SECONDS 3    /* of one long poll; the checks of a watch are made in between */
 #define BROKEN_SECONDS 30 /* without a new job, unless --patience is given */
 #define QUIET_MS 3000     /* without an ended job, before the first question why */
 #define ASK_AGAIN_MS 30000
@@ -31,7 +31,8 @@ bool group_name_is_usable(const char *name)
 {
     if (*name && *name != '-' && !strpbrk(name, "/,") && name[strspn(name, ".")] && !is_id(name))
         return true;
-    complain("'%.60s' cannot be the name of a group: use a word such as fits, without a slash, comma or leading dash", name);
+    complain("'%.60s' cannot be the name of a group: use a word such as fits, without a slash, comma or leading dash",
+             name);
     return false;
 }
 

@@ -2,8 +2,8 @@
 /* collect.c - reads the stream of a group's results into the spool, and takes them out in order.
  *
  * The jobs of a group with a size have an `index`. They are read as they end, which the gateway announces at once, and
- * sorted here. The gateway's own order is that of the submits, which a failover can disturb; it serves for other groups,
- * and for the ends that a group of over a million jobs has forgotten. */
+ * sorted here. The gateway's own order is that of the submits, which a failover can disturb; it serves for other
+ * groups, and for the ends that a group of over a million jobs has forgotten. */
 #include "cli/results/collect.h"
 
 #include <string.h>
@@ -229,15 +229,19 @@ static void print_advice(const struct collection *c)
     if (count_jobs(c, "pending") + count_jobs(c, "in-progress") + count_jobs(c, "retrying"))
         fprintf(stderr, "`millrace results %s --wait` waits for the rest.\n", title);
     else if (c->given < count_jobs(c, "completed") && c->size)
-        fprintf(stderr, "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
+        fprintf(stderr,
+                "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
     else if (count_jobs(c, "failed"))
-        fprintf(stderr, "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
-                        "a changed program.\n", title, title);
+        fprintf(stderr,
+                "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
+                "a changed program.\n",
+                title, title);
     if (c->output.binary)
         fprintf(stderr, "%lld results are too large or no UTF-8 text, so their cells are empty; add --out FOLDER.\n",
                 (long long)c->output.binary);
     if (c->given && !c->output.bytes)
-        fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are deleted.\n",
+        fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
+              "deleted.\n",
               stderr);
 }
 
@@ -254,7 +258,8 @@ static enum outcome conclude(struct collection *c)
     return o ? o : is_whole ? EXIT_OK : EXIT_JOB;
 }
 
-enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options, bool is_waiting)
+enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options,
+                             bool is_waiting)
 {
     struct collection c = {.cli = cli, .size = count_of(group, "size"), .next = 1, .is_waiting = is_waiting};
     int64_t           count;

@@ -10,6 +10,7 @@ int64_t collect_be_patient(struct cli *cli);
 
 /* Writes the results so far, or with is_waiting all of them as they come. Progress, failures and a summary go to
  * standard error. EXIT_JOB: some job has given no result. */
-enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options, bool is_waiting);
+enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options,
+                             bool is_waiting);
 
 #endif

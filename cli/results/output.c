@@ -81,7 +81,8 @@ static void put_cell(struct buf *row, const char *text)
 
 static void put_value(struct buf *row, const json_t *value)
 {
-    char *dumped = value && !json_is_string(value) ? json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) : NULL;
+    char *dumped =
+        value && !json_is_string(value) ? json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) : NULL;
 
     put_cell(row, dumped ? dumped : value ? json_string_value(value) : "");
     free(dumped);
@@ -99,7 +100,8 @@ static json_t *values_of(const json_t *line)
 {
     json_t *values = json_object_get(line, "values");
 
-    return values ? json_incref(values) : json_pack("{s:s, s:s}", "id", text_of(line, "id"), "label", text_of(line, "label"));
+    return values ? json_incref(values)
+                  : json_pack("{s:s, s:s}", "id", text_of(line, "id"), "label", text_of(line, "label"));
 }
 
 static void print_header(struct output *out)

@@ -31,7 +31,8 @@ static void put_separated(struct buf *out, const char *text, size_t len, const c
 }
 
 /* Sets word i of out->words, and of out->sent if there is that list. */
-static enum err fill_word(const struct template *t, size_t i, const char *number, struct command_line *out, struct fault *why)
+static enum err fill_word(const struct template *t, size_t i, const char *number, struct command_line *out,
+                          struct fault *why)
 {
     struct buf word = {0}, sent = {0};
     enum err   e = ERR_OK;
@@ -43,11 +44,13 @@ static enum err fill_word(const struct template *t, size_t i, const char *number
         buf_append(&sent, p->text, out->sent ? p->len : 0);
         if (p->column == NO_COLUMN)
             break;
-        if (!quote_value(out->words, i, &word, value_of(t, p, number), p[1].len || p[1].column == NO_COLUMN ? p[1].text : " "))
-            e = fault_set(why, ERR_PARAM,
-                          "the value '%.60s' cannot be quoted where it stands in '%.200s'; pass it as an argument of its "
-                          "own, as in: sh -c 'echo \"$1\"' sh {1}",
-                          value_of(t, p, number), t->words[i].text);
+        if (!quote_value(out->words, i, &word, value_of(t, p, number),
+                         p[1].len || p[1].column == NO_COLUMN ? p[1].text : " "))
+            e = fault_set(
+                why, ERR_PARAM,
+                "the value '%.60s' cannot be quoted where it stands in '%.200s'; pass it as an argument of its "
+                "own, as in: sh -c 'echo \"$1\"' sh {1}",
+                value_of(t, p, number), t->words[i].text);
         if (out->sent)
             put_separated(&sent, word.len ? word.data + start : "", word.len - start, out->separator);
     }
@@ -138,7 +141,8 @@ static enum err check_limits(const struct command_line *line, struct fault *why)
         e = text_check("an argument", *word, SIZE_MAX, "\n\r\t", why);
     }
     if (!e && bytes > ARGUMENTS_MAX)
-        e = fault_set(why, ERR_PARAM, "the command line has more than %d bytes; send long texts in files, with --with", ARGUMENTS_MAX);
+        e = fault_set(why, ERR_PARAM, "the command line has more than %d bytes; send long texts in files, with --with",
+                      ARGUMENTS_MAX);
     if (!e && line->values.len > (size_t)job_options[JOB_OPTION_values].most)
         e = fault_set(why, ERR_PARAM, "the values have more than %d bytes with their names; remove long columns",
                       (int)job_options[JOB_OPTION_values].most);

@@ -15,7 +15,8 @@ struct command_line {
 };
 
 /* Fills in the current values of the grid. Call command_line_free also after an error. */
-enum err command_line_fill(const struct template *t, int64_t number, struct command_line *out, struct fault *why) MUST_CHECK;
+enum err command_line_fill(const struct template *t, int64_t number, struct command_line *out,
+                           struct fault *why) MUST_CHECK;
 void     command_line_free(struct command_line *line);
 
 #endif

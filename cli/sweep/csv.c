@@ -91,7 +91,8 @@ enum err csv_open(struct csv *c, int fd, const char *name, bool is_table, struct
     int      scratch = scratch_open();
     enum err e;
 
-    *c = (struct csv){.file = scratch < 0 ? NULL : fdopen(scratch, "w+"), .name = name, .is_table = is_table, .separator = EOF};
+    *c = (struct csv){
+        .file = scratch < 0 ? NULL : fdopen(scratch, "w+"), .name = name, .is_table = is_table, .separator = EOF};
     if (!c->file)
         return fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno));
     e = copy(c, fd, why);
@@ -141,13 +142,17 @@ static int skip_blanks(struct csv *c, int byte)
 /* Reads from after the opening quote. *byte: the one that ends the cell. */
 static enum err read_quoted(struct csv *c, int *byte, struct fault *why)
 {
-    while ((*byte = next_byte(c)) != '"' || (*byte = next_byte(c)) == '"') {
+    for (;;) {
+        *byte = next_byte(c);
+        if (*byte == '"' && (*byte = next_byte(c)) != '"') /* two quotes stand for one */
+            break;
         if (*byte == EOF || c->cells.len > ROW_MAX)
             return refuse(c, "a quote is opened and never closed", why);
         buf_append(&c->cells, &(char){(char)*byte}, 1);
     }
     *byte = skip_blanks(c, *byte);
-    return ends_cell(c, *byte) ? ERR_OK : refuse(c, "text follows a closing quote; inside quotes, write \" as \"\"", why);
+    return ends_cell(c, *byte) ? ERR_OK
+                               : refuse(c, "text follows a closing quote; inside quotes, write \" as \"\"", why);
 }
 
 static enum err read_cell(struct csv *c, int *byte, struct fault *why)

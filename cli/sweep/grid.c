@@ -71,10 +71,11 @@ static enum err check_row(struct grid *g, const struct column *names, size_t wid
     size_t            repeated = 0;
 
     if (c->count < width || count_filled(c) > width)
-        return fault_set(why, ERR_BODY,
-                         "%s, line %lld: the row has %zu cells, but the first row names %zu columns. Quote a value that "
-                         "contains the separator, and remove any lines above the names",
-                         c->name, (long long)c->line, c->count < width ? c->count : count_filled(c), width);
+        return fault_set(
+            why, ERR_BODY,
+            "%s, line %lld: the row has %zu cells, but the first row names %zu columns. Quote a value that "
+            "contains the separator, and remove any lines above the names",
+            c->name, (long long)c->line, c->count < width ? c->count : count_filled(c), width);
     for (size_t i = 0; i < width; i++, cell += strlen(cell) + 1) {
         repeated += strcmp(cell, names[i].name) == 0;
         note_decimal_comma(g, cell);
@@ -111,7 +112,8 @@ enum err grid_add_file(struct grid *g, enum source_kind kind, int fd, const char
             e = check_row(g, g->columns + g->column_count - source.width, source.width, why);
     }
     if (!e && !source.count)
-        e = fault_set(why, ERR_BODY, "%s has no %s", name, kind == SOURCE_TABLE ? "row below the names of its columns" : "line");
+        e = fault_set(why, ERR_BODY, "%s has no %s", name,
+                      kind == SOURCE_TABLE ? "row below the names of its columns" : "line");
     if (!e)
         add_source(g, source);
     return e;

@@ -25,13 +25,17 @@ enum { NAME = OUTPUT_COUNT, WITH, ENVIRONMENT, PARAM, TABLE, ARRAY, DETACH, RETA
 
 static const struct option options[] = {
     OUTPUT_ROWS,
-    [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, retry and results find the sweep (" DEFAULT_NAME ")", 0, 0, NULL},
+    [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, retry and results find the sweep (" DEFAULT_NAME ")", 0,
+              0, NULL},
     [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0, NULL},
     [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of each job, as timeout=60; may be repeated", 0, 0, NULL},
+    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of each job, as timeout=60; may be repeated", 0, 0,
+               NULL},
     [TABLE] = {"params", 0, OPTION_FILE, "FILE", "a CSV or TSV file with a run in each row; - for stdin", 0, 0, NULL},
-    [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number from A to B, which {index} stands for", 0, 0, NULL},
-    [DETACH] = {"detach", 'd', OPTION_FLAG, NULL, "return when the fleet has all runs, and print the group's id", 0, 0, NULL},
+    [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number from A to B, which {index} stands for", 0, 0,
+               NULL},
+    [DETACH] = {"detach", 'd', OPTION_FLAG, NULL, "return when the fleet has all runs, and print the group's id", 0, 0,
+                NULL},
     [RETAIN] = GROUP_RETAIN_ROW,
     [DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "only print the command lines", 0, 0, NULL},
     [YES] = {"yes", 'y', OPTION_FLAG, NULL, "allow more than 1,000,000 runs", 0, 0, NULL},
@@ -39,16 +43,16 @@ static const struct option options[] = {
 };
 
 struct sweep {
-    struct cli           *cli;
-    const char           *name;
-    size_t                word_count; /* of the command, before the first list */
-    struct grid           grid;
-    struct template       template;
+    struct cli *cli;
+    const char *name;
+    size_t      word_count; /* of the command, before the first list */
+    struct grid grid;
+    struct template template;
     json_t               *params; /* owned: those that all jobs have */
     struct output_options output;
     json_t               *group; /* owned */
     struct job_batch      batch;
-    struct buf            job; /* a line of the batch */
+    struct buf            job;       /* a line of the batch */
     size_t                job_start; /* bytes of it that are the same for all jobs */
 };
 
@@ -86,7 +90,9 @@ static enum outcome add_lists(struct sweep *s, const char *const *words)
     for (size_t count; *words; words += 1 + count) {
         count = count_until_list(words + 1);
         if (strcmp(*words, LIST_MARK) != 0)
-            return give_up(EXIT_USAGE, "'%.20s' is not " LIST_MARK "; for values from a file use --params or the standard input", *words);
+            return give_up(EXIT_USAGE,
+                           "'%.20s' is not " LIST_MARK "; for values from a file use --params or the standard input",
+                           *words);
         if (!count)
             return give_up(EXIT_USAGE, "a " LIST_MARK " has no values after it");
         grid_add_list(&s->grid, words + 1, (int64_t)count);
@@ -110,7 +116,8 @@ static enum outcome read_sources(struct sweep *s)
     if (o || s->grid.source_count)
         return o;
     if (isatty(STDIN_FILENO))
-        return give_up(EXIT_USAGE, "give the values: after " LIST_MARK ", by --params or --array, or as lines on stdin");
+        return give_up(EXIT_USAGE,
+                       "give the values: after " LIST_MARK ", by --params or --array, or as lines on stdin");
     return add_file(s, SOURCE_LINES, "-");
 }
 
@@ -169,8 +176,9 @@ static enum outcome for_each_run(struct sweep *s, run_fn *each)
     for (int64_t number = 1; number <= s->grid.runs && !o; number++) {
         struct command_line line = {0};
         struct fault        why;
+        enum err            e = number == 1 ? grid_start(&s->grid, &why) : grid_next(&s->grid, &why);
 
-        if ((number == 1 ? grid_start : grid_next)(&s->grid, &why) || command_line_fill(&s->template, number, &line, &why))
+        if (e || command_line_fill(&s->template, number, &line, &why))
             o = refuse_run(s, number, &why);
         else if (interrupt_count())
             o = EXIT_INTERRUPTED;
@@ -195,7 +203,8 @@ static enum outcome print_run(struct sweep *s, int64_t number, const struct comm
     struct buf text = {0};
 
     if (s->cli->is_json) {
-        buf_printf(&text, "{\"index\":%lld,\"values\":%.*s,\"arg\":", (long long)number, (int)line->values.len, line->values.data);
+        buf_printf(&text, "{\"index\":%lld,\"values\":%.*s,\"arg\":", (long long)number, (int)line->values.len,
+                   line->values.data);
         put_words(&text, line->words);
         buf_text(&text, "}");
     } else {
@@ -265,7 +274,8 @@ static enum outcome create_group(struct sweep *s)
 
     quote_words(&command, s->cli->line.program, s->word_count);
     buf_append(&command, "", 1);
-    o = group_create(s->cli, &(struct new_group){s->name, command.data, line_text(&s->cli->line, RETAIN, NULL), s->grid.runs},
+    o = group_create(s->cli,
+                     &(struct new_group){s->name, command.data, line_text(&s->cli->line, RETAIN, NULL), s->grid.runs},
                      &s->group);
     buf_free(&command);
     return o;
@@ -306,8 +316,10 @@ static enum outcome close_group(struct sweep *s, enum outcome submitted)
         s->group = closed;
     }
     if (submitted && (s->batch.accepted || submitted != EXIT_REFUSED))
-        complain("the submit broke off, and the fleet has only a part of the sweep; `millrace status %s` shows how much, "
-                 "`millrace cancel %s` ends it", s->name, s->name);
+        complain(
+            "the submit broke off, and the fleet has only a part of the sweep; `millrace status %s` shows how much, "
+            "`millrace cancel %s` ends it",
+            s->name, s->name);
     return submitted ? submitted : o;
 }
 
@@ -320,8 +332,8 @@ static void report_detached(const struct sweep *s)
     else
         print_line(text_of(s->group, "id"));
     put_thousands(&runs, s->grid.runs);
-    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait`.\n", runs.data,
-            s->name, s->name, s->name);
+    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait`.\n",
+            runs.data, s->name, s->name, s->name);
     buf_free(&runs);
 }
 
@@ -364,13 +376,16 @@ const struct verb verb_sweep = {
     .name = "sweep",
     .operands = "-- PROGRAM ARGUMENT... [::: VALUE...]...",
     .summary = "Run a local program once for each set of arguments",
-    .text = "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the value of\n"
-            "the first list, {2} for that of the second: millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n"
-            "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
-            "standard input is a run. A value stays one word, also in a shell line.\n"
-            "\n"
-            "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs from\n"
-            "the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take the name.\n",
+    .text =
+        "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the value "
+        "of\n"
+        "the first list, {2} for that of the second: millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a "
+        "b\n"
+        "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
+        "standard input is a run. A value stays one word, also in a shell line.\n"
+        "\n"
+        "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs from\n"
+        "the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take the name.\n",
     .options = options,
     .takes_program = true,
     .operands_max = -1,

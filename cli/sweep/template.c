@@ -11,7 +11,10 @@ static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
 
 /* ---- finding placeholders ---- */
 
-static bool is(const char *braces, size_t len, const char *text) { return strlen(text) == len && !memcmp(braces, text, len); }
+static bool is(const char *braces, size_t len, const char *text)
+{
+    return strlen(text) == len && !memcmp(braces, text, len);
+}
 
 static bool is_among(const char *braces, size_t len, const char *const *texts, size_t count)
 {
@@ -87,12 +90,14 @@ static enum err refuse(const struct grid *g, const char *subject, size_t len, co
 /* Braces within a word may be code or a pattern. As a word or an option's value, they are a misspelt placeholder. */
 static bool is_mistake(const char *word, const char *braces, size_t len)
 {
-    static const char *const of_parallel[] = {"{.}", "{/}", "{//}", "{/.}", "{#}", "{%}", "{1.}", "{1/}", "{1//}", "{1/.}"};
+    static const char *const of_parallel[] = {"{.}", "{/}",  "{//}", "{/.}",  "{#}",
+                                              "{%}", "{1.}", "{1/}", "{1//}", "{1/.}"};
     const char              *option_end = word + strspn(word, NAME_CHARACTERS);
-    bool                     is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
+    bool is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
 
     return is_among(braces, len, of_parallel, sizeof of_parallel / sizeof *of_parallel) ||
-           (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 && !template_is_for_worker(braces, len));
+           (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 &&
+            !template_is_for_worker(braces, len));
 }
 
 /* Finds what the `len` bytes from '{' to '}' stand for. takes_empty: {} is a placeholder. */
@@ -111,7 +116,8 @@ static enum err find_column(const struct grid *g, const char *word, const char *
         *column = nth_column(g, SOURCE_RANGE, 1) == NO_COLUMN ? RUN_NUMBER : nth_column(g, SOURCE_RANGE, 1);
     else if (strspn(braces + 1, "0123456789") == len - 2)
         *column = find_numbered(g, strtol(braces + 1, NULL, 10));
-    return *column == NO_COLUMN && is_mistake(word, braces, len) ? refuse(g, braces, len, "stands for nothing", why) : ERR_OK;
+    return *column == NO_COLUMN && is_mistake(word, braces, len) ? refuse(g, braces, len, "stands for nothing", why)
+                                                                 : ERR_OK;
 }
 
 static void add_piece(struct word *w, const char *text, size_t len, int column)
@@ -203,7 +209,8 @@ static void put_title(const struct template *t, int column, struct buf *out)
 
     if (w && piece == w->pieces && !piece->len)
         option = template_option_before(t, w);
-    else if (w && piece == w->pieces && strspn(piece->text, NAME_CHARACTERS) == piece->len - 1 && piece->text[piece->len - 1] == '=')
+    else if (w && piece == w->pieces && strspn(piece->text, NAME_CHARACTERS) == piece->len - 1 &&
+             piece->text[piece->len - 1] == '=')
         option = piece->text;
     option = option ? option + strspn(option, "-") : "";
     while (nth_column(t->grid, c->kind, n) != column)
@@ -246,7 +253,8 @@ enum err template_parse(struct template *t, const char *const *words, size_t cou
     if (!e && !uses(t, NULL))
         e = split_all(t, true, why);
     if (!e && nth_column(grid, table, 1) != NO_COLUMN && !uses(t, &table))
-        e = refuse(grid, "the command", strlen("the command"), "uses no column that the first row of the file names", why);
+        e = refuse(grid, "the command", strlen("the command"), "uses no column that the first row of the file names",
+                   why);
     if (!e && !uses(t, NULL) && !find_use(t, RUN_NUMBER, &piece))
         append_columns(t);
     if (!e)

@@ -28,7 +28,8 @@ struct word {
     size_t        count;
 };
 
-struct template {
+struct template
+{
     const struct grid *grid;  /* borrowed */
     struct word       *words; /* owned */
     size_t             count;

@@ -10,7 +10,7 @@
 enum { OUTPUT_OPTION, ACCEPT_OPTION, WAIT_OPTION };
 
 static const struct option options[] = {
-    [OUTPUT_OPTION] = {"output", 'o', OPTION_FILE, "FILE", "write it there, all of it or nothing", 0, 0, NULL},
+    [OUTPUT_OPTION] = {"out", 'o', OPTION_FILE, "FILE", "write it there, all of it or nothing", 0, 0, NULL},
     [ACCEPT_OPTION] =
         {"accept", 'a', OPTION_TEXT, "TYPE",
          "the form that is wanted (the kind's default; what the name says for *.npy, *.csv, *.tsv)", 0, 0,

@@ -29,9 +29,10 @@ const struct verb verb_results = {
     .name = "results",
     .operands = "GROUP",
     .summary = "Fetch all results of a sweep or another group, in order",
-    .text = "GROUP is a name or an id. The results go to stdout, one after the other, in the order of the arguments of\n"
-            "a sweep or else of the submits. Failed jobs are listed on stderr. The exit status is 1 unless every job\n"
-            "has given its result.\n",
+    .text =
+        "GROUP is a name or an id. The results go to stdout, one after the other, in the order of the arguments of\n"
+        "a sweep or else of the submits. Failed jobs are listed on stderr. The exit status is 1 unless every job\n"
+        "has given its result.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

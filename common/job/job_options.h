@@ -35,10 +35,10 @@ struct job_option_row {
     const char *name;
     bool        is_number, is_time; /* a time is a number, too */
     bool        is_object;
-    bool        is_internal;        /* set by the gateway, not by a request */
-    bool        is_need;            /* only for kinds that run programs */
-    int64_t     least, most;        /* for a text: its length in bytes */
-    const char *words;              /* allowed values, separated by |; NULL: any text */
+    bool        is_internal; /* set by the gateway, not by a request */
+    bool        is_need;     /* only for kinds that run programs */
+    int64_t     least, most; /* for a text: its length in bytes */
+    const char *words;       /* allowed values, separated by |; NULL: any text */
     const char *help;
 };
 extern const struct job_option_row job_options[JOB_OPTION_COUNT];

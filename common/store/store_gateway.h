@@ -139,7 +139,8 @@ void store_group_close(struct store *s, const char *id, store_fn *fn, void *ctx)
 /* The same, and cancels some live members: repeat it while there are any. A worker cancels those that it meets. */
 void store_group_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Newest first, paged like store_list. name: only groups of this name, or NULL. Answers OK with groups and the cursor. */
+/* Newest first, paged like store_list. name: only groups of this name, or NULL. Answers OK with groups and the cursor.
+ */
 void store_group_list(struct store *s, const char *name, int64_t count, int64_t after, const char *after_id,
                       store_fn *fn, void *ctx);
 

@@ -125,7 +125,8 @@ def test_job_that_replaces_a_failed_one__takes_its_place_in_a_closed_group(ann):
     assert counts(ann, group) == {"accepted": 1, "completed": 1}
     assert ann("GET", f"/jobs/{old}").json()["replaced_by"] == new
     for order in "", "order=submitted", "from=0":
-        assert [json.loads(line)["id"] for line in ann("GET", f"/groups/{group}/results?{order}").iter_lines() if line] == [new]
+        lines = ann("GET", f"/groups/{group}/results?{order}").iter_lines()
+        assert [json.loads(line)["id"] for line in lines if line] == [new]
     assert ann("GET", f"/groups/{group}/states").json()["states"] == "c"
     assert ann("POST", f"/jobs/run?arg=true&group={group}&replaces={old}").status_code == 409
 
@@ -141,8 +142,8 @@ def test_job_of_another_group_or_sender__cannot_be_replaced(ann, bob):
 @pytest.mark.parametrize("size", [5, 3_000_000])
 def test_new_program__gets_the_input_and_options_of_the_failed_job(ann, size):
     group = ann.made("POST", "/groups")
-    old = ended(ann, f"arg=sh&arg=job.sh&program={program(ann, 'exit 1')}&group={group}&label=x&priority=low&attempts=2",
-                data=b"i" * size)
+    options = f"group={group}&label=x&priority=low&attempts=2"
+    old = ended(ann, f"arg=sh&arg=job.sh&program={program(ann, 'exit 1')}&{options}", data=b"i" * size)
     assert ann("POST", f"/groups/{group}/close").ok
     fixed = program(ann, "wc -c")
     assert ann("POST", f"/jobs/retry?group={group}&program={fixed}").json()["jobs"] == 1
@@ -150,7 +151,8 @@ def test_new_program__gets_the_input_and_options_of_the_failed_job(ann, size):
     (new,) = ann("GET", f"/jobs?group={group}").json()["jobs"]
     assert ann("GET", f"/jobs/{new['id']}/result").text == f"{size}\n"
     assert new["params"] == old["params"] | {"program": fixed}
-    assert [new[field] for field in ("label", "priority", "max_attempts", "sender", "replaces")] == ["x", "low", 2, "ann", old["id"]]
+    assert (new["label"], new["priority"], new["max_attempts"]) == ("x", "low", 2)
+    assert (new["sender"], new["replaces"]) == ("ann", old["id"])
 
 
 def test_new_program__is_not_run_in_the_name_of_another_sender(fleet, ann):

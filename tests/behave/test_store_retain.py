@@ -75,7 +75,8 @@ def test_group_whose_time_has_passed__releases_its_jobs(store, is_closed):
         store.close_set(group)
     assert days_left(store, f"job:{job.id}") == {7 if is_closed else 30}
     long_ago = store.now() - 2 * WEEK
-    store.r.hset(f"set:{group}", mapping={"finished": long_ago, "expires": long_ago} | ({"closed": long_ago} if is_closed else {}))
+    times = ("finished", "expires", "closed") if is_closed else ("finished", "expires")
+    store.r.hset(f"set:{group}", mapping=dict.fromkeys(times, long_ago))
     store.r.hset(f"job:{job.id}", "expires", long_ago)
     store.r.zadd("work:needed", {group: 0})
     run_tasks(store)

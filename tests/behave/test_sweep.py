@@ -83,7 +83,8 @@ def test_large_and_binary_results__are_written_whole_and_in_order(client, name, 
     sizes = [700_000, 0, 3, 300_000]
     code = "import random, sys; sys.stdout.buffer.write(b'\\xff' * min(1, {1}) + random.Random({1}).randbytes({1}))"
     local = [subprocess.check_output(["/usr/bin/python3", "-c", code.replace("{1}", str(size))]) for size in sizes]
-    assert client.run("sweep", "--name", name, "--", "python3", "-c", code, ":::", *sizes, text=False).stdout == b"".join(local)
+    ended = client.run("sweep", "--name", name, "--", "python3", "-c", code, ":::", *sizes, text=False)
+    assert ended.stdout == b"".join(local)
     client.run("results", name, "--out", "all")
     assert [path.read_bytes() for path in sorted((tmp_path / "all").iterdir())] == local
     assert "3 results are too large or no UTF-8 text" in client.run("results", name, "--csv", status=JOB).stderr
@@ -92,7 +93,8 @@ def test_large_and_binary_results__are_written_whole_and_in_order(client, name, 
 
 def test_csv__has_the_arguments_as_columns_and_no_formula(client):
     values = ["=1+1", "@x", "-1.5", "+cmd", 'a,"b"\nc']
-    got = table(client.run("sweep", "--csv", "--", "sh", "-c", 'printf "%s\\n" "$2"', "sh", "--output", "{1}", ":::", *values).stdout)
+    command = "sh", "-c", 'printf "%s\\n" "$2"', "sh", "--output", "{1}"
+    got = table(client.run("sweep", "--csv", "--", *command, ":::", *values).stdout)
     cells = ["'=1+1", "'@x", "-1.5", "'+cmd", 'a,"b"\nc']
     assert got == [["output", "state", "output_", "error"], *([cell, "completed", cell, ""] for cell in cells)]
 
@@ -154,7 +156,7 @@ def test_retry_with_new_code__also_replaces_waiting_and_cancelled_runs(client, n
 
 def test_retry_with_new_code__stops_a_run_that_hangs(client, ann, name, tmp_path):
     (tmp_path / "fit.py").write_text("import time; time.sleep(3600)")
-    client.run("sweep", "--name", name, "--detach", "--with", "fit.py", "--", "python3", "fit.py", "--seed", "{1}", ":::", 1)
+    client.run("sweep", "--name", name, "--detach", "--with", "fit.py", "--", "python3", "fit.py", "--seed", ":::", 1)
     eventually(lambda: ann("GET", f"/groups/{name}").json()["jobs"]["in-progress"], deadline=60)
     (tmp_path / "fit.py").write_text(FIXED)
     client.run("retry", name, "--with", "fit.py")
@@ -181,7 +183,7 @@ def test_single_job__is_replaced_once_and_names_the_new_one(client, ann, name, t
 def test_client_that_is_stopped_after_the_submit__leaves_the_whole_sweep(client, ann, name, paused, sent):
     with client.start("sweep", "--name", name, "--array", "1-30", "--", "echo") as process:
         eventually(lambda: ann("GET", f"/groups/{name}").json().get("state") == "closed", deadline=60)
-        assert "waits" in process.stderr.readline() or "waits" in process.stderr.readline()
+        assert any("waits" in line for line in process.stderr)
         process.send_signal(sent)
         said = process.communicate()[1]
     if sent == signal.SIGINT:
@@ -207,14 +209,15 @@ def test_submit_that_broke_off__is_reported(client, ann, name, is_closed):
 
 def test_sweep_that_the_gateway_refuses__hides_no_earlier_one(client, name):
     client.run("sweep", "--name", name, "--", "echo", ":::", "first")
-    assert "no-such" in client.run("sweep", "--name", name, "--env", "no-such", "--", "echo", ":::", 1, 2, status=REFUSED).stderr
+    refusal = client.run("sweep", "--name", name, "--env", "no-such", "--", "echo", ":::", 1, 2, status=REFUSED)
+    assert "no-such" in refusal.stderr
     assert client.out("results", name) == "first"
 
 
 def test_progress_bar__is_drawn_on_a_terminal_with_the_time_left(client):
     main, terminal = os.openpty()
-    with subprocess.Popen([PROGRAM, "sweep", "--array", "1-12", "--", "sh", "-c", "sleep 0.5", "{index}"], env=client.env,
-                          stdout=subprocess.DEVNULL, stderr=terminal), open(main, "rb", buffering=0) as screen:
+    argv = [PROGRAM, "sweep", "--array", "1-12", "--", "sh", "-c", "sleep 0.5", "{index}"]
+    with open(main, "rb", buffering=0) as screen, subprocess.Popen(argv, env=client.env, stderr=terminal):
         os.close(terminal)
         shown = b""
         while b"12 of 12 done." not in shown:
@@ -226,5 +229,9 @@ def test_unknown_name_and_options_that_conflict__are_refused(client):
     assert "no group called 'nothing'" in client.run("status", "nothing", status=REFUSED).stderr
     client.run("results", "nothing", "--csv", "--json", status=USAGE)
     client.run("sweep", "--detach", "--csv", "--", "echo", ":::", 1, status=USAGE)
-    assert "MILLRACE_RETAIN_MAX_SECONDS" in client.run("sweep", "--retain", "300d", "--", "echo", ":::", 1, status=REFUSED).stderr
-    assert json.loads(client.out("sweep", "--detach", "--json", "--retain", "3d", "--", "echo", ":::", 1))["retain_seconds"] == 259200
+
+
+def test_retain__reaches_the_group_up_to_the_maximum_of_the_fleet(client):
+    line = "--detach", "--json", "--", "echo", ":::", 1
+    assert json.loads(client.out("sweep", "--retain", "3d", *line))["retain_seconds"] == 3 * 86400
+    assert "MILLRACE_RETAIN_MAX_SECONDS" in client.run("sweep", "--retain", "300d", *line, status=REFUSED).stderr

@@ -13,8 +13,8 @@ import pytest
 
 from cli import LOCAL, USAGE, Client
 
-HOSTILE = ["two words", "$HOME", "$(touch ran)", "`touch ran`", "; touch ran", "a'b", 'a"b', "back\\slash", "ends\\", "*",
-           "~", "#", "-n", "{1}", "{out}", "{", "}", "$", "a\nb", "a\tb", "größe", "!!", "%s", "a&b|c>ran", ""]
+HOSTILE = ["two words", "$HOME", "$(touch ran)", "`touch ran`", "; touch ran", "a'b", 'a"b', "back\\slash", "ends\\",
+           "*", "~", "#", "-n", "{1}", "{out}", "{", "}", "$", "a\nb", "a\tb", "größe", "!!", "%s", "a&b|c>ran", ""]
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def test_lists__give_their_product_with_the_last_one_fastest(client):
 
 
 def test_table_range_and_list__combine_with_the_table_slowest(client):
-    got = lines(client, "--params", "-", "--array", "7-8", "--", "f", "{k}{index}{1}", ":::", "a", "b", input="k\nx\ny\n")
+    got = lines(client, "--params", "-", "--array", "7-8", "--", "f", "{k}{index}{1}", ":::", "a", "b", input="k\nx\ny")
     assert got == [["f", "".join(values)] for values in itertools.product("xy", "78", "ab")]
 
 
@@ -97,8 +97,9 @@ def test_more_than_a_million_runs__need_yes(client):
 
 
 @pytest.mark.parametrize("shell", ["sh", "bash"])
-@pytest.mark.parametrize("code", ["printf '[%s]' {1}", "printf '[%s]' \"{1}\"", "printf '[%s]' '{1}'", "printf %s [{1}]",
-                                  "x={1}; printf '[%s]' \"$x\"", "printf %s \"$(printf '[%s]' {1})\""])
+@pytest.mark.parametrize("code", [
+    "printf '[%s]' {1}", "printf '[%s]' \"{1}\"", "printf '[%s]' '{1}'", "printf %s [{1}]",
+    "x={1}; printf '[%s]' \"$x\"", "printf %s \"$(printf '[%s]' {1})\""])
 def test_value_in_a_shell_line__arrives_unchanged(client, tmp_path, shell, code):
     got = [output_of(argv, tmp_path) for argv in lines(client, "--", shell, "-c", code, ":::", *HOSTILE)]
     assert got == [f"[{value}]" for value in HOSTILE]
@@ -108,7 +109,8 @@ def test_value_in_a_shell_line__arrives_unchanged(client, tmp_path, shell, code)
 @pytest.mark.parametrize("code", ["print(end='[{1}]')", 'print(end="[{1}]")'])
 def test_value_in_a_python_string__arrives_unchanged(client, tmp_path, code):
     command, values = ["--", "/usr/bin/python3", "-Sc", code, ":::"], [value for value in HOSTILE if "\n" not in value]
-    assert [output_of(argv, tmp_path) for argv in lines(client, *command, *values)] == [f"[{value}]" for value in values]
+    got = [output_of(argv, tmp_path) for argv in lines(client, *command, *values)]
+    assert got == [f"[{value}]" for value in values]
     assert "cannot be quoted" in client.run("sweep", *command, "a\nb", status=USAGE).stderr
 
 
@@ -127,11 +129,12 @@ def table_values(client, tmp_path, content, *command):
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
-@pytest.mark.parametrize(("separator", "quoting"), [(",", csv.QUOTE_MINIMAL), (";", csv.QUOTE_ALL), ("\t", csv.QUOTE_MINIMAL)])
+@pytest.mark.parametrize(("separator", "quoting"), [
+    (",", csv.QUOTE_MINIMAL), (";", csv.QUOTE_ALL), ("\t", csv.QUOTE_MINIMAL)])
 def test_table_that_python_wrote__has_the_same_values(client, tmp_path, encoding, line_end, separator, quoting):
     rng = random.Random(5)
     cells = ["007", "1,5", "a;b", "a\tb", 'say "hi"', "größe", "日本", "=1+1", "x|y", "two, \nlines", "{seed}"]
-    rows = [{"seed": str(number), "learning rate": rng.choice(cells), "größe": rng.choice(cells)} for number in range(40)]
+    rows = [{"seed": str(n), "learning rate": rng.choice(cells), "größe": rng.choice(cells)} for n in range(40)]
     text = io.StringIO()
     writer = csv.DictWriter(text, list(rows[0]), delimiter=separator, quoting=quoting, lineterminator="\n")
     writer.writeheader()
@@ -141,7 +144,8 @@ def test_table_that_python_wrote__has_the_same_values(client, tmp_path, encoding
 
 
 @pytest.mark.parametrize("content", [
-    b"a,b\n1,2", b"sep=;\na;b\n1;2\n", b"\n\na,b\n\n1,2\n,\n\n", b"a , b\n 1, 2 \n", b"a,b,,\n1,2,,\n", b'"a","b"\n"1", "2"\n'])
+    b"a,b\n1,2", b"sep=;\na;b\n1;2\n", b"\n\na,b\n\n1,2\n,\n\n", b"a , b\n 1, 2 \n",
+    b"a,b,,\n1,2,,\n", b'"a","b"\n"1", "2"\n'])
 def test_table_as_people_save_it__is_read(client, tmp_path, content):
     assert table_values(client, tmp_path, content, "{a}") == [{"a": "1", "b": "2"}]
 

@@ -26,9 +26,9 @@ static void check_values(const struct grid *grid, const struct command_line *lin
 static void fill_all(const char *code, struct grid *grid)
 {
     const char *const words[] = {"sh", "-c", code};
-    struct template   template;
-    struct fault      why;
-    bool              is_parsed = !template_parse(&template, words, 3, grid, &why);
+    struct template template;
+    struct fault why;
+    bool         is_parsed = !template_parse(&template, words, 3, grid, &why);
 
     for (int64_t number = 1; is_parsed && number <= grid->runs; number++) {
         struct command_line line;
