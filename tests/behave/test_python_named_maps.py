@@ -6,6 +6,7 @@ import hashlib
 import json
 import math
 import operator
+import os
 import re
 import signal
 import subprocess
@@ -205,7 +206,6 @@ def test_the_command_line_shows_raised_calls_and_names_the_remedy(fleet, executo
 @pytest.mark.parametrize("fresh", [False, True])
 def test_every_python_job_reports_its_calls_that_raised(fleet, client, fresh):
     def check(text):
-        import os
         os.write(3, b"no line end")
         if text:
             raise ValueError(text)
@@ -310,6 +310,22 @@ def test_a_deleted_result_counts_as_failed(executor, client):
     client.job(jobs[1]).delete_result()
     assert [(call.index, call.exception().code) for call in named.failures()] == [(1, "result-gone")]
     assert list(named.rerun(str)) == [0, "1", -2, -3]
+
+
+def test_values_in_order_end_at_a_job_that_the_fleet_no_longer_has(executor, client):
+    named = executor.map(operator.neg, range(3), name="forgotten", detach=True)
+    client.call("POST", "/jobs/forget", job=[call.job for call in named.calls()][1])
+    values, calls = [], []
+    for read, into in (named, values), (named.as_completed(), calls):
+        with pytest.raises(millrace.MapIncomplete, match="no longer has 1 of the 3 jobs"):
+            into.extend(read)
+    assert (values, sorted(call.index for call in calls)) == ([0], [0, 2])
+
+
+def test_a_job_that_was_retried_has_one_outcome(executor, client):
+    named = executor.map(os._exit, [1], name="retried", detach=True)
+    client.job(named.failures()[0].job).retry()
+    assert [call.arguments for call in named.as_completed()] == [(1,)]
 
 
 def test_a_large_map_has_several_calls_per_job(executor, client, monkeypatch):
