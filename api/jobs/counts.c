@@ -68,8 +68,9 @@ static void answer_counts(const struct counting *c)
  * may be cut in the middle of a character, which the JSON parser would refuse. */
 static json_t *read_step(struct counting *c, const struct store_reply *reply)
 {
-    struct buf text = {0};
-    json_t    *step;
+    const char *bytes = reply->data;
+    struct buf  text = {0};
+    json_t     *step;
 
     if (reply->answer != STORE_OK) {
         answer_store_error(c->request, reply->answer);
@@ -77,9 +78,9 @@ static json_t *read_step(struct counting *c, const struct store_reply *reply)
         return NULL;
     }
     for (size_t at = 0, len; at < reply->data_len; at += len ? len : 1) {
-        len = text_character(reply->data + at, reply->data_len - at);
+        len = text_character(bytes + at, reply->data_len - at);
         if (len)
-            buf_append(&text, reply->data + at, len);
+            buf_append(&text, bytes + at, len);
         else
             buf_text(&text, "\\ufffd");
     }
