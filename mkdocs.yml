@@ -26,6 +26,7 @@ nav:
           - guide/commands.md
           - guide/sending-files.md
           - guide/output.md
+          - guide/failures.md
           - guide/checkpoints.md
       - Many jobs:
           - guide/sweeps.md
