@@ -16,6 +16,7 @@
 #include "api/fleet/events.h"
 #include "api/fleet/history.h"
 #include "api/fleet/stats.h"
+#include "api/fleet/times.h"
 #include "api/fleet/workers.h"
 #include "api/groups/create.h"
 #include "api/groups/discard.h"
@@ -305,7 +306,8 @@ const struct route gateway_routes[] = {
                       {"after", "text", .help = "With order=submitted: the id of the last job that the client has."},
                       {"from", "integer", 0, NUMBER_MAX, .help = "`position` of the last line read; 0: the start."},
                       {"inline", "integer", 0, NUMBER_MAX, .help = "A result of more bytes is left out."},
-                      {"encoding", "text", .help = "`base64`: also results that are JSON come as their bytes."}),
+                      {"encoding", "text", .help = "`base64`: also results that are JSON come as their bytes."},
+                      {"accept", "text", .help = "In place of the header Accept: for links."}),
      .answers = ANSWERS({200, CALL_LINES "JobResult|MissingResult"}, {200, "application/x-tar"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"DELETE", "/groups/*/results", &group_discard_handler, NULL, NULL, ACCESS_CHANGE_GROUP,
@@ -403,6 +405,11 @@ const struct route gateway_routes[] = {
      .help = "Gives the past hours of the fleet: a number for each interval.",
      .params = PARAMS({"hours", "integer", 1, 24, 1, .help = "How many."}),
      .answers = ANSWERS({200, "History"}),
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
+    {"GET", "/history/times", &times_handler, NULL, NULL, ACCESS_FLEET,
+     .help = "Gives histograms of how long the jobs of each kind have waited and run in a recent period.",
+     .params = PARAMS({"period", "integer", 60, 86400, 3600, .help = "Seconds until now."}),
+     .answers = ANSWERS({200, "Times"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"GET", "/accounts", &accounts_handler, NULL, NULL, ACCESS_LIST,
      .help = "Gives the CPU seconds, jobs and bytes of each sender in a month or on a day.",

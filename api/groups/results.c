@@ -606,7 +606,7 @@ static enum err read_line_options(struct request *r, struct results *s, struct f
 static void results_end(struct request *r)
 {
     struct results *s = request_state(r);
-    const char     *accept = request_header(r, "Accept");
+    const char     *accept = request_query(r, "accept") ? request_query(r, "accept") : request_header(r, "Accept");
     int64_t         follow;
     struct fault    why;
     enum err        e = query_only(r, &why);

@@ -85,6 +85,8 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     job_raised_put(out, r);
     put_group(out, r);
     put_text(out, "replaced_by", r->replaced_by);
+    put_text(out, "schedule", r->schedule);
+    put_text(out, "schedule_name", r->schedule_name);
     put_options(out, r);
     for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
         buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);

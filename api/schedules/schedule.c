@@ -2,6 +2,7 @@
 /* schedule.c - checks a schedule's document, applies its policies, and prints it. */
 #include "api/schedules/schedule.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -190,6 +191,18 @@ static void put_text(struct buf *out, const char *name, const char *text)
     buf_json(out, text);
 }
 
+/* recent: the field of that name, ID:STATE with spaces between. */
+static void put_recent(struct buf *out, const char *recent)
+{
+    char id[JOB_ID_BYTES], state[16];
+    int  len;
+
+    buf_text(out, ",\"recent\":[");
+    for (const char *at = recent; sscanf(at, " %36[0-9a-f-]:%15[a-z-]%n", id, state, &len) == 2; at += len)
+        buf_printf(out, "%s{\"id\":\"%s\",\"state\":\"%s\"}", at == recent ? "" : ",", id, state);
+    buf_text(out, "]");
+}
+
 void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out)
 {
     const char  *text = text_of(fields, "text", "{}"), *name;
@@ -214,5 +227,6 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
     json_put_time(out, "last_at", number_of(fields, "ran"));
     put_text(out, "last_job", text_of(fields, "job", ""));
     put_text(out, "note", text_of(fields, "note", ""));
+    put_recent(out, text_of(fields, "recent", ""));
     buf_printf(out, ",\"links\":{\"self\":\"%s/schedules/%s\"}}", prefix, id);
 }

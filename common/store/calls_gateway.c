@@ -410,3 +410,11 @@ void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *
     call_int(c, ms);
     call_run(c);
 }
+
+void store_history_times(struct store *s, int64_t ms, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_history_times, fn, ctx);
+
+    call_int(c, ms);
+    call_run(c);
+}

@@ -46,6 +46,7 @@ struct record {
     int64_t        member;                      /* its number */
     int64_t        members_total, members_done; /* of a job in tiles, else 0 */
     char           group[JOB_ID_BYTES];         /* the group of a client's jobs that it belongs to, else "" */
+    const char    *schedule, *schedule_name;    /* id and name of the schedule that submitted it; "" without */
     const char    *layout;                      /* how their results make one, kinds/kind.h; "" without */
     bool           has_input;                   /* the input is kept, a retry is possible */
 };

@@ -54,6 +54,8 @@ static const struct {
     {"said", TEXT, AT(said)},
     {"waits", TEXT, AT(waits)},
     {"replaced-by", TEXT, AT(replaced_by)},
+    {"schedule", TEXT, AT(schedule)},
+    {"schedule-name", TEXT, AT(schedule_name)},
     {"layout", TEXT, AT(layout)},
     {"member", INTEGER, AT(member)},
     {"total", INTEGER, AT(members_total)},
@@ -106,6 +108,7 @@ static void read_nothing(struct record *record)
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
+    record->schedule = record->schedule_name = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }
@@ -471,6 +474,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->wait_ms = integer_at(r, 1);
         return reply->wait_ms > 0 && read_text(r, 2, reply);
     case SCRIPT_history:
+    case SCRIPT_history_times:
         reply->now_ms = integer_at(r, 1);
         return read_text(r, 2, reply);
     case SCRIPT_events:

@@ -217,6 +217,9 @@ void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *
 /* OK with now_ms, and data: a line for each interval of step_s (10 or 60) in the last ms (history.lua). */
 void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *ctx);
 
+/* OK with data: JSON of the histograms' samples in about the last ms; now_ms: since when (history_times.lua). */
+void store_history_times(struct store *s, int64_t ms, store_fn *fn, void *ctx);
+
 /* The last count state changes after the event `after` ("": from now on). Answers OK with data (events.lua), last_id,
  * and has_more if some may be missing. */
 void store_job_events(struct store *s, const char *after, int count, store_fn *fn, void *ctx);

@@ -240,6 +240,7 @@ def test_a_deleted_result_has_a_json_line_but_no_file_in_the_tar(working_fleet):
     answer = fleet.call("GET", f"/groups/{group}/results", headers={"Accept": "application/x-tar"})
     with tarfile.open(fileobj=io.BytesIO(answer.content)) as tar:
         assert tar.getnames() == [kept]
+    assert fleet.call("GET", f"/groups/{group}/results?accept=application/x-tar").content == answer.content
 
 
 def test_order_submitted_returns_results_in_the_order_of_submission(working_fleet):

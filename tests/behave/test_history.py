@@ -168,3 +168,33 @@ def test_history__is_the_same_at_every_gateway_and_survives_their_restart(renewe
 @pytest.mark.parametrize("query", ["hours=0", "hours=25", "hours=x", "hours=", "days=1", "hours=1&hours=2"])
 def test_invalid_hours__return_400(standing_fleet, query):
     refused(standing_fleet.call("GET", f"/history?{query}"), 400, "bad-parameter", query.split("=", maxsplit=1)[0])
+
+
+# ---- GET /history/times -----------------------------------------------------------------------
+
+def test_copies_of_the_histograms__are_bounded(store):
+    now = store.now() // 600_000 * 600_000
+    for step in 60, 600:
+        for back in range(300, 0, -1):
+            store.r.xadd(f"history:hist:{step}", {"at": 0}, id=f"{now - back * step * 1000}-0")
+    store.call("beat", "w1", "{}", '[["run:hash",3,7]]')
+    store.call("history_append")
+    assert [store.r.xlen(f"history:hist:{step}") for step in (60, 600)] == [62, 146]
+    assert store.r.xrevrange("history:hist:60", count=1)[0][1][b"run:hash|3"] == b"7"
+
+
+def test_times__are_those_of_the_period(renewed_fleet):
+    fleet, store = renewed_fleet, renewed_fleet.servers.store()
+    now = int(time.time() * 1000)
+    with store.pipeline() as pipe:  # 1 job ran 2 hours ago, 10 ran 40 minutes ago, and 100 just now
+        pipe.delete("history:hist:60", "history:hist:600")
+        for step, minutes, jobs in (600, 180, 0), (600, 50, 1), (60, 50, 1), (60, 30, 11), (60, 10, 11):
+            at = now - minutes * 60_000
+            pipe.xadd(f"history:hist:{step}", {"at": at, "run:spin|12": jobs, "wait:spin|0": 5}, id=f"{at}-0")
+        pipe.hset("hist", mapping={"run:spin|12": 111, "run:spin|15": 2}).execute()
+    for query, minutes, jobs in ("period=15m", 10, 100), ("", 50, 110), ("period=21600", 180, 111):
+        times = fleet.call("GET", f"/history/times?{query}").json()
+        assert times["kinds"]["spin"] == {"wait": [0] * 16, "run": [0] * 12 + [jobs, 0, 0, 2]}
+        assert times["bounds"][12] == 30 and len(times["bounds"]) == 15
+        assert round(datetime.datetime.fromisoformat(times["from"]).timestamp() * 1000) == now - minutes * 60_000
+    refused(fleet.call("GET", "/history/times?period=25h"), 400, "bad-parameter", "period")

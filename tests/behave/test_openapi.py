@@ -337,7 +337,8 @@ def schedule_calls(client):
         client("POST", "/schedules", status, json={**SCHEDULE, "job": job})
     client("DELETE", "/groups/{id}", 202, group)
     client("POST", "/schedules/{id}/run", 202, schedule)
-    eventually(lambda: client("GET", "/schedules/{id}", 200, schedule).json().get("last_job"))
+    job = eventually(lambda: client("GET", "/schedules/{id}", 200, schedule).json().get("last_job"))
+    client("GET", "/jobs/{id}", 200, job)
     store = client.fleet.servers.store()
     store.hset(f"schedule:{schedule}", mapping={"note": "no gateway was there", "turn-ends": 2 ** 50,
                                                 "text": json.dumps({**SCHEDULE, "zone": "UTC+2", "overlap": "skip"})})
@@ -471,20 +472,20 @@ def why_of_waiting_job(client):
 def fleet_calls(client):
     # A forecast needs a recent report from a worker.
     eventually(lambda: "starts_in" in why_of_waiting_job(client), what="a forecast")
-    running = client.submit("/jobs/spin", "seconds=60")
+    running = client("POST", "/jobs/spin", 202, query="seconds=60", headers=SENDER).json()["id"]
     why = client("GET", "/jobs/{id}/why", 200, client.submit("/jobs/spin", "seconds=0")).json()
     assert why["reason"] in ("queued", "running", "ended")
     eventually(lambda: any(worker["jobs"] for worker in client("GET", "/workers", 200).json()["workers"]),
                what="the job is in its slot")
     client("DELETE", "/jobs/{id}", 202, running)
     assert client("GET", "/audit", 200).json()["exceptions"]  # the record that group_calls() deleted
-    for path in "/stats", "/metrics", "/history", "/healthz", "/openapi.json":
+    for path in "/stats", "/metrics", "/history", "/history/times", "/healthz", "/openapi.json":
         client("GET", path, 200)
     assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
     with client("GET", "/events", 200, stream=True):
         pass
     eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="ann's usage")
-    for path in "/accounts", "/audit", "/workers", "/history", "/events", "/openapi.json":
+    for path in "/accounts", "/audit", "/workers", "/history", "/history/times", "/events", "/openapi.json":
         client("GET", path, 400, query="no_such=1")
 
 

@@ -74,6 +74,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/events"): (LIST, None),
     ("GET", "/accounts"): (LIST, None),
     ("GET", "/history"): (FLEET, None),
+    ("GET", "/history/times"): (FLEET, None),
     ("GET", "/workers"): (WATCH, None),
     ("GET", "/stats"): (FLEET, None),
     ("GET", "/metrics"): (FLEET, None),

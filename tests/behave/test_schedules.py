@@ -53,6 +53,43 @@ def set_due(fleet: Any, schedule: dict[str, Any], due_ms: int) -> None:
     change.hset(f"schedule:{schedule['id']}", "due", due_ms).zadd("schedules", {schedule["id"]: due_ms}).execute()
 
 
+def run_now(fleet: Any, schedule: dict[str, Any]) -> str:
+    return fleet.call("POST", f"/schedules/{schedule['id']}/run").json()["id"]
+
+
+def test_schedule_lists_its_last_ten_jobs_and_they_name_it(fleet: Any) -> None:
+    schedule = create(fleet, name="nightly")
+    assert schedule["recent"] == []
+    jobs = [run_now(fleet, schedule) for _ in range(12)]
+    for record in map(fleet.wait_end, jobs):
+        assert (record["schedule"], record["schedule_name"]) == (schedule["id"], "nightly")
+    assert fetch(fleet, schedule)["recent"] == [{"id": job, "state": "completed"} for job in jobs[:1:-1]]
+
+
+def test_schedule_remembers_a_failure_that_nobody_asked_for_before_the_record_expired(fleet: Any) -> None:
+    schedule = create(fleet, job={"kind": "image", "params": {"ops": "gray", "delay": 1}, "input": "no picture"})
+    job, redis = run_now(fleet, schedule), fleet.servers.store()
+    eventually(lambda: redis.hget(f"schedule:{schedule['id']}", "recent") == f"{job}:failed", deadline=60)
+    assert "schedule_name" not in fleet.job(job)
+    assert fleet.call("POST", f"/jobs/forget?job={job}").json()["jobs"] == 1
+    assert fetch(fleet, schedule)["recent"] == [{"id": job, "state": "failed"}]
+    assert redis.zscore("schedule:watched", schedule["id"]) is None
+
+
+def test_schedule_follows_the_retry_of_its_failed_job(fleet: Any) -> None:
+    schedule = create(fleet, job={"kind": "spin", "params": {"seconds": 60, "timeout": 1, "attempts": 1}})
+    job = run_now(fleet, schedule)
+    fleet.wait_state(job, "failed")
+    assert fetch(fleet, schedule)["recent"] == [{"id": job, "state": "failed"}]
+    fleet.call("POST", "/kinds/spin/pause")
+    try:
+        assert fleet.call("POST", f"/jobs/{job}/retry").status_code == 202
+        fleet.call("DELETE", f"/jobs/{job}")
+    finally:
+        fleet.call("POST", "/kinds/spin/resume")
+    assert fetch(fleet, schedule)["recent"] == [{"id": job, "state": "cancelled"}]
+
+
 def test_schedule_reports_its_next_due_time(fleet: Any) -> None:
     schedule = create(fleet, name="leap", zone="Europe/Berlin")
     assert schedule["state"] == "active" and schedule["name"] == "leap" and schedule["job"] == HASH

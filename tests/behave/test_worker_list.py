@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """GET /workers lists the workers, the job in each slot, and which workers are draining."""
+import hashlib
 import time
 
 from harness import eventually, refused
@@ -27,6 +28,30 @@ def test_workers__lists_the_job_in_each_slot(renewed_fleet):
         assert job["kind"] == "spin" and job["since"] == record["started"], (job, record)
         assert fleet.call("DELETE", f"/jobs/{job['id']}").status_code == 202
     eventually(lambda: workers(fleet)[0]["jobs"] == [])
+
+
+def test_worker__reports_its_version_and_what_it_and_its_jobs_use(renewed_fleet, tmp_path):
+    fleet, keys = renewed_fleet, tmp_path / "keys"
+    keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
+    gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=keys)
+    fleet.start_worker(MILLRACE_SLOTS=1)
+    idle, = eventually(lambda: workers(fleet))
+    assert idle["version"] == fleet.call("GET", "/healthz").json()["version"]
+    assert idle["cpus"] >= 1 and 0 < idle["memory_used"] < idle["memory"]
+
+    operands = {name: {"random": {"rows": 2500, "cols": 2500, "seed": 1}} for name in "AB"}
+
+    def is_computing():
+        if not fleet.stats()["jobs"]["pending"]:
+            fleet.call("POST", "/matrix_multiplication", gateway, json=operands,
+                       headers={"Authorization": "Bearer secret"})
+        one, = workers(fleet)
+        return (one["cpus_used"] > 0.05 and one["memory_used"] > idle["memory_used"] + 10e6
+                and [job.get("sender") for job in one["jobs"]] == ["ann"])
+
+    eventually(is_computing, deadline=60)
+    fleet.call("DELETE", "/jobs?kind=matrix")
+    eventually(lambda: workers(fleet)[0]["cpus_used"] < 0.05, deadline=60)
 
 
 def test_stopping_worker__is_listed_as_draining_and_then_removed(renewed_fleet):

@@ -16,6 +16,7 @@
 #include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
+#include "worker/report/load.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 
@@ -26,6 +27,7 @@ struct beat {
     struct counters told; /* with the beat under way */
     bool            is_asked;
     int64_t         beat_ms;
+    struct load     load;
     struct buf      json, samples, slots, bundles;
 };
 
@@ -93,6 +95,8 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_json(out, w->id);
     buf_text(out, ",\"host\":");
     buf_json(out, w->host);
+    buf_text(out, ",\"version\":\"" MILLRACE_VERSION "\"");
+    load_put(&w->beat->load, w->memory_limit, out);
     buf_printf(out,
                ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64
                ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",
@@ -117,8 +121,13 @@ static void write_slots(const struct worker *w, struct buf *out)
         if (s->step < STEP_FETCH || s->step > STEP_FAIL)
             continue;
         wall_format(s->lease.started_ms, since);
-        buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"}", out->len > 1 ? "," : "",
+        buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"", out->len > 1 ? "," : "",
                    s->index, s->delivery->msg->id, attempt_kind(s)->name, since);
+        if (s->delivery->msg->options[JOB_OPTION_sender]) {
+            buf_text(out, ",\"sender\":");
+            buf_json(out, s->delivery->msg->options[JOB_OPTION_sender]);
+        }
+        buf_text(out, "}");
     }
     buf_append(out, "]", 2);
 }
@@ -157,6 +166,7 @@ void beat_tick(struct worker *w, int64_t now_ms)
     b->beat_ms = now_ms + BEAT_MS;
     b->told = w->counters;
     w->counters = (struct counters){0};
+    load_update(&b->load, now_ms);
     write_self(w, &b->json);
     write_samples(w, &b->told, &b->samples);
     write_slots(w, &b->slots);
@@ -170,6 +180,7 @@ void beat_tick(struct worker *w, int64_t now_ms)
 void beat_open(struct worker *w)
 {
     w->beat = xcalloc(1, sizeof *w->beat);
+    load_init(&w->beat->load);
     worker_set_served(w, 0); /* a ready file that a killed predecessor left says nothing */
 }
 

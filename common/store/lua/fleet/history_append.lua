@@ -6,7 +6,10 @@
 -- history:STEP is a stream, STEP in seconds. An entry's id is the end of its interval. Its text is `workers slots
 -- busy`, then for each kind `;KIND pending in-progress retrying accepted completed failed`. The last three are running
 -- totals, so a missing entry loses no job. `pending` excludes jobs that may not start yet.
+--
+-- history:hist:STEP is such a stream with copies of `hist`, for history_times.lua. `at` is the time of the copy.
 local SERIES = {{10, 400}, {60, 1500}} -- seconds per interval, intervals kept: an hour and a day
+local COPIES = {{60, 62}, {600, 146}} -- the same for the copies
 local now = clock()
 
 -- Returns the id for the last finished interval if it has no entry. An entry in the future means that the clock was set
@@ -60,6 +63,13 @@ for _, series in ipairs(SERIES) do
     if id then
         text = text or fleet()
         call('XADD', key, 'MAXLEN', '~', series[2], id, 'fleet', text)
+    end
+end
+for _, series in ipairs(COPIES) do
+    local key = 'history:hist:' .. series[1]
+    local id = due(key, series[1] * 1000)
+    if id then
+        call('XADD', key, 'MAXLEN', series[2], id, 'at', now, unpack(call('HGETALL', 'hist')))
     end
 end
 return {'ok', SERIES[1][1] * 1000 - now % (SERIES[1][1] * 1000), text or ''}

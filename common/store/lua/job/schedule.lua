@@ -11,7 +11,7 @@
 --   adopt, id, needs          adds `needs` to a schedule made by release 0.2.0
 --   get, id;  pause, id;  resume, id, due;  forget, id
 --   list                      all schedules, the next due first
---   take, count               reserves up to `count` due schedules for HELD_MS
+--   take, count               reserves up to `count` due schedules for HELD_MS, and updates `recent` of some others
 --   begin, id, turn           for overlap=skip, before a submit with the Idempotency-Key `turn`. Returns ok alone;
 --                             exists with id, kind and state of a live job; or held and ms, during another turn
 --   done, id, was, due, job, note, turn   the schedule was due at `was` ('' for "run now") and is next due at `due`,
@@ -24,7 +24,10 @@
 --   schedules         zset of ids by due time; inf if paused
 --   schedule:ID       hash: text, sender, created, due, idem, needs; paused (since when); changed (microseconds); runs;
 --                     ran, job, note (of the last run); turn (the last one begun), turn-ends (while it is not done);
---                     failed (earlier jobs that a client may still retry, space-separated)
+--                     failed (earlier jobs that a client may still retry, space-separated);
+--                     recent (its last jobs as ID:STATE, newest first, space-separated)
+--   schedule:watched  zset of ids by when `recent` is updated next, so that it has an end before the record expires
+--   job:ID            also schedule, schedule-name
 --   schedule:needs    hash id -> the needs registered for it. A 0.2.0 gateway deletes and restores schedules without
 --                     updating them, so `changes` compares the two
 --   schedule:changes  zset of ids by the position of their last change; a deleted schedule stays for a day
@@ -32,6 +35,8 @@ local HELD_MS = 20000 -- well below the minute after which a due time counts as 
 local RESTORED_MS = 7000 -- time for every gateway to reconnect, as in boot.lua
 local TURN_MS = 2 * HELD_MS -- so that a dead gateway's turn is taken over before the next may begin
 local FAILED_MAX = 100
+local RECENT_MAX, WATCHED, WATCH_MS = 10, 'schedule:watched', 5000
+local FINAL = {completed = true, cancelled = true, expired = true} -- a failed job may be retried
 -- Any sender may fill the pool. When it is full, each sender still has its reserve, up to the ceiling. The ceiling
 -- exists because `list` returns all schedules at once, and each gateway keeps a copy.
 local POOL = {count = 1000, bytes = 8 * 2 ^ 20}
@@ -49,6 +54,43 @@ local function add(each)
         fields[r[i]] = r[i + 1]
     end
     answer[#answer + 1], answer[#answer + 2] = each, #r > 0 and cjson.encode(fields) or ''
+end
+
+-- Brings the field `recent` up to date, and watches the schedule while one of these jobs may still change.
+local function update_recent(each)
+    local s = call('HMGET', 'schedule:' .. each, 'job', 'recent')
+    local known, jobs, may_change = s[2] or '', {}, false
+    if s[1] and not string.find(known, s[1], 1, true) then
+        known = s[1] .. ':pending ' .. known
+    end
+    for job, state in string.gmatch(known, '(%S+):(%S+)') do
+        if #jobs == RECENT_MAX then
+            break
+        elseif not FINAL[state] then
+            local current = call('HGET', 'job:' .. job, 'state')
+            state = current == 'unconfirmed' and 'pending' or current or state == 'failed' and state or 'expired'
+            may_change = may_change or current and not FINAL[state]
+        end
+        jobs[#jobs + 1] = job .. ':' .. state
+    end
+    local recent = table.concat(jobs, ' ')
+    if recent ~= (s[2] or '') then
+        call('HSET', 'schedule:' .. each, 'recent', recent)
+    end
+    if may_change then
+        call('ZADD', WATCHED, now + WATCH_MS, each)
+    else
+        call('ZREM', WATCHED, each)
+    end
+end
+
+local function name_in_record(job)
+    if call('HEXISTS', 'job:' .. job, 'state') == 1 and call('HSETNX', 'job:' .. job, 'schedule', id) == 1 then
+        local is_json, document = pcall(cjson.decode, call('HGET', 'schedule:' .. id, 'text'))
+        if is_json and type(document.name) == 'string' then
+            call('HSET', 'job:' .. job, 'schedule-name', document.name)
+        end
+    end
 end
 
 local function set_due(due)
@@ -88,6 +130,7 @@ local function delete()
     end
     call('DEL', 'schedule:' .. id)
     call('ZREM', 'schedules', id)
+    call('ZREM', WATCHED, id)
     update_needs(id)
     note_change(id)
 end
@@ -187,6 +230,8 @@ local function done(key, was, due, job, note, turn)
     elseif job ~= '' then
         call('HINCRBY', key, 'runs', 1)
         call('HSET', key, 'job', job)
+        name_in_record(job)
+        update_recent(id)
     end
     call('HSET', key, 'ran', now, 'note', note)
     if s[3] == was and due ~= was and not s[4] then
@@ -206,10 +251,14 @@ elseif verb == 'restore' then
     return 'ok'
 elseif verb == 'list' then
     for _, each in ipairs(call('ZRANGE', 'schedules', 0, -1)) do
+        update_recent(each)
         add(each)
     end
     return answer
 elseif verb == 'take' then
+    for _, each in ipairs(call('ZRANGEBYSCORE', WATCHED, '-inf', now, 'LIMIT', 0, id)) do
+        update_recent(each)
+    end
     for _, each in ipairs(call('ZRANGEBYSCORE', 'schedules', '-inf', now, 'LIMIT', 0, id)) do
         call('ZADD', 'schedules', now + HELD_MS, each)
         add(each)
@@ -252,7 +301,9 @@ elseif verb == 'forget' then
     delete()
     return answer
 end
-if verb ~= 'get' then
+if verb == 'get' then
+    update_recent(id)
+else
     call('HSET', key, 'changed', note_change(id))
 end
 add(id)
