@@ -51,16 +51,16 @@ const VERBS = {
     },
 };
 
-/** Returns the actions that the user may apply to a job in this state. */
-export const verbsOf = (state) =>
+/** Returns the actions that the user may apply to a job. */
+export const verbsOf = (job) =>
     (mayChange() &&
         {
             pending: ["cancel"],
             "in-progress": ["cancel"],
             retrying: ["cancel"],
-            failed: ["retry"],
+            failed: !job.replaced_by && ["retry"],
             completed: ["forget"],
-        }[state]) ||
+        }[job.state]) ||
     [];
 export const labelOf = (verb) => (verb === "forget" ? "Remove result" : VERBS[verb].label);
 

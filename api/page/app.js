@@ -32,7 +32,7 @@ const VIEWS = [
         view: (into, place) => (place.id ? job(into, place.id) : jobs(into, place)),
     },
     { name: "groups", label: "Groups", icon: "groups", key: "g", view: groups },
-    { name: "schedules", label: "Schedules", icon: "schedules", key: "s", view: schedules, isSecondary: true },
+    { name: "schedules", label: "Schedules", icon: "schedules", key: "s", view: schedules },
     {
         name: "workers",
         label: "Workers",
@@ -43,7 +43,16 @@ const VIEWS = [
         isAllowed: maySeeAll,
     },
     { name: "accounts", label: "Accounts", icon: "accounts", key: "a", view: accounts, isSecondary: true },
-    { name: "dead", label: "Dead messages", icon: "dead", key: "d", view: dead, isAlert: true, isAllowed: maySeeAll },
+    {
+        name: "dead",
+        label: "Dead messages",
+        icon: "dead",
+        key: "d",
+        view: dead,
+        isSecondary: true,
+        isAlert: true,
+        isAllowed: maySeeAll,
+    },
     { name: "try", label: "Try it", icon: "try", view: tryIt, isSecondary: true, isAllowed: mayChange },
 ];
 
@@ -75,7 +84,7 @@ function drawNav() {
                     "a",
                     { href: `#/${name}`, "aria-current": here === name && "page" },
                     icon(iconName),
-                    h("span", null, label.split(" ")[0], h("span", { class: "narrow-off" }, label.replace(/^\S+/, ""))),
+                    h("span", null, label),
                     count > 0 && h("span", { class: isAlert ? "count alert" : "count" }, number(count)),
                 ),
             );
@@ -184,7 +193,7 @@ function help() {
         h(
             "form",
             { method: "dialog" },
-            h("h2", { id: "keys" }, "Keys"),
+            h("h2", { id: "keys" }, "Keyboard shortcuts"),
             h(
                 "dl",
                 { class: "keys" },
@@ -229,7 +238,7 @@ const footer = (name, more) =>
             "div",
             null,
             h("button", { class: "button bare small", onclick: toggleTheme }, icon("moon"), "Theme"),
-            h("button", { class: "button bare small narrow-off", onclick: help }, h("kbd", null, "?"), "Keys"),
+            h("button", { class: "button bare small narrow-off", onclick: help }, h("kbd", null, "?"), "Shortcuts"),
         ),
         name !== undefined &&
             h(

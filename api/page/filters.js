@@ -3,21 +3,38 @@
 import { get } from "./api.js";
 import { on, pollOnActivity } from "./live.js";
 import { h, icon, setChildren } from "./dom.js";
-import { STATES, timeOfDay, now, number, shortId, sum } from "./format.js";
+import { groupName } from "./names.js";
+import { maySeeAll } from "./roles.js";
+import { STATES, timeOfDay, now, number, sum } from "./format.js";
 
-const FIELDS = { label: "Label", error: "Text of the error" };
+const FIELDS = { sender: "Sender", label: "Label", error: "Error text" };
 const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "Last 24 hours": 1440 };
 
 /* These conditions are set only by links. Each is shown as a chip that removes it. */
 const CHIPS = {
-    sender: (name) => `Sent by ${name}`,
+    cause: (text) => text,
     code: (name) => name,
     before: (time) => `Before ${timeOfDay(time)}`,
 };
 
-export const CONDITIONS = ["state", "kind", "group", "since", ...Object.keys(FIELDS), ...Object.keys(CHIPS)];
+export const CONDITIONS = ["state", "kind", "group", "since", "raised", ...Object.keys(FIELDS), ...Object.keys(CHIPS)];
 
 export const queryOf = (filter) => new URLSearchParams(Object.entries(filter).filter(([, value]) => value)).toString();
+
+const ANY_OUTCOME = { state: "", code: "", cause: "", raised: "" };
+const CAUSES_MAX = 8; /* the most frequent ones are shown */
+
+/** Returns a chip for each of the most frequent causes of /jobs/counts. make(cause, children) creates its element. */
+export const causeChips = (causes, isComplete, make) =>
+    [...Map.groupBy(causes, ({ cause }) => cause)] /* a cause is listed once for each error code */
+        .slice(0, CAUSES_MAX)
+        .map(([cause, entries]) =>
+            make(cause, [
+                h("span", { class: "count" }, number(sum(entries.map(({ count }) => count))), !isComplete && "+"),
+                " ",
+                h("span", { title: cause }, cause),
+            ]),
+        );
 
 const option = (value, label) => h("option", { value }, label);
 
@@ -38,12 +55,14 @@ export class Filters {
         this.changed = changed;
         this.chips = h("div", { class: "chips" });
         this.tabs = h("div", { class: "tabs", role: "group", "aria-label": "State" });
-        this.codes = h("div", { class: "codes", role: "group", "aria-label": "Error" });
+        this.causes = h("div", { class: "causes", role: "group", "aria-label": "Cause" });
         this.controls = [
             this.kinds(),
             this.groups(),
             this.times(),
-            ...Object.keys(FIELDS).map((name) => this.field(name)),
+            ...Object.keys(FIELDS)
+                .filter((name) => name !== "sender" || maySeeAll() || filter.sender)
+                .map((name) => this.field(name)),
             this.chips,
         ];
         this.draw();
@@ -85,12 +104,12 @@ export class Filters {
 
     /* Lists only the newest groups. Each group's own page links to its jobs. */
     groups() {
-        const el = this.select("group", `Group ${shortId(this.filter.group)}`);
+        const el = this.select("group", groupName({ id: this.filter.group }));
         pollOnActivity(async () => {
             const { groups } = await get("/groups?limit=30");
             addOptions(
                 el,
-                groups.map(({ id, name }) => [id, name || `Group ${shortId(id)}`]),
+                groups.map((group) => [group.id, groupName(group)]),
             );
             return true;
         });
@@ -131,9 +150,9 @@ export class Filters {
 
     /* ---- counts */
 
-    /* Leaves out state and code, because the response has a count for each of them. */
+    /* Leaves out the conditions for which the response has separate counts. */
     query() {
-        return queryOf({ ...this.filter, state: "", code: "", after: "" });
+        return queryOf({ ...this.filter, ...ANY_OUTCOME, after: "" });
     }
 
     async load() {
@@ -151,48 +170,54 @@ export class Filters {
         );
     }
 
-    draw() {
+    /** counts: undefined while they are unknown. */
+    drawTabs(counts) {
         const { filter } = this,
-            { states, codes = {}, complete } = this.counted === this.query() ? this.counts : {},
-            count = (n) => h("span", { class: "count" }, number(n), !complete && "+"),
-            shown = filter.state === "failed" ? codes : {};
+            count = (n) => counts && h("span", { class: "count" }, number(n), !counts.complete && "+"),
+            states = counts?.states ?? {};
         const tab = (name) =>
             this.choice(
                 name,
-                filter.state === name,
-                { state: name, code: "" },
+                filter.state === name && !filter.raised,
+                { ...ANY_OUTCOME, state: name },
                 STATES[name] ?? "All",
                 " ",
-                states && count(states[name] ?? sum(Object.values(states))),
+                count(states[name] ?? sum(Object.values(states))),
             );
-        const cause = ([name, n]) =>
-            this.choice(name, filter.code === name, { code: filter.code === name ? "" : name }, count(n), " ", name);
+        const raised =
+            (counts?.raised > 0 || filter.raised) &&
+            this.choice(
+                "raised",
+                Boolean(filter.raised),
+                { ...ANY_OUTCOME, raised: "1" },
+                "Calls raised ",
+                count(counts?.raised),
+            );
+        setChildren(this.tabs, ["", ...Object.keys(STATES)].map(tab), raised);
+    }
+
+    draw() {
+        const { filter } = this,
+            counts = this.counted === this.query() ? this.counts : undefined,
+            causes = filter.state === "failed" && !filter.code ? (counts?.causes ?? []) : [];
         const chip = (name) =>
             h(
                 "button",
                 { class: "button", onclick: () => this.set({ [name]: "" }) },
-                CHIPS[name](filter[name]),
+                h("span", null, CHIPS[name](filter[name])),
                 icon("cross", 12),
             );
-        setChildren(this.tabs, ["", ...Object.keys(STATES)].map(tab));
-        setChildren(
-            this.codes,
-            Object.entries(shown)
-                .sort((a, b) => b[1] - a[1])
-                .map(cause),
+        this.drawTabs(counts);
+        const buttons = causeChips(causes, counts?.complete, (cause, children) =>
+            this.choice(cause, filter.cause === cause, { cause: filter.cause === cause ? "" : cause }, children),
         );
+        setChildren(this.causes, buttons);
+        const hasButton = (name) => name === "cause" && buttons.some(({ dataset }) => dataset.name === filter.cause);
         setChildren(
             this.chips,
             Object.keys(CHIPS)
-                .filter((name) => filter[name] && !(name === "code" && shown[filter.code]))
+                .filter((name) => filter[name] && !hasButton(name))
                 .map(chip),
         );
-        if (states && this.revealed !== filter.state) this.reveal();
-    }
-
-    /* Scrolls to the selected tab: not all tabs fit on a phone. */
-    reveal() {
-        this.revealed = this.filter.state;
-        this.tabs.querySelector("[aria-pressed=true]")?.scrollIntoView({ block: "nearest", inline: "center" });
     }
 }

@@ -102,5 +102,5 @@ export const parameters = ({ params = {} }) =>
 /** Whether the job has a start time in the future. */
 export const isDelayed = (job) => job.state === "pending" && job.wait_seconds === undefined && seconds(job.queued) < 0;
 
-/** Ids begin with a timestamp, so their ends tell them apart. */
+/** The end of a job's id tells it from others. */
 export const shortId = (id) => (id.length > 20 ? `…${id.slice(-8)}` : id);

@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { h, notice } from "./dom.js";
 import { maySeeAll } from "./roles.js";
-import { andList, plural } from "./format.js";
+import { andList, number, plural } from "./format.js";
 
 /** Returns the number of dead messages, or 0 if RabbitMQ is down. Reading them blocks replays meanwhile, so the result
  * is cached for about a minute. */
@@ -38,18 +38,28 @@ export const healthNotices = (ready) => [
     ...(ready.warnings ?? []).map((name) => notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""]))),
 ];
 
-/** Notices about failed jobs and dead messages. failed: [[kind, failures in the last hour], ..]. */
-export function failureNotices(failed, deadMessages) {
-    const kinds = failed.filter(([, n]) => n).sort((a, b) => b[1] - a[1]);
-    const link = (href, label) => h("a", { class: "button small", href }, label);
+/** Notices about failed jobs, Python calls that raised, and dead messages. counts: of /jobs/counts without a filter, so
+ * each number is that of the list which its link opens. */
+export function failureNotices({ states, causes, raised, complete }, deadMessages) {
+    const link = (href, label) => h("a", { class: "button small", href }, label),
+        atLeast = complete ? "" : "At least ",
+        [top] = causes;
     return [
-        kinds.length > 0 &&
+        states.failed > 0 &&
             notice(
                 "fail",
                 "failed",
-                `${andList(kinds.map(([name, n]) => plural(n, `${name} job`)))} failed`,
-                "in the last hour.",
-                link(`#/jobs?state=failed${kinds.length === 1 ? `&kind=${kinds[0][0]}` : ""}`, "Look at them"),
+                `${atLeast}${plural(states.failed, "job")} failed.`,
+                top && `${top.count === states.failed ? "" : `${number(top.count)} of them: `}${top.cause}`,
+                link("#/jobs?state=failed", "Look at them"),
+            ),
+        raised > 0 &&
+            notice(
+                "fail",
+                "failed",
+                `${atLeast}${plural(raised, "Python call")} raised an exception.`,
+                "Their jobs count as completed.",
+                link("#/jobs?raised=1", "See the jobs"),
             ),
         deadMessages > 0 &&
             notice(

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* histograms.js - the wait and run times of each kind, from the histograms in GET /metrics. */
-import { call } from "./api.js";
+/* histograms.js - the wait and run times of each kind in a period. */
+import { get } from "./api.js";
 
-const LINE = /^millrace_job_(wait|run)_seconds_bucket\{kind="([^"]+)",le="([^"]+)"\} (\S+)$/gm;
-
-/** Returns {hash: {wait: [[upper bound, cumulative count], ..], run: [..]}, ..}. */
-export async function fetchHistograms() {
-    const text = await (await call("GET", "/metrics")).text(),
-        found = {};
-    for (const [, what, kind, bound, count] of text.matchAll(LINE))
-        (found[kind] ??= { wait: [], run: [] })[what].push([Number(bound.replace("+Inf", "Infinity")), Number(count)]);
-    return found;
+/** Returns {hash: {wait: [[upper bound, cumulative count], ..], run: [..]}, ..} for the last `hours`. */
+export async function fetchHistograms(hours) {
+    const { bounds, kinds } = await get(`/history/times?period=${hours * 3600}`, 5000);
+    const cumulative = (counts) => {
+        let total = 0;
+        return counts.map((count, i) => [bounds[i] ?? Infinity, (total += count)]);
+    };
+    return Object.fromEntries(
+        Object.entries(kinds).map(([name, { wait, run }]) => [name, { wait: cumulative(wait), run: cumulative(run) }]),
+    );
 }
 
 /** Returns the upper bound of the bucket that holds this quantile, or undefined without jobs. */

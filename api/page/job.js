@@ -3,24 +3,25 @@
 import { runAction, curl, verbsOf, labelOf } from "./actions.js";
 import { call, get } from "./api.js";
 import { pollOnActivity } from "./live.js";
-import { output } from "./output.js";
-import { code, empty, h, head, kind, panel, record, setChildren, state, setText } from "./dom.js";
+import { commandLine, groupLink, loadGroupNames, scheduleLink, senderLink } from "./names.js";
+import { output, readable } from "./output.js";
+import { code, empty, h, head, kind, notice, panel, record, setChildren, state, setText } from "./dom.js";
 import { result } from "./result.js";
 import {
     ago,
     bytes,
-    capitalize,
     timeOfDay,
     host,
     isDelayed,
     hasEnded,
     plural,
+    number,
     parameters,
     seconds,
     shortId,
     duration,
 } from "./format.js";
-import { tiles } from "./groups.js";
+import { tiles } from "./cells.js";
 
 /** Describes the job's state in one sentence. why: the response of /why, if there is one. */
 function sentence(job, why) {
@@ -93,15 +94,26 @@ function describeWorker(worker) {
 
 const verified = (check) =>
     check &&
-    (check.rounded ? "the numbers may be rounded" : check.method && `the product passed its check (${check.method})`);
+    (check.rounded ? "the numbers may be rounded" : check.method && "the product was verified with random vectors");
+
+const idLink = (id) => id && h("a", { class: "mono", href: `#/jobs/${id}`, title: id }, shortId(id));
 
 function facts(job) {
     return record([
         ["Id", h("span", { class: "mono" }, job.id)],
         ["Kind", kind(job.kind)],
         ["Label", job.label && h("a", { href: `#/jobs?label=${encodeURIComponent(job.label)}` }, job.label)],
-        ["Sent by", job.sender && h("a", { href: `#/jobs?sender=${encodeURIComponent(job.sender)}` }, job.sender)],
-        ["Group", job.group && h("a", { href: `#/groups/${job.group}` }, shortId(job.group))],
+        ["Sent by", senderLink(job)],
+        ["Group", groupLink(job)],
+        ["Number", job.index && number(job.index)],
+        ["Schedule", scheduleLink(job)],
+        ["Replaces", idLink(job.replaces)],
+        [
+            "Program",
+            job.kind === "run" &&
+                job.params?.program &&
+                h("code", { title: job.params.program }, job.params.program.slice(0, 12)),
+        ],
         [
             "Tile of",
             job.parent && h("a", { href: `#/jobs/${job.parent}` }, `${shortId(job.parent)}, number ${job.member}`),
@@ -111,8 +123,8 @@ function facts(job) {
         ["Ran", job.run_seconds !== undefined && duration(job.run_seconds)],
         ["Deadline", job.deadline && `must start by ${timeOfDay(job.deadline)}`],
         ["Attempt", job.attempt || "none yet"],
-        ["Errors", job.errors > 0 && `${job.errors}; ${job.max_attempts} at most`],
-        ["Lost", job.losses > 0 && `${plural(job.losses, "time")}; ${job.max_losses} at most`],
+        ["Errors", job.errors > 0 && `${job.errors} of ${job.max_attempts} allowed`],
+        ["Lost", job.losses > 0 && `${plural(job.losses, "attempt")} of ${job.max_losses} allowed`],
         ["Worker", job.worker && describeWorker(job.worker)],
         ["Result", job.result && `${bytes(job.result.size)}, ${job.result.content_type}`],
         ["Checked", verified(job.verified)],
@@ -120,9 +132,61 @@ function facts(job) {
 }
 
 const shellCommand = (job) => {
+    if (job.replaced_by) return curl("", `/jobs/${job.replaced_by}`);
     if (job.state === "failed") return curl("-X POST", `/jobs/${job.id}/retry`);
     return hasEnded(job.state) ? curl("", `/jobs/${job.id}/result`) : curl("", `/jobs/${job.id}?wait=50`);
 };
+
+const valuesPanel = (title, params) =>
+    params && panel(title, null, h("div", { class: "body" }, record(parameters({ params }), "params")));
+
+/* ---- what went wrong --------------------------------------------------------------------- */
+
+/** The cause, and below it the end of the output, or else the error's detail. */
+function errorPanel({ state: name, error }) {
+    const { cause } = error;
+    return panel(
+        name === "failed" ? "Why it failed" : "Its last error",
+        h("p", null, error.code),
+        h(
+            "div",
+            { class: "body error" },
+            h("p", { class: "cause" }, cause),
+            error.output
+                ? h(
+                      "pre",
+                      { class: "text", tabindex: 0, role: "region", "aria-label": "The end of its output" },
+                      readable(error.output),
+                  )
+                : error.detail !== cause && h("p", { class: "soft" }, error.detail),
+        ),
+    );
+}
+
+const raisedPanel = ({ calls, cause }) =>
+    panel(
+        `${plural(calls, "call")} raised an exception`,
+        null,
+        h(
+            "div",
+            { class: "body error" },
+            h("p", { class: "cause" }, cause),
+            h(
+                "p",
+                { class: "soft" },
+                "The job has completed. The Python client gets each exception with its traceback.",
+            ),
+        ),
+    );
+
+const replacedNotice = ({ replaced_by: id, state: name }) =>
+    notice(
+        "",
+        "retrying",
+        "This job was replaced.",
+        name === "completed" ? "A new job repeats its calls that raised." : "A new job has taken its place.",
+        h("a", { class: "button small", href: `#/jobs/${id}` }, "Open the new job"),
+    );
 
 /* ---- attempts ---------------------------------------------------------------------------- */
 
@@ -146,14 +210,16 @@ const ATTEMPT_COLUMNS = [
     ["Memory", "right"],
 ];
 
-function attemptRow(attempt) {
+function attemptRow(attempt, isOutputShown) {
     const [iconName, words] = OUTCOMES[attempt.ended_by] ?? ["in-progress", attempt.ended_by ?? "Running"],
         status = attempt.signal ?? (attempt.exit_code === undefined ? "" : `exit code ${attempt.exit_code}`);
     const cells = [
         String(attempt.number),
         [
             state(iconName, status ? `${words}, ${status}` : words),
-            attempt.said && h("div", { class: "soft" }, "last said ", h("code", null, attempt.said)),
+            attempt.said &&
+                !isOutputShown &&
+                h("div", { class: "soft" }, "last output: ", h("code", null, attempt.said)),
         ],
         host(attempt.worker),
         duration(seconds(attempt.started, attempt.finished)),
@@ -168,14 +234,18 @@ function attemptRow(attempt) {
 }
 
 /** The table of attempts, or null if it would add nothing to the timeline. */
-function attempts({ attempts: all = [] }) {
+function attempts({ attempts: all = [], error }) {
     if (all.length < 2 && !all[0]?.error && all[0]?.cpu_seconds === undefined) return null;
     const names = ATTEMPT_COLUMNS.map(([name, className]) => h("th", { class: className }, name));
     return h(
         "table",
         { class: "attempts" },
         h("thead", null, h("tr", null, names)),
-        h("tbody", null, all.map(attemptRow)),
+        h(
+            "tbody",
+            null,
+            all.map((attempt, i) => attemptRow(attempt, i === all.length - 1 && error?.output)),
+        ),
     );
 }
 
@@ -202,9 +272,10 @@ class JobPage {
         if (!job) return;
         const why =
             ["pending", "retrying"].includes(job.state) && (await get(`/jobs/${this.id}/why`, 1500).catch(() => null));
+        await loadGroupNames([job]);
         if (!this.drawnStage) this.frame(job);
         setText(this.summary, sentence(job, why));
-        const stage = [job.state, job.finished, job.tiles?.total, job.result?.removed].join();
+        const stage = [job.state, job.finished, job.tiles?.total, job.result?.removed, job.replaced_by].join();
         if (stage === this.drawnStage && hasEnded(job.state)) return;
         setChildren(this.progress, progress(job));
         setChildren(this.timeline, timeline(job), attempts(job));
@@ -215,7 +286,7 @@ class JobPage {
     }
 
     frame(job) {
-        this.title.textContent = `${capitalize(job.kind)} job ${shortId(job.id)}`;
+        this.title.textContent = `Job ${shortId(job.id)}`;
         this.main.replaceChildren(
             h(
                 "nav",
@@ -230,6 +301,7 @@ class JobPage {
                 h("div", null, this.title, h("div", { class: "summary" }, this.badge, this.summary)),
                 this.actions,
             ),
+            job.kind === "run" && job.params ? h("div", { class: "command" }, code(commandLine(job))) : "",
             this.progress,
             h(
                 "div",
@@ -238,16 +310,16 @@ class JobPage {
                 h(
                     "aside",
                     { class: "stack" },
+                    valuesPanel("Values", job.values),
                     panel("Record", null, this.record),
-                    job.params &&
-                        panel("Parameters", null, h("div", { class: "body" }, record(parameters(job), "params"))),
+                    valuesPanel("Parameters", job.params),
                 ),
             ),
         );
     }
 
     draw(job) {
-        const verbs = verbsOf(job.state).filter((verb) => !job.parent && !(verb === "forget" && job.result?.removed));
+        const verbs = verbsOf(job).filter((verb) => !job.parent && !(verb === "forget" && job.result?.removed));
         setChildren(this.badge, state(job.state));
         setChildren(
             this.actions,
@@ -259,20 +331,11 @@ class JobPage {
                 ),
             ),
         );
-        const error =
-            job.error &&
-            panel(
-                job.state === "failed" ? "Why it failed" : "Its last error",
-                null,
-                h(
-                    "div",
-                    { class: "body" },
-                    h("p", { class: "error" }, h("code", null, job.error.code), " ", job.error.detail),
-                ),
-            );
         setChildren(
             this.left,
-            error,
+            job.replaced_by && replacedNotice(job),
+            job.error && errorPanel(job),
+            job.raised && raisedPanel(job.raised),
             job.state === "completed" && result(job),
             job.attempt > 0 && output(job),
             job.tiles && (this.tiles ??= tiles(job)),

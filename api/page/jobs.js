@@ -4,9 +4,10 @@ import { runAction, runBulkAction, verbsOf, bulkVerbsOf, labelOf, bulkLabelOf } 
 import { get } from "./api.js";
 import { CONDITIONS, Filters, queryOf } from "./filters.js";
 import { pollOnActivity } from "./live.js";
-import { h, icon, kind, setChildren, state, toast } from "./dom.js";
+import { h, icon, setChildren, state, toast } from "./dom.js";
+import { groupLink, jobLink, loadGroupNames, scheduleLink, senderLink } from "./names.js";
 import { mayChange } from "./roles.js";
-import { bytes, timeOfDay, host, isDelayed, plural, number, parameters, shortId, duration, sum } from "./format.js";
+import { bytes, timeOfDay, host, isDelayed, plural, number, shortId, duration, sum } from "./format.js";
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
@@ -23,28 +24,23 @@ const hashOf = (filter) => {
 
 /** The details of a job that depend on its state. */
 function note(job) {
-    const error = job.error && [h("b", null, job.error.code), " ", job.error.detail];
-    if (job.state === "failed") return error;
+    const cause = job.error && h("span", { class: "cause" }, job.error.cause);
+    if (job.state === "failed") return cause;
     if (isDelayed(job)) return `not before ${timeOfDay(job.queued)}`;
-    if (job.state === "retrying") return [`again at ${timeOfDay(job.next_attempt_at)}`, error && [", after ", error]];
+    if (job.state === "retrying") return [cause, ` Next attempt at ${timeOfDay(job.next_attempt_at)}.`];
     if (job.state === "in-progress")
         return `on ${host(job.worker ?? "a worker")}${job.progress ? `, ${Math.round(job.progress * 100)} % done` : ""}`;
+    if (job.raised)
+        return h(
+            "span",
+            { class: "cause" },
+            `${plural(job.raised.calls, "call")} raised${job.raised.calls > 1 ? ", such as" : ""} ${job.raised.cause}`,
+        );
     if (job.state === "completed")
         return job.result?.removed
             ? "its result was removed"
             : `${bytes(job.result?.size ?? 0)}, ${job.result?.content_type}`;
     return job.tiles && `${number(job.tiles.done)} of ${number(job.tiles.total)} tiles`;
-}
-
-/** Identifies a job by its label, or by its parameters unless an error needs the space. */
-function describe(job) {
-    if (job.error && !job.label) return null;
-    const text =
-        job.label ??
-        parameters(job)
-            .map((pair) => pair.join("="))
-            .join(" ");
-    return text ? h("span", { class: "what", title: text }, text) : null;
 }
 
 const head = () =>
@@ -56,16 +52,12 @@ const head = () =>
             null,
             h("th", null, h("span", { class: "sr-only" }, "Pick")),
             h("th", { class: "s" }, "State"),
-            h("th", null, "Kind"),
-            h("th", null, "Job"),
-            h("th", null, "Details"),
-            h("th", { class: "right" }, "Waited"),
-            h("th", { class: "right" }, "Ran"),
-            h("th", { class: "right" }, "Sent"),
+            ["Job", "Group or schedule", "Sender"].map((name) => h("th", null, name)),
+            ["Waited", "Ran", "Sent"].map((name) => h("th", { class: "right" }, name)),
         ),
     );
 
-const WIDTHS = [40, 112, 104, 104, 0, 84, 84, 112];
+const WIDTHS = [40, 112, 0, 150, 84, 76, 76, 120];
 const columns = () =>
     h(
         "colgroup",
@@ -77,9 +69,10 @@ function row(job, { isHere, isPicked, pick }) {
     const open = (e) => {
         if (!e.target.closest("input, a")) location.hash = `#/jobs/${job.id}`;
     };
+    const replaced = job.replaced_by && h("a", { class: "tag", href: `#/jobs/${job.replaced_by}` }, "Replaced");
     return h(
         "tr",
-        { "data-at": isHere, "data-picked": isPicked, class: job.error && "with-error", onclick: open },
+        { "data-at": isHere, "data-picked": isPicked, onclick: open },
         h(
             "td",
             null,
@@ -91,20 +84,22 @@ function row(job, { isHere, isPicked, pick }) {
             }),
         ),
         h("td", { class: "keep s" }, state(job.state)),
-        h("td", { class: "keep k" }, kind(job.kind)),
-        h("td", { class: "keep w mono", title: job.id }, h("a", { href: `#/jobs/${job.id}` }, shortId(job.id))),
         h(
             "td",
-            {
-                class: `clip keep full soft${job.label || job.error || job.tiles || job.state === "in-progress" ? "" : " quiet"}`,
-                title: job.error?.detail,
-            },
-            describe(job),
-            note(job),
+            { class: "keep full" },
+            jobLink(job),
+            h("p", { class: "note", title: job.error && job.error.cause }, replaced, note(job)),
         ),
+        h("td", { class: "clip keep g" }, groupLink(job) ?? scheduleLink(job)),
+        h("td", { class: "clip keep by" }, senderLink(job)),
         h("td", { class: "right" }, job.wait_seconds !== undefined && duration(job.wait_seconds)),
         h("td", { class: "right" }, job.run_seconds !== undefined && duration(job.run_seconds)),
-        h("td", { class: "right soft keep t", title: job.sender && `by ${job.sender}` }, timeOfDay(job.created)),
+        h(
+            "td",
+            { class: "right soft keep t" },
+            h("p", null, timeOfDay(job.created)),
+            h("a", { class: "mono id", href: `#/jobs/${job.id}`, title: job.id }, shortId(job.id)),
+        ),
     );
 }
 
@@ -137,7 +132,7 @@ class JobList {
             ),
             h("div", { class: "filters" }, search(), this.filters.controls),
             this.filters.tabs,
-            this.filters.codes,
+            this.filters.causes,
             h("section", { class: "panel list" }, this.batch, this.table, this.none, this.pager),
         );
         main.keys = (key) => this.key(key);
@@ -147,6 +142,7 @@ class JobList {
     async load() {
         const query = queryOf(this.filter),
             page = await get(`/jobs?${queryOf({ limit: SIZE, ...this.filter })}`);
+        await loadGroupNames(page.jobs);
         if (query !== queryOf(this.filter)) return;
         this.page = page;
         if (page.next) previousCursor.set(page.next, this.filter.after);
@@ -191,7 +187,7 @@ class JobList {
         return h(
             "div",
             { class: "empty" },
-            h("h2", null, isFiltered ? "No job fits" : "No jobs yet"),
+            h("h2", null, isFiltered ? "No job matches" : "No jobs yet"),
             h("p", null, "Ended jobs are listed for a day, unless the fleet's settings say otherwise."),
             h("a", { class: "button", href: isFiltered ? "#/jobs" : "#/try" }, isFiltered ? "All jobs" : "Send one"),
         );
@@ -227,7 +223,7 @@ class JobList {
                 "span",
                 { class: "push" },
                 verbs.map((verb) => {
-                    const ids = picked.filter((job) => verbsOf(job.state).includes(verb)).map((job) => job.id);
+                    const ids = picked.filter((job) => verbsOf(job).includes(verb)).map((job) => job.id);
                     return (
                         ids.length > 0 &&
                         h(
@@ -245,7 +241,7 @@ class JobList {
     bulkButtons() {
         const query = queryOf({ ...this.filter, after: "" });
         if (!query || !this.page.jobs.length) return [];
-        return bulkVerbsOf(this.filter.state).map((verb) =>
+        return bulkVerbsOf(this.filter.raised ? "completed" : this.filter.state).map((verb) =>
             h(
                 "button",
                 {

@@ -9,8 +9,8 @@ const EVERY_MS = 500;
 const SHOWN = 262144; /* the last characters that are kept */
 const CALLS = 8; /* requests per round: a program may print without end */
 
-/* Strips ANSI escapes, keeps the last version of an overwritten line, and makes other control characters visible. */
-const readable = (text) =>
+/** Strips ANSI escapes, keeps the last version of an overwritten line, and makes other control characters visible. */
+export const readable = (text) =>
     text
         .replace(/\x1b\[[0-?]*[ -/]*[@-~]/g, "")
         .split("\n")
@@ -19,7 +19,9 @@ const readable = (text) =>
         .replace(/[\x00-\x08\x0b-\x1f]/g, (c) => String.fromCharCode(0x2400 + c.charCodeAt(0)));
 
 class Output {
-    constructor(id) {
+    /** shown: output that the page shows elsewhere. The panel is hidden if it has nothing more. */
+    constructor(id, shown) {
+        this.shown = shown && readable(shown).trim();
         this.path = `/jobs/${id}/output`;
         this.next = 0;
         this.attempt = 1;
@@ -75,6 +77,7 @@ class Output {
         }
         this.next = next;
         this.link.hidden = !next;
+        this.el.hidden = ended && this.box.textContent.trim() === this.shown;
         if (isAtEnd) box.scrollTop = box.scrollHeight;
         if (!isLive) setText(this.note, "its worker shows none");
         else if (ended) setText(this.note, next ? "" : "it printed nothing");
@@ -106,4 +109,5 @@ class Output {
 }
 
 /** The panel; null for kinds that run no program. */
-export const output = (job) => (["command", "run"].includes(job.kind) ? new Output(job.id).el : null);
+export const output = (job) =>
+    ["command", "run"].includes(job.kind) ? new Output(job.id, job.error?.output).el : null;

@@ -9,7 +9,7 @@ import { choice, code, colour, h, icon, kind, notice, panel, setChildren, setTex
 import { drawSparkline, drawHistory, prepareHistory, rate } from "./charts.js";
 import { mayOperate, maySeeAll } from "./roles.js";
 import { fetchHistograms, quantile } from "./histograms.js";
-import { bytes, capitalize, timeOfDay, plural, number, duration, sum } from "./format.js";
+import { bytes, capitalize, timeOfDay, plural, number, duration } from "./format.js";
 
 /* ---- the headline -------------------------------------------------------------------------- */
 
@@ -36,24 +36,27 @@ function detail(stats, ready) {
 /* ---- history ------------------------------------------------------------------------------------ */
 
 const HOURS = { "15 min": 0.25, "1 h": 1, "6 h": 6, "24 h": 24 };
+const FIRST_PERIOD = "1 h";
 const isKnown = (value) => value !== null && value !== undefined;
 const formatCount = (value) => (isKnown(value) ? number(Math.round(value)) : "–");
 
 /** The chart of backlog and workers, next to the numbers for now or for the time under the cursor. */
 class HistoryChart {
-    constructor() {
-        this.hours = 1;
+    /** onPeriod: called with the name of the period that the user has chosen. */
+    constructor(onPeriod) {
+        this.hours = HOURS[FIRST_PERIOD];
         this.canvas = h("canvas", { tabindex: 0, role: "img", "aria-label": "Backlog and workers, not loaded yet" });
         this.readout = h("p", { class: "sr-only", "aria-live": "polite" });
         this.numbers = h("div", { class: "now" });
         this.redraw = autoDraw(this.canvas, () => this.draw());
         const hours = choice(
             Object.keys(HOURS),
-            "1 h",
+            FIRST_PERIOD,
             (name) => {
                 this.hours = HOURS[name];
                 this.at = undefined;
                 this.load();
+                onPeriod(name);
             },
             "Time",
         );
@@ -124,7 +127,8 @@ class HistoryChart {
 
     update() {
         if (!this.stats) return;
-        const m = this.moment();
+        const m = this.moment(),
+            link = maySeeAll() && this.at === undefined ? "a" : "span"; /* else the list would have other jobs */
         this.canvas.setAttribute(
             "aria-label",
             `${capitalize(m.when)}: ${formatCount(m.waiting)} jobs waiting, ${formatCount(m.busy)} of ${formatCount(m.slots)} slots busy, ${formatCount(m.workers)} workers. Arrow keys move through time.`,
@@ -135,7 +139,7 @@ class HistoryChart {
                 "div",
                 null,
                 h("h3", null, `Waiting ${m.when}`),
-                h("a", { class: "big", href: "#/jobs?state=pending" }, formatCount(m.waiting)),
+                h(link, { class: "big", href: "#/jobs?state=pending" }, formatCount(m.waiting)),
                 h(
                     "ul",
                     null,
@@ -146,7 +150,7 @@ class HistoryChart {
                                 "li",
                                 null,
                                 h(
-                                    "a",
+                                    link,
                                     { href: `#/jobs?state=pending&kind=${name}` },
                                     kind(name),
                                     h("b", null, formatCount(n)),
@@ -160,7 +164,7 @@ class HistoryChart {
                 null,
                 h("h3", null, `Busy slots ${m.when}`),
                 h(
-                    maySeeAll() ? "a" : "span",
+                    link,
                     { class: "big", href: "#/running" },
                     formatCount(m.busy),
                     h("small", null, ` of ${formatCount(m.slots)}`),
@@ -168,16 +172,7 @@ class HistoryChart {
                 h(
                     "ul",
                     null,
-                    h(
-                        "li",
-                        null,
-                        h(
-                            maySeeAll() ? "a" : "span",
-                            { href: "#/workers" },
-                            "Workers",
-                            h("b", null, formatCount(m.workers)),
-                        ),
-                    ),
+                    h("li", null, h(link, { href: "#/workers" }, "Workers", h("b", null, formatCount(m.workers)))),
                 ),
             ),
         );
@@ -248,11 +243,11 @@ const COLUMNS = [
     ["Waiting", "right"],
     ["Running", "right"],
     ["Oldest", "right narrow-off"],
-    ["Wait 50\u00a0%", "right"],
-    ["95 %", "right narrow-off"],
+    ["Median wait", "right"],
+    ["95th pct.", "right narrow-off"],
     ["", "drawn"],
-    ["Run 50\u00a0%", "right"],
-    ["95 %", "right narrow-off"],
+    ["Median run", "right"],
+    ["95th pct.", "right narrow-off"],
     ["", "drawn"],
     ["", "right"],
 ];
@@ -306,26 +301,25 @@ function row([name, queue], histograms) {
     );
 }
 
-/** Returns the table of kinds, and a setter for its queue numbers. */
+/** Returns the table of kinds, and setters for its queue numbers and its period. */
 function kinds() {
     const rows = h("tbody"),
         names = COLUMNS.map(([name, className]) => h("th", { class: className }, name));
     let histograms = {},
-        queues = {};
+        queues = {},
+        period = FIRST_PERIOD;
     const draw = () =>
         setChildren(
             rows,
             Object.entries(queues).map((queue) => row(queue, histograms)),
         );
-    poll(async () => {
-        histograms = await fetchHistograms();
+    const note = h("p");
+    const reload = poll(async () => {
+        const asked = period;
+        histograms = await fetchHistograms(HOURS[asked]);
+        setText(note, `Wait and run times of the last ${asked}, rounded up`);
         draw();
     }, 30000);
-    const note = h(
-        "p",
-        { class: "narrow-off" },
-        "Of all jobs so far, 50 % and 95 % waited and ran no longer than this.",
-    );
     const table = h("table", null, h("thead", null, h("tr", null, names)), rows);
     const el = h(
         "section",
@@ -335,6 +329,10 @@ function kinds() {
     );
     return {
         el,
+        setPeriod: (name) => {
+            period = name;
+            reload();
+        },
         set: (found) => {
             queues = found;
             draw();
@@ -357,18 +355,12 @@ const firstJobPanel = () =>
         ),
     );
 
-/** Notices about the last hour's failures and about dead messages. */
+/** Notices about failures and dead messages. */
 function failureBox() {
     const box = h("div", { class: "notices" });
     poll(async () => {
-        const [{ series }, count] = await Promise.all([get("/history?hours=1", 5000), deadCount()]);
-        setChildren(
-            box,
-            failureNotices(
-                Object.entries(series.kinds).map(([name, lists]) => [name, sum(lists.failed)]),
-                count,
-            ),
-        );
+        const [counts, dead] = await Promise.all([get("/jobs/counts"), deadCount()]);
+        setChildren(box, failureNotices(counts, dead));
     }, 30000);
     return box;
 }
@@ -378,9 +370,9 @@ export function overview(main) {
         summary = h("p"),
         notices = h("div", { class: "notices" }),
         start = h("div", { class: "notices", hidden: true }, firstJobPanel());
-    const chart = new HistoryChart(),
-        speeds = rates(chart),
-        table = kinds();
+    const table = kinds(),
+        chart = new HistoryChart(table.setPeriod),
+        speeds = rates(chart);
     main.append(
         h("div", { class: "head" }, h("div", null, title, summary)),
         notices,

@@ -7,7 +7,8 @@ import { get } from "./api.js";
 import { autoDraw, prepareCanvas, themeValue, kindColour, drawText } from "./canvas.js";
 import { noWorkerNotice } from "./health.js";
 import { on, pollOnActivity } from "./live.js";
-import { h, icon, kind, ellipsize, panel, setChildren, state, setText, showTip, hideTip } from "./dom.js";
+import { h, icon, kind, ellipsize, panel, setChildren, state, table, setText, showTip, hideTip } from "./dom.js";
+import { groupLink, jobLink, loadGroupNames, senderLink } from "./names.js";
 import { hasEnded, plural, withNames, now, number, seconds, shortId, duration, sum } from "./format.js";
 import { noWorker } from "./workers.js";
 
@@ -237,6 +238,88 @@ function drawAxis(canvas) {
     drawText(c, "now", width, height - 9, "text", "right");
 }
 
+/* ---- who uses the fleet ---------------------------------------------------------------------------- */
+
+/** A link to the running jobs of each sender, the one with the most first. */
+const senders = (workers) =>
+    [
+        ...Map.groupBy(
+            workers.flatMap((worker) => worker.jobs ?? []),
+            (job) => job.sender,
+        ),
+    ]
+        .filter(([name]) => name)
+        .sort((a, b) => b[1].length - a[1].length)
+        .map(([name, jobs]) =>
+            h(
+                "a",
+                { href: `#/jobs?state=in-progress&sender=${encodeURIComponent(name)}` },
+                h("b", null, name),
+                ` ${plural(jobs.length, "job")}`,
+            ),
+        );
+
+const LONGEST_COLUMNS = [
+    ["Job", 0],
+    ["Group", 150],
+    ["Sender", 90],
+    ["Worker", 160],
+    ["Id", 90],
+    ["For", 110, true],
+];
+
+/** The table of the jobs that have run longest. The event lacks their command lines, so each record is read once. */
+class Longest {
+    constructor() {
+        this.jobs = [];
+        this.records = new Map();
+        this.rows = h("tbody");
+        this.el = panel(
+            "Running longest",
+            null,
+            h("div", { class: "list inert-rows" }, table(LONGEST_COLUMNS, this.rows)),
+        );
+        pollOnActivity(() => this.load());
+    }
+
+    set(workers) {
+        this.jobs = workers
+            .flatMap((w) => (w.jobs ?? []).map((job) => ({ ...job, host: w.name })))
+            .sort((a, b) => a.since.localeCompare(b.since))
+            .slice(0, 8);
+        this.draw();
+    }
+
+    async load() {
+        const records = new Map();
+        for (const { id } of this.jobs.filter((job) => seconds(job.since) >= 1))
+            records.set(id, this.records.get(id) ?? (await get(`/jobs?job=${id}`)).jobs[0] ?? {});
+        await loadGroupNames([...records.values()]);
+        this.records = records;
+        this.draw();
+    }
+
+    draw() {
+        const row = (job) =>
+            h(
+                "tr",
+                null,
+                h("td", { class: "keep w" }, jobLink(job)),
+                h("td", { class: "clip keep s" }, groupLink(job)),
+                h("td", { class: "clip keep k" }, senderLink(job)),
+                h("td", { class: "clip soft" }, job.host),
+                h("td", { class: "mono id", title: job.id }, shortId(job.id)),
+                h("td", { class: "right keep t" }, duration(seconds(job.since))),
+            );
+        setChildren(
+            this.rows,
+            this.jobs.length
+                ? this.jobs.map((job) => row({ ...this.records.get(job.id), ...job }))
+                : h("tr", null, h("td", { colspan: LONGEST_COLUMNS.length, class: "keep soft" }, "Nothing runs.")),
+        );
+    }
+}
+
 /* ---- the view -------------------------------------------------------------------------------------- */
 
 class Running {
@@ -250,7 +333,8 @@ class Running {
         this.axis = h("canvas", { "aria-hidden": "true" });
         this.note = h("span");
         this.lanes = h("div");
-        this.longest = h("tbody");
+        this.longest = new Longest();
+        this.senders = h("div", { class: "senders" });
         this.box = h("div");
         this.notices = h("div", { class: "notices" });
         this.full = [
@@ -261,31 +345,7 @@ class Running {
                 h("div", { class: "axis" }, this.note, h("div", { class: "lane" }, this.axis)),
                 this.lanes,
             ),
-            panel(
-                "Running longest",
-                null,
-                h(
-                    "div",
-                    { class: "body" },
-                    h(
-                        "table",
-                        null,
-                        h(
-                            "thead",
-                            null,
-                            h(
-                                "tr",
-                                null,
-                                h("th", null, "Job"),
-                                h("th", null, "Kind"),
-                                h("th", { class: "narrow-off" }, "Worker"),
-                                h("th", { class: "right" }, "For"),
-                            ),
-                        ),
-                        this.longest,
-                    ),
-                ),
-            ),
+            this.longest.el,
         ];
         main.append(
             h(
@@ -295,6 +355,7 @@ class Running {
                 h("div", { class: "actions" }, h("a", { class: "button", href: "#/workers" }, "Workers")),
             ),
             this.notices,
+            this.senders,
             this.box,
         );
         autoDraw(this.axis, () => this.draw());
@@ -322,6 +383,7 @@ class Running {
             this.summary,
             this.usesBands ? BANDS_NOTE : workers.length ? "A lane for each slot, a bar for each job." : "",
         );
+        setChildren(this.senders, senders(workers));
         if (!workers.length) {
             this.box.replaceChildren(noWorker());
             return;
@@ -329,7 +391,7 @@ class Running {
         if (!this.legend.isConnected) this.box.replaceChildren(...this.full);
         this.setRows(workers);
         this.setLegend(workers);
-        this.setLongest(workers);
+        this.longest.set(workers);
         setText(this.note, plural(workers.length, "worker"));
         this.draw();
         this.log.resolveEnds();
@@ -374,28 +436,6 @@ class Running {
             ),
             h("span", { class: "state is-failed" }, icon("failed", 12), "failed"),
             h("span", { class: "state is-retrying" }, icon("retrying", 12), "will be retried"),
-        );
-    }
-
-    setLongest(workers) {
-        const jobs = workers
-            .flatMap((w) => (w.jobs ?? []).map((job) => ({ ...job, host: w.name })))
-            .sort((a, b) => a.since.localeCompare(b.since))
-            .slice(0, 8);
-        setChildren(
-            this.longest,
-            jobs.length
-                ? jobs.map((job) =>
-                      h(
-                          "tr",
-                          null,
-                          h("td", null, h("a", { class: "mono", href: `#/jobs/${job.id}` }, shortId(job.id))),
-                          h("td", null, kind(job.kind)),
-                          h("td", { class: "narrow-off soft" }, job.host),
-                          h("td", { class: "right" }, duration(seconds(job.since))),
-                      ),
-                  )
-                : h("tr", null, h("td", { colspan: 4, class: "soft" }, "Nothing runs.")),
         );
     }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* workers.js - the list of workers, with their slots, kinds and uptime. */
+/* workers.js - the list of workers, with their slots, CPU, memory, kinds and version. */
 import { on } from "./live.js";
 import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.js";
-import { andList, plural, withNames, number, seconds, duration, sum } from "./format.js";
+import { andList, bytes, plural, withNames, number, seconds, duration, sum } from "./format.js";
 
 export const noWorker = () =>
     empty(
@@ -23,6 +23,12 @@ function slotSquares({ slots, busy, jobs }) {
     );
 }
 
+/** A bar with its numbers. Older workers report none. */
+const meter = (used, all, text) =>
+    used === undefined
+        ? h("span", { class: "soft" }, "–")
+        : [h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }), text()];
+
 const row = (worker, kindCount) =>
     h(
         "tr",
@@ -36,19 +42,37 @@ const row = (worker, kindCount) =>
         h("td", { class: "keep t" }, slotSquares(worker)),
         h(
             "td",
+            { class: "keep s meter" },
+            meter(
+                worker.cpus_used,
+                worker.cpus,
+                () => `${worker.cpus_used.toFixed(1)} of ${plural(worker.cpus, "CPU")}`,
+            ),
+        ),
+        h(
+            "td",
+            { class: "keep k meter" },
+            meter(worker.memory_used, worker.memory, () => `${bytes(worker.memory_used)} of ${bytes(worker.memory)}`),
+        ),
+        h(
+            "td",
             { class: "keep full soft" },
             worker.kinds.length === kindCount ? "every kind" : worker.kinds.join(", "),
         ),
+        h("td", { class: "keep full soft version" }, worker.version ?? "older"),
         h("td", { class: "right soft" }, String(worker.pid)),
         h("td", { class: "right soft" }, duration(seconds(worker.started))),
     );
 
 const COLUMNS = [
     ["Host", 0],
-    ["Slots", 220],
-    ["Kinds", 260],
-    ["Process", 90, true],
-    ["Uptime", 110, true],
+    ["Slots", 130],
+    ["CPU", 124],
+    ["Memory", 150],
+    ["Kinds", 160],
+    ["Version", 70],
+    ["Process", 76, true],
+    ["Uptime", 104, true],
 ];
 
 export function workers(main) {
@@ -56,7 +80,11 @@ export function workers(main) {
         summary = h("p"),
         rows = h("tbody"),
         box = h("div");
-    const listing = h("section", { class: "panel list inert-rows" }, table(COLUMNS, rows));
+    const listing = h(
+        "section",
+        { class: "panel list inert-rows", tabindex: 0, "aria-label": "Workers" },
+        table(COLUMNS, rows),
+    );
     main.append(h("div", { class: "head" }, h("div", null, title, summary)), box);
     let kinds = [];
     on("status", ({ queues }) => {

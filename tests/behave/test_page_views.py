@@ -68,7 +68,7 @@ def test_user_signs_in_with_a_key_and_signs_out(fleet, browser, tmp_path):
     browser.sees("Signed in as ann")
     browser.click("button", "Sign out")
     browser.resize(1280, 800)
-    browser.sees("One of those in the gateway's key file.")
+    browser.sees("Your API key")
 
 
 def test_page_offers_only_what_the_role_allows(fleet, browser, tmp_path):
@@ -190,16 +190,16 @@ def test_jobs_are_counted_and_filtered_by_group_time_and_error(fleet, browser, c
                 fleet.submit("image", b"none", ops="gray", group=group), fleet.submit("spin", seconds=0, group=group)):
         fleet.wait_end(job)
     browser.open(f"{commands.url}/#/jobs?since=2200-01-01T00:00:00Z")
-    browser.sees("No job fits")
+    browser.sees("No job matches")
     browser.choose("[aria-label=time]", "Last hour")
     browser.choose("[aria-label=group]", "counted")
     browser.sees("3 jobs, the newest first")
     browser.click(".tabs button", "Failed 2")
-    browser.click(".codes button", "1 command-failed")
+    browser.click(".causes button", f"1 {MARKUP}")
     browser.sees("1 job, the newest first")
-    browser.write("no such words", "[placeholder='Text of the error']")
+    browser.write("no such words", "[placeholder='Error text']")
     browser.press("Enter")
-    browser.sees("No job fits")
+    browser.sees("No job matches")
     browser.open(f"{commands.url}/#/jobs?kind=tea")
     browser.sees("there is no kind 'tea'")
     browser.open("about:blank")
@@ -246,7 +246,7 @@ def test_job_list_filters_and_paginates(fleet, browser, home):
     browser.click("a", "Newer")
     browser.sees(hashes[-1][-8:])
     browser.click("button", "Failed")
-    browser.sees("No job fits")
+    browser.sees("No job matches")
     assert "state=failed" in browser.run("location.hash")
     labelled = fleet.submit("spin", seconds=0, label=MARKUP)
     browser.open(f"{home}/#/jobs")
@@ -322,7 +322,7 @@ def test_failed_attempt_shows_exit_code_and_last_output(fleet, browser, commands
     fleet.wait_end(job)
     browser.open(f"{commands.url}/#/jobs/{job}")
     browser.sees("The job failed, exit code 3")
-    browser.sees("last said " + MARKUP)
+    browser.sees(MARKUP, ".error pre")
 
 
 def test_a_job_or_a_group_is_found_by_its_id(fleet, browser, home):
@@ -332,7 +332,7 @@ def test_a_job_or_a_group_is_found_by_its_id(fleet, browser, home):
     browser.press("/")
     eventually(lambda: browser.run("document.activeElement.id") == "search", what="focus in the search field")
     browser.write(job.upper())
-    browser.sees(f"Spin job …{job[-8:]}")
+    browser.sees(f"Job …{job[-8:]}")
     browser.open(f"{home}/#/jobs")
     browser.write(group, "#search")
     browser.sees("No job has joined it yet.")
@@ -495,7 +495,7 @@ def test_group_is_shown_as_a_map_of_its_jobs(fleet, browser, home):
     browser.press("ArrowRight")
     browser.sees("Number 1: completed")
     browser.press("Enter")
-    browser.sees(f"Spin job …{jobs[0][-8:]}")
+    browser.sees(f"Job …{jobs[0][-8:]}")
 
 
 def test_dead_messages_are_read_and_replayed(fleet, browser, home):
@@ -530,7 +530,7 @@ def test_a_schedule_is_run_paused_and_deleted(fleet, browser, home):
     browser.click("button", "Run now")
     browser.click("dialog button", "Run now")
     job = eventually(lambda: fleet.call("GET", f"/schedules/{schedule}").json().get("last_job"))
-    browser.sees(job[-8:])
+    eventually(lambda: browser.has(".recent a", f"Completed: job {job}"))
     browser.click("button", "Pause")
     browser.click("dialog button", "Pause")
     browser.sees("paused", "tbody")
