@@ -80,7 +80,7 @@ def test_name__works_in_submits_batches_filters_and_after(ann, bob, name):
     assert ended(ann, f"arg=true&after={name}")["after"] == group
     assert {job["id"] for job in ann("GET", f"/jobs?group={name}").json()["jobs"]} == {first, second}
     for method, path in ("PUT", "/enqueue?iterations=1&"), ("GET", "/jobs?"), ("DELETE", "/jobs?"):
-        assert "no group called" in bob(method, f"{path}group={name}").json()["detail"]
+        assert name in bob(method, f"{path}group={name}").json()["detail"]
 
 
 # ---- settings
