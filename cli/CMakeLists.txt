@@ -1,5 +1,5 @@
 # The command-line client. map/core needs no gateway, so it is a library that the unit tests link too.
-set(core target plan nameset names choice walk journal state batch record halt joblog html timeline)
+set(core target plan nameset names choice walk journal state batch record causes halt joblog html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
 add_library(map_core STATIC progress.c query.c replace.c ${core})
 target_link_libraries(map_core PUBLIC ground PkgConfig::jansson)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/client/groups.h"
 #include "cli/client/http.h"
 #include "cli/map/core/batch.h"
 #include "cli/map/core/choice.h"
@@ -20,14 +21,17 @@
 #include "cli/map/core/joblog.h"
 #include "cli/map/core/names.h"
 #include "cli/map/run/options.h"
+#include "cli/map/run/program.h"
 #include "cli/map/run/report.h"
 #include "cli/map/run/run.h"
 #include "cli/map/run/show.h"
 #include "cli/map/run/summary.h"
 #include "cli/map/core/walk.h"
-#include "cli/program/send.h"
 #include "common/clock.h"
+#include "common/sys/quote.h"
 #include "common/text.h"
+
+#define ANEW "To do all files again, choose another output folder or remove %.300s/" STATE_FOLDER
 
 struct map {
     struct cli          *cli;
@@ -36,22 +40,74 @@ struct map {
     struct plan          plan;
     struct walk_left_out left_out;
     char                *dataset; /* owned: its absolute path */
+    char                *sources; /* owned: of the program on the command line (struct state), or NULL */
     FILE                *joblog;
     size_t               known;     /* files in the plan of the earlier run */
     bool                 is_new;    /* there is no run to go on with */
     bool                 has_begun; /* the gateway took a job */
+    bool                 has_new_program; /* another than the earlier run had */
+    size_t               redone;          /* failed files that are to be done again */
     struct fault         why;
 };
 
 /* ---- what there is to do ---------------------------------------------------------------- */
 
-/* A state that is there must be wanted, and agree with what was said now. */
+static bool differs_only_in_files(const char *a, const char *b)
+{
+    char *rest[2] = {target_with_program(a, NULL), target_with_program(b, NULL)};
+    bool  is_so = !strcmp(rest[0], rest[1]);
+
+    free(rest[0]);
+    free(rest[1]);
+    return is_so;
+}
+
+/* Another command or parameter may be meant for all files, so only --resume-failed accepts it. */
+static enum err check_target(struct map *m)
+{
+    const struct map_options *o = &m->options;
+    const char               *old = m->state.target;
+    bool                      are_programs = target_is_of_kind(old, "run") && target_is_of_kind(o->target, "run");
+    struct buf                words = {0};
+
+    m->has_new_program = strcmp(old, o->target) != 0;
+    if (!m->has_new_program || (are_programs && (o->redoes_failed || differs_only_in_files(old, o->target))))
+        return ERR_OK;
+    target_put_words(old, &words);
+    fault_set(&m->why, ERR_PARAM,
+              "the run in the output folder has other options:%.*s. Leave yours out to continue it%s. " ANEW,
+              words.len < 500 ? (int)words.len : 500, words.data,
+              are_programs ? ", or give --resume-failed to use them for the files that have not completed" : "",
+              o->output);
+    buf_free(&words);
+    return ERR_PARAM;
+}
+
+/* A state that is there must be wanted, and be of this dataset. */
 static enum err check_state(struct map *m)
+{
+    const struct map_options *o = &m->options;
+
+    m->is_new = !m->state.dataset;
+    if (m->is_new)
+        return ERR_OK;
+    if (!o->resumes)
+        return fault_set(&m->why, ERR_PARAM,
+                         "the output folder has an earlier run. Add --resume to continue it, or --resume-failed to run "
+                         "its failed files again too; both use a changed program. " ANEW,
+                         o->output);
+    if (strcmp(m->state.dataset, m->dataset) != 0)
+        return fault_set(&m->why, ERR_PARAM,
+                         "the run in the output folder has another dataset, %.400s. Give that to continue it. " ANEW,
+                         m->state.dataset, o->output);
+    return ERR_OK;
+}
+
+static enum err set_target(struct map *m)
 {
     const struct map_options *o = &m->options;
     struct state             *st = &m->state;
 
-    m->is_new = !st->dataset;
     if (m->is_new && !o->target)
         return fault_set(&m->why, ERR_PARAM,
                          "what is to be done with the files? --kind, --ops, --command or a program behind -- says it");
@@ -59,18 +115,13 @@ static enum err check_state(struct map *m)
         st->dataset = xstrdup(m->dataset);
         st->target = xstrdup(o->target);
         st->choice = xstrdup(o->choice ? o->choice : "");
+        st->sources = xstrdup(m->sources ? m->sources : "");
         return ERR_OK;
     }
-    if (!o->resumes)
-        return fault_set(&m->why, ERR_PARAM,
-                         "the output folder has the state of an earlier run: --resume goes on with it; to begin anew, "
-                         "remove its folder " STATE_FOLDER);
-    if (strcmp(st->dataset, m->dataset) != 0)
-        return fault_set(&m->why, ERR_PARAM, "the run in the output folder is over another dataset: %.150s",
-                         st->dataset);
-    if (o->target && strcmp(st->target, o->target) != 0)
-        return fault_set(&m->why, ERR_PARAM, "the run in the output folder is another one: '%.90s', not '%.90s'",
-                         st->target, o->target);
+    if (o->target && check_target(m))
+        return ERR_PARAM;
+    if (m->has_new_program || (m->sources && strcmp(m->sources, st->sources) != 0))
+        state_note_target(st, o->target, m->sources ? m->sources : st->sources);
     return ERR_OK;
 }
 
@@ -125,9 +176,11 @@ static void take_up(struct map *m)
     for (size_t i = m->known; i < m->plan.count; i++)
         state_note_file(&m->state, &m->plan, i);
     batch_recover(&m->state, &m->plan, m->options.is_dry);
-    for (size_t i = 0; m->options.redoes_failed && i < m->known; i++)
-        if (m->plan.files[i].state == PLAN_FAILED)
+    for (size_t i = 0; (m->options.redoes_failed || m->has_new_program) && i < m->known; i++)
+        if (m->plan.files[i].state == PLAN_FAILED && !m->plan.files[i].is_gone) {
             state_note_again(&m->state, &m->plan, i);
+            m->redone++;
+        }
 }
 
 /* Before the state: what cannot be written to is found while nothing has happened yet. */
@@ -154,7 +207,7 @@ static enum err begin_session(struct map *m)
     return e ? e : state_save(&m->state, true, &m->why);
 }
 
-static enum err prepare(struct map *m)
+static enum err open_state(struct map *m)
 {
     const struct map_options *o = &m->options;
     char                     *output = NULL;
@@ -162,8 +215,14 @@ static enum err prepare(struct map *m)
 
     if (!e)
         e = state_open(output, o->is_dry, &m->state, &m->plan, &m->why);
-    if (!e)
-        e = check_state(m);
+    return e ? e : check_state(m);
+}
+
+static enum err prepare(struct map *m)
+{
+    const struct map_options *o = &m->options;
+    enum err                  e = set_target(m);
+
     if (!e)
         heed_options(m);
     if (!e)
@@ -193,9 +252,34 @@ static void tell_left_out(const struct map *m)
                  n->hidden, n->links, n->others);
 }
 
+static void tell_of_program(const struct map *m)
+{
+    struct plan_counts n = plan_count(&m->plan);
+
+    if (m->has_new_program && n.to_do)
+        complain("the program has changed: the new one runs for the files that have not completed (%zu), and finished "
+                 "outputs stay (%zu)",
+                 n.to_do, n.done);
+    else if (m->has_new_program)
+        complain("the program has changed, but all files are done. " ANEW, m->options.output);
+    else if (m->redone && m->options.target && target_has_program(m->options.target))
+        complain("the files of --with have not changed since the last run");
+}
+
+/* The command line that would start this run. Owned. */
+static char *describe(const struct map *m)
+{
+    struct buf text = {0};
+
+    quote_words(&text, (const char *const[]){"millrace", "map", m->options.dataset, m->options.output}, 4);
+    target_put_words(m->state.target, &text);
+    return buf_detach(&text);
+}
+
 static enum run_end go(struct map *m, double *wall_s)
 {
     struct plan_counts n = plan_count(&m->plan);
+    char              *description = describe(m);
     struct progress    progress;
     struct run_config  config = {.http = m->cli->http,
                                  .plan = &m->plan,
@@ -204,13 +288,18 @@ static enum run_end go(struct map *m, double *wall_s)
                                  .joblog = m->joblog,
                                  .jobs = m->options.jobs,
                                  .halt = m->options.halt,
-                                 .patience_ms = m->options.patience_ms};
+                                 .patience_ms = m->options.patience_ms,
+                                 .name = m->options.name,
+                                 .retain_s = m->options.retain_s,
+                                 .description = description,
+                                 .has_new_program = m->has_new_program};
     int64_t            began = mono_us();
     enum run_end       end;
 
     progress_init(&progress, isatty(STDERR_FILENO), n.all, n.done, n.failed, mono_ms());
     end = map_run(&config, &m->has_begun, &m->why);
     *wall_s = (double)(mono_us() - began) / 1e6;
+    free(description);
     return end;
 }
 
@@ -280,7 +369,7 @@ static void put_word(struct buf *out, const char *word)
     buf_text(out, "'");
 }
 
-static void tell_how_to_go_on(const struct map *m)
+static void tell_how_to_go_on(const struct map *m, const char *purpose, const char *option)
 {
     const char *url = line_text(&m->cli->line, OPTION_URL, NULL);
     struct buf  words = {0};
@@ -291,8 +380,20 @@ static void tell_how_to_go_on(const struct map *m)
     }
     put_word(&words, m->options.dataset);
     put_word(&words, m->options.output);
-    complain("to go on: millrace map --resume%.*s", (int)words.len, words.data);
+    complain("%s: millrace map %s%.*s", purpose, option, (int)words.len, words.data);
     buf_free(&words);
+}
+
+static void tell_of_failures(const struct map *m)
+{
+    const struct state_group *group = &m->state.group;
+    struct buf                name = {0};
+
+    put_word(&name, group->size ? group->name : group->id);
+    if (*group->id)
+        complain("to list the failed jobs: millrace ls --state failed --group%.*s", (int)name.len, name.data);
+    tell_how_to_go_on(m, "to run the failed files again", "--resume-failed");
+    buf_free(&name);
 }
 
 static enum outcome outcome_of(struct map *m, enum run_end end)
@@ -311,7 +412,9 @@ static enum outcome outcome_of(struct map *m, enum run_end end)
     if (end != RUN_ALL)
         complain("%s", end == RUN_CANCELLED ? "cancelled" : m->why.detail);
     if (n.to_do)
-        tell_how_to_go_on(m);
+        tell_how_to_go_on(m, "to go on", "--resume");
+    else if (n.failed)
+        tell_of_failures(m);
     return end == RUN_ALL && n.failed ? EXIT_JOB : outcomes[end];
 }
 
@@ -320,7 +423,6 @@ static enum outcome run_it(struct map *m)
     double       wall_s;
     enum run_end end;
 
-    tell_left_out(m);
     end = go(m, &wall_s);
     if (m->is_new && !m->has_begun && (end == RUN_REFUSED || end == RUN_AWAY)) {
         state_forget(&m->state); /* a mistyped option or url: the next attempt is no other run */
@@ -340,54 +442,48 @@ static void close_joblog(const struct map *m)
         complain("%s: lines are missing, it could not be written at a time", m->options.joblog);
 }
 
-/* A program behind "--" becomes the target. Neither the dataset nor the outputs belong to it, though they may lie in
- * its folder. */
-static enum outcome send_program(struct map *m)
+static enum outcome refuse(const struct map *m)
 {
-    struct map_options *o = &m->options;
-    const char * not [] = {o->dataset, o->output, NULL};
-    const struct sent_program program = {.with = o->with,
-                                         .skipped = not,
-                                         .environment = o->environment,
-                                         .arguments = m->cli->line.program,
-                                         .is_dry = o->is_dry};
-    struct buf                target = {0};
-    enum outcome              outcome = program_send(m->cli, &program, &target);
+    return give_up(m->why.err == ERR_PARAM ? EXIT_USAGE : EXIT_LOCAL, "%s", m->why.detail);
+}
 
-    if (outcome == EXIT_OK)
-        map_options_aim(o, &m->cli->line, &target);
-    buf_free(&target);
-    return outcome;
+static enum outcome start(struct map *m)
+{
+    enum outcome o;
+
+    if (map_options_read(&m->cli->line, &m->options, &m->why))
+        return refuse(m);
+    if (m->options.name && !group_name_is_usable(m->options.name))
+        return EXIT_USAGE;
+    if (open_state(m))
+        return refuse(m);
+    o = map_send_program(m->cli, &m->options, &m->state, &m->sources);
+    if (o)
+        return o;
+    if (prepare(m))
+        return refuse(m);
+    tell_left_out(m);
+    tell_of_program(m);
+    if (!m->options.is_dry)
+        return run_it(m);
+    map_show_plan(&m->plan, &m->options, &m->state, m->cli->is_json);
+    return EXIT_OK;
 }
 
 static enum outcome run(struct cli *cli)
 {
     struct map   m = {.cli = cli, .state = {.lock_fd = -1, .journal_fd = -1}};
-    enum outcome o = EXIT_OK;
-    enum err     e;
+    enum outcome o;
 
     plan_init(&m.plan);
-    e = map_options_read(&cli->line, &m.options, &m.why);
-    if (!e && cli->line.program)
-        o = send_program(&m);
-    if (!e && !o)
-        e = prepare(&m);
-    if (o)
-        ; /* it was said */
-    else if (e)
-        o = give_up(e == ERR_PARAM ? EXIT_USAGE : EXIT_LOCAL, "%s", m.why.detail);
-    else if (m.options.is_dry) {
-        tell_left_out(&m);
-        map_show_plan(&m.plan, &m.options, &m.state, cli->is_json);
-        o = EXIT_OK;
-    } else
-        o = run_it(&m);
+    o = start(&m);
     if (m.joblog)
         close_joblog(&m);
     state_close(&m.state);
     plan_free(&m.plan);
     map_options_free(&m.options);
     free(m.dataset);
+    free(m.sources);
     return o;
 }
 
@@ -404,6 +500,10 @@ const struct verb verb_map = {
             "OUTPUT/.millrace remembers the plan and each end, so that --resume needs no other option after\n"
             "Ctrl-C, kill -9, or a power cut: nothing that is done is done again. The first Ctrl-C begins\n"
             "nothing new and waits for what is under way, the second one cancels that.\n"
+            "\n"
+            "--resume and --resume-failed pack the paths of --with again. If the program has changed, it runs for all\n"
+            "files that have not completed, and finished outputs stay. The jobs are a group, which `millrace status`,\n"
+            "`ls --group` and `cancel` find by --name.\n"
             "\n"
             "OUTPUT/report.html tells what happened. The exit status is 0 only if every file succeeded.\n",
     .options = map_option_rows,

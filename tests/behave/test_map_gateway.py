@@ -63,7 +63,7 @@ class Gateway:
         if "/ends" in path:
             after = int(re.search(r"after=(\d+)", path).group(1))
             return 200, {"ends": self.jobs[after:], "next": len(self.jobs)}
-        return 201 if path == "/groups" else 200, GROUP
+        return 201 if path.startswith("/groups?") else 200, GROUP
 
     def close(self):
         self._server.shutdown()
@@ -126,7 +126,7 @@ def test_a_group_whose_answer_was_lost_is_made_again(gateway_that, folders):
     asked = []
 
     def refuse(method, path):
-        if path == "/groups":
+        if path.startswith("/groups?"):
             asked.append(path)
             if len(asked) == 1:
                 raise ConnectionError("gone before its answer")

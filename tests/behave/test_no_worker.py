@@ -68,6 +68,6 @@ def test_map_prints_the_reason_and_exits_in_time_after_one_sigterm(standing_flee
     assert f"to go on: millrace map --resume {tmp_path}/in {tmp_path}/out" in stderr
     worker = standing_fleet.start_worker(MILLRACE_KINDS="image", MILLRACE_SLOTS=1)
     assert "3 of 3 files done" in client.out("map", "--resume", tmp_path / "in", tmp_path / "out")
-    group, = re.findall("^group\t(.*)$", (tmp_path / "out" / ".millrace" / "journal").read_text(), re.MULTILINE)
+    group, = re.findall(r"^group\t(\S+)", (tmp_path / "out" / ".millrace" / "journal").read_text(), re.MULTILINE)
     assert len(client.out("ls", "--json", "--group", group).splitlines()) == 3  # the first run's jobs, no new ones
     worker.stop()

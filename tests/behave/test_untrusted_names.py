@@ -50,7 +50,7 @@ def test_file_names_cannot_send_control_characters_to_a_terminal(millrace, tmp_p
     words = ["map", "--ops", "flip:h", files]  # the file is not an image, so the job fails
     assert "a????" in millrace(*words, tmp_path / f"plan{CONTROL_CHARS}", "--dry-run")
     assert json.loads(millrace(*words, tmp_path / "plan", "--dry-run", "--json"))["name"] == name
-    assert "failed: a????" in millrace(*words, tmp_path / f"text{CONTROL_CHARS}", status=1)
+    assert "(a????" in millrace(*words, tmp_path / f"text{CONTROL_CHARS}", status=1)
     assert json.loads(millrace(*words, tmp_path / "json", "--json", status=1))["failures"][0]["name"] == name
 
 

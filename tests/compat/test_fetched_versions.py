@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 import versions
-from harness import BUILD
+from harness import BUILD, eventually
 
 pytestmark = pytest.mark.part("packages")
 RAW = {"Accept": "application/octet-stream"}
@@ -39,6 +39,24 @@ def test_map_works_with_an_older_gateway(fleet, tmp_path, name, status):
     gateway = start_old(fleet, name)
     fleet.start_worker(MILLRACE_KINDS="hash")
     assert run_map(fleet, gateway, tmp_path) == [status] * 3
+
+
+@pytest.mark.parametrize("name", ["1", "2"])
+def test_map_continues_at_an_older_gateway_in_the_group_that_a_newer_one_made(fleet, tmp_path, name):
+    """The older one refuses the options that name each file, and `replaces`."""
+    new, old = fleet.start_gateway(), start_old(fleet, name)
+    dataset, output = tmp_path / "dataset", tmp_path / "output"
+    dataset.mkdir()
+    (dataset / "leaf.txt").write_text("leaf")
+    line = [os.path.join(BUILD, "millrace"), "map", "--resume-failed", "-k", "hash", "-p", "iterations=1",
+            dataset, output]
+    with subprocess.Popen(line, env={"MILLRACE_URL": new.url}) as first:
+        job, = eventually(lambda: fleet.call("GET", "/jobs", new).json()["jobs"])
+        fleet.call("DELETE", f"/jobs/{job['id']}", new)
+    assert first.returncode == 1 and job["label"] == "leaf.txt"
+    fleet.start_worker(MILLRACE_KINDS="hash")
+    subprocess.run(line, env={"MILLRACE_URL": old.url}, check=True, timeout=300)
+    assert (output / "leaf.json").exists()
 
 
 def test_a_version_2_gateway_serves_and_deletes_results_that_a_newer_one_marked_as_fetched(fleet):

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/map/core/causes.h"
 #include "cli/map/core/choice.h"
 #include "cli/map/core/names.h"
 #include "cli/map/core/target.h"
@@ -315,9 +316,12 @@ static void choice__of_a_run_that_goes_on_is_what_was_said_last(void **state)
 
 static void check_target(const char *target, struct try_limits limits, const char *name, const char *expected)
 {
-    struct buf out = {0};
+    struct buf request = {0}, out = {0};
 
-    target_put_file(target, &limits, "g", name, &out);
+    target_put(target, &limits, &request);
+    buf_append(&request, "", 1);
+    target_put_file(request.data, "g", name, &out);
+    buf_free(&request);
     buf_append(&out, "", 1);
     assert_string_equal(out.data, expected);
     buf_free(&out);
@@ -352,6 +356,75 @@ static void target__says_what_a_file_is_posted_to(void **state)
     }
 }
 
+static void check_text(struct buf *out, const char *expected)
+{
+    char *text = buf_detach(out);
+
+    assert_string_equal(text, expected);
+    free(text);
+}
+
+static void target__names_the_file_unless_the_user_has_set_that_option(void **state)
+{
+    struct buf out = {0};
+
+    (void)state;
+    target_put_identity("hash", "a/b\n\xff", 7, &out);
+    check_text(&out, "?job.values=%7B%22file%22:%22a%2Fb__%22%7D&job.label=a%2Fb__&job.index=7");
+    target_put_identity("hash?label=mine&job.values=x", "a", 0, &out);
+    check_text(&out, "");
+}
+
+static void target__changes_only_its_program(void **state)
+{
+    static const char *const cases[][3] = {{"run?program=a&arg=program%3D", "b", "run?program=b&arg=program%3D"},
+                                           {"run?arg=x&program=a&env=e", NULL, "run?arg=x&env=e"},
+                                           {"run?arg=x", "b", "run?program=b&arg=x"},
+                                           {"run?program=a", NULL, "run"}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char *changed = target_with_program(cases[i][0], cases[i][1]);
+
+        assert_string_equal(changed, cases[i][2]);
+        free(changed);
+    }
+}
+
+static void target__becomes_a_command_line_again(void **state)
+{
+    struct buf out = {0};
+
+    (void)state;
+    target_put_words("run?program=a&arg=sh&arg=a%20b%26&arg=&cores=2", &out);
+    check_text(&out, " --param 'cores=2' -- sh 'a b&' ''");
+    target_put_words("hash?iterations=1", &out);
+    check_text(&out, " --kind hash --param 'iterations=1'");
+}
+
+static void causes__are_listed_by_frequency_and_all_files_are_counted(void **state)
+{
+    struct causes causes = {0};
+    struct buf    out = {0};
+    char          cause[16];
+
+    (void)state;
+    causes_add(&causes, "rare", "r\033");
+    for (int i = 0; i < 5; i++)
+        causes_add(&causes, "frequent", (char[]){(char)('a' + i), 0});
+    causes_put(&causes, &out);
+    check_text(&out, "      5  frequent (a, b, c, ...)\n      1  rare (r?)\n");
+    for (int i = 0; i < 1000; i++) {
+        snprintf(cause, sizeof cause, "cause %d", i);
+        causes_add(&causes, cause, "f");
+    }
+    causes_put(&causes, &out);
+    buf_append(&out, "", 1);
+    assert_non_null(strstr(out.data, "      1  cause 7 (f)\n    992  with other causes\n"));
+    buf_free(&out);
+    causes_fini(&causes);
+}
+
 static void target__tells_the_type_of_the_results(void **state)
 {
     (void)state;
@@ -374,6 +447,10 @@ int main(void)
         cmocka_unit_test(names__of_two_files_never_meet),
         cmocka_unit_test(names__of_files_that_come_later_spare_those_before),
         cmocka_unit_test(target__says_what_a_file_is_posted_to),
+        cmocka_unit_test(target__names_the_file_unless_the_user_has_set_that_option),
+        cmocka_unit_test(target__changes_only_its_program),
+        cmocka_unit_test(target__becomes_a_command_line_again),
+        cmocka_unit_test(causes__are_listed_by_frequency_and_all_files_are_counted),
         cmocka_unit_test(target__tells_the_type_of_the_results),
         cmocka_unit_test(plan__a_changed_file_is_to_be_done_again),
         cmocka_unit_test(nameset__grows_and_finds),

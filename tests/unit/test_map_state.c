@@ -15,6 +15,7 @@
 #include "tests/unit/check.h"
 
 #define FILES 3
+#define JOB "019bbbbb-0000-7000-8000-000000000001"
 
 static char root[] = "/tmp/millrace-state-XXXXXX";
 
@@ -65,6 +66,7 @@ static void end_file(struct state *st, struct plan *p, size_t index, bool is_don
                          .worker = "w\t1",
                          .bytes = 77,
                          .output = "out\nname",
+                         .job = JOB,
                          .code = "timeout",
                          .detail = "too \\ long"};
 
@@ -93,7 +95,7 @@ static void write_run(void)
     state_note_choice(&st, "include *.txt\ntimes\n");
     state_note_limits(&st, &(struct try_limits){2, 30});
     state_note_session(&st, 1234);
-    state_note_group(&st, "group-1");
+    state_note_group(&st, &p, &(struct state_group){.id = "group-1", .name = "out", .size = 3});
     end_file(&st, &p, 0, true);
     end_file(&st, &p, 1, false);
     state_note_position(&st, 5);
@@ -126,6 +128,50 @@ static void spill(const char *text, size_t len)
     close(fd);
 }
 
+static void state__names_a_failed_job_only_while_its_group_is_the_current_one(void **state)
+{
+    struct state st;
+    struct plan  p;
+    char         job[RECORD_ID_BYTES];
+
+    (void)state;
+    write_run();
+    open_state(&st, &p);
+    assert_false(state_failed_job(&st, &p, 0, job));
+    assert_true(state_failed_job(&st, &p, 1, job));
+    assert_string_equal(job, JOB);
+    assert_int_equal(p.files[1].place, 2);
+    state_note_group(&st, &p, &(struct state_group){.id = "group-2", .size = state_count_places(&p)});
+    assert_int_equal(state_save(&st, false, NULL), ERR_OK);
+    for (int pass = 0; pass < 2; pass++) { /* as written, and as read */
+        assert_false(state_failed_job(&st, &p, 1, job));
+        assert_true(st.group.size == 1 && !p.files[0].place && p.files[1].place == 1 && !p.files[2].place);
+        close_state(&st, &p);
+        open_state(&st, &p);
+    }
+    close_state(&st, &p);
+}
+
+static void state__remembers_the_last_request_that_differed(void **state)
+{
+    struct state st;
+    struct plan  p;
+
+    (void)state;
+    write_run();
+    for (int session = 0; session < 3; session++) {
+        open_state(&st, &p);
+        assert_true(session ? !strcmp(st.sources, "/home\n.") : !st.requests[1]);
+        state_note_target(&st, "run?program=b", "/home\n.");
+        state_note_session(&st, 2345);
+        assert_string_equal(st.requests[0], "run?program=b&attempts=2&timeout=30");
+        assert_string_equal(st.requests[1], "hash?iterations=1&attempts=2&timeout=30");
+        assert_string_equal(st.choice, "include *.txt\ntimes\n");
+        assert_int_equal(state_save(&st, false, NULL), ERR_OK);
+        close_state(&st, &p);
+    }
+}
+
 static void state__comes_back_as_it_was(void **state)
 {
     struct state  st;
@@ -139,7 +185,7 @@ static void state__comes_back_as_it_was(void **state)
     assert_string_equal(st.dataset, "/data \t set");
     assert_string_equal(st.target, "hash?iterations=1");
     assert_string_equal(st.choice, "include *.txt\ntimes\n");
-    assert_string_equal(st.group, "group-1");
+    assert_string_equal(st.group.id, "group-1");
     assert_int_equal(st.limits.attempts, 2);
     assert_int_equal(st.limits.timeout_s, 30);
     assert_int_equal(st.position, 5);
@@ -181,7 +227,7 @@ static void check_torn(const char *text, size_t len)
     spill(text, len);
     open_state(&st, &p);
     assert_int_equal(p.count, count_lines(text, len, "file\t"));
-    assert_int_equal(*st.group != '\0', count_lines(text, len, "group\t"));
+    assert_int_equal(*st.group.id != '\0', count_lines(text, len, "group\t"));
     assert_int_equal(st.position, count_lines(text, len, "position\t") ? 5 : 0);
     assert_int_equal(plan_count(&p).done, count_lines(text, len, "done\t"));
     assert_int_equal(plan_count(&p).failed,
@@ -405,6 +451,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(state__comes_back_as_it_was, make_root, remove_root),
+        cmocka_unit_test_setup_teardown(state__names_a_failed_job_only_while_its_group_is_the_current_one, make_root,
+                                        remove_root),
+        cmocka_unit_test_setup_teardown(state__remembers_the_last_request_that_differed, make_root, remove_root),
         cmocka_unit_test_setup_teardown(state__torn_at_any_byte_is_gone_on_with, make_root, remove_root),
         cmocka_unit_test_setup_teardown(state__a_tail_of_zeros_is_cut_off, make_root, remove_root),
         cmocka_unit_test_setup_teardown(state__what_is_no_journal_is_refused, make_root, remove_root),

@@ -16,7 +16,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define JOURNAL_FIELDS 8
+#define JOURNAL_FIELDS 9
 
 struct journal_line {
     const char *fields[JOURNAL_FIELDS]; /* [0]: what the line says; those that are not there are "" */

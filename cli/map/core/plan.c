@@ -74,6 +74,7 @@ static bool update(struct plan_file *old, const struct plan_file *now)
     old->size = now->size;
     old->mtime_ns = now->mtime_ns;
     old->state = PLAN_TO_DO;
+    old->is_changed = true;
     old->again++;
     return true;
 }

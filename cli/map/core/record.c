@@ -44,6 +44,8 @@ void record_read(const json_t *doc, struct record *out)
     copy_text(doc, "worker", out->worker, sizeof out->worker);
     copy_text(error, "code", out->code, sizeof out->code);
     copy_text(error, "detail", out->detail, sizeof out->detail);
+    copy_text(error, "cause", out->cause, sizeof out->cause);
+    copy_text(doc, "replaced_by", out->replaced_by, sizeof out->replaced_by);
     out->started_ms = record_time_ms(json_string_value(json_object_get(doc, "started")));
     out->run_us = (int64_t)(json_number_value(json_object_get(doc, "run_seconds")) * 1e6);
 }

@@ -26,6 +26,8 @@ struct record {
     int64_t           run_us;
     char              worker[96];                           /* "" unless it ran */
     char              code[32], detail[FAULT_DETAIL_BYTES]; /* of a failure */
+    char              cause[512];                           /* "" from an older gateway */
+    char              replaced_by[RECORD_ID_BYTES];
 };
 
 /* doc: as GET /jobs/ID gives it, or an answer of 202. */

@@ -3,15 +3,18 @@
  *
  *   millrace-map 1                                      the first line
  *   dataset   PATH
- *   target    KIND?QUERY CHOICE                         the last line counts; no CHOICE: all files
+ *   target    KIND?QUERY CHOICE SOURCES                 the last line counts; no CHOICE: all files
  *   file      INDEX SIZE MTIME_NS NAME BASE             to be done; once more: it changed
  *   limits    ATTEMPTS TIMEOUT_S                        of the jobs from here on; the last line counts
  *   session   WALL_MS                                   a client began to work
- *   group     ID                                        jobs from here on are of this group
+ *   group     ID SIZE NAME RETAIN                       jobs from here on are of this group
  *   again     INDEX                                     failed or lost: to be done under another key
  *   done      INDEX STARTED_MS RUN_US WORKER BYTES OUTPUT
- *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL
+ *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL JOB CAUSE
  *   position  N                                         in the group's ends
+ *
+ * Older clients wrote no SOURCES, nothing after a group's ID, and nothing after DETAIL. They ignore such fields, but
+ * cut the journal off at an unknown word: add fields, never words.
  *
  * Losing the last lines costs work, never a result: a file that is not called
  * done is submitted under the same key, which gives the job that there is.
@@ -30,6 +33,7 @@
 #include <unistd.h>
 
 #include "cli/map/core/journal.h"
+#include "common/job/job.h"
 
 #define MAGIC "millrace-map"
 #define VERSION "1"
@@ -76,6 +80,46 @@ static enum err make_folders(const char *path, struct fault *why)
     return e;
 }
 
+/* ---- what follows from a line, whether it is read or written ------------------- */
+
+static void enter_session(struct state *st)
+{
+    struct buf text = {0};
+    char      *request;
+
+    target_put(st->target ? st->target : "", &st->limits, &text);
+    request = buf_detach(&text);
+    if (st->requests[0] && !strcmp(st->requests[0], request)) {
+        free(request);
+        return;
+    }
+    free(st->requests[STATE_REQUESTS - 1]);
+    memmove(st->requests + 1, st->requests, (STATE_REQUESTS - 1) * sizeof *st->requests);
+    st->requests[0] = request;
+}
+
+/* Files that are gone get a place too: the journal does not say which they are, and a repeated submit must be the same.
+ */
+static void enter_group(struct state *st, struct plan *p, const struct state_group *group, uint64_t at)
+{
+    uint32_t places = 0;
+
+    st->group = *group;
+    st->group.at = at;
+    st->position = 0;
+    for (size_t i = 0; i < p->count; i++)
+        p->files[i].place = p->files[i].state == PLAN_TO_DO ? ++places : 0;
+}
+
+int64_t state_count_places(const struct plan *p)
+{
+    int64_t places = 0;
+
+    for (size_t i = 0; i < p->count; i++)
+        places += p->files[i].state == PLAN_TO_DO;
+    return places;
+}
+
 /* ---- reading -------------------------------------------------------------------- */
 
 struct reader {
@@ -86,8 +130,10 @@ struct reader {
 
 static bool take_text(char **to, const char *text)
 {
+    char *copy = xstrdup(text); /* text may be *to */
+
     free(*to);
-    *to = xstrdup(text);
+    *to = copy;
     return true;
 }
 
@@ -117,6 +163,7 @@ static bool take_file(struct reader *r, const struct journal_line *line)
         file->size = (uint64_t)size;
         file->mtime_ns = mtime;
         file->state = PLAN_TO_DO;
+        file->is_changed = true;
         file->again++;
     }
     plan_set_base(r->plan, (size_t)index, line->fields[5]);
@@ -141,16 +188,21 @@ static bool take_end(struct reader *r, const struct journal_line *line, enum pla
     if (!take_index(r, line, &index) || line->count < 7)
         return false;
     r->plan->files[index].state = (uint8_t)state;
+    r->plan->files[index].is_changed = false;
     r->plan->files[index].end_at = line->at;
     return true;
 }
 
 static bool take_group(struct reader *r, const struct journal_line *line)
 {
-    if (strlen(line->fields[1]) >= GROUP_BYTES)
+    struct state_group group = {0};
+
+    if (strlen(line->fields[1]) >= GROUP_BYTES || (*line->fields[2] && !journal_number(line->fields[2], &group.size)))
         return false;
-    strcpy(r->st->group, line->fields[1]);
-    r->st->position = 0;
+    strcpy(group.id, line->fields[1]);
+    snprintf(group.name, sizeof group.name, "%s", line->fields[3]);
+    snprintf(group.retain, sizeof group.retain, "%s", line->fields[4]);
+    enter_group(r->st, r->plan, &group, line->at);
     return true;
 }
 
@@ -176,7 +228,8 @@ static bool take_limits(struct reader *r, const struct journal_line *line)
 
 static bool take_target(struct reader *r, const struct journal_line *line)
 {
-    return take_text(&r->st->target, line->fields[1]) && take_text(&r->st->choice, line->fields[2]);
+    return take_text(&r->st->target, line->fields[1]) && take_text(&r->st->choice, line->fields[2]) &&
+           take_text(&r->st->sources, line->fields[3]);
 }
 
 static bool take_line(void *ctx, const struct journal_line *line)
@@ -204,7 +257,10 @@ static bool take_line(void *ctx, const struct journal_line *line)
         return take_text(&r->st->dataset, line->fields[1]);
     if (!strcmp(word, "target"))
         return take_target(r, line);
-    return !strcmp(word, "session");
+    if (strcmp(word, "session") != 0)
+        return false;
+    enter_session(r->st);
+    return true;
 }
 
 static enum err load(struct state *st, bool is_dry, struct plan *p, struct fault *why)
@@ -297,6 +353,9 @@ void state_close(struct state *st)
     free(st->dataset);
     free(st->target);
     free(st->choice);
+    free(st->sources);
+    for (size_t i = 0; i < STATE_REQUESTS; i++)
+        free(st->requests[i]);
     buf_free(&st->gathered);
     *st = (struct state){.lock_fd = -1, .journal_fd = -1};
 }
@@ -317,7 +376,7 @@ static enum err rename_durably(const struct state *st, const char *from, const c
 
 static void put_target(struct state *st)
 {
-    journal_put(&st->gathered, "target", st->target, st->choice && *st->choice ? st->choice : NULL, NULL);
+    journal_put(&st->gathered, "target", st->target, st->choice ? st->choice : "", st->sources, NULL);
 }
 
 enum err state_begin(struct state *st, const struct plan *p, struct fault *why)
@@ -377,13 +436,27 @@ static void note_number(struct state *st, const char *word, int64_t value)
     gathered_from(st, from);
 }
 
-void state_note_session(struct state *st, int64_t wall) { note_number(st, "session", wall); }
+void state_note_session(struct state *st, int64_t wall)
+{
+    enter_session(st);
+    note_number(st, "session", wall);
+}
 
 void state_note_choice(struct state *st, const char *choice)
 {
     size_t from = st->gathered.len;
 
     take_text(&st->choice, choice);
+    put_target(st);
+    gathered_from(st, from);
+}
+
+void state_note_target(struct state *st, const char *target, const char *sources)
+{
+    size_t from = st->gathered.len;
+
+    take_text(&st->target, target);
+    take_text(&st->sources, sources);
     put_target(st);
     gathered_from(st, from);
 }
@@ -417,13 +490,13 @@ void state_note_again(struct state *st, struct plan *p, size_t index)
     note_number(st, "again", (int64_t)index);
 }
 
-void state_note_group(struct state *st, const char *group)
+void state_note_group(struct state *st, struct plan *p, const struct state_group *group)
 {
+    char   size[NUMBER_BYTES];
     size_t from = st->gathered.len;
 
-    snprintf(st->group, sizeof st->group, "%s", group);
-    st->position = 0;
-    journal_put(&st->gathered, "group", group, NULL);
+    enter_group(st, p, group, st->size);
+    journal_put(&st->gathered, "group", group->id, number(size, group->size), group->name, group->retain, NULL);
     gathered_from(st, from);
 }
 
@@ -441,11 +514,17 @@ void state_note_end(struct state *st, struct plan *p, size_t index, const struct
     size_t from = st->gathered.len;
 
     p->files[index].state = end->is_done ? PLAN_DONE : PLAN_FAILED;
+    p->files[index].is_changed = false;
     p->files[index].end_at = st->size;
-    journal_put(&st->gathered, end->is_done ? "done" : "failed", number(texts[0], (int64_t)index),
-                number(texts[1], end->started_ms), number(texts[2], end->run_us), end->worker,
-                end->is_done ? number(texts[3], (int64_t)end->bytes) : end->code,
-                end->is_done ? end->output : end->detail, NULL);
+    number(texts[0], (int64_t)index);
+    number(texts[1], end->started_ms);
+    number(texts[2], end->run_us);
+    if (end->is_done)
+        journal_put(&st->gathered, "done", texts[0], texts[1], texts[2], end->worker,
+                    number(texts[3], (int64_t)end->bytes), end->output, NULL);
+    else
+        journal_put(&st->gathered, "failed", texts[0], texts[1], texts[2], end->worker, end->code, end->detail,
+                    end->job ? end->job : "", end->cause ? end->cause : "", NULL);
     gathered_from(st, from);
 }
 
@@ -473,12 +552,28 @@ bool state_read_end(const struct state *st, const struct plan *p, size_t index, 
     } else {
         out->code = line.fields[5];
         out->detail = line.fields[6];
+        out->job = line.fields[7];
+        out->cause = line.fields[8];
     }
     if (!journal_number(line.fields[2], &out->started_ms) || !journal_number(line.fields[3], &out->run_us) ||
         (out->is_done && !journal_number(line.fields[5], &bytes)))
         return false;
     out->bytes = (uint64_t)bytes;
     return true;
+}
+
+const char *ending_cause(const struct ending *end) { return end->cause && *end->cause ? end->cause : end->detail; }
+
+bool state_failed_job(const struct state *st, const struct plan *p, size_t index, char job[RECORD_ID_BYTES])
+{
+    struct buf    memory = {0};
+    struct ending end;
+    bool          is_found = *st->group.id && p->files[index].end_at > st->group.at &&
+                    state_read_end(st, p, index, &memory, &end) && !end.is_done && job_id_is_valid(end.job);
+
+    snprintf(job, RECORD_ID_BYTES, "%s", is_found ? end.job : "");
+    buf_free(&memory);
+    return is_found;
 }
 
 bool state_is_of_session(const struct state *st, const struct plan_file *file)

@@ -15,19 +15,33 @@
 #include <stdint.h>
 
 #include "cli/map/core/plan.h"
+#include "cli/map/core/record.h"
 #include "cli/map/core/target.h"
 #include "common/err.h"
 
 #define STATE_FOLDER ".millrace"
 #define GROUP_BYTES 64
+#define GROUP_NAME_BYTES 201
+#define STATE_REQUESTS 32
+
+/* The group that takes the jobs. */
+struct state_group {
+    char     id[GROUP_BYTES];        /* "": none yet */
+    char     name[GROUP_NAME_BYTES]; /* "": an older client made it */
+    char     retain[24];             /* seconds, as the user asked; "": the gateway's default */
+    int64_t  size; /* 0: an older client or gateway made it, and its jobs get no label, index or replaces */
+    uint64_t at;   /* where the journal names it */
+};
 
 struct state {
     char             *output;  /* owned: absolute path */
     char             *dataset; /* owned: absolute path; NULL: there is no run yet */
     char             *target;  /* owned: what is computed: "image?ops=rotate%3A45" */
     char             *choice;  /* owned: with which files, choice.h; NULL as long as there is no run */
+    char *sources; /* owned: the client's folder and each path of --with, a line each; NULL or "": unknown */
     struct try_limits limits;
-    char              group[GROUP_BYTES]; /* of the jobs; "": none yet */
+    char *requests[STATE_REQUESTS]; /* owned: target and limits of the last sessions, newest first; then NULL */
+    struct state_group group;
     uint64_t          position;           /* in the group's ends: all before it are in the journal */
     int               lock_fd, journal_fd;
     uint64_t          size;       /* bytes of the journal, the gathered ones too */
@@ -43,8 +57,9 @@ struct ending {
     const char *worker;        /* "" unless it ran */
     uint64_t    bytes;         /* done: of the output */
     const char *output;        /* done: its name, relative to the output folder */
-    const char *job;           /* done in this run: whose result it is; else NULL */
+    const char *job;           /* of a failure, or a result of this run; NULL or "": none */
     const char *code, *detail; /* failed: why */
+    const char *cause;         /* failed: the same in short; NULL or "": the gateway gave none */
 };
 
 /* Opens the folder of `output` (taken), made where it is missing, and locks it; p gets the plan of an earlier run, if
@@ -63,18 +78,28 @@ void state_forget(const struct state *st);
 
 void state_note_session(struct state *st, int64_t wall);                    /* a client begins, or goes on */
 void state_note_choice(struct state *st, const char *choice);               /* from here on */
+void state_note_target(struct state *st, const char *target, const char *sources); /* from here on */
 void state_note_limits(struct state *st, const struct try_limits *limits);  /* from here on */
 void state_note_file(struct state *st, const struct plan *p, size_t index); /* new or changed: to be done */
 void state_note_again(struct state *st, struct plan *p, size_t index);      /* its last job does not count any more */
-void state_note_group(struct state *st, const char *group);                 /* a new one, with a position of 0 */
 void state_note_position(struct state *st, uint64_t position);
 void state_note_end(struct state *st, struct plan *p, size_t index, const struct ending *end);
+
+/* A new group, with a position of 0. The files that are to be done get their places in it: state_count_places many. */
+void    state_note_group(struct state *st, struct plan *p, const struct state_group *group);
+int64_t state_count_places(const struct plan *p);
 
 /* Writes what was gathered. is_durable: it survives a power cut from now on. */
 enum err state_save(struct state *st, bool is_durable, struct fault *why) MUST_CHECK;
 
 /* How a file ended that did, from the journal; out borrows from memory. */
 bool state_read_end(const struct state *st, const struct plan *p, size_t index, struct buf *memory, struct ending *out);
+
+/* The cause of a failure, or else its detail. */
+const char *ending_cause(const struct ending *end);
+
+/* Finds the job of the current group with which the file last failed. Returns false if there is none. */
+bool state_failed_job(const struct state *st, const struct plan *p, size_t index, char job[RECORD_ID_BYTES]);
 
 /* Whether the file ended in this session. */
 bool state_is_of_session(const struct state *st, const struct plan_file *file);

@@ -5,11 +5,16 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/map/core/names.h"
 #include "cli/query.h"
+#include "common/job/job_options.h"
+#include "common/sys/quote.h"
 #include "common/text.h"
+
+#define VALUE_BYTES 1000 /* of a file's name in `values`; escaped, it still fits into a request line */
 
 bool target_is_of_kind(const char *target, const char *kind)
 {
@@ -45,34 +50,131 @@ void target_put(const char *target, const struct try_limits *limits, struct buf 
     put_limit(out, "timeout", limits->timeout_s);
 }
 
+void target_put_clean(const char *text, struct buf *out)
+{
+    while (*text) {
+        size_t len = text_is_control(*text) ? 0 : text_character(text, TEXT_ENDED);
+
+        buf_append(out, len ? text : "_", len ? len : 1);
+        text += len ? len : 1;
+    }
+    buf_append(out, "", 1);
+}
+
 /* The last part of a name, and "_" for what a terminal or an option parser would take amiss. */
 static void put_input_name(struct buf *out, const char *name)
 {
-    const char *slash = strrchr(name, '/'), *last = slash ? slash + 1 : name;
+    const char *slash = strrchr(name, '/');
     struct buf  fit = {0};
 
-    if (*last == '-') {
-        buf_text(&fit, "_");
-        last++;
-    }
-    while (*last) {
-        size_t len = text_is_control(*last) ? 0 : text_character(last, TEXT_ENDED);
-
-        buf_append(&fit, len ? last : "_", len ? len : 1);
-        last += len ? len : 1;
-    }
-    buf_append(&fit, "", 1);
+    target_put_clean(slash ? slash + 1 : name, &fit);
+    if (*fit.data == '-')
+        *fit.data = '_';
     query_put(out, "name", fit.data);
     buf_free(&fit);
 }
 
-void target_put_file(const char *target, const struct try_limits *limits, const char *group, const char *name,
-                     struct buf *out)
+void target_put_file(const char *request, const char *group, const char *name, struct buf *out)
 {
-    target_put(target, limits, out);
+    buf_text(out, request);
     query_put(out, "group", group);
-    if ((target_is_of_kind(target, "command") || target_is_of_kind(target, "run")) && !find_param(target, "name"))
+    if ((target_is_of_kind(request, "command") || target_is_of_kind(request, "run")) && !find_param(request, "name"))
         put_input_name(out, name);
+}
+
+/* option: "job.NAME". The prefix keeps it apart from a parameter that a listed command declares. */
+static void put_option(const char *target, const char *option, const char *value, struct buf *out)
+{
+    if (!find_param(target, option) && !find_param(target, strchr(option, '.') + 1))
+        query_put(out, option, value);
+}
+
+/* Shortens a text to `most` bytes in place. Its end stays, because that tells files apart. */
+static const char *keep_end(char *text, size_t most)
+{
+    size_t len = strlen(text), from;
+
+    if (len <= most)
+        return text;
+    for (from = len - most + 3; !text_character(text + from, TEXT_ENDED);)
+        from++;
+    return memset(text + from - 3, '.', 3);
+}
+
+void target_put_identity(const char *target, const char *name, uint32_t place, struct buf *out)
+{
+    struct buf clean = {0}, values = {0};
+    char       index[16];
+
+    target_put_clean(name, &clean);
+    buf_text(&values, "{\"file\":");
+    buf_json(&values, keep_end(clean.data, VALUE_BYTES));
+    buf_printf(&values, "}");
+    put_option(target, "job.values", values.data, out);
+    put_option(target, "job.label", keep_end(clean.data, (size_t)job_options[JOB_OPTION_label].most), out);
+    snprintf(index, sizeof index, "%" PRIu32, place);
+    if (place)
+        put_option(target, "job.index", index, out);
+    buf_free(&clean);
+    buf_free(&values);
+}
+
+char *target_with_program(const char *target, const char *program)
+{
+    struct buf out = {0};
+
+    buf_text(&out, "run");
+    if (program)
+        query_put(&out, "program", program);
+    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&'))
+        if (strncmp(++at, "program=", strlen("program=")) != 0)
+            buf_printf(&out, "%c%.*s", out.len > strlen("run") ? '&' : '?', (int)strcspn(at, "&"), at);
+    return buf_detach(&out);
+}
+
+bool target_has_program(const char *target)
+{
+    return target_is_of_kind(target, "run") && find_param(target, "program");
+}
+
+/* Appends a space and the word of len bytes, which query_escape has written. */
+static void put_word(const char *escaped, size_t len, struct buf *out)
+{
+    char *word = xcalloc(len + 1, 1), *to = word;
+
+    for (size_t i = 0; i < len; i++) {
+        bool is_code = escaped[i] == '%' && i + 2 < len;
+
+        *to++ = is_code ? (char)strtol((char[]){escaped[i + 1], escaped[i + 2], 0}, NULL, 16) : escaped[i];
+        i += is_code ? 2 : 0;
+    }
+    buf_text(out, " ");
+    quote_words(out, (const char *const[]){word}, 1);
+    free(word);
+}
+
+void target_put_words(const char *target, struct buf *out)
+{
+    bool       is_run = target_is_of_kind(target, "run");
+    struct buf command = {0};
+
+    if (!is_run) {
+        buf_text(out, " --kind");
+        put_word(target, strcspn(target, "?"), out);
+    }
+    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&')) {
+        size_t len = strcspn(++at, "&");
+
+        if (is_run && !strncmp(at, "arg=", 4)) {
+            put_word(at + 4, len - 4, &command);
+        } else if (!is_run || strncmp(at, "program=", strlen("program=")) != 0) {
+            buf_text(out, " --param");
+            put_word(at, len, out);
+        }
+    }
+    if (command.len)
+        buf_printf(out, " --%.*s", (int)command.len, command.data);
+    buf_free(&command);
 }
 
 bool target_has_pictures(const char *target) { return target_is_of_kind(target, "image"); }

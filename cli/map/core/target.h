@@ -21,10 +21,22 @@ struct try_limits {
 /* Appends the target with its limits: "hash?iterations=7&timeout=60". */
 void target_put(const char *target, const struct try_limits *limits, struct buf *out);
 
-/* The same for one file, as a member of a group. A program goes by the extension of what it is given: a command finds
- * the file under the last part of its name, unless the target has a name for all. */
-void target_put_file(const char *target, const struct try_limits *limits, const char *group, const char *name,
-                     struct buf *out);
+/* Appends that request for one file, as a member of a group. A program goes by the extension of what it is given: a
+ * command finds the file under the last part of its name, unless the target has a name for all. */
+void target_put_file(const char *request, const char *group, const char *name, struct buf *out);
+
+/* Adds the job options that name the file: a label, `values`, and `index` unless place is 0. The target's own win. */
+void target_put_identity(const char *target, const char *name, uint32_t place, struct buf *out);
+
+/* Returns (owned) a target of the kind run with this program instead of its own; with NULL, without any. */
+char *target_with_program(const char *target, const char *program);
+bool  target_has_program(const char *target);
+
+/* Appends the options of `millrace map` that give this target, as a shell takes them. They lack --with. */
+void target_put_words(const char *target, struct buf *out);
+
+/* Appends text and a NUL, with "_" for each control character and each byte that is no UTF-8. */
+void target_put_clean(const char *text, struct buf *out);
 
 bool target_is_of_kind(const char *target, const char *kind);
 bool target_has_pictures(const char *target); /* the files are images, and the others are in the way */

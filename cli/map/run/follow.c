@@ -10,7 +10,6 @@
 
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
-#include "common/job/job.h"
 
 #define PAGE 100
 #define WAIT_S 25
@@ -114,7 +113,7 @@ void follow_group(struct run *run)
     run->is_following = true;
     run->follow_due_ms = now; /* when it began, until it ends */
     transfer_free(&run->follow);
-    transfer_init(&run->follow, "GET", "/groups/%s/ends?after=%llu&limit=%d&wait=%d", c->state->group,
+    transfer_init(&run->follow, "GET", "/groups/%s/ends?after=%llu&limit=%d&wait=%d", c->state->group.id,
                   (unsigned long long)run->position, PAGE, WAIT_S);
     run->follow.ctx = run;
     run->follow.done = on_page;
@@ -127,30 +126,11 @@ void follow_group(struct run *run)
 static void make_group(struct run *run)
 {
     const struct run_config *c = run->config;
-    struct transfer          t;
-    json_t                  *doc = NULL;
-    const char              *id;
-    char                     key[JOB_ID_BYTES];
 
-    job_id_new(key);
-    transfer_init(&t, "POST", "/groups");
-    t.idempotency = key; /* may be repeated: a group of which the answer was lost stays empty, and harms nobody */
-    if (http_do(c->http, &t) == EXIT_OK)
-        doc = json_loadb(t.answer.data, t.answer.len, 0, NULL);
-    id = json_string_value(json_object_get(doc, "id"));
-    if (id && strlen(id) < GROUP_BYTES) {
-        state_note_group(c->state, id);
-        if (state_save(c->state, true, run->why))
-            run_stop(run, RUN_LOCAL, true, "%s", run->why->detail);
-        run->is_in_doubt = run->was_refused = false;
-        run->position = 0;
-        run->follow_due_ms = 0;
-    } else if (t.outcome != EXIT_INTERRUPTED) {
-        run_stop(run, t.outcome == EXIT_AWAY ? RUN_AWAY : RUN_REFUSED, true, "%s",
-                 t.outcome ? t.reason : "the gateway's answer to POST /groups is no group");
-    }
-    json_decref(doc);
-    transfer_free(&t);
+    if (run->is_following) /* its answer would have a position in the old group */
+        http_abort(c->http, &run->follow);
+    run->is_following = false;
+    group_make(run);
     for (unsigned i = 0; i < c->jobs; i++)
         if (run->slots[i].step == SLOT_IN_FLEET) {
             run->slots[i].pause_ms = ASK_ORPHANS_MS;
@@ -168,22 +148,40 @@ static bool is_open(const struct transfer *t)
     return answer;
 }
 
+/* A closed group still takes a job that replaces one of its own. */
+static bool has_only_replacements(const struct run_config *c)
+{
+    char job[RECORD_ID_BYTES];
+    bool is_so = c->state->group.size > 0;
+
+    for (size_t i = 0; is_so && i < c->plan->count; i++)
+        if (c->plan->files[i].state == PLAN_TO_DO && !c->plan->files[i].is_gone)
+            is_so = state_failed_job(c->state, c->plan, i, job);
+    return is_so;
+}
+
 void follow_resolve(struct run *run)
 {
     const struct run_config *c = run->config;
     struct transfer          t;
+    bool                     is_first = !run->has_resolved;
 
     if (!run->is_in_doubt)
         return;
+    run->has_resolved = true;
     run->doubted_stamp = run->stamps;
     http_forgive(c->http); /* a run that is to stop needs its group to hear of what is under way */
-    if (!*c->state->group) {
+    if (!*c->state->group.id || run->needs_group) {
         make_group(run);
         return;
     }
-    transfer_init(&t, "GET", "/groups/%s", c->state->group);
+    transfer_init(&t, "GET", "/groups/%s", c->state->group.id);
     http_do(c->http, &t);
-    if (t.outcome == EXIT_OK && is_open(&t)) {
+    if (t.outcome == EXIT_OK && is_first)
+        run->is_closed = !is_open(&t) && has_only_replacements(c);
+    if (t.outcome == EXIT_OK && (run->is_closed || is_open(&t))) {
+        if (is_first)
+            group_report_kept(run);
         /* Not for the group's sake, unless a worker brought it back meanwhile; why has the reason. */
         if (run->was_refused && ++run->doubts >= DOUBTS_MAX)
             run_stop(run, RUN_REFUSED, true, NULL);
@@ -202,7 +200,7 @@ static void call(struct run *run, const char *method, const char *below)
     struct transfer t;
 
     http_set_patience(run->config->http, LAST_CALL_MS, NULL, NULL);
-    transfer_init(&t, method, "/groups/%s%s", run->config->state->group, below);
+    transfer_init(&t, method, "/groups/%s%s", run->config->state->group.id, below);
     http_do(run->config->http, &t); /* a group that stays open, or is gone, does no harm */
     transfer_free(&t);
 }

@@ -5,9 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client/groups.h"
 #include "cli/map/core/choice.h"
+#include "cli/map/core/state.h"
 #include "cli/query.h"
 #include "common/buf.h"
+#include "common/text.h"
 #include "common/textfile.h"
 
 #define JOBS_DEFAULT 64
@@ -30,7 +33,9 @@ enum {
     RESUME_FAILED,
     INCLUDE,
     EXCLUDE,
-    TIMES
+    TIMES,
+    NAME,
+    RETAIN
 };
 
 const struct option map_option_rows[] = {
@@ -43,8 +48,7 @@ const struct option map_option_rows[] = {
     [WITH] = {"with", 'w', OPTION_FILE, "PATH",
               "a file or folder that the program behind \"--\" needs; may be repeated", 0, 0, NULL},
     [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment of that program (the first one)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the jobs; may be repeated", 0, 0,
-               NULL},
+    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the jobs; may be repeated", 0, 0, NULL},
     [JOBS] = {"jobs", 'j', OPTION_COUNT, "N", "files under way at a time, at most (64)", 1, 4096, NULL},
     [RETRIES] = {"retries", 0, OPTION_COUNT, "N", "how often the fleet tries a file whose fault may pass", 1, 100,
                  NULL},
@@ -55,13 +59,18 @@ const struct option map_option_rows[] = {
     [DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "print what would be done, and do nothing", 0, 0, NULL},
     [JOBLOG] = {"joblog", 0, OPTION_FILE, "FILE", "a line for each file that ended, as GNU parallel writes it", 0, 0,
                 NULL},
-    [RESUME] = {"resume", 0, OPTION_FLAG, NULL, "go on with what is not done in OUTPUT", 0, 0, NULL},
-    [RESUME_FAILED] = {"resume-failed", 0, OPTION_FLAG, NULL, "go on, and do those again that failed", 0, 0, NULL},
+    [RESUME] = {"resume", 0, OPTION_FLAG, NULL, "continue the run in OUTPUT, with the program as it is now", 0, 0,
+                NULL},
+    [RESUME_FAILED] = {"resume-failed", 0, OPTION_FLAG, NULL, "continue it, and run the failed files again", 0, 0,
+                       NULL},
     [INCLUDE] = {"include", 0, OPTION_TEXT, "PATTERN", "only files with such a name, as *.jpg; may be repeated", 0, 0,
                  NULL},
     [EXCLUDE] = {"exclude", 0, OPTION_TEXT, "PATTERN", "no file or folder with such a name; may be repeated", 0, 0,
                  NULL},
     [TIMES] = {"times", 0, OPTION_FLAG, NULL, "outputs get the times of their files", 0, 0, NULL},
+    [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, ls and cancel find the jobs (the name of OUTPUT)", 0, 0,
+              NULL},
+    [RETAIN] = GROUP_RETAIN_ROW,
     {0},
 };
 
@@ -131,9 +140,9 @@ static enum err read_program(const struct line *line, struct map_options *out, s
     out->with = xcalloc((size_t)line->given_count + 1, sizeof *out->with);
     for (int at = 0; (path = line_next(line, WITH, &at));)
         out->with[count++] = path;
-    if (!line->program && (count || out->environment))
+    if (!line->program && (out->environment || (count && (!out->resumes || out->target))))
         return fault_set(why, ERR_PARAM, "--%s goes with a program: -- python3 fit.py {in} {out}",
-                         count ? "with" : "env");
+                         out->environment ? "env" : "with");
     if (line->program && !*line->program)
         return fault_set(why, ERR_PARAM, "behind \"--\" stands what is run, as in: -- python3 fit.py {in} {out}");
     if (line->program && out->target)
@@ -175,6 +184,8 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
     *out = (struct map_options){
         .dataset = line->operands[0],
         .output = line->operands[1],
+        .name = line_text(line, NAME, NULL),
+        .retain_s = line_count(line, RETAIN, -1),
         .joblog = line_text(line, JOBLOG, NULL),
         .limits = {line_count(line, RETRIES, 0), line_count(line, TIMEOUT, 0)},
         .jobs = (unsigned)line_count(line, JOBS, JOBS_DEFAULT),
@@ -187,6 +198,8 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
         return fault_set(why, ERR_PARAM,
                          "--halt is '%.40s'; it takes never, soon,fail=N, now,fail=N, or a percentage: soon,fail=10%%",
                          halt);
+    if (out->name && text_check("--name", out->name, GROUP_NAME_BYTES - 1, "", why))
+        return ERR_PARAM;
     if (make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
         return ERR_PARAM;
     return read_program(line, out, why);

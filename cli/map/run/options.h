@@ -14,6 +14,8 @@ struct map_options {
     const char       *environment;      /* for it; NULL: the gateway's choice */
     char             *choice;           /* owned: of the files, choice.h; NULL: nothing was said about it */
     struct try_limits limits;
+    const char       *name;     /* of the group; NULL: not given */
+    int64_t           retain_s; /* of the group; -1: not given */
     const char       *joblog; /* NULL: none */
     unsigned          jobs;   /* files under way at a time, at most */
     struct halt       halt;

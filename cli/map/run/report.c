@@ -153,9 +153,13 @@ static void put_failures(struct report *r)
         buf_text(&r->out, "<tr><td>");
         html_text(&r->out, plan_name(p, i));
         buf_text(&r->out, "</td><td class=\"bad\">");
+        html_text(&r->out, ending_cause(&end));
+        buf_text(&r->out, "</td><td class=\"small\">");
         html_text(&r->out, end.code);
-        buf_text(&r->out, "</td><td>");
-        html_text(&r->out, end.detail);
+        if (strcmp(ending_cause(&end), end.detail) != 0) {
+            buf_text(&r->out, ": ");
+            html_text(&r->out, end.detail);
+        }
         buf_text(&r->out, "</td></tr>\n");
         shown++;
     }

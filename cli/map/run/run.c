@@ -48,7 +48,7 @@ void run_ended(void *ctx, size_t index, const struct ending *end)
     if (c->joblog)
         joblog_put(c->joblog, c->plan, index, end);
     if (!end->is_done) {
-        progress_say(c->progress, "%s: %s: %s", plan_name(c->plan, index), end->code, end->detail);
+        progress_say(c->progress, "failed: %s: %s", plan_name(c->plan, index), ending_cause(end));
         if (halt_is_due(&c->halt, run->failed, run->ended))
             run_stop(run, RUN_HALTED, c->halt.when == HALT_NOW, "%zu of %zu files failed", run->failed, run->ended);
     }
@@ -228,7 +228,7 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
     leave_all(&run);
     follow_free(&run); /* before any further request: the answer to a pending poll would read the freed slots */
     blocked_free(&run);
-    if ((run.stop == RUN_ALL || (run.stop == RUN_REFUSED && !run.has_begun)) && *config->state->group)
+    if ((run.stop == RUN_ALL || (run.stop == RUN_REFUSED && !run.has_begun)) && *config->state->group.id)
         follow_close(&run);
     fetched_end(&run);
     progress_show(config->progress, mono_ms(), true);

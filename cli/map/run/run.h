@@ -6,7 +6,12 @@
  *   submit -> in the fleet -> ended -> fetch -> batch -> done
  *                   \-> lost: submit again   \-> failed
  *
- * all on one thread. Memory follows from the number of slots: files are
+ * A file may have a job from an earlier client: one that failed, or one that was
+ * in flight with another program or other limits. The slot inherits that job. If it
+ * has completed, its result is taken; otherwise a new job replaces it. So the group
+ * has one job for each file.
+ *
+ * It is all on one thread. Memory follows from the number of slots: files are
  * streamed from disk and to disk. Ends are learnt from the group's list by one
  * long poll; a job that is silent for long is asked for by itself.
  */
@@ -30,6 +35,10 @@ struct run_config {
     unsigned         jobs;
     struct halt      halt;
     int64_t          patience_ms; /* how long the gateway may be away */
+    const char      *name;        /* of a new group; NULL: as the last one, or after the output folder */
+    int64_t          retain_s;    /* of a new group; -1: as the last one, or the gateway's default */
+    const char      *description; /* of a new group */
+    bool             has_new_program; /* live jobs of earlier clients are cancelled */
 };
 
 enum run_end {

@@ -36,6 +36,11 @@ struct slot {
     int64_t         due_ms;
     int64_t         pause_ms; /* between questions */
     unsigned        tries;    /* how often something went wrong that may pass */
+    unsigned        request;  /* which of state.requests it submits; above 0 only to find an earlier client's job */
+    char            replaces[RECORD_ID_BYTES]; /* the failed job that the next submit replaces, or "" */
+    bool            is_inherited;              /* its job is an earlier client's */
+    bool            is_cancelled;              /* that job was told to stop */
+    bool            is_plain;                  /* its submit has none of the options that older gateways lack */
 };
 
 /* An end that came before the answer to its submit. */
@@ -63,11 +68,14 @@ struct run {
     struct batch             batch;
     size_t                   ended, failed; /* in this run */
     bool                     has_begun;     /* a job was accepted, or may have been */
+    bool                     is_plain;      /* a gateway has refused the options that older ones lack */
     int64_t                  swept_ms;      /* mono: when due_ms of all slots was last looked at */
 
     /* ---- map/run/follow.c */
     struct transfer follow;
-    bool            is_following, is_in_doubt, was_refused;
+    bool            is_following, is_in_doubt, was_refused, has_resolved;
+    bool            is_closed;     /* the group was closed before this session: it takes only replacements */
+    bool            needs_group;   /* a file replaces no job of that group after all */
     unsigned        doubts;        /* in a row that were not for the group's sake */
     uint64_t        doubted_stamp; /* of the last submit before the last doubt: refusals up to it are no news */
     int64_t         follow_due_ms;
@@ -111,6 +119,10 @@ bool follow_claim(struct run *run, const char *id, struct record *record, uint64
 void follow_close(struct run *run); /* nothing more will come */
 void follow_cancel(struct run *run);
 void follow_free(struct run *run);
+
+/* map/run/group.c */
+void group_make(struct run *run);        /* a new one, in the journal; clears is_in_doubt, or stops the run */
+void group_report_kept(struct run *run); /* says so if the options cannot apply to the earlier run's group */
 
 /* map/run/blocked.c */
 void blocked_reset(struct run *run); /* a file ended, or the run begins */

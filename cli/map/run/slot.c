@@ -7,7 +7,9 @@
 
 #include "cli/map/core/nameset.h"
 #include "cli/map/run/run_impl.h"
+#include "cli/query.h"
 #include "common/clock.h"
+#include "common/job/job.h"
 
 #define ASK_FIRST_MS 60000 /* a job that was not heard of for so long is asked for, in case its end was lost */
 #define ASK_MAX_MS 60000
@@ -16,6 +18,7 @@
 #define LOST_SENTENCE "the job was lost by the fleet %u times"
 
 static void submit(struct slot *slot);
+static void ask(struct slot *slot);
 static void fetch(struct slot *slot);
 
 /* ---- slots ---------------------------------------------------------------------- */
@@ -81,6 +84,19 @@ void slot_leave(struct slot *slot)
     free_slot(slot);
 }
 
+/* Goes on with the job `id`, which the slot has not submitted itself. */
+static void inherit(struct slot *slot, const char *id)
+{
+    forget_job(slot);
+    enter_job(slot, id);
+    slot->is_inherited = true;
+    slot->is_cancelled = false;
+    slot->pause_ms = ASK_FIRST_MS;
+    slot->position = slot->run->position;
+    ask(slot);
+}
+
+/* A job that failed may have been retried or replaced since, so it is asked for first, unless its file has changed. */
 void slot_begin(struct run *run, size_t index)
 {
     struct slot *slot = run->free;
@@ -91,19 +107,32 @@ void slot_begin(struct run *run, size_t index)
     slot->index = index;
     slot->tries = 0;
     slot->record = (struct record){0};
-    submit(slot);
+    slot->is_inherited = false;
+    slot->request = 0;
+    if (state_failed_job(run->config->state, run->config->plan, index, slot->replaces) &&
+        !run->config->plan->files[index].is_changed)
+        inherit(slot, slot->replaces);
+    else
+        submit(slot);
 }
 
 /* ---- how it goes wrong -------------------------------------------------------------- */
 
+static struct ending failure_of(const struct record *record, const char *code, const char *detail)
+{
+    return (struct ending){.started_ms = record->started_ms,
+                           .run_us = record->run_us,
+                           .worker = record->worker,
+                           .job = record->id,
+                           .code = code,
+                           .detail = detail,
+                           .cause = record->state == RECORD_FAILED ? record->cause : NULL};
+}
+
 static void fail(struct slot *slot, const char *code, const char *detail)
 {
     struct run   *run = slot->run;
-    struct ending end = {.started_ms = slot->record.started_ms,
-                         .run_us = slot->record.run_us,
-                         .worker = slot->record.worker,
-                         .code = code,
-                         .detail = detail};
+    struct ending end = failure_of(&slot->record, code, detail);
 
     state_note_end(run->config->state, run->config->plan, slot->index, &end);
     run_ended(run, slot->index, &end);
@@ -123,6 +152,15 @@ static void fail_refused(struct slot *slot)
         fail(slot, *t->code ? t->code : "refused", detail ? detail + 2 : t->reason);
 }
 
+static void submit_soon(struct slot *slot)
+{
+    forget_job(slot);
+    slot->is_inherited = false;
+    slot->request = 0;
+    slot->step = SLOT_TO_SUBMIT;
+    slot->due_ms = mono_ms();
+}
+
 /* Its job is no more: the file is submitted under another key. */
 static void again(struct slot *slot)
 {
@@ -134,12 +172,25 @@ static void again(struct slot *slot)
         fail(slot, "lost", detail);
         return;
     }
-    forget_job(slot);
     state_note_again(run->config->state, run->config->plan, slot->index);
     if (state_save(run->config->state, false, run->why))
         run_stop(run, RUN_LOCAL, true, "%s", run->why->detail);
-    slot->step = SLOT_TO_SUBMIT;
-    slot->due_ms = mono_ms();
+    submit_soon(slot);
+}
+
+/* The inherited job has ended without a result. The journal names it before a new job replaces it. */
+static void replace(struct slot *slot)
+{
+    const struct run_config *c = slot->run->config;
+    struct ending            end = failure_of(&slot->record, slot->record.code, slot->record.detail);
+
+    if (!strcmp(slot->replaces, slot->record.id)) { /* it does already, and the file has a new key */
+        submit_soon(slot);
+        return;
+    }
+    strcpy(slot->replaces, slot->record.id);
+    state_note_end(c->state, c->plan, slot->index, &end);
+    again(slot);
 }
 
 /* Once more after a while. */
@@ -167,8 +218,6 @@ static void judge_away(struct slot *slot, enum slot_step step)
 
 /* ---- submit -------------------------------------------------------------------------- */
 
-static void ask(struct slot *slot);
-
 static void accepted(struct slot *slot)
 {
     struct run   *run = slot->run;
@@ -182,8 +231,13 @@ static void accepted(struct slot *slot)
         run_stop(run, RUN_REFUSED, true, "what answers at %s is no gateway of millrace", http_url(run->config->http));
         return;
     }
-    enter_job(slot, record.id);
     run->doubts = 0;
+    *slot->replaces = '\0';
+    if (slot->request) {
+        inherit(slot, record.id);
+        return;
+    }
+    enter_job(slot, record.id);
     slot->step = SLOT_IN_FLEET;
     slot->pause_ms = ASK_FIRST_MS;
     slot->due_ms = mono_ms() + slot->pause_ms;
@@ -194,20 +248,46 @@ static void accepted(struct slot *slot)
         ask(slot);
 }
 
+static void refused_by_group(struct slot *slot)
+{
+    struct run *run = slot->run;
+
+    if (slot->stamp <= run->doubted_stamp) /* it went to the group before this one */
+        return;
+    if (*slot->replaces && !slot->is_plain) { /* that job has expired, or is not in this group */
+        *slot->replaces = '\0';
+    } else if (run->is_closed) {
+        run->is_in_doubt = run->needs_group = true;
+    } else {
+        run_stop(run, RUN_REFUSED, false, "the group of the jobs was closed by somebody else");
+        slot_leave(slot);
+    }
+}
+
+/* The key has a job of another request. That is an earlier client's, or the file's bytes changed while its size and
+ * time did not. Repeating the earlier requests tells which, and returns that job. */
+static void refused_key(struct slot *slot)
+{
+    if (++slot->request == STATE_REQUESTS || !slot->run->config->state->requests[slot->request])
+        again(slot);
+}
+
+/* Unless the slot is given another step here, it submits again. */
 static void refused(struct slot *slot)
 {
     struct run            *run = slot->run;
     const struct transfer *t = &slot->transfer;
 
-    if (t->status == 404) { /* the group is lost, or there is no such kind */
+    if (slot->request || !strcmp(t->code, "key-reused")) {
+        refused_key(slot);
+    } else if (t->status == 404) { /* the group is lost, or there is no such kind */
         run->is_in_doubt = true;
         run->was_refused |= slot->stamp > run->doubted_stamp;
         fault_set(run->why, ERR_NOT_FOUND, "%.250s", t->reason);
     } else if (t->status == 409) {
-        run_stop(run, RUN_REFUSED, false, "the group of the jobs was closed by somebody else");
-        slot_leave(slot);
-    } else if (!strcmp(t->code, "key-reused")) { /* the file's bytes changed, its size and time did not */
-        again(slot);
+        refused_by_group(slot);
+    } else if (!strcmp(t->code, "bad-parameter") && !slot->is_plain) { /* perhaps an older gateway of the same fleet */
+        run->is_plain = true;
     } else if (!strcmp(t->code, "bad-parameter")) {
         run_stop(run, RUN_REFUSED, true, "%s", t->reason);
     } else {
@@ -241,6 +321,21 @@ static void start(struct slot *slot, enum slot_step step, void (*done)(struct tr
     http_start(slot->run->config->http, &slot->transfer);
 }
 
+static void put_path(const struct slot *slot, struct buf *out)
+{
+    const struct state *st = slot->run->config->state;
+    const struct plan  *plan = slot->run->config->plan;
+    const char         *name = plan_name(plan, slot->index);
+    const char         *request = st->requests[slot->request];
+
+    target_put_file(request, st->group.id, name, out);
+    if (slot->is_plain)
+        return;
+    target_put_identity(request, name, plan->files[slot->index].place, out);
+    if (*slot->replaces)
+        query_put(out, "job.replaces", slot->replaces);
+}
+
 static void submit(struct slot *slot)
 {
     struct run             *run = slot->run;
@@ -252,12 +347,13 @@ static void submit(struct slot *slot)
     slot->path.len = 0;
     buf_printf(&slot->path, "%s/%s", st->dataset, name);
     buf_append(&slot->path, "", 1);
-    snprintf(slot->key, sizeof slot->key, file->again ? "%s-%zu.%" PRIu32 : "%s-%zu", st->group, slot->index,
+    snprintf(slot->key, sizeof slot->key, file->again ? "%s-%zu.%" PRIu32 : "%s-%zu", st->group.id, slot->index,
              file->again);
     slot->stamp = ++run->stamps;
     run->submitting++;
     transfer_free(&slot->transfer);
-    target_put_file(st->target, &st->limits, st->group, name, &target);
+    slot->is_plain = run->is_plain || !st->group.size;
+    put_path(slot, &target);
     transfer_init(&slot->transfer, "POST", "/jobs/%.*s", (int)target.len, target.data);
     buf_free(&target);
     slot->transfer.idempotency = slot->key;
@@ -267,6 +363,25 @@ static void submit(struct slot *slot)
 }
 
 /* ---- in the fleet ----------------------------------------------------------------------- */
+
+static void end_without_result(struct slot *slot)
+{
+    struct run *run = slot->run;
+    char        next[RECORD_ID_BYTES];
+
+    strcpy(next, slot->record.replaced_by);
+    if (job_id_is_valid(next)) {
+        inherit(slot, next);
+    } else if (slot->is_inherited) {
+        replace(slot);
+    } else if (slot->record.state == RECORD_FAILED) {
+        fail(slot, slot->record.code, slot->record.detail);
+    } else {
+        if (run->is_closed) /* no refused submit would tell that the group was cancelled */
+            run_stop(run, RUN_REFUSED, false, "a job was cancelled by somebody else");
+        fail(slot, "cancelled", "the job was cancelled");
+    }
+}
 
 void slot_end(struct slot *slot, const struct record *record, uint64_t position)
 {
@@ -287,10 +402,8 @@ void slot_end(struct slot *slot, const struct record *record, uint64_t position)
         fetch(slot);
         break;
     case RECORD_FAILED:
-        fail(slot, record->code, record->detail);
-        break;
     case RECORD_CANCELLED:
-        fail(slot, "cancelled", "the job was cancelled");
+        end_without_result(slot);
         break;
     case RECORD_GONE:
         again(slot);
@@ -299,6 +412,26 @@ void slot_end(struct slot *slot, const struct record *record, uint64_t position)
     case RECORD_NONE:
         break;
     }
+}
+
+/* Whatever the answer is, the job's end or the next question tells more. */
+static void on_cancelled(struct transfer *t)
+{
+    struct slot *slot = t->ctx;
+
+    slot->run->asking--;
+    slot->step = SLOT_IN_FLEET;
+    slot->due_ms = mono_ms();
+}
+
+static void cancel(struct slot *slot)
+{
+    slot->is_cancelled = true;
+    transfer_free(&slot->transfer);
+    transfer_init(&slot->transfer, "DELETE", "/jobs/%s", slot->record.id);
+    slot->transfer.idempotency = slot->record.id; /* makes the request retryable */
+    slot->run->asking++;
+    start(slot, SLOT_ASKING, on_cancelled);
 }
 
 static void on_asked(struct transfer *t)
@@ -314,7 +447,11 @@ static void on_asked(struct transfer *t)
         doc = json_loadb(t->answer.data, t->answer.len, 0, NULL);
         record_read(doc, &record);
         json_decref(doc);
-        slot_end(slot, &record, slot->position);
+        if (record.state == RECORD_LIVE && slot->is_inherited && !slot->is_cancelled &&
+            slot->run->config->has_new_program)
+            cancel(slot);
+        else
+            slot_end(slot, &record, slot->position);
     } else if (t->status == 404 || t->status == 410) {
         again(slot);
     } else if (t->outcome == EXIT_AWAY) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/map/core/causes.h"
 #include "cli/map/core/html.h"
 #include "common/text.h"
 
@@ -26,9 +27,9 @@ void summary_make(const struct state *st, const struct plan *p, double wall_s, s
     buf_free(&memory);
 }
 
-/* Each file that failed, by each(..). */
-static void each_failure(const struct state *st, const struct plan *p, struct buf *out,
-                         void (*each)(struct buf *out, const char *name, const struct ending *end, bool is_first))
+typedef void failure_fn(void *ctx, const char *name, const struct ending *end, bool is_first);
+
+static void each_failure(const struct state *st, const struct plan *p, failure_fn *each, void *ctx)
 {
     struct buf    memory = {0};
     struct ending end;
@@ -37,33 +38,38 @@ static void each_failure(const struct state *st, const struct plan *p, struct bu
     for (size_t i = 0; i < p->count; i++) {
         if (p->files[i].state != PLAN_FAILED || p->files[i].is_gone || !state_read_end(st, p, i, &memory, &end))
             continue;
-        each(out, plan_name(p, i), &end, is_first);
+        each(ctx, plan_name(p, i), &end, is_first);
         is_first = false;
-        text_write_json(stdout, out->data, out->len); /* the text for people has nothing left to escape */
-        out->len = 0;
     }
     buf_free(&memory);
 }
 
-static void failure_as_text(struct buf *out, const char *name, const struct ending *end, bool is_first)
+static void count_failure(void *causes, const char *name, const struct ending *end, bool is_first)
 {
-    size_t from = out->len;
-
     (void)is_first;
-    buf_printf(out, "failed: %s: %s: %s", name, end->code, end->detail);
-    text_tame(out->data + from, out->len - from);
-    buf_text(out, "\n");
+    causes_add(causes, ending_cause(end), name);
 }
 
-static void failure_as_json(struct buf *out, const char *name, const struct ending *end, bool is_first)
+/* Writes out what the buffer has, so that its size does not depend on the number of failures. */
+static void print_failure(void *ctx, const char *name, const struct ending *end, bool is_first)
 {
+    struct buf *out = ctx;
+
     buf_text(out, is_first ? "{\"name\":" : ",{\"name\":");
     buf_json(out, name);
     buf_text(out, ",\"code\":");
     buf_json(out, end->code);
+    buf_text(out, ",\"cause\":");
+    buf_json(out, ending_cause(end));
     buf_text(out, ",\"detail\":");
     buf_json(out, end->detail);
+    if (*end->job) {
+        buf_text(out, ",\"job\":");
+        buf_json(out, end->job);
+    }
     buf_text(out, "}");
+    text_write_json(stdout, out->data, out->len);
+    out->len = 0;
 }
 
 static void print_json(const struct summary *s, const struct state *st, const struct plan *p, const char *report)
@@ -76,8 +82,10 @@ static void print_json(const struct summary *s, const struct state *st, const st
                s->files.all, s->files.done, s->files.failed, s->files.to_do, s->ended, s->wall_s, s->cpu_s,
                s->speed_up);
     buf_json(&out, report);
+    buf_text(&out, ",\"group\":");
+    buf_json(&out, st->group.id);
     buf_text(&out, ",\"failures\":[");
-    each_failure(st, p, &out, failure_as_json);
+    each_failure(st, p, print_failure, &out);
     buf_text(&out, "]}\n");
     text_write_json(stdout, out.data, out.len);
     buf_free(&out);
@@ -85,15 +93,19 @@ static void print_json(const struct summary *s, const struct state *st, const st
 
 static void print_text(const struct summary *s, const struct state *st, const struct plan *p, const char *report)
 {
-    struct buf out = {0};
+    struct buf    out = {0};
+    struct causes causes = {0};
 
-    each_failure(st, p, &out, failure_as_text);
     buf_printf(&out, "%zu of %zu files done, %zu failed", s->files.done, s->files.all, s->files.failed);
     if (s->files.to_do)
         buf_printf(&out, ", %zu still to do", s->files.to_do);
     if (s->ended < s->files.done + s->files.failed)
         buf_printf(&out, "; %zu of them before this run", s->files.done + s->files.failed - s->ended);
-    buf_text(&out, "\nwall time ");
+    buf_text(&out, "\n");
+    each_failure(st, p, count_failure, &causes);
+    causes_put(&causes, &out);
+    causes_fini(&causes);
+    buf_text(&out, "wall time ");
     html_seconds(&out, s->wall_s);
     buf_text(&out, ", CPU time ");
     html_seconds(&out, s->cpu_s);

@@ -18,7 +18,8 @@ struct summary {
 
 void summary_make(const struct state *st, const struct plan *p, double wall_s, struct summary *out);
 
-/* To standard output: a few lines and each failure by name, or one JSON object. report: its path, "" without. */
+/* To standard output: a few lines with the failures by cause, or one JSON object with each of them. report: its path,
+ * "" without. */
 void summary_print(const struct summary *s, const struct state *st, const struct plan *p, const char *report,
                    bool is_json);
 
