@@ -100,3 +100,13 @@ def test_job_in_an_environment_that_the_sender_has_lost__is_refused(store):
     old = submit(store, store.make_set(), "failed")
     assert replace(store, str(uuid.uuid4()), environments=("other",))[:2] == (0, 1)
     assert "replaced-by" not in store.record(old)
+
+
+def test_job_that_replaces_another_in_a_cancelled_group__runs_even_if_it_is_claimed_before_its_confirm(store):
+    group = store.make_set()
+    old, new = submit(store, group, "pending"), Job(store, group=group)
+    store.close_set(group, 100)
+    options = json.dumps({"replaces": old.id})
+    assert store.call("create", new.id, "run", new.created, 0, 3, "", "", "", "", group, "", "", options) == "ok"
+    assert store.claim(new)[0] == "run"
+    assert counts(store, group) == {"accepted": 1, "in-progress": 1}

@@ -48,6 +48,9 @@ end
 if ARGV[7] ~= '' then
     call('HSET', key, 'sender', ARGV[7])
 end
+if group and options and options.replaces and groups().is_cancelled(group) then
+    call('HSET', key, 'again', 1) -- a worker may claim the job before its submit is confirmed
+end
 if ARGV[5] ~= '0' then
     call('HSET', key, 'deadline', ARGV[5])
     call('ZADD', 'deadlines', ARGV[5], id)
