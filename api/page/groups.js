@@ -23,6 +23,7 @@ function badge(found) {
     if (jobs.failed) return state("failed");
     if (jobs.cancelled) return state("cancelled");
     if (countMissing(found)) return state("failed", "Incomplete");
+    if (!jobs.accepted) return state("cancelled", "Empty");
     return found.raised ? state("failed", "Calls raised") : state("completed");
 }
 

@@ -7,15 +7,18 @@ import { parameters } from "./format.js";
 /** The ids of one sender's groups and schedules have the same end, and begin with a timestamp. */
 const idStart = (id) => `${id.slice(0, 13)}…`;
 
-/** The Python client calls its unnamed groups "-". */
-export const groupName = ({ id, name = "" }) => (name && name !== "-" ? name : `Group ${idStart(id)}`);
+export const groupName = ({ id, name = "" }) => name || `Group ${idStart(id)}`;
 export const scheduleName = ({ id, name }) => name || `Schedule ${idStart(id)}`;
+
+const PYTHON_RUNNER = "millrace_call.py"; /* its command line is the same for every function */
+const PYTHON_CALLS = "Python calls";
 
 const quoted = (word) => (/^[\w@%+=:,./{}-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
 /** A program's command line, or the parameters of another job. */
 export function commandLine(job) {
     const { arg, separator } = job.params ?? {};
+    if (job.kind === "run" && arg?.[1] === PYTHON_RUNNER) return PYTHON_CALLS;
     if (job.kind === "run" && arg)
         return [arg]
             .flat()
@@ -35,7 +38,7 @@ export function jobLink(job) {
         { class: "job-name", href: `#/jobs/${job.id}`, title: line },
         kind(job.kind),
         label && h("span", { class: "what" }, label),
-        h("code", null, line),
+        !(label && line === PYTHON_CALLS) && h("code", null, line),
     );
 }
 

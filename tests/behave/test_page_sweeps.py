@@ -209,6 +209,14 @@ def test_calls_that_raised_have_a_counter_that_lists_their_jobs(visit, ann):
     browser.sees("KeyError: 7", ".error")
 
 
+def test_job_of_python_calls_is_listed_by_its_label_without_the_runner(visit, ann):
+    for options in {"label": "fit(40)"}, {}:
+        ann.run("python3", "millrace_call.py", "{in}", "{out}", delay=600, **options)
+    browser = visit("jobs")
+    browser.sees("fit(40)")
+    assert browser.text("tbody").count("Python calls") == 1 and "millrace_call" not in browser.text()
+
+
 def test_schedule_whose_jobs_fail_looks_failed_and_its_jobs_name_it(visit, ann):
     schedules = {}
     for name, seed in ("nightly", "0"), ("healthy", "1"):
@@ -250,6 +258,7 @@ def test_percentiles_follow_the_chosen_period(fleet, visit):
     browser = visit("")
     browser.sees("of the last 1 h", ".kinds")
     browser.sees("5 min", ".kinds table")
+    browser.sees("healthy")  # the layout is final
     browser.click("button", "15 min")
     browser.sees("of the last 15 min", ".kinds")
     assert "30 s" in browser.text(".kinds table") and "5 min" not in browser.text(".kinds table")

@@ -167,7 +167,7 @@ def test_page_requests_only_urls_under_the_prefix(site, prefix, browser):
     browser.click("dialog button", "Pause")
     eventually(lambda: browser.text("tbody").count("paused") > paused, deadline=60)
     browser.click("button", "Sign out")
-    browser.sees("One of those in the gateway's key file.", deadline=60)
+    browser.sees("Your API key", deadline=60)
     assert [url for url in browser.requests if not url.startswith((base + "/", "data:"))] == []
     assert [line for line in browser.console if "401" not in line] == []  # a request may race with the sign-out
 
