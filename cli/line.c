@@ -148,7 +148,10 @@ static bool take_option(struct parser *p, int option, const char *value, struct 
 
 static bool refuse_option(const struct line *line, const char *word, struct fault *why)
 {
-    if (line->verb)
+    if (line->verb && line->verb->takes_program && line->operand_count)
+        fault_set(why, ERR_PARAM, "'%.40s' is no option of '%s'; a program and its options come after \"--\"", word,
+                  line->verb->name);
+    else if (line->verb)
         fault_set(why, ERR_PARAM, "'%.40s' is no option of '%s'; see millrace help %s", word, line->verb->name,
                   line->verb->name);
     else

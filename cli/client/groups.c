@@ -83,6 +83,13 @@ enum outcome group_call(struct cli *cli, const char *method, const char *id, con
 
 const char *group_title(const json_t *group) { return text_of(group, *text_of(group, "name") ? "name" : "id"); }
 
+bool group_is_python_map(const json_t *group)
+{
+    static const char start[] = "Python map of "; /* as in clients/python/millrace/named_sending.py */
+
+    return strncmp(text_of(group, "description"), start, strlen(start)) == 0;
+}
+
 enum outcome job_find(struct cli *cli, const char *conditions, json_t **job)
 {
     json_t      *page = NULL, *next;

@@ -31,6 +31,9 @@ enum outcome group_call(struct cli *cli, const char *method, const char *id, con
 /* The name, or else the id. Borrowed from group. */
 const char *group_title(const json_t *group);
 
+/* Only Python can read the results of such a group, and give it another function. */
+bool group_is_python_map(const json_t *group);
+
 /* Finds the last job of the group that is in this state ("": any). *job is NULL if there is none. */
 enum outcome group_newest_job(struct cli *cli, const json_t *group, const char *state, json_t **job);
 

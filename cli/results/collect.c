@@ -71,6 +71,8 @@ static void take_line(struct collection *c, const char *text, size_t len)
     c->has_gaps |= is_gap;
     if (line && (!is_gap || c->is_by_end))
         resume_after(c, line);
+    if (c->size && json_object_get(line, "replaced_by")) /* the new job has the same index */
+        number = 0;
     if (number >= c->next && (!c->size || number <= c->size) && !c->error) {
         c->error = spool_put(&c->spool, number, text, len, &is_new);
         c->last = number > c->last ? number : c->last;
@@ -228,7 +230,7 @@ static void print_advice(const struct collection *c)
 
     if (count_jobs(c, "pending") + count_jobs(c, "in-progress") + count_jobs(c, "retrying"))
         fprintf(stderr, "`millrace results %s --wait` waits for the rest.\n", title);
-    else if (c->given < count_jobs(c, "completed") && c->size)
+    else if (c->given < count_jobs(c, "completed") && c->given < c->size)
         fprintf(stderr,
                 "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
     else if (count_jobs(c, "failed"))
@@ -236,6 +238,7 @@ static void print_advice(const struct collection *c)
                 "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
                 "a changed program.\n",
                 title, title);
+    output_warn_of_others(&c->output);
     if (c->output.binary)
         fprintf(stderr, "%lld results are too large or no UTF-8 text, so their cells are empty; add --out FOLDER.\n",
                 (long long)c->output.binary);
@@ -265,6 +268,11 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const struct 
     int64_t           count;
     enum outcome      o;
 
+    if (group_is_python_map(group))
+        return give_up(EXIT_REFUSED,
+                       "the results of a Python map are Python objects; read them with "
+                       "millrace.Executor().attach(\"%s\")",
+                       group_title(group));
     collect_be_patient(cli);
     group_watch_init(&c.watch, cli, group);
     count = c.size ? c.size : count_jobs(&c, "accepted");

@@ -2,6 +2,7 @@
 /* output.c - a line of a group's results becomes bytes on standard output, a file, or a row of a table. */
 #include "cli/results/output.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -216,10 +217,26 @@ static enum outcome write_file(struct output *out, int64_t number, const json_t 
         o = job_result(out->cli, text_of(line, "id"), NULL, path.data);
     else if (has_result)
         o = save(&out->result, path.data);
+    out->files += has_result;
     if (!o && out->options.is_csv)
         print_row(out, line, has_result ? path.data : "");
     buf_free(&path);
     return o;
+}
+
+void output_warn_of_others(const struct output *out)
+{
+    DIR    *folder = out->options.folder ? opendir(out->options.folder) : NULL;
+    int64_t others = -out->files;
+
+    if (!folder)
+        return;
+    for (const struct dirent *entry; (entry = readdir(folder));)
+        others += !entry->d_name[strspn(entry->d_name, "0123456789")];
+    closedir(folder);
+    if (others > 0)
+        complain("%lld of the numbered files in %s were there before, and are not these results; use an empty folder",
+                 (long long)others, out->options.folder);
 }
 
 enum outcome output_write(struct output *out, int64_t number, const json_t *line)

@@ -26,6 +26,7 @@ struct output {
     int                   digits;  /* of a file's name */
     json_t               *columns; /* owned: the values of the first row of the CSV; NULL before that */
     int64_t               bytes;   /* of all results so far */
+    int64_t               files;   /* that were written */
     int64_t               binary;  /* results that the CSV could not hold */
     struct buf            result, row;
 };
@@ -39,6 +40,9 @@ void output_fini(struct output *out);
 
 /* Writes the job of one line of the group's results. Downloads a result that the line leaves out. Reports any error. */
 enum outcome output_write(struct output *out, int64_t number, const json_t *line);
+
+/* Complains if the folder has numbered files that were not written now, because they look like results. */
+void output_warn_of_others(const struct output *out);
 
 /* Returns why the line has no result, or NULL if it has one. Borrowed from line. */
 const char *output_problem(const json_t *line);

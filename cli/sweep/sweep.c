@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/client/group_status.h"
@@ -138,6 +139,35 @@ static enum outcome read_params(struct sweep *s)
     return EXIT_OK;
 }
 
+static bool is_own_option(const char *word)
+{
+    const struct option *option = options;
+
+    while (option->name && (strncmp(word, "--", 2) != 0 || strcmp(word + 2, option->name) != 0))
+        option++;
+    return option->name;
+}
+
+/* These lines are valid, but rarely what the user means. */
+static void warn_of_slips(const struct sweep *s)
+{
+    const char *const *words = s->cli->line.program;
+    long               unused = template_unused_list(&s->template);
+    struct stat        st;
+
+    if (unused)
+        complain("the command has no {%ld}, so the program gets no value of that list", unused);
+    for (size_t i = s->word_count; words[i]; i++)
+        if (is_own_option(words[i]))
+            complain("%s is taken as a value; the options of sweep come before the \"--\"", words[i]);
+    for (size_t i = 0; words[i] && !line_has(&s->cli->line, WITH); i++)
+        if (*words[i] != '/' && strchr(words[i], '.') && !stat(words[i], &st) && S_ISREG(st.st_mode)) {
+            complain("the runs will not find %s, because no files are sent; add --with . or --with %s", words[i],
+                     words[i]);
+            break;
+        }
+}
+
 static enum outcome read_arguments(struct sweep *s)
 {
     const struct line *line = &s->cli->line;
@@ -154,6 +184,8 @@ static enum outcome read_arguments(struct sweep *s)
         o = read_sources(s);
     if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
+    if (!o)
+        warn_of_slips(s);
     return o;
 }
 

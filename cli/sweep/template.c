@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -100,6 +101,29 @@ static bool is_mistake(const char *word, const char *braces, size_t len)
             !template_is_for_worker(braces, len));
 }
 
+/* Returns true for the name of a column in another case, or for a placeholder with a format, as in {lr:.2f}. A word
+ * with blanks around the braces is probably code, in which they may mean something. */
+static bool resembles_placeholder(const struct grid *g, const char *word, const char *braces, size_t len)
+{
+    const char *name = braces + 1;
+    size_t      name_len = strcspn(name, ":}");
+    bool        is_known = is(name, name_len, "index") || (name_len && strspn(name, "0123456789") == name_len &&
+                                                    find_numbered(g, strtol(name, NULL, 10)) != NO_COLUMN);
+
+    for (size_t i = 0; i < g->column_count && name_len; i++)
+        is_known |= !strncasecmp(name, g->columns[i].name, name_len) && !g->columns[i].name[name_len];
+    return is_known && !memchr(word, ' ', (size_t)(braces - word)) && !strchr(braces + len, ' ');
+}
+
+/* start: the end of a word, after a brace. The shell has split {learning rate} if it was not quoted. */
+static enum err check_not_split(const struct grid *g, const char *start, struct fault *why)
+{
+    for (const struct column *c = g->columns; *start && c < g->columns + g->column_count; c++)
+        if (!strncmp(c->name, start, strlen(start)) && c->name[strlen(start)] == ' ')
+            return fault_set(why, ERR_PARAM, "the shell has split {%.60s} at its blank; put it in quotes", c->name);
+    return ERR_OK;
+}
+
 /* Finds what the `len` bytes from '{' to '}' stand for. takes_empty: {} is a placeholder. */
 static enum err find_column(const struct grid *g, const char *word, const char *braces, size_t len, bool takes_empty,
                             int *column, struct fault *why)
@@ -116,8 +140,9 @@ static enum err find_column(const struct grid *g, const char *word, const char *
         *column = nth_column(g, SOURCE_RANGE, 1) == NO_COLUMN ? RUN_NUMBER : nth_column(g, SOURCE_RANGE, 1);
     else if (strspn(braces + 1, "0123456789") == len - 2)
         *column = find_numbered(g, strtol(braces + 1, NULL, 10));
-    return *column == NO_COLUMN && is_mistake(word, braces, len) ? refuse(g, braces, len, "stands for nothing", why)
-                                                                 : ERR_OK;
+    if (*column == NO_COLUMN && (is_mistake(word, braces, len) || resembles_placeholder(g, word, braces, len)))
+        return refuse(g, braces, len, "stands for nothing", why);
+    return ERR_OK;
 }
 
 static void add_piece(struct word *w, const char *text, size_t len, int column)
@@ -138,6 +163,8 @@ static enum err split_word(const struct grid *g, struct word *w, bool takes_empt
 
         if (at[len - 1] == '}' && (at == w->text || at[-1] != '$'))
             e = find_column(g, w->text, at, len, takes_empty, &column, why);
+        else if (!at[len - 1])
+            e = check_not_split(g, at + 1, why);
         if (column != NO_COLUMN) {
             add_piece(w, rest, (size_t)(at - rest), column);
             rest = at + len;
@@ -175,6 +202,16 @@ static bool uses(const struct template *t, const enum source_kind *kind)
         if ((!kind || t->grid->columns[i].kind == *kind) && find_use(t, (int)i, &piece))
             return true;
     return false;
+}
+
+long template_unused_list(const struct template *t)
+{
+    const struct piece *piece;
+
+    for (long n = 1; nth_column(t->grid, SOURCE_LIST, n) != NO_COLUMN; n++)
+        if (!find_use(t, nth_column(t->grid, SOURCE_LIST, n), &piece))
+            return n;
+    return 0;
 }
 
 static void append_columns(struct template *t)

@@ -41,6 +41,9 @@ enum err template_parse(struct template *t, const char *const *words, size_t cou
                         struct fault *why) MUST_CHECK;
 void     template_free(struct template *t);
 
+/* Returns the number of the first list that no placeholder stands for, or 0. */
+long template_unused_list(const struct template *t);
+
 /* True if the len bytes are {in}, {out} or {state}. */
 bool template_is_for_worker(const char *braces, size_t len);
 

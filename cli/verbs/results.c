@@ -11,19 +11,24 @@ static const struct option options[] = {
     {0},
 };
 
-static enum outcome run(struct cli *cli)
+static enum outcome refuse_job(struct cli *cli, const char *id)
+{
+    json_t      *job;
+    enum outcome o = job_call(cli, "GET", id, "", &job);
+
+    json_decref(job);
+    return o ? o : give_up(EXIT_USAGE, "%s is a single job; `millrace result` fetches its result", id);
+}
+
+static enum outcome collect(struct cli *cli, const json_t *group)
 {
     struct output_options output;
-    json_t               *group = NULL;
     enum outcome          o = output_read_options(cli, &output);
 
-    if (!o)
-        o = group_call(cli, "GET", cli->line.operands[0], "", &group);
-    if (!o)
-        o = collect_results(cli, group, &output, line_has(&cli->line, WAIT));
-    json_decref(group);
-    return o;
+    return o ? o : collect_results(cli, group, &output, line_has(&cli->line, WAIT));
 }
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, refuse_job, collect); }
 
 const struct verb verb_results = {
     .name = "results",

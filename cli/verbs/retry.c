@@ -86,10 +86,9 @@ static enum outcome retry_all(struct cli *cli, const char *name, const char *val
 
 static enum outcome retry_group(struct cli *cli, const json_t *group)
 {
-    static const char PYTHON_MAP[] = "Python map of "; /* as in clients/python/millrace/named_sending.py */
-    enum outcome      o;
+    enum outcome o;
 
-    if (line_has(&cli->line, WITH) && !strncmp(text_of(group, "description"), PYTHON_MAP, strlen(PYTHON_MAP)))
+    if (line_has(&cli->line, WITH) && group_is_python_map(group))
         return give_up(EXIT_REFUSED, "--with cannot change the function of a Python map; use rerun() of "
                                      "Executor().attach() in Python");
     o = retry_all(cli, "group", text_of(group, "id"));

@@ -91,6 +91,22 @@ def test_large_and_binary_results__are_written_whole_and_in_order(client, name, 
     assert "is not a folder" in client.run("results", name, "--out", "fit.py", status=LOCAL).stderr
 
 
+def test_folder_with_results_of_another_sweep__gets_a_warning(client):
+    line = "sweep", "--out", "all", "--", "test", "{1}", "-lt", "5", ":::"
+    for _ in range(2):
+        assert "were there before" not in client.run(*line, 1, 2, 3).stderr
+    assert "2 of the numbered files in all were there before" in client.run(*line, 1, 9, status=JOB).stderr
+
+
+def test_completed_job_that_was_replaced__gives_way_to_the_new_one(client, ann, name):
+    ann.made("POST", f"/groups?name={name}&size=1")
+    old = ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=old")
+    assert client.out("results", name, "--wait") == "old"
+    ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=new&replaces={old}")
+    assert client.out("results", name, "--wait") == "new"
+    assert "is a single job" in client.run("results", old, status=USAGE).stderr
+
+
 def test_csv__has_the_arguments_as_columns_and_no_formula(client):
     values = ["=1+1", "@x", "-1.5", "+cmd", 'a,"b"\nc']
     command = "sh", "-c", 'printf "%s\\n" "$2"', "sh", "--output", "{1}"
@@ -227,7 +243,7 @@ def test_progress_bar__is_drawn_on_a_terminal_with_the_time_left(client):
 
 def test_unknown_name_and_options_that_conflict__are_refused(client):
     assert "no group called 'nothing'" in client.run("status", "nothing", status=REFUSED).stderr
-    client.run("results", "nothing", "--csv", "--json", status=USAGE)
+    client.run("sweep", "--csv", "--json", "--", "echo", ":::", 1, status=USAGE)
     client.run("sweep", "--detach", "--csv", "--", "echo", ":::", 1, status=USAGE)
 
 

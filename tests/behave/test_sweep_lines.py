@@ -69,6 +69,7 @@ def test_other_braces__stay_text(client):
 @pytest.mark.parametrize(("words", "remedy"), [
     (["f", "{2}", ":::", "a"], "the placeholders of this sweep are {1}, {index}"),
     (["f", "--seed={sed}", ":::", "a"], "{sed} stands for nothing"),
+    (["f", "out{1:03d}.csv", ":::", "a"], "{1:03d} stands for nothing"),
     (["f", "{.}.png", ":::", "a"], "{.} stands for nothing"),
     (["f", "{}", ":::", "a", ":::", "b"], "does not say which value"),
     (["f", ":::"], "has no values"),
@@ -91,6 +92,28 @@ def test_more_than_a_million_runs__need_yes(client):
     assert "1,001,000 runs; nothing was sent. Add --yes" in refusal
     refusal = client.run("sweep", "--yes", "--", "f", *[":::", *range(100)] * 12, status=USAGE).stderr
     assert "may have 1,000,000,000 runs" in refusal
+
+
+@pytest.mark.parametrize(("words", "remedy"), [
+    (["{Learning Rate}"], "{Learning Rate} stands for nothing"), (["s_{SEED}"], "{SEED} stands for nothing"),
+    (["{seed:.2f}"], "{seed:.2f} stands for nothing"), (["{learning", "rate}"], "put it in quotes")])
+def test_placeholder_that_is_almost_right__is_refused(client, words, remedy):
+    line = "sweep", "--params", "-", "--", "f", "{seed}", *words
+    assert remedy in client.run(*line, input="seed,learning rate\n1,2\n", status=USAGE).stderr
+
+
+@pytest.mark.parametrize(("words", "warning"), [
+    (["f", "{1}", ":::", "a", ":::", "b"], "the command has no {2}"),
+    (["f", ":::", "a", "--csv"], "--csv is taken as a value"),
+    (["python3", "fit.py", ":::", "a"], "add --with . or --with fit.py")])
+def test_likely_slip__gets_a_warning(client, tmp_path, words, warning):
+    (tmp_path / "fit.py").touch()
+    assert warning in client.run("sweep", "--dry-run", "--", *words, cwd=tmp_path).stderr
+    assert not client.run("sweep", "--dry-run", "--with", ".", "--", "f", "fit.py", ":::", "-v", cwd=tmp_path).stderr
+
+
+def test_command_without_dashes_before_it__is_told_so(client):
+    assert 'come after "--"' in client.run("sweep", "python3", "fit.py", "--seed", "{1}", status=USAGE).stderr
 
 
 # ---- a value never changes the meaning of a line
