@@ -2,6 +2,7 @@
 /* group_name.c - reads the groups of a name, newest first, until one is the caller's. */
 #include "api/auth/group_name.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,13 +20,14 @@ struct search {
     char                 *sender, *name; /* owned */
     group_name_fn        *fn;
     void                 *ctx;
+    char                  common[JOB_ID_BYTES]; /* the newest group without a sender so far, or "" */
 };
 
-/* A gateway without keys knows only the senders of programs. What was sent without a key is everybody's there. */
+/* A gateway without keys knows only the senders of programs. A caller without a key may use all groups there. */
 static bool is_own(const struct search *s, const struct store_group *group)
 {
     if (!s->gw->auth)
-        return !*s->sender || !*group->sender || !strcmp(group->sender, s->sender);
+        return !*s->sender || !strcmp(group->sender, s->sender);
     if (*s->sender)
         return owned_id_is_of(s->sender, group->id);
     return !*group->sender && !*owned_id_name(s->gw->auth, group->id);
@@ -50,8 +52,9 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     struct search *s = ctx;
     size_t         i = 0;
 
-    while (i < reply->group_count && (!is_own(s, &reply->groups[i]) || is_false_start(&reply->groups[i])))
-        i++;
+    for (; i < reply->group_count && (!is_own(s, &reply->groups[i]) || is_false_start(&reply->groups[i])); i++)
+        if (!s->gw->auth && !*s->common && !*reply->groups[i].sender && !is_false_start(&reply->groups[i]))
+            snprintf(s->common, sizeof s->common, "%s", reply->groups[i].id);
     if (reply->answer != STORE_OK)
         finish(s, STORE_DOWN, NULL);
     else if (i < reply->group_count)
@@ -59,7 +62,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     else if (reply->has_more)
         store_group_list(s->gw->store, s->name, CHUNK, reply->position, reply->last_id, on_listed, s);
     else
-        finish(s, STORE_GONE, NULL);
+        finish(s, *s->common ? STORE_OK : STORE_GONE, s->common);
 }
 
 void group_name_find(const struct gateway *gw, const struct caller *c, const char *name, group_name_fn *fn, void *ctx)
@@ -71,7 +74,7 @@ void group_name_find(const struct gateway *gw, const struct caller *c, const cha
         return;
     }
     s = xmalloc(sizeof *s);
-    *s = (struct search){gw, xstrdup(c->name ? c->name : ""), xstrdup(name), fn, ctx};
+    *s = (struct search){gw, xstrdup(c->name ? c->name : ""), xstrdup(name), fn, ctx, ""};
     store_group_list(gw->store, s->name, CHUNK, 0, "", on_listed, s);
 }
 

@@ -141,10 +141,12 @@ static void begin(struct request *r, const char *verb, const char *states)
 
 static void retry_end(struct request *r)
 {
-    if (request_query(r, "program"))
-        begin(r, "replace", "pending, in-progress, retrying, failed or cancelled");
-    else
+    if (!request_query(r, "program"))
         begin(r, "retry", "failed");
+    else if (store_percent_full(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
+        answer_store_error(r, STORE_FULL);
+    else
+        begin(r, "replace", "pending, in-progress, retrying, failed or cancelled");
 }
 
 static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }

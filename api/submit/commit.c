@@ -39,7 +39,7 @@ static void refuse(struct submit *s, enum store_answer answer)
         submit_fail(s, ERR_WRONG_STATE, "the group is closed; only an open group accepts more jobs");
     else if (answer == STORE_REFUSED)
         submit_fail(s, ERR_WRONG_STATE,
-                    "replaces must name a job of this group that has ended and is not yet replaced");
+                    "replaces must name a job of yours in this group that has ended and is not yet replaced");
     else if (answer == STORE_FULL)
         submit_fail(s, ERR_STORE_FULL, "Redis has reached its maxmemory");
     else

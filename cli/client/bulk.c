@@ -12,7 +12,7 @@
 static const char *refusal_of(const char *act)
 {
     if (!strcmp(act, "replace"))
-        return "the fleet keeps the input only of failed jobs, other jobs wait for them, or another key sent them";
+        return "their input is gone, other jobs wait for them, another key sent them, or they are Python calls";
     return strcmp(act, "forget") ? "their input is no longer kept" : "other jobs or schedules still need them";
 }
 

@@ -25,6 +25,7 @@
 
 struct collection {
     struct cli        *cli;
+    const char        *title;
     struct group_watch watch;
     struct transfer    stream;
     struct spool       spool;
@@ -100,14 +101,14 @@ static void on_arrived(struct transfer *t)
 
 static void report_failure(struct collection *c, const json_t *line, const char *problem)
 {
-    const char *title = group_title(c->watch.group), *label = text_of(line, *text_of(line, "label") ? "label" : "id");
+    const char *label = text_of(line, *text_of(line, "label") ? "label" : "id");
 
     if (!strcmp(text_of(line, "state"), "cancelled")) /* the summary counts them */
         return;
     if (++c->failures <= FAILURES_SHOWN)
         progress_say(&c->progress, "%s: %s: %s", json_object_get(line, "error") ? "failed" : "missing", label, problem);
     else if (c->failures == FAILURES_SHOWN + 1)
-        progress_say(&c->progress, "more jobs failed; `millrace ls --group %s --state failed` lists them", title);
+        progress_say(&c->progress, "more jobs failed; `millrace ls --group %s --state failed` lists them", c->title);
 }
 
 static enum outcome write_line(struct collection *c)
@@ -226,7 +227,7 @@ static int64_t count_jobs(const struct collection *c, const char *state)
 
 static void print_advice(const struct collection *c)
 {
-    const char *title = group_title(c->watch.group);
+    const char *title = c->title;
 
     if (count_jobs(c, "pending") + count_jobs(c, "in-progress") + count_jobs(c, "retrying"))
         fprintf(stderr, "`millrace results %s --wait` waits for the rest.\n", title);
@@ -261,18 +262,19 @@ static enum outcome conclude(struct collection *c)
     return o ? o : is_whole ? EXIT_OK : EXIT_JOB;
 }
 
-enum outcome collect_results(struct cli *cli, const json_t *group, const struct output_options *options,
-                             bool is_waiting)
+enum outcome collect_results(struct cli *cli, const json_t *group, const char *title,
+                             const struct output_options *options, bool is_waiting)
 {
-    struct collection c = {.cli = cli, .size = count_of(group, "size"), .next = 1, .is_waiting = is_waiting};
-    int64_t           count;
-    enum outcome      o;
+    struct collection c = {
+        .cli = cli, .title = title, .size = count_of(group, "size"), .next = 1, .is_waiting = is_waiting};
+    int64_t      count;
+    enum outcome o;
 
     if (group_is_python_map(group))
         return give_up(EXIT_REFUSED,
                        "the results of a Python map are Python objects; read them with "
                        "millrace.Executor().attach(\"%s\")",
-                       group_title(group));
+                       title);
     collect_be_patient(cli);
     group_watch_init(&c.watch, cli, group);
     count = c.size ? c.size : count_jobs(&c, "accepted");
@@ -285,7 +287,7 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const struct 
         o = conclude(&c);
     else if (is_waiting)
         complain("the jobs go on; `millrace results %s --wait` fetches their results, `millrace cancel %s` ends them",
-                 group_title(group), group_title(group));
+                 title, title);
     spool_close(&c.spool);
     output_fini(&c.output);
     group_watch_fini(&c.watch);

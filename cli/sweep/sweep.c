@@ -331,6 +331,12 @@ static enum outcome submit_all(struct sweep *s, int64_t patience_ms)
     return o > last ? o : last;
 }
 
+/* What the user should type to get this sweep. The default name soon stands for another one. */
+static const char *title_of(const struct sweep *s)
+{
+    return line_has(&s->cli->line, NAME) ? s->name : text_of(s->group, "id");
+}
+
 /* Also a sweep that broke off is closed, if the gateway answers at once. Then nobody waits for the rest of it. */
 static enum outcome close_group(struct sweep *s, enum outcome submitted)
 {
@@ -351,7 +357,7 @@ static enum outcome close_group(struct sweep *s, enum outcome submitted)
         complain(
             "the submit broke off, and the fleet has only a part of the sweep; `millrace status %s` shows how much, "
             "`millrace cancel %s` ends it",
-            s->name, s->name);
+            title_of(s), title_of(s));
     return submitted ? submitted : o;
 }
 
@@ -365,7 +371,7 @@ static void report_detached(const struct sweep *s)
         print_line(text_of(s->group, "id"));
     put_thousands(&runs, s->grid.runs);
     fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait`.\n",
-            runs.data, s->name, s->name, s->name);
+            runs.data, s->name, title_of(s), title_of(s));
     buf_free(&runs);
 }
 
@@ -395,7 +401,7 @@ static enum outcome run(struct cli *cli)
     if (!o && !is_dry && line_has(&cli->line, DETACH))
         report_detached(&s);
     else if (!o && !is_dry)
-        o = collect_results(cli, s.group, &s.output, true);
+        o = collect_results(cli, s.group, title_of(&s), &s.output, true);
     template_free(&s.template);
     grid_free(&s.grid);
     json_decref(s.params);

@@ -36,8 +36,10 @@ static enum outcome fetch(struct cli *cli, const char *id)
 static enum outcome fetch_group(struct cli *cli, const json_t *group)
 {
     if (line_has(&cli->line, OUTPUT_OPTION) || line_has(&cli->line, ACCEPT_OPTION))
-        return give_up(EXIT_USAGE, "%s is a group; `millrace results` writes its results into files", group_title(group));
-    return collect_results(cli, group, &(struct output_options){0}, line_has(&cli->line, WAIT_OPTION));
+        return give_up(EXIT_USAGE, "%s is a group; `millrace results` writes its results into files",
+                       group_title(group));
+    return collect_results(cli, group, cli->line.operands[0], &(struct output_options){0},
+                           line_has(&cli->line, WAIT_OPTION));
 }
 
 static enum outcome run(struct cli *cli) { return for_each_id(cli, fetch, fetch_group); }

@@ -25,7 +25,7 @@ static enum outcome collect(struct cli *cli, const json_t *group)
     struct output_options output;
     enum outcome          o = output_read_options(cli, &output);
 
-    return o ? o : collect_results(cli, group, &output, line_has(&cli->line, WAIT));
+    return o ? o : collect_results(cli, group, cli->line.operands[0], &output, line_has(&cli->line, WAIT));
 }
 
 static enum outcome run(struct cli *cli) { return for_each_id(cli, refuse_job, collect); }

@@ -212,3 +212,11 @@ def test_key_file_of_a_local_fleet_is_used_only_if_private(fleet, here):
     assert "no-key" in millrace(fleet, here, "run", "--", "echo", "found", key=None, status=3)  # file is not private
     key.chmod(0o600)
     assert millrace(fleet, here, "run", "--", "echo", "found", key=None) == "found\n"
+
+
+def test_name_of_a_sweep_is_not_taken_over_by_a_group_without_a_key(fleet, here):
+    fleet.call("POST", "/groups?name=common")
+    millrace(fleet, here, "sweep", "--name", "mine", "--", "echo", ":::", "own")
+    fleet.call("POST", "/groups?name=mine")
+    assert millrace(fleet, here, "results", "mine") == "own\n"
+    assert millrace(fleet, here, "status", "common") == "0 of 0 done.\n"

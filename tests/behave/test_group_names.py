@@ -7,7 +7,7 @@ import uuid
 import pytest
 
 from callers import Caller, KeyFile, start_fleet
-from harness import refused
+from harness import eventually, refused
 
 
 @pytest.fixture(scope="module")
@@ -131,8 +131,19 @@ def test_job_that_replaces_a_failed_one__takes_its_place_in_a_closed_group(ann):
     assert ann("POST", f"/jobs/run?arg=true&group={group}&replaces={old}").status_code == 409
 
 
+def test_job__is_replaced_once_even_by_lines_of_one_batch(ann):
+    group = ann.made("POST", "/groups")
+    old = ended(ann, f"arg=false&group={group}")["id"]
+    line = json.dumps({"kind": "run", "params": {"arg": ["true"], "replaces": old}})
+    assert ann("POST", f"/groups/{group}/jobs", data="\n".join([line] * 5)).ok
+    assert ann("POST", f"/groups/{group}/close").ok
+    assert counts(ann, group) == {"accepted": 1, "completed": 1}
+
+
 def test_job_of_another_group_or_sender__cannot_be_replaced(ann, bob):
-    old = ended(ann, f"arg=false&group={ann.made('POST', '/groups')}")["id"]
+    group = ann.made("POST", "/groups")
+    old = ended(ann, f"arg=false&group={group}")["id"]
+    assert Caller(ann.fleet, "root")("POST", f"/jobs/run?arg=true&group={group}&replaces={old}").status_code == 409
     for caller in ann, bob:
         assert not caller("POST", f"/jobs/run?arg=true&group={caller.made('POST', '/groups')}&replaces={old}").ok
         assert not caller("POST", f"/jobs/run?arg=true&replaces={old}").ok
@@ -155,9 +166,27 @@ def test_new_program__gets_the_input_and_options_of_the_failed_job(ann, size):
     assert (new["sender"], new["replaces"]) == ("ann", old["id"])
 
 
+def test_new_program__is_not_given_to_python_calls(ann):
+    old = ended(ann, "arg=python3&arg=millrace_call.py")["id"]
+    answer = ann("POST", f"/jobs/retry?job={old}&program={program(ann, 'true')}").json()
+    assert (answer["jobs"], answer["refused"]) == (0, 1)
+
+
 def test_new_program__is_not_run_in_the_name_of_another_sender(fleet, ann):
     old = ended(ann, "arg=false")["id"]
     root = Caller(fleet, "root")
     answer = root("POST", f"/jobs/retry?job={old}&program={program(root, 'true')}").json()
     assert (answer["jobs"], answer["refused"]) == (0, 1)
     refused(ann("POST", f"/jobs/retry?job={old}&program={'0' * 64}"), 422, "no-blob", "PUT /programs")
+
+
+def test_new_program__is_refused_while_redis_is_full(fleet, ann):
+    path = f"/jobs/retry?label=none&program={program(ann, 'true')}"
+    redis = fleet.servers.store()
+    limit = redis.config_get("maxmemory")["maxmemory"]
+    redis.config_set("maxmemory", 1)
+    try:
+        eventually(lambda: ann("POST", path).json().get("code") == "store-full", deadline=30)
+    finally:
+        redis.config_set("maxmemory", limit)
+    eventually(lambda: ann("POST", path).ok, deadline=30)

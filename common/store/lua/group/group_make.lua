@@ -10,7 +10,7 @@
 -- jobs would fill Redis.
 local KEY_MS = 86400000
 local group, retention = ARGV[2], ARGV[4]
-local key = ARGV[7] and ARGV[7] ~= '' and 'idem:group:' .. ARGV[7]
+local key = ARGV[7] and ARGV[7] ~= '' and 'group:idem:' .. ARGV[7]
 local other, digest = string.match(key and call('GET', key) or '', '^(%S+) (%S+)$')
 if other and other ~= group and call('EXISTS', 'set:' .. other) == 1 then
     return digest == ARGV[8] and groups().view(other, {'ok'}, retention) or 'mismatch'

@@ -8,7 +8,8 @@
 -- blobs of both are kept. Refused when memory is full. Answers other than ok:
 --   exists id kind state   the Idempotency-Key has a job; publish nothing. mismatch: that job has another digest
 --   closed, no-group       the group accepts no member
---   refused                the option `replaces` names no ended member of the group, or one that is replaced
+--   refused                the option `replaces` names no ended member of the group, one of another sender, or one that
+--                          another job replaces
 --   no-other, open-other   the job would come after an unknown id, or after an open group
 local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
 local key = 'job:' .. id
@@ -30,7 +31,7 @@ if state and state ~= 'unconfirmed' then
 end
 local group = ARGV[11] ~= '' and ARGV[11]
 local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
-local refusal = group and not state and groups().refuses(group, options and options.replaces)
+local refusal = group and not state and groups().refuses(group, options and options.replaces, ARGV[7])
 if refusal then
     return refusal
 end
@@ -48,8 +49,11 @@ end
 if ARGV[7] ~= '' then
     call('HSET', key, 'sender', ARGV[7])
 end
-if group and options and options.replaces and groups().is_cancelled(group) then
-    call('HSET', key, 'again', 1) -- a worker may claim the job before its submit is confirmed
+if group and not state and options and options.replaces then
+    call('HSET', 'job:' .. options.replaces, 'replacing', id)
+    if groups().is_cancelled(group) then
+        call('HSET', key, 'again', 1) -- a worker may claim the job before its submit is confirmed
+    end
 end
 if ARGV[5] ~= '0' then
     call('HSET', key, 'deadline', ARGV[5])

@@ -7,7 +7,8 @@
 --
 -- Keys. Released programs fix their names, in which `set` means a group.
 --   job:ID         also group; again: a client retried the job after the group was cancelled; failed-as: the error code
---                  under which the group counts the job; replaced-by: the job that has replaced it
+--                  under which the group counts the job; replaced-by: the job that has replaced it;
+--                  replacing: the job that was last submitted to do that, which may be unconfirmed
 --   set:ID         hash: name, created; closed, cancelled (times); last (position of the last end);
 --                  accepted, completed, failed, cancelled-jobs (counts); raised: the sum of the members' `raised`;
 --                  sender, description, size, retain (ms; needs.lua): as the client gave them;
@@ -27,7 +28,7 @@
 --                  0.2.0 omits it
 --   set-ends:ID:order   zset of the same members by SCORE, while a client reads them in that order (group_order.lua)
 --   set-ends:ID:replaced   zset of the jobs that have ends in the stream, but were replaced and are members no more
---   idem:group:KEY   the id of the group that was created with this Idempotency-Key, a space, and the request's digest
+--   group:idem:KEY   the id of the group that was created with this Idempotency-Key, a space, and the request's digest
 --   groups         zset of all groups by `created`, including some that have expired
 --
 -- Positions ascend even after a loss of data: each epoch starts at the microseconds since the group's creation, and
@@ -175,12 +176,13 @@ groups = function()
     -- ---- members ----
 
     -- Returns why the group accepts no new member, or nil. replaced: the job that the new one is to replace, if any;
-    -- then the group may be closed.
-    function t.refuses(group, replaced)
+    -- then the group may be closed. sender: of the new one.
+    function t.refuses(group, replaced, sender)
         local s = call('HMGET', 'set:' .. group, 'created', 'closed')
         if s[1] and replaced then
-            local r = call('HMGET', 'job:' .. replaced, 'state', 'group', 'replaced-by')
-            return (not is_end(r[1]) or r[2] ~= group or r[3]) and 'refused' or nil
+            local r = call('HMGET', 'job:' .. replaced, 'state', 'group', 'replaced-by', 'replacing', 'sender')
+            local is_taken = r[3] or r[4] and call('EXISTS', 'job:' .. r[4]) == 1
+            return (not is_end(r[1]) or r[2] ~= group or is_taken or r[5] and r[5] ~= sender) and 'refused' or nil
         end
         return not s[1] and 'no-group' or s[2] and 'closed' or nil
     end

@@ -16,6 +16,7 @@
 --   job:ID   also act: the operation that has created the job
 replace = function(job, change, is_dry, retention)
     local PARAMS_KEPT = 4096 -- as in calls_gateway.c
+    local PYTHON_RUNNER = 'millrace_call.py' -- a Python call needs the program that its client has built
     -- The texts of a packed message (common/job/msg.c) that are copied, but are no options; and those that are not copied.
     local FIXED = {kind = true, content_type = true, copy = true, traceparent = true, group = true, sender = true}
     local DROPPED = {id = true, idempotency = true, digest = true, params = true, input = true}
@@ -77,8 +78,10 @@ replace = function(job, change, is_dry, retention)
         publish('millrace:outbox', '')
     end
 
-    local r = call('HMGET', 'job:' .. job.id, 'replaced-by', 'act', 'message', 'sender', 'awaited', 'max', 'own')
-    if job.kind ~= 'run' or job.state == 'completed' or r[1] or r[2] == change.act then
+    local r = call('HMGET', 'job:' .. job.id, 'replaced-by', 'act', 'message', 'sender', 'awaited', 'max', 'own',
+                   'replacing')
+    if job.kind ~= 'run' or job.state == 'completed' or r[1] or r[2] == change.act or
+        r[8] and call('EXISTS', 'job:' .. r[8]) == 1 then
         return nil
     end
     local line, body = string.match(call('GET', 'in:' .. job.id) or r[3] or '', '^([^\n]*)\n(.*)$')
@@ -89,6 +92,8 @@ replace = function(job, change, is_dry, retention)
     elseif is_live and params.program == change.program then
         return nil
     elseif (r[4] or '') ~= change.sender or not change.environments[params.env or ''] or is_live and r[5] then
+        return false
+    elseif type(params.arg) == 'table' and params.arg[2] == PYTHON_RUNNER then
         return false
     elseif is_dry then
         return true

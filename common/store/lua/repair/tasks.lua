@@ -17,7 +17,7 @@
 -- of those are due and there is no task, the id in the answer is `needed`.
 local HELD_MS, AGAIN_MS = 5000, 60000
 local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 500, 100, 100, 100, 1000
-local CHECK_STEP, NEEDED_STEP = 50, 100
+local CHECK_STEP, NEEDED_STEP, REPLACE_STEP = 50, 100, 20
 local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- limits for joining here; join.lua does the rest
 local RESULTS_PER_CHECK, BYTES_PER_CHECK = 20, 262144 -- so many results, or bytes, cost as much as one check
 local KNOWN_US = 3600000000 -- after a loss of data, jobs are restored within this time or never
@@ -179,7 +179,7 @@ function steps.act(_, subject)
     local filter = cjson.decode(a[2])
     local change = filter.change
     filter.change = nil
-    local page = find(filter, BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
+    local page = find(filter, change and REPLACE_STEP or BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)
