@@ -80,9 +80,15 @@ const resultsLink = (found, query, extension, label) =>
         label,
     );
 
+// The description is that of clients/python/millrace/named_sending.py.
+const howToRead = (found) =>
+    found.description?.startsWith("Python map of ")
+        ? ["In Python:", `millrace.Executor().attach("${found.id}")`]
+        : ["As one table, with the values of each job as columns:", `millrace results ${found.id} --csv > results.csv`];
+
 const results = (found) => [
-    h("p", { class: "soft" }, "As one table, with the values of each job as columns:"),
-    code(`millrace results ${found.id} --csv > results.csv`),
+    h("p", { class: "soft" }, howToRead(found)[0]),
+    code(howToRead(found)[1]),
     h("div", { class: "buttons" }, resultsLink(found, "order=submitted", "jsonl", "JSON lines")),
 ];
 

@@ -14,7 +14,8 @@ from rig import PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
 MANY, FEW, RUNS = 100_000, 10_000, 2000
 SLOTS = 2
 SUBMITS = {  # name: the client's verb, and the number of jobs
-    "array": (["submit"], MANY),
+    "plain_array": (["submit"], MANY),
+    "array": (["submit", "--name", "array"], MANY),  # the same jobs: in a group, with index, values and label
     "sweep": (["sweep", "--detach"], MANY),
     "short_sweep": (["sweep", "--detach"], FEW),
 }
@@ -34,6 +35,7 @@ def run(report: Report, options: Options) -> None:
             _time(report, "runs", rig, [*sweep, *numbers])
             _time(report, "parallel", rig, ["parallel", "--will-cite", "--keep-order", f"-j{SLOTS}", "true", *numbers])
     report.paired_ratio("accept_seconds", "sweep", "array", "seconds", at_most=1.2)
+    report.paired_ratio("accept_seconds_to_plain_jobs", "sweep", "plain_array", "seconds")
     report.paired_ratio("client_peak_mb", "sweep", "short_sweep", "peak_mb", at_most=1.1)
     report.paired_ratio("run_seconds", "runs", "parallel", "seconds", at_most=1.5)
 

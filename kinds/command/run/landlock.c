@@ -61,11 +61,10 @@ static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t every
 {
     struct sandbox_prefixes prefixes = sandbox_prefixes(box);
     const char *const       own[] = {prefixes.called, prefixes.real, NULL};
-    glob_t                  system = sandbox_system();
     const struct {
         const char *const *paths;
         uint64_t           rights;
-    } lists[] = {{(const char *const *)system.gl_pathv, READ},
+    } lists[] = {{sandbox_system(), READ},
                  {machine_info, READ},
                  {own, READ},
                  {(const char *const *)box->folders, READ},
@@ -75,7 +74,6 @@ static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t every
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         for (const char *const *path = lists[i].paths; path && *path && !e; path++)
             e = allow(ruleset, *path, lists[i].rights, why);
-    globfree(&system);
     return e;
 }
 

@@ -460,6 +460,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
     r->memory_check_ms = mono_ms() + MEMORY_MS;
     if (r->command->timeout_s)
         r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;
+    sandbox_find_system();
     e = folder_make(&r->folder, &task->why);
     if (e)
         return e;

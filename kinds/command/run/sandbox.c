@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/capability.h>
 #include <linux/securebits.h>
 #include <sched.h>
@@ -19,7 +20,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/clock.h"
+
 #define PATH_BYTES 4096
+#define SYSTEM_VALID_MS 1000 /* matching the patterns reads /etc several times, too often for jobs of milliseconds */
 
 /* From /etc and /var, only what libraries and interpreters need, often through a symlink from /usr: private keys are
  * stored next to the certificates, and passwords in Java's "management" and Maven's settings.xml. */
@@ -85,14 +89,25 @@ static const char *const system_patterns[] = {
     "/sys/devices/system/cpu",
 };
 
-glob_t sandbox_system(void)
-{
-    glob_t found = {0};
+static glob_t system_paths;
 
+void sandbox_find_system(void)
+{
+    static int64_t valid_until_ms;
+
+    if (system_paths.gl_pathv && mono_ms() < valid_until_ms)
+        return;
+    valid_until_ms = mono_ms() + SYSTEM_VALID_MS;
+    globfree(&system_paths);
     for (size_t i = 0; i < sizeof system_patterns / sizeof *system_patterns; i++)
-        if (glob(system_patterns[i], GLOB_NOMAGIC | (i ? GLOB_APPEND : 0), NULL, &found) == GLOB_NOSPACE)
+        if (glob(system_patterns[i], GLOB_NOMAGIC | (i ? GLOB_APPEND : 0), NULL, &system_paths) == GLOB_NOSPACE)
             abort();
-    return found;
+}
+
+const char *const *sandbox_system(void)
+{
+    sandbox_find_system();
+    return (const char *const *)system_paths.gl_pathv;
 }
 
 const char *const sandbox_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
@@ -113,13 +128,19 @@ static void make_parents(char *path)
     }
 }
 
+static int make_entry(const char *path, bool is_folder)
+{
+    int fd = is_folder ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+
+    return is_folder ? mkdir(path, 0755) : fd < 0 ? -1 : close(fd);
+}
+
 static void make_mount_point(char *path, bool is_folder)
 {
-    make_parents(path);
-    if (is_folder)
-        (void)mkdir(path, 0755);
-    else
-        close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+    if (make_entry(path, is_folder) && errno == ENOENT) {
+        make_parents(path);
+        (void)make_entry(path, is_folder);
+    }
 }
 
 static enum err bind_at(const char *root, const char *from, const char *to, struct fault *why)
@@ -142,9 +163,9 @@ static enum err expose(const char *root, const char *from, struct fault *why)
     ssize_t     len;
 
     snprintf(path, sizeof path, "%s%s", root, from);
-    if (lstat(from, &s) || lstat(path, &s) == 0)
+    if (lstat(from, &s) || lstat(path, &(struct stat){0}) == 0)
         return ERR_OK;
-    len = readlink(from, target, sizeof target - 1);
+    len = S_ISLNK(s.st_mode) ? readlink(from, target, sizeof target - 1) : -1;
     if (len < 0)
         return bind_at(root, from, from, why);
     target[len] = '\0';
@@ -229,12 +250,10 @@ static enum err expose_devices(const char *root, struct fault *why)
 
 static enum err expose_all(const struct sandbox *box, const char *root, struct fault *why)
 {
-    glob_t   system = sandbox_system();
     enum err e = ERR_OK;
 
-    for (size_t i = 0; i < system.gl_pathc && !e; i++)
-        e = expose(root, system.gl_pathv[i], why);
-    globfree(&system);
+    for (const char *const *path = sandbox_system(); *path && !e; path++)
+        e = expose(root, *path, why);
     if (!e)
         e = expose_extras(box, root, false, why);
     return e ? e : expose_devices(root, why);

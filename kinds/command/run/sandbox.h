@@ -12,7 +12,6 @@
 #ifndef MILLRACE_COMMAND_SANDBOX_H
 #define MILLRACE_COMMAND_SANDBOX_H
 
-#include <glob.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -34,8 +33,11 @@ struct sandbox {
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
 };
 
-/* Returns in gl_pathv the paths that every program may read; some may not exist. The caller calls globfree. */
-glob_t sandbox_system(void);
+/* Returns the paths that every program may read, NULL-terminated and borrowed; some may not exist. */
+const char *const *sandbox_system(void);
+
+/* Renews that list if it is older than a second. Call it before a fork, or each child has to. */
+void sandbox_find_system(void);
 
 /* The devices that every program may read and write; NULL-terminated. */
 extern const char *const sandbox_devices[];

@@ -201,7 +201,9 @@ groups = function()
         call('ZREMRANGEBYSCORE', key, '-inf', now) -- submits that timed out
         call('ZADD', key, unpack(entries))
         call('PEXPIRE', key, COMING_MS)
-        extend_ttl(group, 2 * COMING_MS)
+        if call('PTTL', 'set:' .. group) ~= -1 then -- else it has live members
+            extend_ttl(group, 2 * COMING_MS)
+        end
     end
 
     -- Counts these members as accepted.

@@ -26,7 +26,10 @@ links = function()
 
     -- Registers that the job needs its blobs until `till`; nil releases them.
     function t.need_blobs(id, till)
-        needs().set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
+        local names = call('HGET', 'job:' .. id, 'blobs')
+        if names then
+            needs().set(id, names, till)
+        end
     end
 
     -- Adds names to what the job needs. Returns its `ties`.

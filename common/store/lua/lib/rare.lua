@@ -313,8 +313,12 @@ rare = function()
 
     -- Writes the job's options (label, ..) to its record. Returns its `ties` if an option needs them.
     function t.save_options(key, options)
+        local fields = {}
         for name, value in pairs(options) do
-            call('HSET', key, name, value)
+            fields[#fields + 1], fields[#fields + 2] = name, value
+        end
+        if fields[1] then
+            call('HSET', key, unpack(fields))
         end
         if options.after then
             call('HSET', key, 'waits', options.after)

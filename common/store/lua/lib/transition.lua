@@ -46,8 +46,10 @@ local function define(t, name)
             if idem then
                 call('PERSIST', 'idem:' .. idem)
             end
-            if ties then
+            if ties and ties ~= GROUP_ONLY then
                 links().need_blobs(id, '+inf')
+            end
+            if ties then
                 groups().count_member(id)
             end
         end
@@ -57,7 +59,7 @@ local function define(t, name)
     if name == 'index' then
         return function(id, kind, score, ties)
             score = tonumber(score)
-            if ties and score < RUNNING then
+            if ties and ties ~= GROUP_ONLY and score < RUNNING then
                 score = rare().wait_for_start(id, kind, score)
             end
             call('ZADD', 'ix:' .. kind, score, id)
