@@ -239,7 +239,8 @@ static bool is_in_arithmetic(const char *text)
 /* Plain values stay bare, so that they work in {1..N} and $((N)). But a shell would misread `done` and `2>file`. */
 static bool may_stay_bare(const char *value, const char *rest)
 {
-    static const char keywords[] = "case coproc do done elif else esac fi for function if in select then time until while";
+    static const char keywords[] =
+        "case coproc do done elif else esac fi for function if in select then time until while";
 
     return !is_listed(keywords, value, strlen(value)) && *rest != '<' && *rest != '>';
 }

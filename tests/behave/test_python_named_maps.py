@@ -199,6 +199,7 @@ def test_the_command_line_shows_raised_calls_and_names_the_remedy(fleet, executo
     assert "2 calls raised an exception, such as ZeroDivisionError: integer division" in ended.stdout + ended.stderr
     assert "rerun() of Executor().attach()" in cli.run("retry", "shown").stderr
     assert "rerun() of Executor().attach()" in cli.run("retry", "shown", "--with", __file__, status=REFUSED).stderr
+    assert 'attach("shown")' in cli.run("results", "shown", status=REFUSED).stderr
     named.rerun(max)
     cli.run("wait", "shown")
 
