@@ -406,7 +406,7 @@ static void causes__are_listed_by_frequency_and_all_files_are_counted(void **sta
 {
     struct causes causes = {0};
     struct buf    out = {0};
-    char          cause[16];
+    char          cause[24];
 
     (void)state;
     causes_add(&causes, "rare", "r\033");
