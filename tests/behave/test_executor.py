@@ -25,7 +25,7 @@ JAIL_PROBE = os.path.join(BUILD, "jail-probe")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 11, 2, 3, 4
+HELLO, READY, JOB, DONE = 12, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -62,7 +62,8 @@ class Done(ctypes.Structure):
                 ("position", ctypes.c_uint32),
                 ("media", ctypes.c_char * 128), ("sum", ctypes.c_char * 33), ("verified", ctypes.c_char * 128),
                 ("why_err", ctypes.c_uint32), ("detail", ctypes.c_char * 1280),
-                ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32)]
+                ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32),
+                ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096)]
 
 
 def round_up(size):
@@ -99,7 +100,7 @@ class Executor:
             ["/bin/bash", "-c", f'exec "$0" 3<&{theirs.fileno()}', EXECUTOR],
             pass_fds=[theirs.fileno()], env=environment, stderr=subprocess.PIPE)
         theirs.close()
-        frame = self.socket.recv(4096)
+        frame = self.socket.recv(8192)
         self.start_cpu = cpu_seconds(self.process.pid)
         assert len(frame) == ctypes.sizeof(Ready), self.process.stderr.read()
         self.ready = ready = Ready.from_buffer_copy(frame)
@@ -129,7 +130,7 @@ class Executor:
             resource.prlimit(self.process.pid, resource.RLIMIT_AS, (self.space + addresses, resource.RLIM_INFINITY))
 
     def receive_done(self):
-        frame = self.socket.recv(4096)
+        frame = self.socket.recv(8192)
         assert len(frame) == ctypes.sizeof(Done)
         done = Done.from_buffer_copy(frame)
         assert done.type == DONE

@@ -74,9 +74,11 @@ def chromium(tmp_path_factory):
 def visit(fleet, chromium):
     """Returns a function that opens a view with a key. Afterwards checks the console, and deletes all jobs."""
     def open_view(view, name="adam"):
+        logged = len(chromium.console)
         chromium.open(f"{fleet.gateways[0].url}/#/")
         chromium.run(f"fetch('session', {{method: 'POST', headers: {{Authorization: 'Bearer {name}'}}}}).then(() => 0)")
         chromium.open("about:blank")
+        del chromium.console[logged:]  # that page may have made a call of the previous role with the new session
         chromium.open(f"{fleet.gateways[0].url}/#/{view}")
         chromium.sees(f"Signed in as {name}")
         return chromium
@@ -128,7 +130,7 @@ def test_job_begins_with_its_cause_and_shows_the_traceback_once_in_its_own_lines
                      re.DOTALL)
 
 
-def test_replaced_job_links_to_its_successor_and_offers_no_retry(visit, ann):
+def test_replaced_job_links_to_the_new_one_and_offers_no_retry(visit, ann):
     group, (old,) = ann.sweep("fixed", "0")
     browser = visit(f"jobs/{old}", "ann")
     browser.sees("Retry…")
