@@ -87,6 +87,21 @@ static enum err visit_folder(const struct dir *d, struct walk *w, const char *fo
     return code ? ERR_IO : ERR_OK;
 }
 
+/* Returns the time by the file system's clock, or `now` if no file can be created. */
+static int64_t disk_now_ms(const struct dir *d, int64_t now)
+{
+    struct draft probe;
+    struct stat  st;
+
+    if (draft_open(d, "probe", &probe, &(struct fault){0}))
+        return now;
+    if (!fstatat(d->fd, probe.path, &st, 0))
+        now = modified_ms(&st);
+    draft_drop(d, &probe);
+    return now;
+}
+
+/* A draft must be stale by both clocks: to a gateway that is an hour ahead, every upload in progress looks so. */
 static enum err visit_drafts(const struct dir *d, int64_t now)
 {
     DIR           *entries = open_folder(d, "tmp");
@@ -97,7 +112,7 @@ static enum err visit_drafts(const struct dir *d, int64_t now)
         return ERR_IO;
     while ((entry = readdir(entries)))
         if (!fstatat(dirfd(entries), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) && S_ISREG(st.st_mode) &&
-            now - modified_ms(&st) > STALE_MS)
+            now - modified_ms(&st) > STALE_MS && disk_now_ms(d, now) - modified_ms(&st) > STALE_MS)
             (void)unlinkat(dirfd(entries), entry->d_name, 0);
     closedir(entries);
     return ERR_OK;

@@ -3,12 +3,16 @@
 audit."""
 
 import os
+import pathlib
 import time
+
+import pytest
 
 from harness import eventually, refused
 from test_audit import purge
 from test_blobs import BYTES, JOB, files, get, put
 from test_dead import begin_calls
+from test_executor import IS_SANITIZED
 from test_groups import Group
 
 
@@ -59,6 +63,19 @@ def test_a_sweep_removes_old_blobs_that_no_job_needs(fleet, servers):
     for blob, status in ((unused, 404), (result, 404), (needed, 200), (young, 200)):
         get(fleet, blob, status, gateway=last)
     assert last.events("blobs-swept", removed=2, bytes=1024000, left=2)
+
+
+@pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
+def test_a_gateway_whose_clock_is_ahead_removes_only_stale_uploads(fleet):
+    fleet.start_gateway().stop()
+    young, stale = (pathlib.Path(fleet.blob_dir, "tmp", name) for name in ("young", "stale"))
+    young.touch()
+    stale.touch()
+    os.utime(stale, (time.time() - 7200,) * 2)
+    ahead = fleet.start_gateway(LD_PRELOAD="/usr/$LIB/faketime/libfaketime.so.1", FAKETIME="+2h", NO_FAKE_STAT=1,
+                                FAKETIME_DONT_FAKE_MONOTONIC=1)
+    eventually(lambda: not stale.exists() and "millrace_blobs 0" in fleet.call("GET", "/metrics", ahead).text)
+    assert young.exists()
 
 
 def test_a_client_continues_from_its_position_in_a_group_after_redis_is_emptied(fleet, servers):
