@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -26,11 +27,15 @@ def run(*words, **more):
 
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory):
-    """A git repository with only the files that the package needs."""
+    """A git repository with only the files that the package needs, and a nested subpackage."""
     root = tmp_path_factory.mktemp("checkout")
     shutil.copy(os.path.join(REPOSITORY, "LICENSE"), root)
     shutil.copytree(os.path.join(REPOSITORY, "clients", "python"), root / "clients" / "python", symlinks=True,
                     ignore=shutil.ignore_patterns("__pycache__"))
+    subpackage = root / "clients" / "python" / "millrace" / "outer" / "inner"
+    subpackage.mkdir(parents=True)
+    for folder in subpackage, subpackage.parent:
+        (folder / "__init__.py").touch()
     git = ["git", "-C", root, "-c", "user.name=test", "-c", "user.email=test@localhost"]
     run(*git, "init", "--quiet")
     run(*git, "add", ".")
@@ -47,12 +52,18 @@ def venv(tmp_path_factory):
 
 def wheel(venv, checkout, folder):
     run(venv / "pip", "wheel", checkout / "clients" / "python", cwd=folder)
-    return next(folder.glob("millrace-*.whl"))
+    return next(folder.glob("millrace_fleet-*.whl"))
 
 
 def source_archive(venv, checkout, folder):
     build = "import sys; sys.path.insert(0, 'backend'); import build_millrace as b; print(b.build_sdist(sys.argv[1]))"
-    return folder / run(PYTHON, "-c", build, folder, cwd=checkout / "clients" / "python")
+    name = run(PYTHON, "-c", build, folder, cwd=checkout / "clients" / "python")
+    assert name == f"millrace_fleet-{release.version_of(release.ROOT)}.tar.gz"
+    return folder / name
+
+
+def modules(package):
+    return sorted(path.relative_to(package) for path in package.rglob("*.py"))
 
 
 SOURCES = {
@@ -60,6 +71,7 @@ SOURCES = {
     "wheel": wheel,
     "source archive": source_archive,
     "git": lambda venv, checkout, folder: f"git+file://{checkout}#subdirectory=clients/python",
+    "requirement": lambda venv, checkout, folder: f"millrace-fleet @ file://{checkout}/clients/python",
 }
 
 
@@ -69,8 +81,10 @@ def test_pip_install_needs_no_index_and_no_flags(venv, checkout, tmp_path, sourc
     version, file = run(venv / "python", "-c", VERSION, cwd=tmp_path).split()
     assert version == release.version_of(release.ROOT) and file.startswith(str(venv.parent))
     assert os.path.exists(os.path.join(os.path.dirname(file), "py.typed"))
+    assert modules(Path(file).parent) == modules(checkout / "clients" / "python" / "millrace")
+    assert run(venv / "pip", "list", "--format=freeze").count(f"millrace-fleet=={version}") == 1
     run(venv / "pip", "check")
-    run(venv / "pip", "uninstall", "--yes", "millrace")
+    run(venv / "pip", "uninstall", "--yes", "millrace-fleet")
     assert not os.path.exists(file)
 
 
@@ -78,7 +92,7 @@ def test_an_editable_installation_follows_the_source(venv, checkout, tmp_path):
     run(venv / "pip", "install", "--editable", checkout / "clients" / "python")
     _, file = run(venv / "python", "-c", VERSION, cwd=tmp_path).split()
     assert file == str(checkout / "clients" / "python" / "millrace" / "__init__.py")
-    run(venv / "pip", "uninstall", "--yes", "millrace")
+    run(venv / "pip", "uninstall", "--yes", "millrace-fleet")
 
 
 def test_the_same_source_gives_the_same_wheel(venv, checkout, tmp_path):

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Optional
 
 if sys.version_info < (3, 11):
-    raise SystemExit(f"millrace needs Python 3.11 or later, and this is {sys.version.split()[0]}")
+    raise SystemExit(f"millrace-fleet needs Python 3.11 or later, and this is {sys.version.split()[0]}")
 
 import tomllib
 
@@ -36,7 +36,7 @@ def build_editable(folder: str, settings: Settings = None, metadata: str | None 
 
 
 def build_sdist(folder: str, settings: Settings = None) -> str:
-    name = f"{PACKAGE}-{_version()}"
+    name = _archive_name()
     files = {str(path): path.read_bytes() for path in [
         Path("pyproject.toml"), Path("README.md"), Path("LICENSE"), *_sources(), *sorted(Path("backend").glob("*.py"))]}
     with tarfile.open(Path(folder, f"{name}.tar.gz"), "w:gz", format=tarfile.PAX_FORMAT) as archive:
@@ -48,7 +48,7 @@ def build_sdist(folder: str, settings: Settings = None) -> str:
 
 
 def _write_wheel(folder: str, files: dict[str, bytes]) -> str:
-    name = f"{PACKAGE}-{_version()}"
+    name = _archive_name()
     info = f"{name}.dist-info"
     files |= {f"{info}/METADATA": _metadata(), f"{info}/WHEEL": WHEEL.encode(),
               f"{info}/LICENSE": Path("LICENSE").read_bytes()}
@@ -66,6 +66,16 @@ def _sources() -> list[Path]:
     return sorted(path for path in Path(PACKAGE).rglob("*") if path.suffix == ".py" or path.name == "py.typed")
 
 
+def _project() -> dict[str, Any]:
+    project: dict[str, Any] = tomllib.loads(Path("pyproject.toml").read_text(encoding="utf-8"))["project"]
+    return project
+
+
+def _archive_name() -> str:
+    """NAME-VERSION. In file names a hyphen separates the fields, so the distribution's name has an underscore."""
+    return f"{_project()['name'].replace('-', '_')}-{_version()}"
+
+
 def _version() -> str:
     found = re.search(r'^__version__ = "(.+)"$', Path(PACKAGE, "__init__.py").read_text(encoding="utf-8"), re.MULTILINE)
     assert found, f"{PACKAGE}/__init__.py names no version"
@@ -74,7 +84,7 @@ def _version() -> str:
 
 def _metadata() -> bytes:
     """Converts the fields of pyproject.toml to the core metadata format."""
-    project = tomllib.loads(Path("pyproject.toml").read_text(encoding="utf-8"))["project"]
+    project = _project()
     lines = ["Metadata-Version: 2.1", f"Name: {project['name']}", f"Version: {_version()}",
              f"Summary: {project['description']}", f"License: {project['license']}",
              f"Requires-Python: {project['requires-python']}", "Description-Content-Type: text/markdown"]
