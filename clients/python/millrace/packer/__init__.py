@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Packs a virtual environment into the archive that jobs name with packages=ID (docs/guide/packages.md).
+
+The Python client, the C client and the fleet's builder all use this one packer. It runs under the Python of the virtual
+environment, 3.9 or later, from the zip file that bundle.py writes. So it imports only the standard library and itself.
+
+    command.py      the commands `inspect` and `pack`
+    contents.py     which files go into the archive
+    distribution.py the metadata of an installed distribution
+    editable.py     the modules and import hooks of editable installs
+    glibc.py        the oldest glibc that the binaries run with
+    fleet.py        chooses the fleet's environment, and refuses what cannot run there
+    archive.py      writes the archive
+    bytecode.py     compiles the sources
+    cache.py        remembers the archive of each virtual environment
+"""
+
+
+class Refusal(Exception):
+    """The packages cannot be sent. The message is for the user: it gives the cause and the remedy."""
+
+
+BUILD_INSTEAD = "let the fleet build the packages: give it a requirements.txt instead of the virtual environment"

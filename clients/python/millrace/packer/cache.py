@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Remembers the last archive of each virtual environment, in XDG_CACHE_HOME/millrace/packages.
+
+The folder may be deleted at any time. If it cannot be read or written, the packages are packed again.
+"""
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import sys
+from contextlib import suppress
+from typing import Any
+
+from .contents import Contents
+
+REVISION = 1  # raise it when the same files give another archive
+FIELDS = {"id", "size", "files", "bytes", "glibc"}
+
+
+def recall(contents: Contents) -> dict[str, Any] | None:
+    """Returns what remember() was given, unless a file has changed since."""
+    with suppress(OSError, ValueError, LookupError, TypeError), open(_path(contents), encoding="utf-8") as file:
+        stored = json.load(file)
+        if stored["fingerprint"] == _fingerprint(contents):
+            return {name: stored[name] for name in FIELDS}
+    return None
+
+
+def remember(contents: Contents, packed: dict[str, Any]) -> None:
+    path = _path(contents)
+    temporary = f"{path}.{os.getpid()}"
+    try:
+        os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+        with open(temporary, "w", encoding="utf-8") as file:
+            json.dump({"fingerprint": _fingerprint(contents), **packed}, file)
+        os.replace(temporary, path)
+    except OSError:
+        with suppress(OSError):
+            os.unlink(temporary)
+
+
+def _fingerprint(contents: Contents) -> str:
+    """Covers the state of the files when they were listed, so a change during the packing gives another one."""
+    return hashlib.sha256(ascii((REVISION, sys.version, contents.entries)).encode()).hexdigest()
+
+
+def _path(contents: Contents) -> str:
+    home = os.environ.get("XDG_CACHE_HOME", "")
+    if not os.path.isabs(home):
+        home = os.path.expanduser("~/.cache")
+    return os.path.join(home, "millrace", "packages", hashlib.sha256(os.fsencode(contents.prefix)).hexdigest())

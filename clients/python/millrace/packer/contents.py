@@ -1,0 +1,190 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists the files of a virtual environment that go into its archive, and rewrites those that hold its path.
+
+Symbolic links are followed, so an installation that links to its cache gives the same archive as one that copies.
+Folders have no entries of their own. __pycache__ is ignored: archive.py compiles every source.
+"""
+from __future__ import annotations
+
+import csv
+import io
+import os
+import re
+import stat
+import sys
+import sysconfig
+from typing import NamedTuple
+
+from . import BUILD_INSTEAD, Refusal
+from .distribution import Distribution, read_text
+from .editable import Editables, is_inside
+
+PYTHON_FOLDER = "python{}.{}".format(*sys.version_info) + ("t" if sysconfig.get_config_var("Py_GIL_DISABLED") else "")
+SITE = f"lib/{PYTHON_FOLDER}/site-packages"
+# Files that the tools for virtual environments add. The host brings its own interpreter.
+OWN_SCRIPT = re.compile(r"(python|pypy|\U0001d70bthon)[\d.]*t?|(de)?activate(_this)?(\.\w+)?|pydoc\.bat", re.IGNORECASE)
+OWN_MODULES = "_virtualenv.pth", "_virtualenv.py"
+# Metadata about this one installation. direct_url.json can hold a password.
+LOCAL_METADATA = "direct_url.json", "uv_cache.json", "uv_build.json", "REQUESTED", "SOURCES.txt"
+# The first line of a Python script, or the three lines that pip and uv write if the path is long or has a space.
+SHEBANG = re.compile(rb"#!/bin/sh\n'''exec' .*python.* \"\$0\" \"\$@\"\n' '''\n"
+                     rb"|#! *[\"']?/.*/python[\d.]*t?[\"']?( .*)?\r?\n")
+# With editable installs, the folder of the program's files is importable from any script and working directory.
+PROGRAM_PTH = "_millrace_editable.pth", b'import os, sys; sys.path.append(os.environ.get("HOME", "") + "/work")\n'
+
+
+class Entry(NamedTuple):
+    name: str                # in the archive
+    path: str
+    size: int
+    is_executable: bool
+    stamp: tuple[int, ...]   # changes with the file
+    data: bytes | None = None  # replaces the file's contents
+
+    @property
+    def is_source(self) -> bool:
+        return self.name.endswith(".py") and self.name.startswith(SITE)
+
+
+class Contents:
+    """Raises Refusal if prefix is not a self-contained virtual environment of this Python, or OSError.
+
+    entries   sorted by name
+    editable  absolute paths of the modules and packages to send with the program
+    """
+
+    def __init__(self, prefix: str) -> None:
+        self.prefix = os.path.realpath(prefix)
+        self._files: dict[str, Entry] = {}
+        sites = _site_folders(self.prefix)
+        listed = [f"{site}/{name}" for site in sites for name in sorted(os.listdir(site))]
+        self.distributions = [Distribution(path) for path in listed if path.endswith((".dist-info", ".egg-info"))]
+        for site in sites:
+            self._add_tree(SITE, site)
+        for name in OWN_MODULES:
+            self._files.pop(f"{SITE}/{name}", None)
+        self._add_scripts()
+        self._add_data_files()
+        self.editable = self._replace_editables(listed)
+        self._rewrite_metadata()
+        self.entries = sorted(self._files.values(), key=lambda entry: os.fsencode(entry.name))
+
+    def estimate(self) -> dict[str, int]:
+        """Returns the manifest's files and bytes, as far as they are known before the sources are compiled."""
+        return {"files": sum(1 + entry.is_source for entry in self.entries),
+                "bytes": sum(entry.size for entry in self.entries)}
+
+    def _add_tree(self, name: str, path: str, above: tuple[str, ...] = (), *, has_hidden: bool = True) -> None:
+        """Adds a file, or all below a folder. Skips broken links, links that would loop, and special files.
+
+        above: the real paths of the folders that hold the links which led here.
+        """
+        try:
+            status = os.stat(path)
+        except OSError:
+            if os.path.islink(path) or not os.path.lexists(path):
+                return
+            raise
+        if stat.S_ISREG(status.st_mode):
+            stamp = status.st_ino, status.st_mtime_ns
+            self._files.setdefault(name, Entry(name, path, status.st_size, bool(status.st_mode & stat.S_IXUSR), stamp))
+        elif stat.S_ISDIR(status.st_mode):
+            if os.path.islink(path):
+                above = *above, os.path.realpath(os.path.dirname(path))
+                if any(is_inside(folder, os.path.realpath(path)) for folder in above):
+                    return
+            for child in os.listdir(path):
+                if child != "__pycache__" and (has_hidden or child[0] != "." and f"{path}/{child}" != self.prefix):
+                    self._add_tree(f"{name}/{child}", f"{path}/{child}", above, has_hidden=has_hidden)
+
+    def _add_scripts(self) -> None:
+        folder = f"{self.prefix}/bin"
+        for file in os.listdir(folder) if os.path.isdir(folder) else []:
+            name, path = f"bin/{file}", f"{folder}/{file}"
+            if OWN_SCRIPT.fullmatch(file) or not os.path.isfile(path):
+                continue
+            self._add_tree(name, path)
+            self._files[name] = self._files[name]._replace(is_executable=True)
+            with open(path, "rb") as script:
+                head = script.read(3 * 4096)  # has room for any path
+                if found := SHEBANG.match(head):
+                    self._replace(name, b"#!/usr/bin/env python3\n" + head[found.end():] + script.read())
+
+    def _add_data_files(self) -> None:
+        """Adds what a RECORD places elsewhere below the prefix, as in share/."""
+        for distribution in self.distributions:
+            for path in distribution.paths:
+                if not path.startswith(distribution.site) and is_inside(path, self.prefix):
+                    name = self._name_of(path)
+                    if not name.startswith("bin/") and name != "pyvenv.cfg" and os.path.isfile(path):
+                        self._add_tree(name, path)
+
+    def _replace_editables(self, listed: list[str]) -> list[str]:
+        """Removes the hooks of editable installs, and returns their modules. listed: the paths in site-packages."""
+        editables = Editables(self.prefix, self.distributions)
+        for path in listed:
+            name = self._name_of(path)
+            if name.endswith(".pth") and name in self._files:
+                if text := editables.filter_pth(path):
+                    self._replace(name, os.fsencode(text))
+                else:
+                    del self._files[name]
+            elif name.endswith(".egg-link") and name in self._files:
+                del self._files[name]
+                self._add_egg_info(os.path.join(os.path.dirname(path), read_text(path).partition("\n")[0]))
+        for path in editables.hooks:
+            self._files.pop(self._name_of(path), None)
+        sent, renamed = editables.split()
+        for relative, path in renamed.items():
+            self._add_tree(f"{SITE}/{relative}", path, has_hidden=False)
+        if sent:
+            name, data = f"{SITE}/{PROGRAM_PTH[0]}", PROGRAM_PTH[1]
+            self._files[name] = Entry(name, "", len(data), False, (), data)
+        return sent
+
+    def _add_egg_info(self, project: str) -> None:
+        """`setup.py develop` leaves the metadata in the project's folder."""
+        for file in os.listdir(project) if os.path.isdir(project) else []:
+            if file.endswith(".egg-info"):
+                self._add_tree(f"{SITE}/{file}", f"{project}/{file}")
+                self.distributions.append(Distribution(f"{project}/{file}"))
+
+    def _rewrite_metadata(self) -> None:
+        """Each RECORD lists what the archive has, in a fixed order, and has no hash for a rewritten file."""
+        for distribution in self.distributions:
+            folder = f"{SITE}/{os.path.basename(distribution.folder)}"
+            for file in LOCAL_METADATA:
+                self._files.pop(f"{folder}/{file}", None)
+            if f"{folder}/RECORD" in self._files:
+                rows = [row if entry.data is None else [row[0], "", ""]
+                        for row, path in zip(distribution.record, distribution.paths)
+                        if (entry := self._files.get(self._name_of(path)))]
+                text = io.StringIO()
+                csv.writer(text, lineterminator="\n").writerows(sorted(rows))
+                self._replace(f"{folder}/RECORD", os.fsencode(text.getvalue()))
+
+    def _name_of(self, path: str) -> str:
+        """Returns the name in the archive for a path below the prefix. lib64 is merged into lib."""
+        name = path.removeprefix(self.prefix + "/")
+        return "lib" + name[5:] if name.startswith("lib64/") else name
+
+    def _replace(self, name: str, data: bytes) -> None:
+        self._files[name] = self._files[name]._replace(size=len(data), data=data)
+
+
+def _site_folders(prefix: str) -> list[str]:
+    """Returns site-packages, and the one in lib64 if that is another folder, as on Fedora."""
+    settings = read_text(f"{prefix}/pyvenv.cfg")
+    remedy = f"Install the packages in a virtual environment (python3 -m venv .venv), or {BUILD_INSTEAD}"
+    if not settings and os.path.isdir(f"{prefix}/conda-meta"):
+        raise Refusal(f"{prefix} is a conda environment, whose packages need libraries outside site-packages. {remedy}")
+    if not settings:
+        raise Refusal(f"{prefix} is not a virtual environment (it has no pyvenv.cfg), and the packages of a system's "
+                      f"Python need that system's libraries. {remedy}")
+    if re.search(r"^\s*include-system-site-packages\s*=\s*true", settings, re.MULTILINE | re.IGNORECASE):
+        raise Refusal(f"{prefix} includes the system's packages, which cannot be sent. Make a virtual environment "
+                      f"without --system-site-packages, or {BUILD_INSTEAD}")
+    site, other = f"{prefix}/{SITE}", f"{prefix}/lib64/{PYTHON_FOLDER}/site-packages"
+    if not os.path.isdir(site):
+        raise Refusal(f"{prefix} has no {SITE}, so it was made for another Python than {sys.executable}: make it again")
+    return [site, other] if os.path.isdir(other) and not os.path.samefile(site, other) else [site]
