@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client/calls.h"
 #include "cli/query.h"
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/text.h"
 
-#define DESCRIPTION_BYTES 1000
 #define WAIT_SECONDS 3    /* of one long poll; the checks of a watch are made in between */
 #define BROKEN_SECONDS 30 /* without a new job, unless --patience is given */
 #define QUIET_MS 3000     /* without an ended job, before the first question why */
@@ -62,12 +62,8 @@ enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_
 
 static void group_transfer(struct transfer *t, const char *method, const char *id, const char *suffix)
 {
-    struct buf escaped = {0};
-
-    query_escape(&escaped, id);
-    transfer_init(t, method, "/groups/%.*s%s", (int)escaped.len, escaped.len ? escaped.data : "", suffix);
+    transfer_init_object(t, method, "groups", id, suffix);
     t->idempotency = strcmp(method, "GET") ? "group" : NULL; /* closing and cancelling can be repeated */
-    buf_free(&escaped);
 }
 
 enum outcome group_call(struct cli *cli, const char *method, const char *id, const char *suffix, json_t **group)

@@ -7,6 +7,8 @@
 
 #include "cli/client/jobs.h"
 
+#define DESCRIPTION_BYTES 1000 /* the most that the gateway accepts for a group */
+
 /* What a new group is given. NULL or 0: nothing. */
 struct new_group {
     const char *name;

@@ -50,7 +50,7 @@ const char *output_problem(const json_t *line)
     if (json_object_get(line, "base64") || json_object_get(line, "bytes"))
         return NULL;
     if (error)
-        return text_of(error, *text_of(error, "cause") ? "cause" : "detail");
+        return error_cause(error);
     if (*text_of(line, "detail"))
         return text_of(line, "detail");
     return strcmp(text_of(line, "state"), "completed") ? text_of(line, "state") : "its result was deleted";

@@ -148,8 +148,9 @@ static bool is_own_option(const char *word)
     return option->name;
 }
 
-/* These lines are valid, but rarely what the user means. */
-static void warn_of_slips(const struct sweep *s)
+/* Warns of command lines that are valid but probably mistaken: an unused list, an option among the values, or a
+ * local file that is not sent. */
+static void warn_of_likely_mistakes(const struct sweep *s)
 {
     const char *const *words = s->cli->line.program;
     long               unused = template_unused_list(&s->template);
@@ -185,7 +186,7 @@ static enum outcome read_arguments(struct sweep *s)
     if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)
-        warn_of_slips(s);
+        warn_of_likely_mistakes(s);
     return o;
 }
 
@@ -414,16 +415,15 @@ const struct verb verb_sweep = {
     .name = "sweep",
     .operands = "-- PROGRAM ARGUMENT... [::: VALUE...]...",
     .summary = "Run a local program once for each set of arguments",
-    .text =
-        "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the value "
-        "of\n"
-        "the first list, {2} for that of the second: millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a "
-        "b\n"
-        "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
-        "standard input is a run. A value stays one word, also in a shell line.\n"
-        "\n"
-        "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs from\n"
-        "the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take the name.\n",
+    .text = "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the\n"
+            "value of the first list, {2} for that of the second:\n"
+            "millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n"
+            "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
+            "standard input is a run. A value stays one word, also in a shell line.\n"
+            "\n"
+            "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs\n"
+            "from the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take\n"
+            "the name.\n",
     .options = options,
     .takes_program = true,
     .operands_max = -1,

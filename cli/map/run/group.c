@@ -3,13 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/jobs.h"
+#include "cli/client/groups.h"
 #include "cli/map/run/run_impl.h"
 #include "cli/query.h"
 #include "common/job/job.h"
 #include "common/text.h"
-
-#define DESCRIPTION_BYTES 1000
 
 /* Appends text and a NUL, as clean UTF-8 of at most `most` bytes. */
 static void put_cut(const char *text, size_t most, struct buf *out)
