@@ -80,11 +80,12 @@ services:
     environment:
       <<: *servers
       MILLRACE_KINDS: run
+      TMPDIR: /var/tmp # unpacked packages can take several GB, and /tmp is in memory
       MILLRACE_ENVIRONMENTS_FILE: /etc/millrace/environments.json
       MILLRACE_SLOTS: 1
       MILLRACE_GRACE_SECONDS: 30
     stop_grace_period: 45s
-    volumes: ["blobs:/var/lib/millrace/blobs", *environments]
+    volumes: ["blobs:/var/lib/millrace/blobs", "programs:/var/tmp", *environments]
     depends_on: *needs
 
   # One port for both gateways. TCP alone: bodies of gigabytes and long polls go through untouched.
@@ -195,3 +196,4 @@ volumes:
   broker:
   store:
   blobs:
+  programs: # shared, so that all workers together unpack an archive once

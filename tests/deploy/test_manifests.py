@@ -209,6 +209,13 @@ def test_compose_has_workers_for_programs_whose_tmp_can_execute():
         assert (ROOT / source).is_file() and target in services[name]["environment"]["MILLRACE_ENVIRONMENTS_FILE"]
 
 
+def test_compose_unpacks_packages_into_a_volume_and_not_into_memory():
+    compose = yaml.safe_load((ROOT / "compose.yaml").read_text())
+    worker = compose["services"]["worker-python"]
+    volume, = (one.split(":")[0] for one in worker["volumes"] if one.endswith(":" + worker["environment"]["TMPDIR"]))
+    assert compose["volumes"][volume] is None  # no options, so it is a folder on Docker's disk
+
+
 def test_every_image_has_its_dockerfile():
     names = {pod.container["image"].split(":")[0] for pod in ours(rendered("eks"))}
     script = (ROOT / "deploy" / "local").read_text()
