@@ -7,6 +7,13 @@ file(RENAME ${share}/zsh/site-functions/_millrace ${share}/zsh/vendor-completion
 file(REMOVE_RECURSE ${share}/zsh/site-functions)
 file(REMOVE ${doc}/LICENSE) # the copyright file refers to Debian's copy of the licence
 
+# The Python client for the system's python3. Without a RECORD, pip refuses to remove files that belong to dpkg.
+set(modules ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/usr/lib/python3/dist-packages)
+set(distribution millrace_fleet-${CPACK_PACKAGE_VERSION})
+file(ARCHIVE_EXTRACT INPUT ${share}/millrace/${distribution}-py3-none-any.whl DESTINATION ${modules} TOUCH)
+file(REMOVE ${modules}/${distribution}.dist-info/RECORD ${modules}/${distribution}.dist-info/LICENSE)
+file(WRITE ${modules}/${distribution}.dist-info/INSTALLER "debian\n")
+
 file(CHMOD ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/etc/millrace/common.env PERMISSIONS OWNER_READ OWNER_WRITE)
 file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/lintian-overrides DESTINATION ${share}/lintian/overrides)
 file(RENAME ${share}/lintian/overrides/lintian-overrides ${share}/lintian/overrides/millrace)

@@ -11,7 +11,7 @@ install(FILES ${settings} DESTINATION /etc/millrace COMPONENT settings EXCLUDE_F
 set(CPACK_PACKAGE_NAME millrace)
 set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
 set(CPACK_PACKAGE_CONTACT ${MILLRACE_MAINTAINER})
-set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "fleet for CPU-bound jobs: gateway, workers and client")
+set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "fleet for CPU-bound jobs: gateway, workers and clients")
 set(CPACK_PACKAGE_DESCRIPTION "Millrace accepts jobs over HTTP: products of large matrices, image rotation and
 scaling, and your own programs run on files. A gateway queues the jobs in
 RabbitMQ and keeps their state in Redis; workers on any number of hosts run them
@@ -27,9 +27,11 @@ set(CPACK_DEBIAN_PACKAGE_RELEASE 1~${system})
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
 # dpkg-shlibdeps finds libcurl and libmicrohttpd too: a worker loads them at run time, but the client and the gateway in
-# the same package link them. systemd is needed to create the user and the folders.
+# the same package link them. systemd is needed to create the user and the folders. The Python
+# client runs functions with cloudpickle.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS systemd)
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd, python3 (>= 3.11), python3-cloudpickle")
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS python3-numpy)
 # Only suggested, because one host of a fleet runs the servers for all.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "rabbitmq-server, redis-server (>= 5:7)")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

@@ -36,6 +36,9 @@ def assert_complete(prefix, home):
     documents = prefix / "share" / "doc" / "millrace"
     assert {"LICENSE", "copyright", "CHANGELOG.md"} <= set(os.listdir(documents))
     assert (documents / "examples" / "common.env").exists()
+    wheel = f"millrace_fleet-{run(prefix / 'bin' / 'millrace', '--version').split()[1]}-py3-none-any.whl"
+    assert set(os.listdir(prefix / "share" / "millrace")) == {wheel, "environments.json", "programs.conf"}
+    assert "python.env" in run(prefix / "sbin" / "millrace-enable-python", "--help")
 
 
 def test_an_installed_build_from_git_multiplies_matrices(make_fleet, servers, tmp_path):

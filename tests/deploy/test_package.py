@@ -1,22 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Debian package runs jobs on a minimal Debian with the distribution's servers, and a purge keeps the data.
+"""The Debian package runs jobs on a minimal Debian with the distribution's servers, runs Python functions after the
+steps of docs/start/install.md, and a purge keeps the data.
 
 Runs on this machine's release. The part `systems` also builds and tests the package on the other release.
 """
 
 import base64
 import io
+import os
 import shutil
 import subprocess
+import sys
+from pathlib import Path
 
 import numpy
 import pytest
 
 import host
 import rootfs
-from harness import BUILD, IS_SANITIZED
+from harness import BUILD, IS_SANITIZED, REPOSITORY
+
+sys.path.insert(0, os.path.join(REPOSITORY, "tests", "docs"))
+import pages  # noqa: E402
 
 DAEMONS = ("millrace-api", "millrace-worker")
+MODULES = "/usr/lib/python3/dist-packages"
+DROP_INS = "/etc/systemd/system/millrace-worker.service.d"
 OTHERS = [pytest.param(name, marks=[pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECONDS)])
           for name in rootfs.RELEASES if name != rootfs.OWN]
 
@@ -44,7 +53,8 @@ def machine(package, tmp_path_factory):
     """A freshly installed host of that release. The packages that it will install are already downloaded."""
     file, release = package
     folder = tmp_path_factory.mktemp("plain")
-    rootfs.make(release, folder / "root", "systemd-sysv", download=(file, "rabbitmq-server", "redis-server"))
+    rootfs.make(release, folder / "root", "systemd-sysv", "sudo",
+                download=(file, "rabbitmq-server", "redis-server", "python3-venv"))
     made = host.Host("plain", "192.0.2.1", str(folder), [str(file.parent)], str(folder / "root"))
     try:
         yield made
@@ -81,6 +91,43 @@ def test_purging_an_unused_package_leaves_nothing(machine, package):
     assert traces(machine) == before == []
 
 
+def test_the_system_python_has_the_whole_client_and_a_removal_leaves_no_byte_code(machine, package):
+    apt(machine, "install", package[0])
+    source = Path(REPOSITORY, "clients", "python", "millrace")
+    installed = machine.run("find", f"{MODULES}/millrace", "-name", "*.py", "-printf", "%P\n").split()
+    assert sorted(installed) == sorted(str(path.relative_to(source)) for path in source.rglob("*.py"))
+    assert len(machine.run("find", f"{MODULES}/millrace", "-name", "*.pyc").split()) == len(installed)
+    versions = "import importlib.metadata as m, millrace; print(m.version('millrace-fleet'), millrace.__version__)"
+    version = machine.run("millrace", "--version").split()[1]
+    assert machine.run("python3", "-O", "-c", versions).split() == [version, version]  # -O writes more byte-code
+    apt(machine, "remove", "millrace")
+    assert machine.run("find", MODULES, "-name", "*millrace*") == ""
+    apt(machine, "purge", "millrace")
+
+
+def test_switching_on_python_without_a_name_makes_no_key_and_a_purge_undoes_it(machine, package):
+    apt(machine, "install", package[0])
+    done = machine.try_run("millrace-enable-python")
+    assert (done.returncode, done.stdout) == (0, "") and "run millrace-enable-python NAME" in done.stderr
+    assert "KEY_FILE" not in machine.run("cat", "/etc/millrace/python.env")  # the gateway would not start
+    assert [state(machine, unit) for unit in DAEMONS] == [["disabled", "inactive"]] * 2
+    apt(machine, "purge", "millrace")
+    assert traces(machine) == []
+
+
+def test_switching_on_python_keeps_the_list_and_uses_the_key_file_of_the_administrator(machine, package):
+    apt(machine, "install", package[0])
+    machine.run("tee", "/etc/millrace/environments.json", input="mine")
+    machine.run("tee", "-a", "/etc/millrace/api.env", input='MILLRACE_API_KEY_FILE="/etc/millrace/our keys"\n')
+    for name in "ann", "bob":
+        machine.run("millrace-enable-python", name)
+    assert machine.run("cut", "-d:", "-f1,3", "/etc/millrace/our keys").split() == ["ann:submit", "bob:submit"]
+    assert machine.run("stat", "-c", "%U:%G %a", "/etc/millrace/our keys") == "root:millrace 640\n"
+    assert machine.run("cat", "/etc/millrace/environments.json") == "mine"
+    assert "KEY_FILE" not in machine.run("cat", "/etc/millrace/python.env")
+    apt(machine, "purge", "millrace")
+
+
 @pytest.fixture(scope="module")
 def fleet(machine, package):
     """A fleet installed as docs/start/install.md describes."""
@@ -106,6 +153,105 @@ def test_the_installed_fleet_multiplies(fleet):
         process = f"/proc/{main_pid(fleet, unit)}"
         assert fleet.run("readlink", f"{process}/exe").strip() == f"/usr/bin/{unit}"
         assert fleet.run("stat", "-c", "%U", process).strip() == "millrace"
+
+
+def test_the_temporary_files_of_the_worker_are_on_disk_and_outlive_a_restart(fleet):
+    variables = fleet.run("cat", f"/proc/{main_pid(fleet, 'millrace-worker')}/environ").split("\0")
+    assert "TMPDIR=/var/cache/millrace/tmp" in variables
+    fleet.run("runuser", "-u", "millrace", "touch", "/var/cache/millrace/tmp/kept")
+    fleet.run("systemctl", "restart", "millrace-worker")
+    fleet.run("rm", "/var/cache/millrace/tmp/kept")
+
+
+def is_python_off(fleet, *options):
+    refused = fleet.try_run("millrace", "--patience", "60", *options, "run", "--", "true", input="")
+    return "no-programs" in refused.stderr
+
+
+def test_neither_an_installation_nor_an_upgrade_switches_on_python(fleet, package):
+    assert is_python_off(fleet)
+    apt(fleet, "install", "--reinstall", package[0])
+    assert is_python_off(fleet)
+
+
+@pytest.mark.parametrize("words, status, message", [
+    (["runuser", "-u", "nobody", "millrace-enable-python", "ann"], 1, "run it with sudo"),
+    (["millrace-enable-python", "ann", "bob"], 2, "usage:"),
+    (["millrace-enable-python", "--off"], 2, "usage:"),
+    (["millrace-enable-python", "ann:admin"], 2, "cannot be the name of a key")])
+def test_a_refused_call_to_switch_on_python_changes_nothing(fleet, words, status, message):
+    done = fleet.try_run(*words)
+    assert (done.returncode, done.stdout) == (status, "") and message in done.stderr
+    assert fleet.run("ls", "/etc/millrace").split() == ["api.env", "common.env", "worker.env"]
+
+
+def blocks_below(heading):
+    """The blocks in one section of the install page."""
+    page = Path(REPOSITORY, "docs", "start", "install.md").read_text(encoding="utf-8")
+    return pages.blocks(page.split(f"\n## {heading}\n")[1].split("\n## ")[0])
+
+
+def shell(machine, user, script):
+    return machine.run("runuser", "--login", user, "--command", f"set -e\n{script}", timeout=300)
+
+
+def follow(machine, user, block, before=""):
+    """Runs a block of the page in a user's shell, and checks that its output ends as the page shows."""
+    commands = pages.commands(block)
+    output = shell(machine, user, "\n".join([before, *(command.text for command in commands)]))
+    assert output.endswith("".join(line + "\n" for command in commands for line in command.prints)), output
+
+
+@pytest.fixture(scope="module")
+def python_fleet(fleet):
+    """The fleet after the user `admin` has followed the section "Switch on Python"."""
+    fleet.run("useradd", "--create-home", "--shell", "/bin/bash", "admin")
+    fleet.run("tee", "/etc/sudoers.d/admin", input="admin ALL=NOPASSWD: ALL\n")
+    block, = blocks_below("Switch on Python")
+    follow(fleet, "admin", block)
+    return fleet
+
+
+def test_after_one_step_programs_run_in_namespaces_and_need_the_key(python_fleet):
+    assert shell(python_fleet, "admin", "millrace --key @me.key run -- pwd </dev/null") == "/job/work\n"
+    assert "no-key" in python_fleet.try_run("millrace", "run", "--", "pwd", input="").stderr
+    assert python_fleet.run("dpkg", "--verify", "millrace") == ""  # so the next upgrade asks no question
+
+
+def test_an_upgrade_leaves_python_on(python_fleet, package):
+    apt(python_fleet, "install", "--reinstall", package[0])
+    assert shell(python_fleet, "admin", "millrace --key @me.key run -- echo on </dev/null") == "on\n"
+
+
+# Repacks the installed Debian package of a pure Python module into ~/index, in place of its wheel on PyPI.
+REPACK = f"""
+version=$(python3 -c "import $name; print($name.__version__)")
+mkdir -p ~/index && cd "$(mktemp -d)" && mkdir $name-$version.dist-info
+cp -r {MODULES}/$name . && find . -name '*.pyc' -delete
+printf 'Metadata-Version: 2.1\\nName: %s\\nVersion: %s\\n' $name $version >$name-$version.dist-info/METADATA
+printf 'Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n' >$name-$version.dist-info/WHEEL
+touch $name-$version.dist-info/RECORD
+python3 -m zipfile -c ~/index/$name-$version-py3-none-any.whl *
+"""
+
+
+def test_a_colleague_runs_a_function_with_only_the_wheel_and_a_key(python_fleet):
+    """She is another user here. Her virtual environment hides the host's client, and she calls its network address."""
+    python_fleet.run("useradd", "--create-home", "--shell", "/bin/bash", "ann")
+    apt(python_fleet, "install", "python3-venv")
+    shell(python_fleet, "ann", f"name=cloudpickle{REPACK}")
+    by_the_admin, by_the_colleague = blocks_below("A colleague's first function")
+    follow(python_fleet, "admin", by_the_admin)
+    python_fleet.run("sh", "-ec", "mv /home/admin/for-ann /home/ann; chown -R ann /home/ann")
+    follow(python_fleet, "ann", by_the_colleague, "cd for-ann; export PIP_NO_INDEX=1 PIP_FIND_LINKS=~/index")
+    assert shell(python_fleet, "admin", "millrace --key @me.key run -- echo mine </dev/null") == "mine\n"
+
+
+def test_python_can_be_switched_off_again(python_fleet):
+    python_fleet.run("rm", "/etc/millrace/python.env", f"{DROP_INS}/programs.conf")
+    python_fleet.run("systemctl", "daemon-reload")
+    python_fleet.run("systemctl", "restart", *DAEMONS)
+    assert is_python_off(python_fleet, "--key", "@/home/admin/me.key")
 
 
 def test_an_upgrade_keeps_settings_and_restarts_only_running_daemons(fleet, package):

@@ -3,6 +3,8 @@
 
 pip calls the functions without an underscore, in the folder of pyproject.toml. Each writes an archive into a folder and
 returns its name. The same files give the same archive.
+
+CMake runs `build_millrace.py FOLDER` there, which writes the wheel.
 """
 from __future__ import annotations
 
@@ -95,3 +97,7 @@ def _metadata() -> bytes:
 
 def _digest(data: bytes) -> str:
     return base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
+
+
+if __name__ == "__main__":
+    build_wheel(sys.argv[1])
