@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import marshal
 import os
 import sys
 from contextlib import suppress
@@ -42,7 +43,8 @@ def remember(contents: Contents, packed: dict[str, Any]) -> None:
 
 def _fingerprint(contents: Contents) -> str:
     """Covers the state of the files when they were listed, so a change during the packing gives another one."""
-    return hashlib.sha256(ascii((REVISION, sys.version, contents.entries)).encode()).hexdigest()
+    state = REVISION, sys.version, [tuple(entry) for entry in contents.entries]
+    return hashlib.sha256(marshal.dumps(state, 2)).hexdigest()  # later formats depend on reference counts
 
 
 def _path(contents: Contents) -> str:

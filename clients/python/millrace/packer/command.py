@@ -56,13 +56,7 @@ def pack(prefix: str, path: str) -> None:
 
     contents = Contents(prefix)
     with open(path, "wb") as file:
-        try:
-            packed = write_contents(contents, file, lambda done, total: _print({"done": done, "total": total}))
-            file.flush()
-        except BaseException:
-            if os.path.isfile(path):
-                os.truncate(path, 0)  # frees a full disk; the file is the caller's to delete
-            raise
+        packed = write_contents(contents, file, lambda done, total: _print({"done": done, "total": total}))
     cache.remember(contents, packed)
     _print({"id": packed["id"], "size": packed["size"]})
 

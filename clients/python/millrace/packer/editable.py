@@ -67,6 +67,7 @@ class Editables:
         return True
 
     def _add_folder(self, folder: str, owner: Distribution | None) -> None:
+        """owner: the editable install whose .pth file names the folder."""
         if os.path.isfile(folder):
             raise Refusal(f"a .pth file of {self._prefix} names the file {folder}, which cannot be sent: install that "
                           "package with pip")
@@ -82,11 +83,10 @@ class Editables:
                 continue
             if declared:
                 is_wanted = name in declared
-            elif is_project and name.lower() not in own_names:
-                is_namespace = os.path.isdir(path) and not os.path.isfile(f"{path}/__init__.py")
-                is_wanted = name not in NOT_INSTALLED and not is_namespace
-            else:
+            elif name.lower() in own_names or owner and not is_project:
                 is_wanted = True
+            else:  # here a folder without __init__.py more likely has data than a namespace package
+                is_wanted = name not in NOT_INSTALLED and any(map(os.path.isfile, (path, f"{path}/__init__.py")))
             if is_wanted:
                 self._modules.append((name, path))
 
