@@ -589,6 +589,47 @@ static void environments__have_fields_of_their_own(void **state)
     expect_refusal("{'c': {'argv': ['/bin/true'], 'modules': []}}", "modules: there is no such field");
 }
 
+static void builder__is_refused_with_the_field_that_is_wrong(void **state)
+{
+    (void)state;
+    expect_environment_refusal("{'b': {'uv': '/bin/true'}}", "builder 'b', indexes: it is missing");
+    expect_environment_refusal("{'b': {'uv': 'uv', 'indexes': ['http://a']}}", "uv: it must be the absolute path");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'indexes': []}}", "at least one URL");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'indexes': ['/srv/wheels']}}", "entry 0 is not an http");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'indexes': ['http://a', 'http://u:p/w@a']}}", "entry 1");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'indexes': ['http://a b']}}", "entry 0");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'interpreter': '/bin/sh'}}", "interpreter: there is no such");
+    expect_environment_refusal("{'e': {'interpreter': '/bin/sh', 'indexes': []}}", "indexes: there is no such field");
+    expect_environment_refusal("{'b': {'uv': '/bin/true', 'indexes': ['http://a']}}", "it lists only a builder");
+    expect_environment_refusal("{'a': {'uv': '/bin/true', 'indexes': ['http://a']}, 'b': {'uv': '/bin/true'}}",
+                               "list only one builder");
+}
+
+static void builder__is_not_an_environment(void **state)
+{
+    struct commands      *list;
+    const struct command *c = NULL;
+    struct fault          why;
+    size_t                at = 0;
+
+    (void)state;
+    assert_int_equal(read_list_of(LIST_OF_ENVIRONMENTS,
+                                  "{'b': {'uv': '/no/uv', 'indexes': ['https://u:p%2F@a/simple']},"
+                                  " 'sh': {'interpreter': '/bin/sh'}}",
+                                  &list, &why),
+                     ERR_OK);
+    assert_string_equal(commands_builder(list)->indexes[0], "https://u:p%2F@a/simple");
+    assert_null(commands_find(list, "b"));
+    assert_string_equal(commands_next(list, &at)->name, "sh");
+    assert_null(commands_next(list, &at));
+    assert_int_equal(environment_choose(list, "b", "ann", &c, &why), ERR_PARAM);
+    assert_int_equal(environment_choose(list, NULL, "ann", &c, &why), ERR_OK);
+    assert_string_equal(c->name, "sh");
+    assert_int_equal(commands_check_programs(list, &why), ERR_CONFIG);
+    assert_non_null(strstr(why.detail, "builder 'b', uv: the program /no/uv is not there"));
+    commands_free(list);
+}
+
 static void environments__are_chosen_by_name_and_by_key(void **state)
 {
     struct commands      *list;
@@ -651,6 +692,8 @@ int main(void)
         cmocka_unit_test(fill__a_pattern_matches_all_of_a_value_however_it_is_written),
         cmocka_unit_test(spec__an_input_is_checked_by_what_the_command_takes),
         cmocka_unit_test(environments__have_fields_of_their_own),
+        cmocka_unit_test(builder__is_refused_with_the_field_that_is_wrong),
+        cmocka_unit_test(builder__is_not_an_environment),
         cmocka_unit_test(environments__are_chosen_by_name_and_by_key),
         cmocka_unit_test(tail__is_one_printable_line),
         cmocka_unit_test(tail__keeps_the_last_of_any_amount),

@@ -19,9 +19,20 @@
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
+enum entry_type { ENTRY_COMMAND, ENTRY_ENVIRONMENT, ENTRY_BUILDER };
+
+static const struct {
+    const char *title;
+    const char *needed[3]; /* the fields that it must have; NULL-terminated */
+} types[] = {
+    [ENTRY_COMMAND] = {"command", {"argv"}},
+    [ENTRY_ENVIRONMENT] = {"environment", {"interpreter"}},
+    [ENTRY_BUILDER] = {"builder", {"uv", "indexes"}},
+};
+
 /* What is being read, for the sentence when it is refused. */
 struct reader {
-    enum list_of    what;
+    enum entry_type type;
     const char     *path;
     const char     *field;
     struct command *command;
@@ -38,9 +49,8 @@ static enum err refuse(const struct reader *r, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(what, sizeof what, fmt, args);
     va_end(args);
-    return fault_set(r->why, ERR_CONFIG, "%.160s: %s '%.*s'%s%.*s: %s", r->path,
-                     r->what == LIST_OF_COMMANDS ? "command" : "environment", SHOWN_MAX, r->command->name,
-                     *r->field ? ", " : "", SHOWN_MAX, r->field, what);
+    return fault_set(r->why, ERR_CONFIG, "%.160s: %s '%.*s'%s%.*s: %s", r->path, types[r->type].title, SHOWN_MAX,
+                     r->command->name, *r->field ? ", " : "", SHOWN_MAX, r->field, what);
 }
 
 /* A string without NULs, or NULL. */
@@ -121,6 +131,28 @@ static enum err read_folders(const struct reader *r, const json_t *value)
 static enum err read_keys(const struct reader *r, const json_t *value)
 {
     return read_names(r, value, NULL, "names of keys", &r->command->keys);
+}
+
+static bool is_index_url(const char *url)
+{
+    size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+    size_t authority = strcspn(url + scheme, "/?#");
+
+    return scheme && authority && !strchr(url + scheme + authority, '@') &&
+           is_made_of(url, LOWER UPPER DIGITS "-._~:/?[]@!$&'()*+,;=%");
+}
+
+/* The message does not quote a URL, which may hold a password. */
+static enum err read_indexes(const struct reader *r, const json_t *value)
+{
+    enum err e = read_names(r, value, NULL, "URLs", &r->command->indexes);
+
+    if (!e && !*r->command->indexes)
+        return refuse(r, "it must have at least one URL, such as https://pypi.org/simple");
+    for (size_t i = 0; !e && r->command->indexes[i]; i++)
+        if (!is_index_url(r->command->indexes[i]))
+            e = refuse(r, "entry %zu is not an http or https URL; percent-encode special characters of a password", i);
+    return e;
 }
 
 /* The index of the value in "a|b|c", or -1. */
@@ -324,41 +356,55 @@ static enum err read_network(const struct reader *r, const json_t *value)
 
 /* ---- the whole ------------------------------------------------------------------------ */
 
-#define COMMANDS (1 << LIST_OF_COMMANDS)
-#define ENVIRONMENTS (1 << LIST_OF_ENVIRONMENTS)
+#define COMMAND (1 << ENTRY_COMMAND)
+#define ENVIRONMENT (1 << ENTRY_ENVIRONMENT)
+#define BUILDER (1 << ENTRY_BUILDER)
 
 static const struct field {
     const char *name;
-    int         lists; /* whose entries have it */
+    int         types; /* of the entries that have it */
     enum err (*read)(const struct reader *r, const json_t *value);
 } fields[] = {
-    {"argv", COMMANDS, read_argv},           {"interpreter", ENVIRONMENTS, read_interpreter},
-    {"modules", ENVIRONMENTS, read_modules}, {"keys", ENVIRONMENTS, read_keys},
-    {"folders", ENVIRONMENTS, read_folders}, {"input", COMMANDS, read_input},
-    {"output", COMMANDS, read_output},       {"parameters", COMMANDS, read_params},
-    {"type", COMMANDS, read_type},           {"environment", COMMANDS | ENVIRONMENTS, read_environment},
-    {"timeout_s", COMMANDS, read_timeout},   {"memory_mib", COMMANDS | ENVIRONMENTS, read_memory},
-    {"retry", COMMANDS, read_retry},         {"network", COMMANDS | ENVIRONMENTS, read_network},
+    {"argv", COMMAND, read_argv},
+    {"interpreter", ENVIRONMENT, read_interpreter},
+    {"uv", BUILDER, read_interpreter},
+    {"indexes", BUILDER, read_indexes},
+    {"modules", ENVIRONMENT, read_modules},
+    {"keys", ENVIRONMENT | BUILDER, read_keys},
+    {"folders", ENVIRONMENT | BUILDER, read_folders},
+    {"input", COMMAND, read_input},
+    {"output", COMMAND, read_output},
+    {"parameters", COMMAND, read_params},
+    {"type", COMMAND, read_type},
+    {"environment", COMMAND | ENVIRONMENT | BUILDER, read_environment},
+    {"timeout_s", COMMAND, read_timeout},
+    {"memory_mib", COMMAND | ENVIRONMENT | BUILDER, read_memory},
+    {"retry", COMMAND, read_retry},
+    {"network", COMMAND | ENVIRONMENT, read_network},
 };
 #define FIELD_COUNT (sizeof fields / sizeof *fields)
 
 static enum err check_names(struct reader *r, const json_t *entry)
 {
-    const char *needed = r->what == LIST_OF_COMMANDS ? "argv" : "interpreter", *name;
+    const char *name;
     json_t     *value;
 
     json_object_foreach((json_t *)entry, name, value)
     {
         size_t i = 0;
 
-        while (i < FIELD_COUNT && (strcmp(fields[i].name, name) != 0 || !(fields[i].lists & 1 << r->what)))
+        while (i < FIELD_COUNT && (strcmp(fields[i].name, name) != 0 || !(fields[i].types & 1 << r->type)))
             i++;
         r->field = name;
         if (i == FIELD_COUNT)
             return refuse(r, "there is no such field");
     }
-    r->field = needed;
-    return json_object_get(entry, needed) ? ERR_OK : refuse(r, "it is missing");
+    for (const char *const *needed = types[r->type].needed; *needed; needed++) {
+        r->field = *needed;
+        if (!json_object_get(entry, *needed))
+            return refuse(r, "it is missing");
+    }
+    return ERR_OK;
 }
 
 /* Each placeholder has something to stand in for it, and each thing to stand in has its place. */
@@ -397,12 +443,18 @@ static enum err check_placeholders(struct reader *r)
     return ERR_OK;
 }
 
+bool entry_is_builder(enum list_of what, const json_t *entry)
+{
+    return what == LIST_OF_ENVIRONMENTS && json_object_get(entry, "uv");
+}
+
 enum err entry_read(enum list_of what, const char *path, const char *name, const json_t *entry, struct command *out,
                     struct fault *why)
 {
-    struct reader r = {.what = what, .path = path, .field = "", .command = out, .why = why};
+    struct reader r = {.path = path, .field = "", .command = out, .why = why};
     enum err      e;
 
+    r.type = what == LIST_OF_COMMANDS ? ENTRY_COMMAND : entry_is_builder(what, entry) ? ENTRY_BUILDER : ENTRY_ENVIRONMENT;
     out->name = xstrdup(name);
     if (!is_made_of(name, LOWER UPPER DIGITS "_-.") || strlen(name) > NAME_MAX_BYTES)
         return refuse(&r, "a name has up to %d letters, digits, and _-.", NAME_MAX_BYTES);
@@ -431,6 +483,7 @@ void entry_free(struct command *c)
     strings_free(c->argv);
     strings_free(c->modules);
     strings_free(c->keys);
+    strings_free(c->indexes);
     strings_free(c->folders);
     strings_free(c->environment);
     free(c->name);

@@ -7,6 +7,9 @@
 
 #include "kinds/command/spec/list.h"
 
+/* Whether the entry describes the builder. */
+bool entry_is_builder(enum list_of what, const json_t *entry);
+
 /* Reads the entry into *out, which is zeroed, and checks all of it. path: of the file, for the sentence. In either case
  * entry_free is owed. ERR_CONFIG. */
 enum err entry_read(enum list_of what, const char *path, const char *name, const json_t *entry, struct command *out,

@@ -21,6 +21,7 @@ struct commands {
     char           *path; /* of the file, for sentences */
     struct command *items;
     size_t          count;
+    struct command  builder; /* name NULL: there is none */
 };
 
 /* ---- the file ---------------------------------------------------------------------- */
@@ -92,6 +93,16 @@ static enum err load(int fd, const char *path, json_t **doc, struct fault *why)
     return refuse(path, "it must be a JSON object with an entry at least", why);
 }
 
+static enum err add_entry(struct commands *list, const char *name, const json_t *entry, struct fault *why)
+{
+    if (!entry_is_builder(list->what, entry))
+        return entry_read(list->what, list->path, name, entry, &list->items[list->count++], why);
+    if (list->builder.name)
+        return fault_set(why, ERR_CONFIG, "%.160s: '%.60s' and '%.60s' both have \"uv\"; list only one builder",
+                         list->path, list->builder.name, name);
+    return entry_read(list->what, list->path, name, entry, &list->builder, why);
+}
+
 enum err commands_read_copy(enum list_of what, int fd, const char *path, struct commands **out, struct fault *why)
 {
     struct commands *list = xcalloc(1, sizeof *list);
@@ -107,9 +118,13 @@ enum err commands_read_copy(enum list_of what, int fd, const char *path, struct 
     list->items = xcalloc(json_object_size(doc), sizeof *list->items);
     json_object_foreach(doc, name, entry)
     {
-        e = entry_read(what, path, name, entry, &list->items[list->count++], why);
+        e = add_entry(list, name, entry, why);
         if (e)
             goto out;
+    }
+    if (!list->count) {
+        e = refuse(path, "it lists only a builder; add an environment with an \"interpreter\"", why);
+        goto out;
     }
     *out = list;
     list = NULL;
@@ -133,20 +148,26 @@ enum err commands_read(enum list_of what, const char *path, struct commands **ou
 
 /* ---- using it --------------------------------------------------------------------------- */
 
+static enum err check_program(const struct commands *list, const struct command *c, const char *title,
+                              const char *field, struct fault *why)
+{
+    struct stat s;
+    bool        is_there = stat(c->argv[0], &s) == 0;
+
+    if (is_there && S_ISREG(s.st_mode) && access(c->argv[0], X_OK) == 0)
+        return ERR_OK;
+    return fault_set(why, ERR_CONFIG, "%.160s: %s '%.60s', %s: the program %.160s %s", list->path, title, c->name,
+                     field, c->argv[0], is_there ? "cannot be run by this user" : "is not there");
+}
+
 enum err commands_check_programs(const struct commands *list, struct fault *why)
 {
-    for (const struct command *c = list->items; c < list->items + list->count; c++) {
-        struct stat s;
-        bool        is_there = stat(c->argv[0], &s) == 0;
+    enum err e = list->builder.name ? check_program(list, &list->builder, "builder", "uv", why) : ERR_OK;
 
-        if (is_there && S_ISREG(s.st_mode) && access(c->argv[0], X_OK) == 0)
-            continue;
-        return fault_set(why, ERR_CONFIG, "%.160s: %s '%.60s', %s: the program %.160s %s", list->path,
-                         list->what == LIST_OF_COMMANDS ? "command" : "environment", c->name,
-                         list->what == LIST_OF_COMMANDS ? "argv" : "interpreter", c->argv[0],
-                         is_there ? "cannot be run by this user" : "is not there");
-    }
-    return ERR_OK;
+    for (const struct command *c = list->items; !e && c < list->items + list->count; c++)
+        e = list->what == LIST_OF_COMMANDS ? check_program(list, c, "command", "argv", why)
+                                           : check_program(list, c, "environment", "interpreter", why);
+    return e;
 }
 
 const struct command *commands_find(const struct commands *list, const char *name)
@@ -162,7 +183,12 @@ const struct command *commands_next(const struct commands *list, size_t *at)
     return *at < list->count ? &list->items[(*at)++] : NULL;
 }
 
-static bool is_for_key(const struct command *c, const char *key)
+const struct command *commands_builder(const struct commands *list)
+{
+    return list && list->builder.name ? &list->builder : NULL;
+}
+
+bool command_is_for_key(const struct command *c, const char *key)
 {
     char **name = c->keys;
 
@@ -178,11 +204,11 @@ enum err environment_choose(const struct commands *list, const char *name, const
 
     if (!c)
         return fault_set(why, ERR_PARAM, "there is no environment '%.60s'; GET /environments lists them", name);
-    while (!name && c < list->items + list->count && !is_for_key(c, key))
+    while (!name && c < list->items + list->count && !command_is_for_key(c, key))
         c++;
     if (c == list->items + list->count)
         return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may use no environment", key);
-    if (!is_for_key(c, key))
+    if (!command_is_for_key(c, key))
         return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may not use the environment '%.60s'", key, c->name);
     *out = c;
     return ERR_OK;
@@ -211,6 +237,7 @@ void commands_free(struct commands *list)
         return;
     for (size_t i = 0; i < list->count; i++)
         entry_free(&list->items[i]);
+    entry_free(&list->builder);
     free(list->items);
     free(list->path);
     free(list);

@@ -33,13 +33,15 @@ struct command_param {
 
 enum list_of { LIST_OF_COMMANDS, LIST_OF_ENVIRONMENTS, LISTS };
 
-/* Of an environment argv is its interpreter alone; input, output, type and parameters come with each job. */
+/* Of an environment argv is its interpreter alone; input, output, type and parameters come with each job. Of the
+ * builder it is uv alone. */
 struct command {
     char              *name;
     char             **argv; /* NULL behind the last; the first is an absolute path, the others may have placeholders */
     char             **modules; /* of an environment: loaded beforehand; NULL behind the last, or NULL: none */
     char             **folders; /* of an environment: more that its programs see, read-only; the same */
     char             **keys;    /* of an environment: names of the keys that may use it; the same, but NULL: all */
+    char             **indexes; /* of the builder: URLs, which may hold credentials; NULL in any other entry */
     enum command_input input;
     enum command_output   output;
     char                **environment; /* "NAME=VALUE", NULL behind the last */
@@ -72,6 +74,13 @@ const struct command *commands_find(const struct commands *list, const char *nam
 
 /* Walks the list in the order of the file: *at is 0 to begin with; NULL behind the last. */
 const struct command *commands_next(const struct commands *list, size_t *at);
+
+/* The entry of a list of environments that builds packages (build.h), or NULL. No other function returns it. Accepts
+ * NULL. */
+const struct command *commands_builder(const struct commands *list);
+
+/* Whether the key of this name may use the environment or the builder. */
+bool command_is_for_key(const struct command *c, const char *key);
 
 /* The environment of this name, or with name NULL the first one, that a key of this name may use. ERR_PARAM,
  * ERR_NOT_ALLOWED. */
