@@ -58,11 +58,12 @@ def write_archive(prefix: Path, file: BinaryIO) -> None:
 def write_contents(contents: Contents, file: BinaryIO, report: Callable[[int, int], None]) -> dict[str, Any]:
     """Returns the archive's id and size, and its manifest's files, bytes and glibc. report gets the bytes read so far
     and their total."""
-    total = sum(entry.size for entry in contents.entries)
+    entries = contents.final_entries()
+    total = sum(entry.size for entry in entries)
     files = size = done = 0
     with tempfile.TemporaryFile() as body:
         report(0, total)
-        for member in _compress_all(_batches(contents.entries)):
+        for member in _compress_all(_batches(entries)):
             body.write(member.data)
             files, size, done = files + member.files, size + member.size, done + member.read
             report(done, total)

@@ -45,6 +45,9 @@ class Entry(NamedTuple):
     def is_source(self) -> bool:
         return self.name.endswith(".py") and self.name.startswith(SITE)
 
+    def with_data(self, data: bytes) -> Entry:
+        return self._replace(size=len(data), data=data)
+
 
 class Contents:
     """Raises Refusal if prefix is not a self-contained virtual environment of this Python, or OSError.
@@ -66,8 +69,16 @@ class Contents:
         self._add_scripts()
         self._add_data_files()
         self.editable = self._replace_editables(listed)
-        self._rewrite_metadata()
-        self.entries = sorted(self._files.values(), key=lambda entry: os.fsencode(entry.name))
+        for distribution in self.distributions:
+            for file in LOCAL_METADATA:
+                self._files.pop(_metadata_name(distribution, file), None)
+        self.entries = sorted(self._files.values())
+
+    def final_entries(self) -> list[Entry]:
+        """Returns the entries for the archive. Only these have rewritten RECORD files: inspect needs none."""
+        records = {_metadata_name(one, "RECORD"): self._record_of(one) for one in self.distributions}
+        entries = [entry.with_data(records[entry.name]) if entry.name in records else entry for entry in self.entries]
+        return sorted(entries, key=lambda entry: os.fsencode(entry.name))  # in any locale
 
     def estimate(self) -> dict[str, int]:
         """Returns the manifest's files and bytes, as far as they are known before the sources are compiled."""
@@ -113,11 +124,11 @@ class Contents:
     def _add_data_files(self) -> None:
         """Adds what a RECORD places elsewhere below the prefix, as in share/."""
         for distribution in self.distributions:
-            for path in distribution.paths:
-                if not path.startswith(distribution.site) and is_inside(path, self.prefix):
-                    name = self._name_of(path)
-                    if not name.startswith("bin/") and name != "pyvenv.cfg" and os.path.isfile(path):
-                        self._add_tree(name, path)
+            for path in distribution.outside_paths():
+                name = self._name_of(path)
+                is_data = is_inside(path, self.prefix) and not name.startswith(("bin/", "pyvenv.cfg"))
+                if is_data and os.path.isfile(path):
+                    self._add_tree(name, path)
 
     def _replace_editables(self, listed: list[str]) -> list[str]:
         """Removes the hooks of editable installs, and returns their modules. listed: the paths in site-packages."""
@@ -149,19 +160,14 @@ class Contents:
                 self._add_tree(f"{SITE}/{file}", f"{project}/{file}")
                 self.distributions.append(Distribution(f"{project}/{file}"))
 
-    def _rewrite_metadata(self) -> None:
-        """Each RECORD lists what the archive has, in a fixed order, and has no hash for a rewritten file."""
-        for distribution in self.distributions:
-            folder = f"{SITE}/{os.path.basename(distribution.folder)}"
-            for file in LOCAL_METADATA:
-                self._files.pop(f"{folder}/{file}", None)
-            if f"{folder}/RECORD" in self._files:
-                rows = [row if entry.data is None else [row[0], "", ""]
-                        for row, path in zip(distribution.record, distribution.paths)
-                        if (entry := self._files.get(self._name_of(path)))]
-                text = io.StringIO()
-                csv.writer(text, lineterminator="\n").writerows(sorted(rows))
-                self._replace(f"{folder}/RECORD", os.fsencode(text.getvalue()))
+    def _record_of(self, distribution: Distribution) -> bytes:
+        """Lists what the archive has, in a fixed order, and without a hash for a rewritten file."""
+        rows = [row if entry.data is None else [row[0], "", ""]
+                for row, path in zip(distribution.record, distribution.paths)
+                if (entry := self._files.get(self._name_of(path)))]
+        text = io.StringIO()
+        csv.writer(text, lineterminator="\n").writerows(sorted(rows))
+        return os.fsencode(text.getvalue())
 
     def _name_of(self, path: str) -> str:
         """Returns the name in the archive for a path below the prefix. lib64 is merged into lib."""
@@ -169,7 +175,11 @@ class Contents:
         return "lib" + name[5:] if name.startswith("lib64/") else name
 
     def _replace(self, name: str, data: bytes) -> None:
-        self._files[name] = self._files[name]._replace(size=len(data), data=data)
+        self._files[name] = self._files[name].with_data(data)
+
+
+def _metadata_name(distribution: Distribution, file: str) -> str:
+    return f"{SITE}/{os.path.basename(distribution.folder)}/{file}"
 
 
 def _site_folders(prefix: str) -> list[str]:

@@ -32,14 +32,19 @@ class Distribution:
     @cached_property
     def record(self) -> list[list[str]]:
         """The rows of RECORD, without compiled files: a path relative to site-packages, its hash and its size."""
-        lines = [line for line in self.read("RECORD").split("\n") if line.strip() and "__pycache__/" not in line]
-        return list(csv.reader(lines))
+        return _rows(self.read("RECORD").split("\n"))
 
     @cached_property
     def paths(self) -> list[str]:
         """The absolute path for each row of record."""
-        return [os.path.normpath(os.path.join(self.site, row[0])) if row[0].startswith((".", "/"))
-                else f"{self.site}/{row[0]}" for row in self.record]
+        return [self._path_of(row[0]) for row in self.record]
+
+    def outside_paths(self) -> list[str]:
+        """Returns those of paths that may be outside site-packages, without parsing all rows."""
+        return [self._path_of(row[0]) for row in _rows(re.findall(r'\n("?[./].*)', "\n" + self.read("RECORD")))]
+
+    def _path_of(self, name: str) -> str:
+        return os.path.normpath(os.path.join(self.site, name)) if name.startswith((".", "/")) else f"{self.site}/{name}"
 
     @cached_property
     def is_editable(self) -> bool:
@@ -47,6 +52,10 @@ class Distribution:
             return bool(json.loads(self.read("direct_url.json"))["dir_info"]["editable"])
         except (ValueError, LookupError, TypeError):
             return False
+
+
+def _rows(lines: list[str]) -> list[list[str]]:
+    return list(csv.reader(line for line in lines if line.strip() and "__pycache__/" not in line))
 
 
 def read_text(path: str) -> str:
