@@ -13,9 +13,18 @@ target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
 add_library(sweep_core STATIC scratch.c sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)
 target_link_libraries(sweep_core PUBLIC ground)
+# The packer of virtual environments is written in Python, and embedded as a zip file.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)
+file(GLOB packer_sources CONFIGURE_DEPENDS ${packer}/*.py)
+add_custom_command(OUTPUT packer_zip.c
+    COMMAND Python3::Interpreter -I ${packer}/bundle.py packer.zip
+    COMMAND ${CMAKE_COMMAND} -DIN=packer.zip -DNAME=packer_zip -P ${CMAKE_CURRENT_SOURCE_DIR}/program/embed.cmake
+    DEPENDS ${packer_sources} program/embed.cmake VERBATIM)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} map/map.c place/place.c
-    place/kubectl.c program/job_spec.c program/send.c sweep/sweep.c)
+    place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
+    program/send.c program/variables.c program/venv.c packer_zip.c sweep/sweep.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
 
 install_manual(millrace 1 man)

@@ -146,16 +146,19 @@ static bool take_option(struct parser *p, int option, const char *value, struct 
     return keep(p->line, option, value, why);
 }
 
+/* The message omits a value after "=", which may be a secret. */
 static bool refuse_option(const struct line *line, const char *word, struct fault *why)
 {
+    int len = strcspn(word, "=") < 40 ? (int)strcspn(word, "=") : 40;
+
     if (line->verb && line->verb->takes_program && line->operand_count)
-        fault_set(why, ERR_PARAM, "'%.40s' is no option of '%s'; a program and its options come after \"--\"", word,
+        fault_set(why, ERR_PARAM, "'%.*s' is no option of '%s'; a program and its options come after \"--\"", len, word,
                   line->verb->name);
     else if (line->verb)
-        fault_set(why, ERR_PARAM, "'%.40s' is no option of '%s'; see millrace help %s", word, line->verb->name,
+        fault_set(why, ERR_PARAM, "'%.*s' is no option of '%s'; see millrace help %s", len, word, line->verb->name,
                   line->verb->name);
     else
-        fault_set(why, ERR_PARAM, "'%.40s' is no option of millrace; those of a verb come behind it", word);
+        fault_set(why, ERR_PARAM, "'%.*s' is no option of millrace; those of a verb come behind it", len, word);
     return false;
 }
 

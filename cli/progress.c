@@ -52,6 +52,15 @@ static void put_time(struct buf *out, double seconds)
         buf_printf(out, "%.1f h", seconds / 3600);
 }
 
+static void put_bar(uint64_t done, uint64_t total, int width, struct buf *out)
+{
+    width = width < BAR_WIDTH_MAX ? width : BAR_WIDTH_MAX;
+    buf_text(out, "[");
+    for (int i = 0; i < width; i++)
+        buf_text(out, total && (uint64_t)i * total < done * (uint64_t)width ? "#" : ".");
+    buf_text(out, "]");
+}
+
 void progress_text(const struct progress *p, int64_t now, int columns, struct buf *out)
 {
     size_t ended = p->done + p->failed, from = out->len;
@@ -59,11 +68,8 @@ void progress_text(const struct progress *p, int64_t now, int columns, struct bu
     int    width = columns - TEXT_WIDTH;
 
     if (width >= 8) {
-        width = width < BAR_WIDTH_MAX ? width : BAR_WIDTH_MAX;
-        buf_text(out, "[");
-        for (int i = 0; i < width; i++)
-            buf_text(out, p->all && (size_t)i * p->all < ended * (size_t)width ? "#" : ".");
-        buf_text(out, "] ");
+        put_bar(ended, p->all, width, out);
+        buf_text(out, " ");
     }
     buf_printf(out, "%zu of %zu", ended, p->all);
     if (p->failed)
@@ -88,7 +94,7 @@ static int terminal_columns(void)
 void progress_wipe(struct progress *p)
 {
     if (p->is_bar_up)
-        fputs("\r\033[K", stderr);
+        fputs(PROGRESS_WIPE, stderr);
     p->is_bar_up = false;
 }
 
@@ -107,6 +113,16 @@ void progress_show(struct progress *p, int64_t now, bool is_last)
     fprintf(stderr, "%.*s%s", (int)text.len, text.data, p->is_terminal && !is_last ? "" : "\n");
     p->is_bar_up = p->is_terminal && !is_last;
     fflush(stderr);
+    buf_free(&text);
+}
+
+void progress_show_share(const char *what, uint64_t done, uint64_t total)
+{
+    struct buf text = {0};
+
+    buf_printf(&text, "%s %3.0f %% ", what, 100.0 * (double)done / (double)total);
+    put_bar(done, total, terminal_columns() - (int)text.len - 3, &text);
+    fprintf(stderr, "\r%.*s", (int)text.len, text.data);
     buf_free(&text);
 }
 

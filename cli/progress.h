@@ -14,6 +14,7 @@
 #include "common/err.h"
 
 #define PROGRESS_MARKS 16
+#define PROGRESS_WIPE "\r\033[K" /* clears the terminal's line */
 
 struct progress {
     bool    is_terminal;
@@ -41,6 +42,9 @@ void progress_wipe(struct progress *p);
 
 /* A line between: of a file that failed, or of trouble. Control characters become '?'. */
 void progress_say(struct progress *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+/* Draws "sent  43 % [####......]" over the last line of stderr, which is a terminal. total > 0. */
+void progress_show_share(const char *what, uint64_t done, uint64_t total);
 
 /* What is shown: files per second over the last seconds, and the text; columns: of the terminal, which it
  * does not fill, 0: a log. */

@@ -20,3 +20,11 @@ int scratch_open(void)
         unlink(path);
     return fd;
 }
+
+void scratch_path(int fd, char path[SCRATCH_PATH_BYTES])
+{
+    char self[16] = ""; /* not getpid(): /proc may be that of another pid namespace */
+
+    (void)!readlink("/proc/self", self, sizeof self - 1);
+    snprintf(path, SCRATCH_PATH_BYTES, "/proc/%s/fd/%d", self, fd);
+}

@@ -12,6 +12,22 @@ void transfer_init_object(struct transfer *t, const char *method, const char *co
     buf_printf(&t->path, "%s", suffix);
 }
 
+enum outcome call_exists(struct cli *cli, const char *collection, const char *id, bool *exists)
+{
+    struct transfer t;
+    enum outcome    o;
+
+    transfer_init_object(&t, "GET", collection, id, "");
+    o = http_do(cli->http, &t);
+    *exists = o == EXIT_OK;
+    if (o == EXIT_REFUSED && t.status == 404)
+        o = EXIT_OK;
+    if (o)
+        complain("%s", t.reason);
+    transfer_free(&t);
+    return o;
+}
+
 enum outcome call_delete(struct cli *cli, const char *collection, const char *id, const char *suffix, const char *done)
 {
     json_t         *answer = json_pack("{s:s}", "id", id);

@@ -9,6 +9,9 @@
 void transfer_init_object(struct transfer *t, const char *method, const char *collection, const char *id,
                           const char *suffix);
 
+/* Asks whether the fleet has the object. For programs and packages this also delays the expiry. Prints any error. */
+enum outcome call_exists(struct cli *cli, const char *collection, const char *id, bool *exists);
+
 /* Makes a DELETE whose answer has no body, and prints "ID DONE", or with --json {"id":ID}. Prints any error. */
 enum outcome call_delete(struct cli *cli, const char *collection, const char *id, const char *suffix, const char *done);
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/interrupt.h"
+#include "cli/progress.h"
 #include "cli/replace.h"
 
 #define SHOWN_FROM_BYTES (8u << 20)
@@ -37,9 +38,9 @@ enum outcome fetch_shown(struct http *h, struct transfer *t, const char *what, c
     http_start(h, t);
     while (t->exchange && !interrupt_count()) {
         http_run(h, SHOWN_EACH_MS);
-        fprintf(stderr, "\r%s %3.0f %%", what, 100.0 * (double)*done / (double)total);
+        progress_show_share(what, *done, total);
     }
-    fputs("\r\033[K", stderr);
+    fputs(PROGRESS_WIPE, stderr);
     http_abort(h, t);
     return t->outcome;
 }

@@ -40,7 +40,7 @@ struct map {
     struct plan          plan;
     struct walk_left_out left_out;
     char                *dataset; /* owned: its absolute path */
-    char                *sources; /* owned: of the program on the command line (struct state), or NULL */
+    struct sources       sources; /* what the command line changes of them */
     FILE                *joblog;
     size_t               known;     /* files in the plan of the earlier run */
     bool                 is_new;    /* there is no run to go on with */
@@ -52,16 +52,6 @@ struct map {
 
 /* ---- what there is to do ---------------------------------------------------------------- */
 
-static bool differs_only_in_files(const char *a, const char *b)
-{
-    char *rest[2] = {target_with_program(a, NULL), target_with_program(b, NULL)};
-    bool  is_so = !strcmp(rest[0], rest[1]);
-
-    free(rest[0]);
-    free(rest[1]);
-    return is_so;
-}
-
 /* Another command or parameter may be meant for all files, so only --resume-failed accepts it. */
 static enum err check_target(struct map *m)
 {
@@ -70,8 +60,9 @@ static enum err check_target(struct map *m)
     bool                      are_programs = target_is_of_kind(old, "run") && target_is_of_kind(o->target, "run");
     struct buf                words = {0};
 
-    m->has_new_program = strcmp(old, o->target) != 0;
-    if (!m->has_new_program || (are_programs && (o->redoes_failed || differs_only_in_files(old, o->target))))
+    m->has_new_program = strcmp(old, o->target) != 0 ||
+                         (m->sources.values && strcmp(m->sources.values, m->state.sources.values) != 0);
+    if (!m->has_new_program || (are_programs && (o->redoes_failed || map_is_same_command(old, o->target))))
         return ERR_OK;
     target_put_words(old, &words);
     fault_set(&m->why, ERR_PARAM,
@@ -115,13 +106,12 @@ static enum err set_target(struct map *m)
         st->dataset = xstrdup(m->dataset);
         st->target = xstrdup(o->target);
         st->choice = xstrdup(o->choice ? o->choice : "");
-        st->sources = xstrdup(m->sources ? m->sources : "");
+        sources_update(&st->sources, &m->sources);
         return ERR_OK;
     }
     if (o->target && check_target(m))
         return ERR_PARAM;
-    if (m->has_new_program || (m->sources && strcmp(m->sources, st->sources) != 0))
-        state_note_target(st, o->target, m->sources ? m->sources : st->sources);
+    state_note_target(st, o->target, &m->sources);
     return ERR_OK;
 }
 
@@ -292,6 +282,7 @@ static enum run_end go(struct map *m, double *wall_s)
                                  .name = m->options.name,
                                  .retain_s = m->options.retain_s,
                                  .description = description,
+                                 .variables = m->options.program.variables,
                                  .has_new_program = m->has_new_program};
     int64_t            began = mono_us();
     enum run_end       end;
@@ -380,7 +371,8 @@ static void tell_how_to_go_on(const struct map *m, const char *purpose, const ch
     }
     put_word(&words, m->options.dataset);
     put_word(&words, m->options.output);
-    complain("%s: millrace map %s%.*s", purpose, option, (int)words.len, words.data);
+    complain("%s%s: millrace map %s%.*s", purpose, *m->options.program.variables ? ", add your --set options to" : "",
+             option, (int)words.len, words.data);
     buf_free(&words);
 }
 
@@ -455,9 +447,11 @@ static enum outcome start(struct map *m)
         return refuse(m);
     if (m->options.name && !group_name_is_usable(m->options.name))
         return EXIT_USAGE;
+    if (map_options_read_program(&m->cli->line, &m->options))
+        return EXIT_USAGE;
     if (open_state(m))
         return refuse(m);
-    o = map_send_program(m->cli, &m->options, &m->state, &m->sources);
+    o = map_send_program(m->cli, &m->options, &m->state, m->dataset, &m->sources);
     if (o)
         return o;
     if (prepare(m))
@@ -483,7 +477,7 @@ static enum outcome run(struct cli *cli)
     plan_free(&m.plan);
     map_options_free(&m.options);
     free(m.dataset);
-    free(m.sources);
+    sources_fini(&m.sources);
     return o;
 }
 
@@ -503,7 +497,8 @@ const struct verb verb_map = {
             "\n"
             "--resume and --resume-failed pack the paths of --with again. If the program has changed, it runs for all\n"
             "files that have not completed, and finished outputs stay. The jobs are a group, which `millrace status`,\n"
-            "`ls --group` and `cancel` find by --name.\n"
+            "`ls --group` and `cancel` find by --name. Changed packages or variables count as a changed program.\n"
+            "The values of --set are not stored, so give these options again with --resume.\n"
             "\n"
             "OUTPUT/report.html tells what happened. The exit status is 0 only if every file succeeded.\n",
     .options = map_option_rows,

@@ -10,13 +10,14 @@
 
 #include "cli/client/fetch.h"
 #include "cli/client/job_batch.h"
-#include "cli/program/send.h"
 #include "common/base64.h"
 #include "common/textfile.h"
 #include "common/verbatim.h"
 
 #define LINE_INPUT_MAX (256 << 10) /* bytes: it travels with each job */
 #define INDEX "{index}"
+
+enum { ENVIRONMENT = SPEC_PROGRAM + PROGRAM_ENVIRONMENT, PARAM = SPEC_PROGRAM + PROGRAM_PARAM };
 
 /* ---- kind and parameters ---- */
 
@@ -40,22 +41,30 @@ static bool has_program(const struct line *line)
     for (const char *const *word = line->program + 1; *word; word++)
         if (!strchr(*word, '=') || **word == '-')
             return true;
-    return line_has(line, SPEC_WITH) || line_has(line, SPEC_ENVIRONMENT) || strchr(line->operands[0], '/');
+    return program_option_given(line, SPEC_PROGRAM) || line_has(line, ENVIRONMENT) || strchr(line->operands[0], '/');
 }
 
 /* "-- PROGRAM ARGUMENT.." is short for "run arg=PROGRAM arg=ARGUMENT.. program=ID". */
 static enum outcome add_program(struct cli *cli, struct job_spec *spec)
 {
-    const char **with = program_files_given(&cli->line, SPEC_WITH);
-    char         id[SHA256_HEX_BYTES];
-    enum outcome o = *with ? program_send_files(cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+    struct sent_program program;
+    enum outcome        o = program_read(&cli->line, SPEC_PROGRAM, &program);
+    char              **params;
 
+    for (int i = 0; i < spec->count; i++)
+        program_note_param(&program, spec->pairs[i]);
+    if (!o)
+        o = program_check_stdin(&program, line_text(&cli->line, SPEC_FILE, NULL));
+    if (!o)
+        o = program_send(cli, &program);
     job_spec_hint_at_sweep(cli->line.program);
     for (const char *const *word = cli->line.program; *word; word++)
         add_pair(spec, "arg", *word);
-    if (!o && *with)
-        add_pair(spec, "program", id);
-    free(with);
+    params = program_params(&program);
+    for (char **param = params; *param; param++)
+        add_pair(spec, NULL, *param);
+    strings_free(params);
+    program_fini(&program);
     return o;
 }
 
@@ -63,11 +72,11 @@ enum outcome job_spec_read(struct cli *cli, struct job_spec *spec)
 {
     const struct line *line = &cli->line;
     bool               is_program = has_program(line);
-    const char        *pair;
+    const char        *pair, *option = program_option_given(line, SPEC_PROGRAM);
 
     *spec = (struct job_spec){.kind = is_program ? "run" : line->operands[0]};
-    if (line_has(line, SPEC_WITH) && !is_program)
-        return give_up(EXIT_USAGE, "--with needs a program and no KIND, as in: -- python3 fit.py {index}");
+    if (option && !is_program)
+        return give_up(EXIT_USAGE, "--%s needs a program and no KIND, as in: -- python3 fit.py {index}", option);
     if (!spec->kind)
         return give_up(EXIT_USAGE, "%s takes a KIND, or a program after \"--\"; `millrace help %s` shows how",
                        line->verb->name, line->verb->name);
@@ -75,10 +84,10 @@ enum outcome job_spec_read(struct cli *cli, struct job_spec *spec)
         return give_up(EXIT_USAGE, "a job has one input: give --file or --blob, not both");
     for (int i = !is_program; line->operands[i] && (!is_program || i < line->operand_count); i++)
         add_pair(spec, NULL, line->operands[i]);
-    for (int at = 0; (pair = line_next(line, SPEC_PARAM, &at));)
+    for (int at = 0; (pair = line_next(line, PARAM, &at));)
         add_pair(spec, NULL, pair);
-    if (line_has(line, SPEC_ENVIRONMENT))
-        add_pair(spec, "env", line_text(line, SPEC_ENVIRONMENT, NULL));
+    if (line_has(line, ENVIRONMENT))
+        add_pair(spec, "env", line_text(line, ENVIRONMENT, NULL));
     return is_program ? add_program(cli, spec) : EXIT_OK;
 }
 

@@ -5,10 +5,10 @@
 
 #include <jansson.h>
 
-#include "cli/cli.h"
+#include "cli/program/send.h"
 
 /* The first rows of the verb's option table. Its own options start at SPEC_COUNT. */
-enum { SPEC_FILE, SPEC_TYPE, SPEC_BLOB, SPEC_WITH, SPEC_ENVIRONMENT, SPEC_PARAM, SPEC_COUNT };
+enum { SPEC_FILE, SPEC_TYPE, SPEC_BLOB, SPEC_PROGRAM, SPEC_COUNT = SPEC_PROGRAM + PROGRAM_COUNT };
 
 /* clang-format off */
 #define SPEC_ROWS \
@@ -17,11 +17,7 @@ enum { SPEC_FILE, SPEC_TYPE, SPEC_BLOB, SPEC_WITH, SPEC_ENVIRONMENT, SPEC_PARAM,
                    "content type of the input (application/json for *.json, else application/octet-stream)", \
                    0, 0, NULL}, \
     [SPEC_BLOB] = {"blob", 0, OPTION_TEXT, "ID", "an uploaded file as the job's input", 0, 0, NULL}, \
-    [SPEC_WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", \
-                   0, 0, NULL}, \
-    [SPEC_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL}, \
-    [SPEC_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the job, as timeout=60; may be repeated", \
-                    0, 0, NULL}
+    PROGRAM_ROWS(SPEC_PROGRAM)
 /* clang-format on */
 
 struct job_spec {
@@ -30,7 +26,7 @@ struct job_spec {
     int         count;
 };
 
-/* Reads the command line, and uploads the files of --with. Prints any error. Call job_spec_free in any case. */
+/* Reads the command line, and sends the program. Prints any error. Call job_spec_free in any case. */
 enum outcome job_spec_read(struct cli *cli, struct job_spec *spec);
 void         job_spec_free(struct job_spec *spec);
 

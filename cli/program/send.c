@@ -2,31 +2,68 @@
 /* send.c - packs a program and uploads it. */
 #include "cli/program/send.h"
 
-#include <jansson.h>
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "cli/client/calls.h"
 #include "cli/client/fetch.h"
-#include "cli/client/jobs.h"
 #include "cli/program/pack.h"
-#include "cli/query.h"
-#include "common/sha256.h"
+#include "cli/program/package_list.h"
+#include "cli/program/variables.h"
 
-/* Checks whether the fleet has the program. The request also delays the program's expiry. */
-static enum outcome check_stored(struct cli *cli, const char *id, bool *is_stored)
+#define ENV_PARAM "env="
+
+const char **program_files_given(const struct line *line, int option)
 {
-    struct transfer t;
-    enum outcome    o;
+    const char **with = xcalloc((size_t)line->given_count + 1, sizeof *with);
 
-    transfer_init(&t, "GET", "/programs/%s", id);
-    o = http_do(cli->http, &t);
-    *is_stored = o == EXIT_OK;
-    if (o == EXIT_REFUSED && t.status == 404)
-        o = EXIT_OK;
-    if (o)
-        complain("%s", t.reason);
-    transfer_free(&t);
-    return o;
+    for (int at = 0, count = 0; (with[count] = line_next(line, option, &at));)
+        count++;
+    return with;
 }
+
+const char *program_option_given(const struct line *line, int first)
+{
+    for (int option = first + PROGRAM_WITH; option <= first + PROGRAM_SET; option++)
+        if (line_has(line, option))
+            return line->verb->options[option].name;
+    return NULL;
+}
+
+enum outcome program_read(const struct line *line, int first, struct sent_program *program)
+{
+    const char *param;
+
+    *program = (struct sent_program){.with = program_files_given(line, first + PROGRAM_WITH),
+                                     .environment = line_text(line, first + PROGRAM_ENVIRONMENT, NULL),
+                                     .packages.path = line_text(line, first + PROGRAM_PACKAGES, NULL)};
+    for (int at = 0; (param = line_next(line, first + PROGRAM_PARAM, &at));)
+        program_note_param(program, param);
+    return variables_read(line, first + PROGRAM_SET, &program->variables);
+}
+
+void program_note_param(struct sent_program *program, const char *pair)
+{
+    if (!program->environment && !strncmp(pair, ENV_PARAM, strlen(ENV_PARAM)))
+        program->environment = pair + strlen(ENV_PARAM);
+}
+
+bool program_reads_stdin(const struct sent_program *program)
+{
+    return program->packages.path && package_list_is_stdin(program->packages.path);
+}
+
+enum outcome program_check_stdin(const struct sent_program *program, const char *file)
+{
+    if (program_reads_stdin(program) && file && package_list_is_stdin(file))
+        return give_up(EXIT_USAGE, "the standard input cannot be both the list of packages and other input; give a "
+                                   "file, or --packages <(COMMAND)");
+    return EXIT_OK;
+}
+
+/* ---- sending ---- */
 
 static enum outcome upload(struct cli *cli, const struct buf *tar)
 {
@@ -44,56 +81,112 @@ static enum outcome upload(struct cli *cli, const struct buf *tar)
     return o;
 }
 
-const char **program_files_given(const struct line *line, int option)
+/* The paths of --with and of the editable installs. The list is owned, its texts are borrowed. */
+static const char **list_paths(const struct sent_program *program)
 {
-    const char **with = xcalloc((size_t)line->given_count + 1, sizeof *with);
+    const json_t *editable = json_object_get(program->packages.local, "editable");
+    size_t        count = 0;
+    const char  **paths;
 
-    for (int at = 0, count = 0; (with[count] = line_next(line, option, &at));)
+    while (program->with[count])
         count++;
-    return with;
+    paths = xcalloc(count + json_array_size(editable) + 1, sizeof *paths);
+    memcpy(paths, program->with, count * sizeof *paths);
+    for (size_t i = 0; i < json_array_size(editable); i++)
+        paths[count + i] = json_string_value(json_array_get(editable, i));
+    return paths;
 }
 
-enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES])
+/* The virtual environment is left out: it often lies in the folder of --with. */
+static enum outcome make_tar(const struct sent_program *program, const char *const *paths, struct buf *tar)
 {
-    struct buf     tar = {0}, notice = {0};
-    struct fault   why;
-    struct sha256 *sum;
-    enum err       e = pack(program->with, program->skipped, &tar, &notice, &why);
-    bool           is_stored = program->is_dry;
-    enum outcome   o;
+    const char  *skipped[] = {text_of(program->packages.local, "venv"), program->skipped[0], program->skipped[1], NULL};
+    struct buf   notice = {0};
+    struct fault why;
+    enum err     e = pack(paths, skipped, tar, &notice, &why);
 
     if (notice.len)
         complain("%s", notice.data);
     buf_free(&notice);
-    o = e ? give_up(e == ERR_IO ? EXIT_LOCAL : EXIT_USAGE, "%s", why.detail) : EXIT_OK;
-    if (!o) {
-        sum = sha256_new();
-        sha256_add(sum, tar.data, tar.len);
-        sha256_hex(sum, id);
-        sha256_free(sum);
-    }
-    if (!o && !is_stored)
-        o = check_stored(cli, id, &is_stored);
-    if (!o && !is_stored)
-        o = upload(cli, &tar);
+    return e ? give_up(e == ERR_IO ? EXIT_LOCAL : EXIT_USAGE, "%s", why.detail) : EXIT_OK;
+}
+
+static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent_program *program)
+{
+    struct sha256 *sum = sha256_new();
+    bool           is_stored = program->is_dry;
+    enum outcome   o;
+
+    sha256_add(sum, tar->data, tar->len);
+    sha256_hex(sum, program->id);
+    sha256_free(sum);
+    o = is_stored ? EXIT_OK : call_exists(cli, "programs", program->id, &is_stored);
+    return o || is_stored ? o : upload(cli, tar);
+}
+
+enum outcome program_send_files(struct cli *cli, struct sent_program *program)
+{
+    const char **paths = list_paths(program);
+    struct buf   tar = {0};
+    enum outcome o = *paths ? make_tar(program, paths, &tar) : EXIT_OK;
+
+    if (!o && *paths)
+        o = send_tar(cli, &tar, program);
     buf_free(&tar);
+    free(paths);
     return o;
 }
 
-enum outcome program_send(struct cli *cli, const struct sent_program *program, struct buf *target)
+/* A mistyped path is reported before the packages, which may take minutes. */
+static enum outcome check_paths(const char *const *paths)
 {
-    char         id[SHA256_HEX_BYTES];
-    bool         has_files = program->with && *program->with;
-    enum outcome o = has_files ? program_send_files(cli, program, id) : EXIT_OK;
-
-    if (o)
-        return o;
-    buf_text(target, "run");
-    if (has_files)
-        query_put(target, "program", id);
-    if (program->environment)
-        query_put(target, "env", program->environment);
-    for (const char *const *argument = program->arguments; *argument; argument++)
-        query_put(target, "arg", *argument);
+    for (; *paths; paths++)
+        if (access(*paths, F_OK))
+            return give_up(EXIT_LOCAL, "%.300s: %s", *paths, strerror(errno));
     return EXIT_OK;
+}
+
+enum outcome program_send(struct cli *cli, struct sent_program *program)
+{
+    enum outcome o = check_paths(program->with);
+
+    if (!o && program->packages.path)
+        o = packages_send(cli, program->environment, program->is_dry, &program->packages);
+    return o ? o : program_send_files(cli, program);
+}
+
+/* ---- the job's parameters ---- */
+
+static char *pair_of(const char *name, const char *value)
+{
+    struct buf pair = {0};
+
+    buf_printf(&pair, "%s=%s", name, value);
+    return buf_detach(&pair);
+}
+
+char **program_params(const struct sent_program *program)
+{
+    size_t count = 0;
+    char **params, **next;
+
+    while (program->variables[count])
+        count++;
+    next = params = xcalloc(count + 4, sizeof *params);
+    if (*program->id)
+        *next++ = pair_of("program", program->id);
+    if (!program->environment && program->packages.environment)
+        *next++ = pair_of("env", program->packages.environment);
+    if (*program->packages.id)
+        *next++ = pair_of("packages", program->packages.id);
+    for (size_t i = 0; i < count; i++)
+        *next++ = pair_of("set", program->variables[i]);
+    return params;
+}
+
+void program_fini(struct sent_program *program)
+{
+    free(program->with);
+    strings_free(program->variables);
+    packages_fini(&program->packages);
 }

@@ -1,28 +1,70 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* send.h - uploads a local program to the fleet, for the verbs that accept --with and "--". */
+/* send.h - uploads a local program to the fleet, for the verbs that accept --with and "--".
+ *
+ *   program_read -> program_send -> program_params -> program_fini
+ */
 #ifndef MILLRACE_CLI_SEND_H
 #define MILLRACE_CLI_SEND_H
 
-#include "cli/cli.h"
-#include "common/buf.h"
-#include "common/sha256.h"
+#include "cli/program/packages.h"
 
-/* A program as given on the command line. All fields are borrowed; the lists end with NULL. */
+/* The options that describe a program. Their rows are adjacent in a verb's table, in this order. */
+enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM_PARAM, PROGRAM_COUNT };
+
+/* clang-format off */
+#define PROGRAM_ROWS(first) \
+    [(first) + PROGRAM_WITH] = {"with", 'w', OPTION_FILE, "PATH", \
+        "a file or folder that the program needs; may be repeated", 0, 0, NULL}, \
+    [(first) + PROGRAM_PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", \
+        "its Python packages: a virtual environment, requirements.txt, uv.lock or a script with a PEP 723 header", \
+        0, 0, NULL}, \
+    [(first) + PROGRAM_SET] = {"set", 0, OPTION_TEXT, "NAME[=VALUE]", \
+        "a variable for the program; NAME alone passes on its value here; may be repeated", 0, 0, NULL}, \
+    [(first) + PROGRAM_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", \
+        "the environment to run in (the first one, or the first that fits --packages)", 0, 0, NULL}, \
+    [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", \
+        "a parameter of each job, as timeout=60; may be repeated", 0, 0, NULL}
+/* clang-format on */
+
 struct sent_program {
-    const char *const *with;        /* files and folders, or NULL */
-    const char *const *skipped;     /* folders to leave out, or NULL */
-    const char        *environment; /* NULL: the gateway's default */
-    const char *const *arguments;   /* the command and its arguments */
-    bool               is_dry;      /* upload nothing */
+    const char    **with;        /* files and folders: an owned list of borrowed paths that ends with NULL */
+    const char     *skipped[2];  /* borrowed: folders to leave out, or NULL */
+    const char     *environment; /* borrowed: from --env or the parameter env; NULL: not given */
+    char          **variables;   /* owned: as from variables_read, or NULL */
+    struct packages packages;
+    bool            is_dry;               /* upload and build nothing */
+    char            id[SHA256_HEX_BYTES]; /* of the files; "": none were sent */
 };
 
 /* Returns the values of the option --with, and NULL after them. The list is owned, its texts are borrowed. */
 const char **program_files_given(const struct line *line, int option);
 
-/* Uploads the files (at least one) unless the fleet has them, and sets the program's id. Prints any error. */
-enum outcome program_send_files(struct cli *cli, const struct sent_program *program, char id[SHA256_HEX_BYTES]);
+/* Returns the name of a given option that needs a program (--with, --packages or --set), or NULL. */
+const char *program_option_given(const struct line *line, int first);
 
-/* Does the same if there are files, and appends the job's path below /jobs/ to target: "run?program=..". */
-enum outcome program_send(struct cli *cli, const struct sent_program *program, struct buf *target);
+/* Reads the options of PROGRAM_ROWS(first). Prints any error. Call program_fini in any case. */
+enum outcome program_read(const struct line *line, int first, struct sent_program *program);
+
+/* Takes note of a further parameter, "NAME=VALUE", that may name the environment. pair is borrowed until the end. */
+void program_note_param(struct sent_program *program, const char *pair);
+
+/* True if --packages names the standard input. */
+bool program_reads_stdin(const struct sent_program *program);
+
+/* Refuses the job's input file, which may be NULL, if it and --packages both name the standard input. */
+enum outcome program_check_stdin(const struct sent_program *program, const char *file);
+
+/* Uploads the packages and files that the fleet lacks, and sets their ids. Editable installs are added to the files.
+ * Prints any error. */
+enum outcome program_send(struct cli *cli, struct sent_program *program);
+
+/* The same for the files alone. */
+enum outcome program_send_files(struct cli *cli, struct sent_program *program);
+
+/* Returns "NAME=VALUE" for `program`, `packages` and each `set`, and for `env` if the packages chose it. The list is
+ * for strings_free. The verb adds --env, --param and the arguments. */
+char **program_params(const struct sent_program *program);
+
+void program_fini(struct sent_program *program);
 
 #endif

@@ -22,16 +22,13 @@
 #define RUNS_UNASKED 1000000
 #define DEFAULT_NAME "sweep"
 
-enum { NAME = OUTPUT_COUNT, WITH, ENVIRONMENT, PARAM, TABLE, ARRAY, DETACH, RETAIN, DRY_RUN, YES };
+enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, DETACH, RETAIN, DRY_RUN, YES };
 
 static const struct option options[] = {
     OUTPUT_ROWS,
     [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, retry and results find the sweep (" DEFAULT_NAME ")", 0,
               0, NULL},
-    [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0, NULL},
-    [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of each job, as timeout=60; may be repeated", 0, 0,
-               NULL},
+    PROGRAM_ROWS(PROGRAM),
     [TABLE] = {"params", 0, OPTION_FILE, "FILE", "a CSV or TSV file with a run in each row; - for stdin", 0, 0, NULL},
     [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number from A to B, which {index} stands for", 0, 0,
                NULL},
@@ -50,6 +47,7 @@ struct sweep {
     struct grid grid;
     struct template template;
     json_t               *params; /* owned: those that all jobs have */
+    struct sent_program   program;
     struct output_options output;
     json_t               *group; /* owned */
     struct job_batch      batch;
@@ -62,10 +60,13 @@ struct sweep {
 static enum outcome add_file(struct sweep *s, enum source_kind kind, const char *path)
 {
     bool         is_stdin = strcmp(path, "-") == 0;
-    int          fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    int          fd;
     struct fault why;
     enum err     e;
 
+    if (program_check_stdin(&s->program, path))
+        return EXIT_USAGE;
+    fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno));
     e = grid_add_file(&s->grid, kind, fd, is_stdin ? "the standard input" : path, &why);
@@ -128,14 +129,14 @@ static enum outcome read_params(struct sweep *s)
     const struct line       *line = &s->cli->line;
     const char              *text;
 
-    for (int at = 0; (text = line_next(line, PARAM, &at));)
+    for (int at = 0; (text = line_next(line, PROGRAM + PROGRAM_PARAM, &at));)
         if (!job_batch_put_param(s->params, text))
             return EXIT_USAGE;
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         if (json_object_get(s->params, own[i]))
             return give_up(EXIT_USAGE, "sweep sets the parameter %s itself", own[i]);
-    if (line_has(line, ENVIRONMENT))
-        json_object_set_new(s->params, "env", json_string(line_text(line, ENVIRONMENT, NULL)));
+    if (s->program.environment)
+        json_object_set_new(s->params, "env", json_string(s->program.environment));
     return EXIT_OK;
 }
 
@@ -161,7 +162,7 @@ static void warn_of_likely_mistakes(const struct sweep *s)
     for (size_t i = s->word_count; words[i]; i++)
         if (is_own_option(words[i]))
             complain("%s is taken as a value; the options of sweep come before the \"--\"", words[i]);
-    for (size_t i = 0; words[i] && !line_has(&s->cli->line, WITH); i++)
+    for (size_t i = 0; words[i] && !*s->program.with; i++)
         if (*words[i] != '/' && strchr(words[i], '.') && !stat(words[i], &st) && S_ISREG(st.st_mode)) {
             complain("the runs will not find %s, because no files are sent; add --with . or --with %s", words[i],
                      words[i]);
@@ -180,7 +181,9 @@ static enum outcome read_arguments(struct sweep *s)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {1} ::: 1 2 3");
     if (line_has(line, DETACH) && (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV)))
         return give_up(EXIT_USAGE, "--detach fetches no results; give --out and --csv to `millrace results`");
-    o = group_name_is_usable(s->name) ? read_params(s) : EXIT_USAGE;
+    o = group_name_is_usable(s->name) ? program_read(line, PROGRAM, &s->program) : EXIT_USAGE;
+    if (!o)
+        o = read_params(s);
     if (!o)
         o = read_sources(s);
     if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
@@ -290,13 +293,12 @@ static enum outcome check_size(const struct sweep *s)
 
 static enum outcome send_program(struct sweep *s)
 {
-    const char **with = program_files_given(&s->cli->line, WITH);
-    char         id[SHA256_HEX_BYTES];
-    enum outcome o = *with ? program_send_files(s->cli, &(struct sent_program){.with = with}, id) : EXIT_OK;
+    enum outcome o = program_send(s->cli, &s->program);
+    char       **params = program_params(&s->program);
 
-    if (!o && *with)
-        json_object_set_new(s->params, "program", json_string(id));
-    free(with);
+    for (char **param = params; !o && *param; param++)
+        o = job_batch_put_param(s->params, *param) ? EXIT_OK : EXIT_USAGE;
+    strings_free(params);
     return o;
 }
 
@@ -405,6 +407,7 @@ static enum outcome run(struct cli *cli)
         o = collect_results(cli, s.group, title_of(&s), &s.output, true);
     template_free(&s.template);
     grid_free(&s.grid);
+    program_fini(&s.program);
     json_decref(s.params);
     json_decref(s.group);
     buf_free(&s.job);

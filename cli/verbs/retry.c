@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* retry.c - millrace retry: runs failed jobs again, or with --with replaces what has not completed. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/client/bulk.h"
@@ -15,36 +14,51 @@ static const struct option options[] = {
     {0},
 };
 
-/* Finds the program of a failed job among those that the conditions select: "" if it has none, NULL if there is no such
- * `run` job. The result is owned. */
-static enum outcome find_old_program(struct cli *cli, const struct buf *conditions, char **program)
+/* Finds a job among those that the conditions select: a failed one, unless they name a state. *job is owned, and NULL if
+ * there is none. */
+static enum outcome find_failed(struct cli *cli, const struct buf *conditions, json_t **job)
 {
     struct buf   query = {0};
-    json_t      *job;
     enum outcome o;
 
     buf_printf(&query, "%.*s%s", (int)conditions->len, conditions->data,
                line_has(&cli->line, FILTER_STATE) ? "" : "&state=failed");
-    o = job_find(cli, query.data, &job);
-    *program = strcmp(text_of(job, "kind"), "run") ? NULL : xstrdup(text_of(json_object_get(job, "params"), "program"));
-    json_decref(job);
+    o = job_find(cli, query.data, job);
     buf_free(&query);
     return o;
 }
 
-static enum outcome send_files(struct cli *cli, char id[SHA256_HEX_BYTES])
+static const char *param_of(const json_t *job, const char *name)
 {
-    const char **with = program_files_given(&cli->line, WITH);
-    enum outcome o = program_send_files(cli, &(struct sent_program){.with = with}, id);
+    return text_of(json_object_get(job, "params"), name);
+}
 
-    free(with);
+/* The old program had the editable installs of the jobs' packages, so the new one needs them too. */
+static enum outcome send_files(struct cli *cli, struct buf *conditions, json_t *failed, char id[SHA256_HEX_BYTES])
+{
+    struct sent_program program = {.with = program_files_given(&cli->line, WITH)};
+    json_t             *job = json_incref(failed);
+    enum outcome        o = job ? EXIT_OK : job_find(cli, query_text(conditions), &job);
+
+    if (*param_of(job, "packages")) {
+        packages_recall(param_of(job, "packages"), &program.packages);
+        if (!program.packages.local)
+            complain("the jobs keep their packages, which were not sent from this folder; if these have editable "
+                     "installs, name their modules with --with too");
+    }
+    if (!o)
+        o = program_send_files(cli, &program);
+    memcpy(id, program.id, SHA256_HEX_BYTES);
+    program_fini(&program);
+    json_decref(job);
     return o;
 }
 
-/* Says which program the jobs now have. old: as from find_old_program. */
-static void report(const struct cli *cli, const json_t *operation, const char *old, const char *program)
+/* Says which program the jobs now have. failed: as from find_failed. */
+static void report(const struct cli *cli, const json_t *operation, const json_t *failed, const char *program)
 {
-    char done[80];
+    const char *old = strcmp(text_of(failed, "kind"), "run") ? NULL : param_of(failed, "program");
+    char        done[80];
 
     snprintf(done, sizeof done, "restarted with the new program %.12s", program);
     bulk_print(cli, operation, *program && (!old || strcmp(old, program) != 0) ? done : "retried");
@@ -60,25 +74,26 @@ static void report(const struct cli *cli, const json_t *operation, const char *o
 static enum outcome retry_all(struct cli *cli, const char *name, const char *value)
 {
     struct buf   conditions = {0}, path = {0};
-    char         program[SHA256_HEX_BYTES] = "", *old = NULL;
-    json_t      *operation = NULL;
-    enum outcome o = line_has(&cli->line, WITH) ? send_files(cli, program) : EXIT_OK;
+    char         program[SHA256_HEX_BYTES] = "";
+    json_t      *operation = NULL, *failed;
+    enum outcome o;
 
     filter_put(&cli->line, &conditions);
     if (name)
         query_put(&conditions, name, value);
-    if (!o)
-        o = find_old_program(cli, &conditions, &old);
+    o = find_failed(cli, &conditions, &failed);
+    if (!o && line_has(&cli->line, WITH))
+        o = send_files(cli, &conditions, failed, program);
     buf_printf(&path, "/jobs/retry%.*s%s%s", (int)conditions.len, conditions.data, *program ? "&program=" : "",
                program);
     if (!o)
         o = bulk_call(cli, "POST", &path, &operation);
     if (!o)
-        report(cli, operation, old, program);
+        report(cli, operation, failed, program);
     if (!o && *program && count_of(operation, "refused"))
         o = EXIT_REFUSED;
     json_decref(operation);
-    free(old);
+    json_decref(failed);
     buf_free(&conditions);
     buf_free(&path);
     return o;
@@ -147,7 +162,8 @@ const struct verb verb_retry = {
             "\n"
             "With --with, new jobs with these files replace all that have not completed: failed, cancelled, waiting\n"
             "and running ones. Add --state failed to leave the others alone. Name all files again, not only the\n"
-            "changed ones: millrace retry fits --with .\n",
+            "changed ones: millrace retry fits --with .\n"
+            "The jobs keep their packages and variables. Editable installs are sent again, as they are now.\n",
     .options = options,
     .operands_max = -1,
     .completes = OPERAND_JOB,

@@ -9,60 +9,70 @@
 #include "cli/program/send.h"
 #include "cli/query.h"
 
-enum { WITH, ENVIRONMENT, FILE_OPTION, OUT, PARAM };
+enum { FILE_OPTION = PROGRAM_COUNT, OUT };
 
 static const struct option options[] = {
-    [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder that the program needs; may be repeated", 0, 0, NULL},
-    [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment to run in (the first one)", 0, 0, NULL},
+    PROGRAM_ROWS(0),
     [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the input, in place of stdin", 0, 0, NULL},
     [OUT] = {"out", 'o', OPTION_FILE, "FILE", "where the result goes (stdout)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the job, as timeout=60; may be repeated", 0, 0,
-               NULL},
     {0},
 };
 
-/* Builds "/jobs/run?..". The caller frees path, also on failure. */
-static enum outcome make_path(struct cli *cli, struct buf *path)
+static enum outcome put_params(const struct line *line, struct buf *path)
 {
-    const struct line  *line = &cli->line;
-    const char        **with = program_files_given(line, WITH), *value;
-    struct sent_program program = {
-        .with = with, .environment = line_text(line, ENVIRONMENT, NULL), .arguments = line->program};
-    enum outcome o;
+    const char *value;
 
-    buf_text(path, "/jobs/");
-    o = program_send(cli, &program, path);
-    for (int at = 0; !o && (value = line_next(line, PARAM, &at));)
+    if (line_has(line, PROGRAM_ENVIRONMENT))
+        query_put(path, "env", line_text(line, PROGRAM_ENVIRONMENT, NULL));
+    for (const char *const *word = line->program; *word; word++)
+        query_put(path, "arg", *word);
+    for (int at = 0; (value = line_next(line, PROGRAM_PARAM, &at));)
         if (!query_put_pair(path, value))
-            o = give_up(EXIT_USAGE, "--param takes NAME=VALUE, not '%.80s'", value);
-    buf_append(path, "", 1);
-    free(with);
-    return o;
+            return give_up(EXIT_USAGE, "--param takes NAME=VALUE, not '%.80s'", value);
+    return EXIT_OK;
 }
 
 /* A terminal is not used as input by default: the upload would wait for the user to type. */
-static const char *input_of(const struct line *line)
+static const char *input_of(const struct line *line, const struct sent_program *program)
 {
     const char *file = line_text(line, FILE_OPTION, NULL);
 
     if (file && strcmp(file, "-") != 0)
         return file;
-    return file || !isatty(STDIN_FILENO) ? "/dev/stdin" : NULL;
+    return file || (!isatty(STDIN_FILENO) && !program_reads_stdin(program)) ? "/dev/stdin" : NULL;
+}
+
+static enum outcome submit_sent(struct cli *cli, const struct sent_program *program, struct buf *path, json_t **job)
+{
+    char          **params = program_params(program);
+    struct transfer t;
+
+    for (char **param = params; *param; param++)
+        query_put_pair(path, *param);
+    strings_free(params);
+    transfer_init(&t, "POST", "%s", query_text(path));
+    t.body_file = input_of(&cli->line, program);
+    t.content_type = t.body_file ? "application/octet-stream" : NULL;
+    return job_submit(cli, &t, 0, job);
 }
 
 static enum outcome submit(struct cli *cli, json_t **job)
 {
-    struct transfer t;
-    struct buf      path = {0};
-    enum outcome    o = make_path(cli, &path);
+    struct sent_program program;
+    struct buf          path = {0};
+    enum outcome        o = program_read(&cli->line, 0, &program);
 
     *job = NULL;
-    if (!o) {
-        transfer_init(&t, "POST", "%s", path.data);
-        t.body_file = input_of(&cli->line);
-        t.content_type = t.body_file ? "application/octet-stream" : NULL;
-        o = job_submit(cli, &t, 0, job);
-    }
+    buf_text(&path, "/jobs/run");
+    if (!o)
+        o = program_check_stdin(&program, line_text(&cli->line, FILE_OPTION, NULL));
+    if (!o)
+        o = put_params(&cli->line, &path);
+    if (!o)
+        o = program_send(cli, &program);
+    if (!o)
+        o = submit_sent(cli, &program, &path, job);
+    program_fini(&program);
     buf_free(&path);
     return o;
 }
@@ -97,7 +107,11 @@ const struct verb verb_run = {
         "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
         "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"
         "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
-        "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n",
+        "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n"
+        "\n"
+        "--packages sends a virtual environment if the fleet lacks it, and its editable installs with the files.\n"
+        "From a list, or - for stdin, the fleet builds one: millrace run --packages requirements.txt -- python3 ...\n"
+        "The values of --set are in no record. --set NAME also keeps a secret out of ps and the shell's history.\n",
     .options = options,
     .takes_program = true,
     .run = run,

@@ -261,7 +261,7 @@ static const struct verb subverbs[] = {
     {.name = "schedule new",
      .operands = "[KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]",
      .summary = "Create a schedule, and print its id",
-     .text = "The job is given as for `millrace submit`. Its input and the files of --with are read now, once:\n"
+     .text = "The job is given as for `millrace submit`. Its input, files, packages and variables are read now, once:\n"
              "millrace schedule new --name nightly --cron '0 3 * * *' --with . -- python3 report.py\n",
      .options = new_options,
      .operands_max = -1,

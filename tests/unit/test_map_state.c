@@ -161,8 +161,8 @@ static void state__remembers_the_last_request_that_differed(void **state)
     write_run();
     for (int session = 0; session < 3; session++) {
         open_state(&st, &p);
-        assert_true(session ? !strcmp(st.sources, "/home\n.") : !st.requests[1]);
-        state_note_target(&st, "run?program=b", "/home\n.");
+        assert_true(session ? !strcmp(st.sources.files, "/home\n.") : !st.requests[1]);
+        state_note_target(&st, "run?program=b", &(struct sources){.files = (char[]){"/home\n."}});
         state_note_session(&st, 2345);
         assert_string_equal(st.requests[0], "run?program=b&attempts=2&timeout=30");
         assert_string_equal(st.requests[1], "hash?iterations=1&attempts=2&timeout=30");

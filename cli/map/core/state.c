@@ -3,7 +3,7 @@
  *
  *   millrace-map 1                                      the first line
  *   dataset   PATH
- *   target    KIND?QUERY CHOICE SOURCES                 the last line counts; no CHOICE: all files
+ *   target    KIND?QUERY CHOICE FILES PACKAGES VALUES   the last line counts; no CHOICE: all files
  *   file      INDEX SIZE MTIME_NS NAME BASE             to be done; once more: it changed
  *   limits    ATTEMPTS TIMEOUT_S                        of the jobs from here on; the last line counts
  *   session   WALL_MS                                   a client began to work
@@ -13,7 +13,7 @@
  *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL JOB CAUSE
  *   position  N                                         in the group's ends
  *
- * Older clients wrote no SOURCES, nothing after a group's ID, and nothing after DETAIL. They ignore such fields, but
+ * Older clients wrote nothing after CHOICE or FILES, a group's ID, and DETAIL. They ignore such fields, but
  * cut the journal off at an unknown word: add fields, never words.
  *
  * Losing the last lines costs work, never a result: a file that is not called
@@ -228,8 +228,11 @@ static bool take_limits(struct reader *r, const struct journal_line *line)
 
 static bool take_target(struct reader *r, const struct journal_line *line)
 {
+    struct sources *sources = &r->st->sources;
+
     return take_text(&r->st->target, line->fields[1]) && take_text(&r->st->choice, line->fields[2]) &&
-           take_text(&r->st->sources, line->fields[3]);
+           take_text(&sources->files, line->fields[3]) && take_text(&sources->packages, line->fields[4]) &&
+           take_text(&sources->values, line->fields[5]);
 }
 
 static bool take_line(void *ctx, const struct journal_line *line)
@@ -353,7 +356,7 @@ void state_close(struct state *st)
     free(st->dataset);
     free(st->target);
     free(st->choice);
-    free(st->sources);
+    sources_fini(&st->sources);
     for (size_t i = 0; i < STATE_REQUESTS; i++)
         free(st->requests[i]);
     buf_free(&st->gathered);
@@ -374,9 +377,12 @@ static enum err rename_durably(const struct state *st, const char *from, const c
     return e;
 }
 
+static const char *or_empty(const char *text) { return text ? text : ""; }
+
 static void put_target(struct state *st)
 {
-    journal_put(&st->gathered, "target", st->target, st->choice ? st->choice : "", st->sources, NULL);
+    journal_put(&st->gathered, "target", st->target, or_empty(st->choice), or_empty(st->sources.files),
+                or_empty(st->sources.packages), or_empty(st->sources.values), NULL);
 }
 
 enum err state_begin(struct state *st, const struct plan *p, struct fault *why)
@@ -451,12 +457,33 @@ void state_note_choice(struct state *st, const char *choice)
     gathered_from(st, from);
 }
 
-void state_note_target(struct state *st, const char *target, const char *sources)
+static bool update(char **to, const char *text)
+{
+    return text && strcmp(text, or_empty(*to)) != 0 && take_text(to, text);
+}
+
+bool sources_update(struct sources *to, const struct sources *from)
+{
+    bool is_changed = update(&to->files, from->files);
+
+    is_changed |= update(&to->packages, from->packages);
+    return update(&to->values, from->values) || is_changed;
+}
+
+void sources_fini(struct sources *sources)
+{
+    free(sources->files);
+    free(sources->packages);
+    free(sources->values);
+}
+
+void state_note_target(struct state *st, const char *target, const struct sources *sources)
 {
     size_t from = st->gathered.len;
+    bool   is_changed = sources_update(&st->sources, sources);
 
-    take_text(&st->target, target);
-    take_text(&st->sources, sources);
+    if (!update(&st->target, target) && !is_changed)
+        return;
     put_target(st);
     gathered_from(st, from);
 }

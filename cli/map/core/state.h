@@ -33,12 +33,19 @@ struct state_group {
     uint64_t at;   /* where the journal names it */
 };
 
+/* Where the program of a run comes from, so that a later client can send it again. Each is owned; NULL or "": none. */
+struct sources {
+    char *files;    /* the client's folder and each path of --with, a line each */
+    char *packages; /* the absolute path of --packages */
+    char *values;   /* a digest of the variables of --set */
+};
+
 struct state {
     char             *output;  /* owned: absolute path */
     char             *dataset; /* owned: absolute path; NULL: there is no run yet */
     char             *target;  /* owned: what is computed: "image?ops=rotate%3A45" */
     char             *choice;  /* owned: with which files, choice.h; NULL as long as there is no run */
-    char *sources; /* owned: the client's folder and each path of --with, a line each; NULL or "": unknown */
+    struct sources    sources;
     struct try_limits limits;
     char *requests[STATE_REQUESTS]; /* owned: target and limits of the last sessions, newest first; then NULL */
     struct state_group group;
@@ -78,12 +85,14 @@ void state_forget(const struct state *st);
 
 void state_note_session(struct state *st, int64_t wall);                    /* a client begins, or goes on */
 void state_note_choice(struct state *st, const char *choice);               /* from here on */
-void state_note_target(struct state *st, const char *target, const char *sources); /* from here on */
 void state_note_limits(struct state *st, const struct try_limits *limits);  /* from here on */
 void state_note_file(struct state *st, const struct plan *p, size_t index); /* new or changed: to be done */
 void state_note_again(struct state *st, struct plan *p, size_t index);      /* its last job does not count any more */
 void state_note_position(struct state *st, uint64_t position);
 void state_note_end(struct state *st, struct plan *p, size_t index, const struct ending *end);
+
+/* From here on. A target or a member of sources that is NULL stays as it is. */
+void state_note_target(struct state *st, const char *target, const struct sources *sources);
 
 /* A new group, with a position of 0. The files that are to be done get their places in it: state_count_places many. */
 void    state_note_group(struct state *st, struct plan *p, const struct state_group *group);
@@ -94,6 +103,10 @@ enum err state_save(struct state *st, bool is_durable, struct fault *why) MUST_C
 
 /* How a file ended that did, from the journal; out borrows from memory. */
 bool state_read_end(const struct state *st, const struct plan *p, size_t index, struct buf *memory, struct ending *out);
+
+/* Copies each member of from that is not NULL. Returns true if that has changed `to`. */
+bool sources_update(struct sources *to, const struct sources *from);
+void sources_fini(struct sources *sources);
 
 /* The cause of a failure, or else its detail. */
 const char *ending_cause(const struct ending *end);

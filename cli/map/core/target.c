@@ -119,6 +119,19 @@ void target_put_identity(const char *target, const char *name, uint32_t place, s
     buf_free(&values);
 }
 
+static bool is_named(const char *param, const char *name)
+{
+    return !strncmp(param, name, strlen(name)) && param[strlen(name)] == '=';
+}
+
+/* Appends the parameters of the target that have another name. */
+static void put_others(const char *target, const char *name, struct buf *out)
+{
+    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&'))
+        if (!is_named(++at, name))
+            buf_printf(out, "%c%.*s", memchr(out->data, '?', out->len) ? '&' : '?', (int)strcspn(at, "&"), at);
+}
+
 char *target_with_program(const char *target, const char *program)
 {
     struct buf out = {0};
@@ -126,9 +139,7 @@ char *target_with_program(const char *target, const char *program)
     buf_text(&out, "run");
     if (program)
         query_put(&out, "program", program);
-    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&'))
-        if (strncmp(++at, "program=", strlen("program=")) != 0)
-            buf_printf(&out, "%c%.*s", out.len > strlen("run") ? '&' : '?', (int)strcspn(at, "&"), at);
+    put_others(target, "program", &out);
     return buf_detach(&out);
 }
 
@@ -137,8 +148,17 @@ bool target_has_program(const char *target)
     return target_is_of_kind(target, "run") && find_param(target, "program");
 }
 
-/* Appends a space and the word of len bytes, which query_escape has written. */
-static void put_word(const char *escaped, size_t len, struct buf *out)
+char *target_without(const char *target, const char *name)
+{
+    struct buf out = {0};
+
+    buf_printf(&out, "%.*s", (int)strcspn(target, "?"), target);
+    put_others(target, name, &out);
+    return buf_detach(&out);
+}
+
+/* Reverses query_escape for len bytes. Owned. */
+static char *unescape(const char *escaped, size_t len)
 {
     char *word = xcalloc(len + 1, 1), *to = word;
 
@@ -148,6 +168,40 @@ static void put_word(const char *escaped, size_t len, struct buf *out)
         *to++ = is_code ? (char)strtol((char[]){escaped[i + 1], escaped[i + 2], 0}, NULL, 16) : escaped[i];
         i += is_code ? 2 : 0;
     }
+    return word;
+}
+
+char *target_value(const char *target, const char *name, int index)
+{
+    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&'))
+        if (is_named(++at, name) && !index--)
+            return unescape(at + strlen(name) + 1, strcspn(at, "&") - strlen(name) - 1);
+    return NULL;
+}
+
+char *target_with_values(const char *request, char *const *variables)
+{
+    struct buf out = {0};
+    char      *name;
+
+    if (!target_is_of_kind(request, "run")) /* a listed command may have a parameter called variable */
+        return xstrdup(request);
+    buf_text(&out, "run");
+    put_others(request, "variable", &out);
+    for (int i = 0; (name = target_value(request, "variable", i)); i++) {
+        for (char *const *pair = variables; *pair; pair++)
+            if (is_named(*pair, name))
+                query_put(&out, "set", *pair);
+        free(name);
+    }
+    return buf_detach(&out);
+}
+
+/* Appends a space and the word of len bytes, which query_escape has written. */
+static void put_word(const char *escaped, size_t len, struct buf *out)
+{
+    char *word = unescape(escaped, len);
+
     buf_text(out, " ");
     quote_words(out, (const char *const[]){word}, 1);
     free(word);
@@ -167,7 +221,10 @@ void target_put_words(const char *target, struct buf *out)
 
         if (is_run && !strncmp(at, "arg=", 4)) {
             put_word(at + 4, len - 4, &command);
-        } else if (!is_run || strncmp(at, "program=", strlen("program=")) != 0) {
+        } else if (is_run && is_named(at, "variable")) {
+            buf_text(out, " --set");
+            put_word(at + strlen("variable="), len - strlen("variable="), out);
+        } else if (!is_run || !is_named(at, "program")) {
             buf_text(out, " --param");
             put_word(at, len, out);
         }

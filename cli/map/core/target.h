@@ -4,6 +4,10 @@
  * A target is KIND?QUERY as it stands behind /jobs/: what is computed. Two runs
  * of one target give the same. How long and how often the fleet tries is apart
  * from it, so that it may be another when a run is gone on with.
+ *
+ * A target is stored and shown, so it has only the names of the variables of --set,
+ * as variable=NAME. A gateway refuses that parameter: an older client cannot
+ * continue such a run without the values.
  */
 #ifndef MILLRACE_CLI_MAP_TARGET_H
 #define MILLRACE_CLI_MAP_TARGET_H
@@ -31,6 +35,16 @@ void target_put_identity(const char *target, const char *name, uint32_t place, s
 /* Returns (owned) a target of the kind run with this program instead of its own; with NULL, without any. */
 char *target_with_program(const char *target, const char *program);
 bool  target_has_program(const char *target);
+
+/* Returns (owned) the target without any parameter of this name. */
+char *target_without(const char *target, const char *name);
+
+/* Returns (owned) the value of the parameter's occurrence with this index, from 0; or NULL. */
+char *target_value(const char *target, const char *name, int index);
+
+/* Returns (owned) the request with set=NAME=VALUE in place of each variable=NAME. variables: "NAME=VALUE" and NULL
+ * after the last. A name that is not among them is left out. */
+char *target_with_values(const char *request, char *const *variables);
 
 /* Appends the options of `millrace map` that give this target, as a shell takes them. They lack --with. */
 void target_put_words(const char *target, struct buf *out);

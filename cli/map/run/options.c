@@ -20,10 +20,9 @@ enum {
     KIND,
     OPS,
     COMMAND,
-    WITH,
-    ENVIRONMENT,
-    PARAM,
-    JOBS,
+    PROGRAM,
+    PARAM = PROGRAM + PROGRAM_PARAM,
+    JOBS = PROGRAM + PROGRAM_COUNT,
     RETRIES,
     TIMEOUT,
     HALT,
@@ -45,10 +44,7 @@ const struct option map_option_rows[] = {
              NULL},
     [COMMAND] = {"command", 'c', OPTION_TEXT, "NAME", "a command that the operator has listed; says --kind command", 0,
                  0, NULL},
-    [WITH] = {"with", 'w', OPTION_FILE, "PATH",
-              "a file or folder that the program behind \"--\" needs; may be repeated", 0, 0, NULL},
-    [ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", "the environment of that program (the first one)", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", "a parameter of the jobs; may be repeated", 0, 0, NULL},
+    PROGRAM_ROWS(PROGRAM),
     [JOBS] = {"jobs", 'j', OPTION_COUNT, "N", "files under way at a time, at most (64)", 1, 4096, NULL},
     [RETRIES] = {"retries", 0, OPTION_COUNT, "N", "how often the fleet tries a file whose fault may pass", 1, 100,
                  NULL},
@@ -131,18 +127,14 @@ static enum err make_target(const struct line *line, char **out, struct fault *w
 }
 
 /* The program itself is sent when there is a gateway. */
-static enum err read_program(const struct line *line, struct map_options *out, struct fault *why)
+static enum err check_program(const struct line *line, const struct map_options *out, struct fault *why)
 {
-    const char *path;
-    size_t      count = 0;
+    const char *option = !out->resumes || out->target ? program_option_given(line, PROGRAM) : NULL;
 
-    out->environment = line_text(line, ENVIRONMENT, NULL);
-    out->with = xcalloc((size_t)line->given_count + 1, sizeof *out->with);
-    for (int at = 0; (path = line_next(line, WITH, &at));)
-        out->with[count++] = path;
-    if (!line->program && (out->environment || (count && (!out->resumes || out->target))))
-        return fault_set(why, ERR_PARAM, "--%s goes with a program: -- python3 fit.py {in} {out}",
-                         out->environment ? "env" : "with");
+    if (line_has(line, PROGRAM + PROGRAM_ENVIRONMENT))
+        option = "env";
+    if (!line->program && option)
+        return fault_set(why, ERR_PARAM, "--%s goes with a program: -- python3 fit.py {in} {out}", option);
     if (line->program && !*line->program)
         return fault_set(why, ERR_PARAM, "behind \"--\" stands what is run, as in: -- python3 fit.py {in} {out}");
     if (line->program && out->target)
@@ -190,6 +182,7 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
         .limits = {line_count(line, RETRIES, 0), line_count(line, TIMEOUT, 0)},
         .jobs = (unsigned)line_count(line, JOBS, JOBS_DEFAULT),
         .patience_ms = line_count(line, OPTION_PATIENCE, PATIENCE_DEFAULT) * 1000,
+        .program_option = program_option_given(line, PROGRAM),
         .is_dry = line_has(line, DRY_RUN),
         .resumes = line_has(line, RESUME) || line_has(line, RESUME_FAILED),
         .redoes_failed = line_has(line, RESUME_FAILED),
@@ -202,20 +195,36 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
         return ERR_PARAM;
     if (make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
         return ERR_PARAM;
-    return read_program(line, out, why);
+    return check_program(line, out, why);
 }
 
-void map_options_aim(struct map_options *o, const struct line *line, struct buf *target)
+enum outcome map_options_read_program(const struct line *line, struct map_options *o)
 {
-    (void)put_params(line, target, &(struct fault){0}); /* map_options_read has checked them */
-    o->target = buf_detach(target);
+    enum outcome outcome = program_read(line, PROGRAM, &o->program);
+
+    o->program.skipped[0] = o->dataset; /* they may lie in the program's folder */
+    o->program.skipped[1] = o->output;
+    o->program.is_dry = o->is_dry;
+    return outcome;
+}
+
+char *map_options_command(const struct line *line)
+{
+    struct buf target = {0};
+
+    buf_text(&target, "run");
+    if (line_has(line, PROGRAM + PROGRAM_ENVIRONMENT))
+        query_put(&target, "env", line_text(line, PROGRAM + PROGRAM_ENVIRONMENT, NULL));
+    for (const char *const *word = line->program; *word; word++)
+        query_put(&target, "arg", *word);
+    (void)put_params(line, &target, &(struct fault){0}); /* map_options_read has checked them */
+    return buf_detach(&target);
 }
 
 void map_options_free(struct map_options *o)
 {
     free(o->target);
     free(o->choice);
-    free(o->with);
-    o->target = o->choice = NULL;
-    o->with = NULL;
+    program_fini(&o->program);
+    *o = (struct map_options){0};
 }

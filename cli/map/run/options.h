@@ -6,12 +6,13 @@
 #include "cli/cli.h"
 #include "cli/map/core/halt.h"
 #include "cli/map/core/target.h"
+#include "cli/program/send.h"
 
 struct map_options {
     const char       *dataset, *output; /* as given; borrowed */
     char             *target;           /* owned; NULL: nothing was said about it */
-    const char      **with;             /* owned: files of a program that is sent; NULL behind the last */
-    const char       *environment;      /* for it; NULL: the gateway's choice */
+    struct sent_program program;
+    const char       *program_option;   /* the name of a given option that needs a program, or NULL */
     char             *choice;           /* owned: of the files, choice.h; NULL: nothing was said about it */
     struct try_limits limits;
     const char       *name;     /* of the group; NULL: not given */
@@ -28,8 +29,11 @@ extern const struct option map_option_rows[];
 /* Reads the command line; options_free ends it in any case. ERR_PARAM. */
 enum err map_options_read(const struct line *line, struct map_options *out, struct fault *why) MUST_CHECK;
 
-/* Sets the target to that of the program that was sent, which is taken, with each --param added. */
-void map_options_aim(struct map_options *o, const struct line *line, struct buf *target);
+/* The second step: sets o->program. Prints any error. */
+enum outcome map_options_read_program(const struct line *line, struct map_options *o);
+
+/* Returns (owned) the target of the command after "--", with --env and --param, but without what has to be sent. */
+char *map_options_command(const struct line *line);
 
 void map_options_free(struct map_options *o);
 

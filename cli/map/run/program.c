@@ -6,45 +6,105 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/program/send.h"
+#include "cli/program/package_list.h"
+#include "cli/query.h"
 
 #define OLD_PROGRAM "the program is used as it was sent before"
 #define HOW_TO_SEND "add --with PATH to send changed files"
 
-static char *join_sources(const char *const *with)
+/* ---- what the journal remembers ---- */
+
+static char *join_files(const char *const *with)
 {
-    char      *folder = *with ? getcwd(NULL, 0) : NULL;
-    struct buf sources = {0};
+    char      *folder = getcwd(NULL, 0);
+    struct buf lines = {0};
 
     if (folder)
-        buf_text(&sources, folder);
+        buf_text(&lines, folder);
     for (; folder && *with; with++)
-        buf_printf(&sources, "\n%s", *with);
+        buf_printf(&lines, "\n%s", *with);
     free(folder);
-    return buf_detach(&sources);
+    return buf_detach(&lines);
 }
 
-/* Neither the dataset nor the outputs belong to the program, though they may lie in its folder. */
-static enum outcome send_files(struct cli *cli, struct map_options *o, const struct state *st, const char *const *with)
+/* Owned; "" if a later client could not read it. Links stay, because the file's name decides its format. */
+static char *absolute_path(const char *path)
 {
-    const char               *skipped[] = {o->dataset, o->output, NULL};
-    const struct sent_program program = {.with = with,
-                                         .skipped = skipped,
-                                         .environment = o->environment,
-                                         .arguments = cli->line.program,
-                                         .is_dry = o->is_dry};
-    struct buf                target = {0};
-    char                      id[SHA256_HEX_BYTES];
-    enum outcome              outcome =
-        program.arguments ? program_send(cli, &program, &target) : program_send_files(cli, &program, id);
+    char      *folder = getcwd(NULL, 0);
+    struct buf absolute = {0};
 
-    if (outcome == EXIT_OK && program.arguments)
-        map_options_aim(o, &cli->line, &target);
-    else if (outcome == EXIT_OK)
-        o->target = target_with_program(st->target, id);
-    buf_free(&target);
-    return outcome;
+    if (path && !package_list_is_stream(path) && (folder || *path == '/'))
+        buf_printf(&absolute, "%s%s%s", *path == '/' ? "" : folder, *path == '/' ? "" : "/", path);
+    free(folder);
+    return buf_detach(&absolute);
 }
+
+/* Owned; "" without variables. The dataset's path is the salt. */
+static char *digest_values(char *const *variables, const char *dataset)
+{
+    struct sha256 *sum = sha256_new();
+    char           digest[SHA256_HEX_BYTES];
+
+    sha256_add(sum, dataset, strlen(dataset) + 1);
+    for (char *const *pair = variables; *pair; pair++)
+        sha256_add(sum, *pair, strlen(*pair) + 1);
+    sha256_hex(sum, digest);
+    sha256_free(sum);
+    return xstrdup(*variables ? digest : "");
+}
+
+/* ---- targets ---- */
+
+/* target is taken. */
+static char *remove_param(char *target, const char *name)
+{
+    char *rest = target_without(target, name);
+
+    free(target);
+    return rest;
+}
+
+/* Returns (owned) the command with what was sent for it. command is taken. The order of the parameters must not depend
+ * on whether the command is from the command line or from the journal. */
+static char *complete(char *command, const struct sent_program *program)
+{
+    char      *start = *program->id ? target_with_program(command, program->id) : xstrdup(command);
+    struct buf target = {0};
+
+    buf_text(&target, start);
+    if (!program->environment && program->packages.environment)
+        query_put(&target, "env", program->packages.environment);
+    if (program->packages.path)
+        query_put(&target, "packages", program->packages.id);
+    for (char *const *pair = program->variables; *pair; pair++) {
+        query_put(&target, "variable", "");
+        buf_append(&target, *pair, strcspn(*pair, "="));
+    }
+    free(start);
+    free(command);
+    return buf_detach(&target);
+}
+
+bool map_is_same_command(const char *a, const char *b)
+{
+    char *packages[2] = {target_value(a, "packages", 0), target_value(b, "packages", 0)};
+    char *rest[2] = {target_without(a, "program"), target_without(b, "program")};
+    bool  is_same;
+
+    for (int i = 0; i < 2; i++) {
+        rest[i] = remove_param(remove_param(rest[i], "packages"), "variable");
+        if (packages[0] || packages[1]) /* they choose the environment */
+            rest[i] = remove_param(rest[i], "env");
+    }
+    is_same = !strcmp(rest[0], rest[1]);
+    for (int i = 0; i < 2; i++) {
+        free(packages[i]);
+        free(rest[i]);
+    }
+    return is_same;
+}
+
+/* ---- a run that continues without a command ---- */
 
 /* Splits `lines` in place. Returns the paths (an owned list that ends with NULL), or NULL after a notice if they do not
  * stand for the same files here. */
@@ -53,9 +113,9 @@ static const char **find_earlier_paths(char *lines)
     const char **with = xcalloc(strlen(lines) + 1, sizeof *with);
     const char  *folder = strsep(&lines, "\n");
     char        *here = getcwd(NULL, 0);
-    bool         is_usable = lines && here && strcmp(here, folder) == 0;
+    bool         is_usable = *folder && (!lines || (here && strcmp(here, folder) == 0));
 
-    if (!lines)
+    if (!*folder)
         complain(OLD_PROGRAM "; " HOW_TO_SEND);
     else if (!is_usable)
         complain(OLD_PROGRAM ", from the folder %s; run this command there, or " HOW_TO_SEND, folder);
@@ -71,28 +131,112 @@ static const char **find_earlier_paths(char *lines)
     return NULL;
 }
 
-static enum outcome send_earlier_paths(struct cli *cli, struct map_options *o, const struct state *st)
+/* The journal has no values, so the user must give them again. */
+static enum outcome check_variables(const char *target, char *const *variables)
 {
-    char        *lines = xstrdup(st->sources);
-    const char **with = find_earlier_paths(lines);
-    enum outcome outcome = with ? send_files(cli, o, st, with) : EXIT_OK;
+    struct buf missing = {0};
+    char      *name;
 
-    free((void *)with);
+    for (int i = 0; (name = target_value(target, "variable", i)); i++) {
+        char *const *pair = variables;
+
+        while (*pair && (strncmp(*pair, name, strlen(name)) != 0 || (*pair)[strlen(name)] != '='))
+            pair++;
+        if (!*pair)
+            buf_printf(&missing, " --set %s", name);
+        free(name);
+    }
+    if (!missing.len)
+        return EXIT_OK;
+    complain("the output folder does not store the values of variables; give them again:%s (NAME or NAME=VALUE)",
+             missing.data);
+    buf_free(&missing);
+    return EXIT_USAGE;
+}
+
+/* Without --packages, those of the earlier run are read again, or else kept. id: theirs, or NULL. */
+static void find_earlier_packages(const char *path, const char *id, struct packages *packages)
+{
+    if (packages->path || !id)
+        return;
+    if (*path && !access(path, F_OK)) {
+        packages->path = path;
+        return;
+    }
+    if (*path)
+        complain("the packages are used as they were sent before, because %s is missing now", path);
+    packages_recall(id, packages);
+}
+
+static enum outcome send_earlier(struct cli *cli, struct map_options *o, const struct state *st, const char *packages)
+{
+    struct sent_program *program = &o->program;
+    char                *lines = xstrdup(st->sources.files), *environment = target_value(st->target, "env", 0);
+    char                *command;
+    enum outcome         outcome = EXIT_OK;
+
+    program->environment = environment;
+    find_earlier_packages(st->sources.packages, packages, &program->packages);
+    if (!*program->with && target_has_program(st->target)) {
+        free((void *)program->with);
+        program->with = find_earlier_paths(lines);
+    }
+    if (program->with)
+        outcome = program_send(cli, program);
+    else if (program->packages.path)
+        outcome = packages_send(cli, environment, o->is_dry, &program->packages);
+    command = target_without(st->target, "variable");
+    o->target = complete(program->packages.path ? remove_param(command, "packages") : command, program);
+    program->environment = NULL;
+    free(environment);
     free(lines);
     return outcome;
 }
 
-enum outcome map_send_program(struct cli *cli, struct map_options *o, const struct state *st, char **sources)
+static enum outcome resume(struct cli *cli, struct map_options *o, const struct state *st, const char *packages,
+                           struct sources *sources)
 {
-    if (!cli->line.program && *o->with && !(st->target && target_is_of_kind(st->target, "run")))
+    const struct sent_program *program = &o->program;
+
+    if (*program->with || !target_has_program(st->target)) /* editable installs may become its first files */
+        sources->files = join_files(program->with);
+    if (program->packages.path)
+        sources->packages = absolute_path(program->packages.path);
+    return check_variables(st->target, program->variables) ? EXIT_USAGE : send_earlier(cli, o, st, packages);
+}
+
+/* ---- a command on the command line ---- */
+
+static enum outcome send_given(struct cli *cli, struct map_options *o, struct sources *sources)
+{
+    struct sent_program *program = &o->program;
+    enum outcome         outcome = program_send(cli, program);
+
+    sources->files = *program->id ? join_files(program->with) : xstrdup("");
+    sources->packages = absolute_path(program->packages.path);
+    o->target = complete(map_options_command(&cli->line), program);
+    return outcome;
+}
+
+enum outcome map_send_program(struct cli *cli, struct map_options *o, const struct state *st, const char *dataset,
+                              struct sources *sources)
+{
+    bool         has_earlier = st->target && target_is_of_kind(st->target, "run");
+    char        *packages;
+    enum outcome outcome;
+
+    if (!cli->line.program && o->program_option && !has_earlier)
         return give_up(EXIT_USAGE,
-                       "--with goes with a program, and the output folder has no run of one; add the command, "
-                       "as in: -- python3 fit.py {in} {out}");
-    if (cli->line.program || *o->with) {
-        *sources = join_sources(o->with);
-        return send_files(cli, o, st, o->with);
-    }
-    if (o->target || !o->resumes || !st->target || !target_has_program(st->target))
+                       "--%s goes with a program, and the output folder has no run of one; add the command, "
+                       "as in: -- python3 fit.py {in} {out}",
+                       o->program_option);
+    if (!cli->line.program && (o->target || !has_earlier))
         return EXIT_OK;
-    return send_earlier_paths(cli, o, st);
+    sources->values = digest_values(o->program.variables, dataset);
+    packages = has_earlier ? target_value(st->target, "packages", 0) : NULL;
+    if (packages) /* a dry run of a list assumes the same result */
+        snprintf(o->program.packages.id, sizeof o->program.packages.id, "%s", packages);
+    outcome = cli->line.program ? send_given(cli, o, sources) : resume(cli, o, st, packages, sources);
+    free(packages);
+    return outcome;
 }

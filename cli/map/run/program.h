@@ -6,8 +6,12 @@
 #include "cli/map/core/state.h"
 #include "cli/map/run/options.h"
 
-/* Sets o->target if a program was sent, and *sources (owned; as in struct state) if the command line named it. Prints
- * any error, and says so if the files of the earlier run's program cannot be packed again. */
-enum outcome map_send_program(struct cli *cli, struct map_options *o, const struct state *st, char **sources);
+/* Sets o->target if a program was sent, and those members of *sources that the command line has changed. Prints any
+ * error, and says so if the files or packages of the earlier run cannot be read again. */
+enum outcome map_send_program(struct cli *cli, struct map_options *o, const struct state *st, const char *dataset,
+                              struct sources *sources);
+
+/* True if two targets of the kind run differ only in their files, packages and variables. */
+bool map_is_same_command(const char *a, const char *b);
 
 #endif

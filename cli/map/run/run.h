@@ -38,6 +38,7 @@ struct run_config {
     const char      *name;        /* of a new group; NULL: as the last one, or after the output folder */
     int64_t          retain_s;    /* of a new group; -1: as the last one, or the gateway's default */
     const char      *description; /* of a new group */
+    char *const     *variables;   /* "NAME=VALUE" of --set, and NULL after the last */
     bool             has_new_program; /* live jobs of earlier clients are cancelled */
 };
 

@@ -326,14 +326,14 @@ static void put_path(const struct slot *slot, struct buf *out)
     const struct state *st = slot->run->config->state;
     const struct plan  *plan = slot->run->config->plan;
     const char         *name = plan_name(plan, slot->index);
-    const char         *request = st->requests[slot->request];
+    char               *request = target_with_values(st->requests[slot->request], slot->run->config->variables);
 
     target_put_file(request, st->group.id, name, out);
-    if (slot->is_plain)
-        return;
-    target_put_identity(request, name, plan->files[slot->index].place, out);
-    if (*slot->replaces)
+    if (!slot->is_plain)
+        target_put_identity(request, name, plan->files[slot->index].place, out);
+    if (!slot->is_plain && *slot->replaces)
         query_put(out, "job.replaces", slot->replaces);
+    free(request);
 }
 
 static void submit(struct slot *slot)

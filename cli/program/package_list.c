@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* package_list.c - turns a file into the body of a build request. The builder checks the requirements themselves. */
+#include "cli/program/package_list.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/client/fetch.h"
+#include "common/textfile.h"
+
+#define LIST_MAX (16u << 20) /* bytes */
+#define DEPTH_MAX 8          /* of files that include each other */
+#define BLANKS " \t"
+#define HEADER_START "# /// script"
+#define HEADER_END "# ///"
+
+static bool starts_with(const char *text, const char *start) { return !strncmp(text, start, strlen(start)); }
+
+bool package_list_is_stdin(const char *path)
+{
+    return !strcmp(path, "-") || !strcmp(path, "/dev/stdin") || !strcmp(path, "/dev/fd/0");
+}
+
+bool package_list_is_stream(const char *path)
+{
+    struct stat s;
+
+    return package_list_is_stdin(path) || starts_with(path, "/dev/fd/") || starts_with(path, "/proc/self/fd/") ||
+           (!stat(path, &s) && S_ISFIFO(s.st_mode));
+}
+
+static enum outcome read_text(const char *path, struct buf *text)
+{
+    struct fault why;
+    enum err     e = package_list_is_stdin(path)
+                         ? textfile_read_from(STDIN_FILENO, "the standard input", LIST_MAX, text, &why)
+                         : textfile_read(path, LIST_MAX, text, &why);
+
+    return e ? give_up(EXIT_LOCAL, "--packages: %s", why.detail) : EXIT_OK;
+}
+
+/* In an HTTP URL a user name alone counts too, because it is often a token. In ssh://git@host it is not. */
+static enum outcome check_no_password(const char *path, const char *text)
+{
+    for (const char *at = text; (at = strstr(at, "://")); at++) {
+        const char *authority = at + strlen("://");
+        const char *sign = memrchr(authority, '@', strcspn(authority, "/\"\n" BLANKS));
+        bool        is_ssh = at - text >= 3 && starts_with(at - 3, "ssh");
+
+        if (sign && (!is_ssh || memchr(authority, ':', (size_t)(sign - authority))))
+            return give_up(EXIT_LOCAL,
+                           "%s has a URL with a password or token, so it was not sent. Remove the URL and ask the "
+                           "operator to list that index, or give --packages a virtual environment",
+                           path);
+    }
+    return EXIT_OK;
+}
+
+/* ---- requirements ---- */
+
+/* Removes comments and joins continued lines, in place. */
+static void simplify(char *text)
+{
+    char *to = text;
+
+    for (const char *at = text; *at;)
+        if (*at == '#' && (to == text || strchr(BLANKS "\n", to[-1])))
+            at += strcspn(at, "\n");
+        else if (starts_with(at, "\\\n"))
+            at += 2;
+        else
+            *to++ = *at++;
+    *to = '\0';
+}
+
+/* Returns the FILE of a line such as "-r FILE", "-rFILE", "--requirement FILE" or "--requirement=FILE"; else NULL. */
+static const char *value_of(const char *line, const char *letter, const char *name)
+{
+    if (starts_with(line, letter))
+        return line + strlen(letter) + strspn(line + strlen(letter), BLANKS "=");
+    if (starts_with(line, name) && strchr(BLANKS "=", line[strlen(name)]))
+        return line + strlen(name) + strspn(line + strlen(name), BLANKS "=");
+    return NULL;
+}
+
+/* The path of a file that the list `from` names. Owned. */
+static char *resolve(const char *from, const char *file)
+{
+    const char *slash = *file == '/' || package_list_is_stream(from) ? NULL : strrchr(from, '/');
+    size_t      len = strlen(file);
+    bool        is_quoted = len > 1 && strchr("\"'", *file) && file[len - 1] == *file;
+    struct buf  path = {0};
+
+    if (slash && !(is_quoted && file[1] == '/'))
+        buf_append(&path, from, (size_t)(slash + 1 - from));
+    buf_append(&path, file + is_quoted, is_quoted ? len - 2 : len);
+    return buf_detach(&path);
+}
+
+/* prefix: what each line of the file starts with in the request. */
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static enum outcome put_requirements(const char *path, const char *prefix, int depth, struct buf *out)
+{
+    struct buf   text = {0};
+    enum outcome o = read_text(path, &text);
+    char        *rest = text.data;
+    const char  *line;
+
+    if (!o) {
+        simplify(text.data);
+        o = check_no_password(path, text.data);
+    }
+    for (int number = 0; !o && (line = text_next_line(&rest, &number));) {
+        const char *constraints = value_of(line, "-c", "--constraint");
+        const char *file = constraints ? constraints : value_of(line, "-r", "--requirement");
+        char       *included = file ? resolve(path, file) : NULL;
+
+        if (!file)
+            buf_printf(out, "%s%s\n", prefix, line);
+        else if (!*file || strstr(file, "://"))
+            o = give_up(EXIT_LOCAL, "%s: -r and -c need the name of a local file; download the list first", path);
+        else if (depth == DEPTH_MAX)
+            o = give_up(EXIT_LOCAL, "%s includes itself by -r or -c, or is nested more than %d deep", path, DEPTH_MAX);
+        else
+            o = put_requirements(included, constraints ? "--constraint " : prefix, depth + 1, out);
+        free(included);
+    }
+    buf_free(&text);
+    return o;
+}
+
+static enum outcome read_requirements(const char *path, struct buf *out)
+{
+    enum outcome o = put_requirements(path, "", 0, out);
+
+    if (!o && !out->len)
+        return give_up(EXIT_LOCAL, "%s lists no packages; add some, or leave out --packages",
+                       package_list_is_stdin(path) ? "the standard input" : path);
+    return o;
+}
+
+/* ---- other formats ---- */
+
+/* The block ends at the last HEADER_END in its run of comment lines (PEP 723). text is split in place. */
+static void put_header(char *text, struct buf *out)
+{
+    const char *line = strsep(&text, "\n");
+    size_t      complete = 0;
+
+    while (line && strcmp(line, HEADER_START) != 0)
+        line = strsep(&text, "\n");
+    for (; line && (!strcmp(line, "#") || starts_with(line, "# ")); line = strsep(&text, "\n")) {
+        buf_printf(out, "%s\n", line);
+        if (!strcmp(line, HEADER_END))
+            complete = out->len;
+    }
+    out->len = complete;
+    *buf_reserve(out, 1) = '\0';
+}
+
+static enum outcome read_script(const char *path, struct buf *out)
+{
+    struct buf   text = {0};
+    enum outcome o = read_text(path, &text);
+
+    if (!o)
+        put_header(text.data, out);
+    buf_free(&text);
+    if (!o && !out->len)
+        return give_up(EXIT_LOCAL,
+                       "%s has no block from \"" HEADER_START "\" to \"" HEADER_END
+                       "\" (PEP 723); add one with `uv add --script`, or give --packages a requirements.txt",
+                       path);
+    return o ? o : check_no_password(path, out->data);
+}
+
+static enum outcome read_lock(const char *path, struct buf *out)
+{
+    enum outcome o = read_text(path, out);
+
+    return o ? o : check_no_password(path, out->data);
+}
+
+/* Returns what to do instead if the fleet cannot build from this kind of file; else NULL. */
+static const char *remedy_for(const char *path)
+{
+    if (!strcmp(basename(path), "pyproject.toml"))
+        return "run `uv lock` and give --packages uv.lock";
+    if (file_is_called(path, ".yml") || file_is_called(path, ".yaml"))
+        return "it installs no conda packages. List their names on PyPI in a requirements.txt and give that";
+    if (file_is_called(path, ".toml") || file_is_called(path, ".lock") || !strcmp(basename(path), "Pipfile"))
+        return "export it as a requirements.txt and give that";
+    return NULL;
+}
+
+enum outcome package_list_read(const char *path, struct package_list *list)
+{
+    bool is_script = file_is_called(path, ".py"), is_lock = !strcmp(basename(path), "uv.lock");
+
+    *list = (struct package_list){.format = is_lock ? "lock" : is_script ? "script" : "requirements"};
+    if (is_lock)
+        return read_lock(path, &list->text);
+    if (remedy_for(path))
+        return give_up(EXIT_USAGE, "the fleet cannot build from %s; %s, or a virtual environment", path,
+                       remedy_for(path));
+    return is_script ? read_script(path, &list->text) : read_requirements(path, &list->text);
+}

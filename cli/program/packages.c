@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* packages.c - chooses between packing and building, and remembers which editable installs belong to an archive.
+ *
+ * Editable installs are sent with the program, so `retry --with` has to send them again. A job's record does not name
+ * them; a file in the user's cache does. */
+#include "cli/program/packages.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/client/environments.h"
+#include "cli/program/build.h"
+#include "cli/program/venv.h"
+
+/* The file for this archive and working directory. Owned; NULL without a home or a working directory. */
+static char *cache_path(const char *id)
+{
+    const char    *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    bool           has_cache = cache && *cache == '/';
+    char          *folder = has_cache || (home && *home) ? getcwd(NULL, 0) : NULL;
+    char           name[SHA256_HEX_BYTES];
+    struct sha256 *sum;
+    struct buf     path = {0};
+
+    if (!folder)
+        return NULL;
+    sum = sha256_new();
+    sha256_add(sum, id, strlen(id));
+    sha256_add(sum, folder, strlen(folder));
+    sha256_hex(sum, name);
+    sha256_free(sum);
+    free(folder);
+    buf_printf(&path, "%s%s/millrace/editable/%s.json", has_cache ? cache : home, has_cache ? "" : "/.cache", name);
+    return buf_detach(&path);
+}
+
+/* A failure is not reported: `retry` says so if it cannot read the file. */
+static void remember(const struct packages *packages)
+{
+    char *path = cache_path(packages->id);
+
+    if (!path)
+        return;
+    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0700);
+        *slash = '/';
+    }
+    (void)json_dump_file(packages->local, path, JSON_COMPACT);
+    free(path);
+}
+
+void packages_recall(const char *id, struct packages *packages)
+{
+    char *path = cache_path(id);
+
+    snprintf(packages->id, sizeof packages->id, "%s", id);
+    packages->local = path ? json_load_file(path, 0, NULL) : NULL;
+    free(path);
+}
+
+static enum outcome get_environments(struct cli *cli, json_t **document)
+{
+    enum outcome o = environments_get(cli, document);
+
+    if (!o && !json_object_get(*document, "packages"))
+        return give_up(EXIT_REFUSED, "the gateway is too old for --packages; upgrade the fleet");
+    return o;
+}
+
+enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry, struct packages *packages)
+{
+    struct stat         s;
+    bool                is_folder = !stat(packages->path, &s) && S_ISDIR(s.st_mode);
+    struct package_list list = {0};
+    json_t             *fleet = NULL;
+    enum outcome        o = is_folder ? venv_check(packages->path) : package_list_read(packages->path, &list);
+
+    packages->local = json_object();
+    packages->environment = environment ? xstrdup(environment) : NULL;
+    if (!o)
+        o = get_environments(cli, &fleet);
+    if (!o)
+        o = is_folder ? venv_send(cli, fleet, is_dry, packages) : build_packages(cli, fleet, &list, is_dry, packages);
+    if (!o && !is_dry)
+        remember(packages);
+    if (!o && !*packages->id)
+        strcpy(packages->id, "ID");
+    json_decref(fleet);
+    buf_free(&list.text);
+    return o;
+}
+
+void packages_fini(struct packages *packages)
+{
+    free(packages->environment);
+    json_decref(packages->local);
+}

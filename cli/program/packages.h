@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* packages.h - gets the packages of --packages into the fleet: it packs a virtual environment (venv.c), or has the
+ * fleet build a list (build.c). */
+#ifndef MILLRACE_CLI_PACKAGES_H
+#define MILLRACE_CLI_PACKAGES_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+#include "common/sha256.h"
+
+struct packages {
+    const char *path;                 /* borrowed: the value of --packages, or NULL */
+    char        id[SHA256_HEX_BYTES]; /* of the archive; "": none */
+    char       *environment;          /* owned: the one that they are for; NULL: the gateway's default */
+    json_t     *local; /* owned: {"venv":its absolute path,"editable":[paths]}; {} for a list; NULL: unknown */
+};
+
+/* Sets the other members from path. environment: NULL chooses the first that fits. With is_dry nothing is uploaded or
+ * built, and an id that is not known yet stays as it is or becomes "ID". Prints any error. */
+enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry, struct packages *packages);
+
+/* For packages that an earlier command sent: sets id, and `local` if that command ran in this working directory. */
+void packages_recall(const char *id, struct packages *packages);
+
+void packages_fini(struct packages *packages);
+
+#endif

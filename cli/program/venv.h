@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* venv.h - packs a local virtual environment and uploads it, unless the fleet has it. */
+#ifndef MILLRACE_CLI_VENV_H
+#define MILLRACE_CLI_VENV_H
+
+#include "cli/program/packages.h"
+
+/* Refuses a folder that is not a virtual environment with a Python that can run the packer. */
+enum outcome venv_check(const char *folder);
+
+/* Does packages_send for such a folder. fleet: the document of GET /environments. */
+enum outcome venv_send(struct cli *cli, const json_t *fleet, bool is_dry, struct packages *packages);
+
+#endif
