@@ -220,6 +220,9 @@ static enum err read_lists(struct gateway *gw, struct fault *why)
         e = commands_read(LIST_OF_ENVIRONMENTS, s->environments_file, &gw->environments, why);
     gw->limits.commands = gw->commands;
     gw->limits.environments = gw->environments;
+    gw->limits.packages = (struct package_limits){.size_max = (uint64_t)s->packages_max,
+                                                  .unpacked_max = (uint64_t)s->packages_unpacked_max,
+                                                  .files_max = (uint64_t)s->packages_files_max};
     return e;
 }
 

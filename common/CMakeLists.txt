@@ -2,7 +2,7 @@
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c *.cc job/*.c net/*.c sys/*.c)
 list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c)
 add_library(ground STATIC ${sources})
-target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash ${CMAKE_DL_LIBS})
+target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash PkgConfig::zlib ${CMAKE_DL_LIBS})
 
 # The ticker is separate because programs without libuv link ground too.
 add_library(ticker STATIC ticker.c)

@@ -12,7 +12,7 @@ files_of(matrix_spec matrix/spec
     origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill sent multipart language)
+files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/warm.py)
 file(READ command/run/warm.py warm_python HEX)
@@ -28,7 +28,7 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run launch sent program_cache sandbox landlock warm guard tree walls folder filelist
+files_of(command_run command/run run launch sent cache venv platform sandbox landlock warm guard tree walls folder filelist
     collect state unpack media tail progress hint syscall_proxy copy descriptors exec leftovers process
     kept answer handover cause failure)
 add_library(kind_command STATIC ${command_run})

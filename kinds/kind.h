@@ -62,6 +62,12 @@ struct process_order {
 
 struct commands; /* kinds/command/spec/list.h */
 
+/* Of an archive of Python packages; from the settings. */
+struct package_limits {
+    uint64_t size_max, unpacked_max, files_max;
+    uint64_t cache_max; /* bytes of all that a host keeps unpacked; only on workers */
+};
+
 /* What one installation takes; from its settings. */
 struct limits {
     size_t                 inline_max;   /* bytes of an input or result that travels in message and record */
@@ -71,6 +77,7 @@ struct limits {
     bool                   has_blobs;    /* false: what is beyond inline_max is refused */
     const struct commands *commands;     /* of the kind command; NULL: none */
     const struct commands *environments; /* of programs that clients send; NULL: none */
+    struct package_limits  packages;
 };
 
 /* An input as it travels: a body, references to blobs, or both. Borrowed. */

@@ -52,6 +52,9 @@ struct task {
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
     struct program_report report; /* set by run of a program */
+    /* For a job with packages. run sets *ready_ms (monotonic) when it has them unpacked: the time limit starts then. */
+    const struct package_limits *package_limits;
+    _Atomic int64_t             *ready_ms;
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
      * which returns one, or -1. */
     const struct process_order *process;

@@ -52,7 +52,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest)\.h)"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
 
@@ -69,6 +69,7 @@ RULES = [
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
     (r"common/ticker\.[ch]", GROUND, r"uv\.h"),
     (r"common/(job/msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
+    (r"common/inflate\.c", GROUND, r"zlib\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).
     (r"kinds/matrix/spec/npz\.c", rf"{GROUND}|kinds/matrix/spec/.*", r"zlib\.h"),
@@ -81,12 +82,12 @@ RULES = [
     (r"kinds/image/run/.*", RUNS, r"vips/.*"),
     (r"kinds/command/run/walls\.c", rf"{GROUND}|kinds/command/run/(walls|descriptors)\.h", r"seccomp\.h"),
     (r"kinds/command/run/syscall_proxy\.c", RUNS, r"seccomp\.h"),
+    (r"kinds/command/run/platform\.c", RUNS, r"jansson\.h"),
     (r"kinds/\w+/.*", RUNS, r"(?!)"),
     (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h", r"jansson\.h"),
     (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
     (r"api/http/(certificate|tls)\.[ch]", rf"{GROUND}|api/http/(certificate|tls)\.h", r"gnutls/.*"),
     (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
-    (r"api/http/inflate\.c", rf"{GROUND}|api/.*", r"zlib\.h"),
     (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),

@@ -53,7 +53,7 @@
 /* An upgrade replaces the programs of a host while a worker runs, so an executor may be of another version than its
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
-enum frame_type { FRAME_HELLO = 12, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
+enum frame_type { FRAME_HELLO = 13, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
 
 #define HELLO_FDS_MAX (1 + LISTS)
 
@@ -65,6 +65,8 @@ struct frame_hello {
     uint64_t ringbuf_bytes; /* bytes; 0: there is no ring buffer */
     uint64_t lists;         /* whose descriptors follow: a bit for each enum list_of */
     uint64_t positions;     /* 1 to POSITIONS_MAX: the shared memory has its layout so many times */
+
+    struct package_limits packages;
 };
 
 struct frame_ready {
@@ -133,6 +135,7 @@ struct frame_shared {
     struct checkpoint_cell checkpoint; /* from where the job is to go on, and then how far it has come */
     _Atomic uint32_t       is_wished;  /* 1: the state of the program should be kept now */
     _Atomic uint32_t       is_dropped; /* 1: the job in a pass is to be answered now, without a result */
+    _Atomic int64_t        ready_ms;   /* monotonic: when the job's packages were unpacked; 0: not yet */
 };
 
 /* Sizes of the layout, for both sides. */

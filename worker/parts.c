@@ -132,6 +132,8 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .rest_ms = settings->rest_s * 1000,
             .ringbuf_bytes = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
             .positions = 1,
+            .packages = {(uint64_t)settings->packages_max, (uint64_t)settings->packages_unpacked_max,
+                         (uint64_t)settings->packages_files_max, (uint64_t)settings->packages_cache_max},
         };
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
     consumers_open(w);

@@ -93,6 +93,7 @@ enum space {
     SPACE_CHECKED,  /* there is enough, as far as the size is known */
     SPACE_HOPELESS, /* deleting all fetched results would not be enough */
     SPACE_MISSED,   /* a write found the disk full */
+    SPACE_AWAITED,  /* its packages do not fit; the job goes back to the queue at limit_ms */
 };
 
 /* output.c: how much of the last attempt's output the store has. */
@@ -181,6 +182,7 @@ struct slot {
     int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
     int64_t            wait_ms;     /* from submit to claim */
     int64_t            limit_ms;    /* mono: the attempt's time limit */
+    bool               is_preparing; /* FETCH, RUN: the job's packages are not unpacked yet */
     int64_t            renewed_ms;  /* mono */
     bool               is_renewing;
     bool               is_resumed; /* the attempt began with a checkpoint */

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environments.c - combines the operator's list of environments with the versions that workers have reported. */
+/* environments.c - combines the operator's list of environments with what workers have reported about them. */
 #include "api/blobs/environments.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "kinds/command/spec/language.h"
 #include "kinds/command/spec/list.h"
 
-static void put_versions(const struct store_reply *reply, const char *name, struct buf *out)
+static void put_reported(const struct store_reply *reply, const char *name, struct buf *out)
 {
     for (size_t i = 0; i < reply->item_count; i++)
         if (strcmp(reply->items[i].id, name) == 0) {
@@ -32,14 +34,28 @@ static bool is_allowed(const struct request *r, const struct command *c)
 static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
                             struct buf *out)
 {
+    char platform[128];
+
+    snprintf(platform, sizeof platform, "%s" PLATFORM_SUFFIX, c->name);
     buf_text(out, "{\"name\":");
     buf_json(out, c->name);
     buf_text(out, ",\"interpreter\":");
     buf_json(out, c->argv[0]);
     buf_text(out, ",\"versions\":");
-    put_versions(reply, c->name, out);
+    put_reported(reply, c->name, out);
+    buf_text(out, ",\"platform\":");
+    put_reported(reply, platform, out);
     buf_printf(out, ",\"allowed\":%s", is_allowed(r, c) ? "true" : "false");
     buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
+}
+
+static void put_package_limits(const struct request *r, struct buf *out)
+{
+    const struct package_limits *limits = &request_gateway(r)->limits.packages;
+
+    buf_printf(out, "{\"size_max\":%llu,\"unpacked_max\":%llu,\"files_max\":%llu}",
+               (unsigned long long)limits->size_max, (unsigned long long)limits->unpacked_max,
+               (unsigned long long)limits->files_max);
 }
 
 static void on_versions(void *ctx, const struct store_reply *reply)
@@ -58,7 +74,9 @@ static void on_versions(void *ctx, const struct store_reply *reply)
         buf_text(&body, at > 1 ? ",\n" : "");
         put_environment(r, c, reply, &body);
     }
-    buf_text(&body, "]}\n");
+    buf_text(&body, "],\"packages\":");
+    put_package_limits(r, &body);
+    buf_text(&body, "}\n");
     request_answer(r, 200, "application/json", &body);
 }
 

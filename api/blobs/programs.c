@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* programs.c - stores uploaded programs.
+/* programs.c - stores uploaded programs and packages.
  *
  * A program is a tar archive in a blob named by its SHA-256, so equal programs are stored once. A single file is
  * wrapped in a tar. An archive is validated while it arrives: an unsafe path fails the upload, not a later job.
+ *
+ * Packages are stored and authorized like programs. Only their manifest is read here: decompressing gigabytes would
+ * block the event loop, and workers check every entry anyway.
  */
 #include "api/blobs/programs.h"
 
@@ -22,6 +25,7 @@
 #include "common/store/tally.h"
 #include "common/sys/tar.h"
 #include "common/sys/untar.h"
+#include "kinds/command/spec/manifest.h"
 
 #define SHA256_DIGITS 64
 
@@ -29,12 +33,16 @@ struct upload {
     struct request  *request;
     struct spill    *spill; /* owned */
     struct spilled  *blob;  /* belongs to spill */
-    struct untar    *check; /* owned: validates a tar; NULL: the body is a single file */
+    struct untar    *check; /* owned: validates a tar; NULL: the body is a single file, or packages */
     struct form     *form;  /* owned; NULL: the body is not a multipart form */
     struct form_file file;
     const char      *name;             /* of a single file; borrowed */
     uint64_t         size;             /* of the body so far */
     char             id[JOB_ID_BYTES]; /* names its quota reservation; the digest is known too late */
+
+    bool            is_packages;
+    struct buf      head;     /* of packages: their first MANIFEST_HEAD_BYTES */
+    struct manifest manifest; /* zero until the head is complete */
 };
 
 static const struct untar_callbacks no_callbacks = {0};
@@ -46,12 +54,31 @@ static enum err check_name(const char *name, struct fault *why)
     return fault_set(why, ERR_PARAM, "name must be a file name without a slash, not '%.60s'", name);
 }
 
-static enum err check_size(const struct gateway *gw, uint64_t size, struct fault *why)
+static enum err check_size(const struct upload *u, uint64_t size, struct fault *why)
 {
+    const struct gateway *gw = request_gateway(u->request);
+
+    if (u->is_packages)
+        return manifest_check_limits(&u->manifest, size, &gw->limits.packages, why);
     if (size <= (uint64_t)gw->settings.program_max)
         return ERR_OK;
     return fault_set(why, ERR_TOO_LARGE, "the program is larger than %lld bytes (MILLRACE_PROGRAM_MAX)",
                      (long long)gw->settings.program_max);
+}
+
+static enum err read_manifest(struct upload *u, struct fault *why)
+{
+    enum err e = manifest_parse(u->head.data, u->head.len, &u->manifest, why);
+
+    return e ? e : check_size(u, u->size, why);
+}
+
+static enum err add_to_head(struct upload *u, const char *bytes, size_t len, struct fault *why)
+{
+    size_t missing = MANIFEST_HEAD_BYTES - u->head.len;
+
+    buf_append(&u->head, bytes, len < missing ? len : missing);
+    return missing && len >= missing ? read_manifest(u, why) : ERR_OK;
 }
 
 static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
@@ -60,7 +87,9 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
     enum err       e;
 
     u->size += len;
-    e = check_size(request_gateway(u->request), u->size, why);
+    e = check_size(u, u->size, why);
+    if (!e && u->is_packages)
+        e = add_to_head(u, bytes, len, why);
     if (!e && u->check)
         e = untar_feed(u->check, bytes, len, why);
     return e ? e : spill_append(u->blob, bytes, len, why);
@@ -94,33 +123,37 @@ static enum err begin(struct upload *u, struct fault *why)
     if (!e && u->name)
         e = check_name(u->name, why);
     if (!e)
-        e = check_size(gw, length > 0 ? (uint64_t)length : 0, why);
+        e = check_size(u, length > 0 ? (uint64_t)length : 0, why);
     if (!e && form_is_announced(type))
         e = form_new(type, form_take_file, &u->file, &u->form, why);
     if (e)
         return e;
     if (u->name)
         write_head(u, &head);
-    else
+    else if (!u->is_packages)
         u->check = untar_new(&no_callbacks, NULL);
     e = spill_create(u->spill, NULL, -1, head.len, &u->blob, why);
     buf_free(&head);
     return e;
 }
 
-static void put_start(struct request *r)
+static void start_upload(struct request *r, bool is_packages)
 {
     struct upload *u = xcalloc(1, sizeof *u);
     struct fault   why;
 
     u->request = r;
-    u->name = request_query(r, "name");
+    u->is_packages = is_packages;
+    u->name = is_packages ? NULL : request_query(r, "name");
     u->file = (struct form_file){.append = append, .ctx = u};
     u->spill = spill_new(request_gateway(r));
     request_set_state(r, u);
     if (begin(u, &why))
         request_fail_why(r, &why);
 }
+
+static void put_start(struct request *r) { start_upload(r, false); }
+static void put_packages_start(struct request *r) { start_upload(r, true); }
 
 static void put_body(struct request *r, const char *bytes, size_t len)
 {
@@ -140,12 +173,14 @@ static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
     return spill_append(ctx, bytes, len, &why);
 }
 
-/* Completes the tar around a single file, or checks that an uploaded tar is complete. */
+/* Completes the tar around a single file, or checks an uploaded archive. */
 static enum err complete(struct upload *u, struct fault *why)
 {
     struct buf head = {0};
     enum err   e = u->form ? form_end_file(u->form, &u->file, why) : ERR_OK;
 
+    if (!e && u->is_packages)
+        return read_manifest(u, why);
     if (e || u->check)
         return e ? e : untar_end(u->check, why);
     write_head(u, &head);
@@ -194,7 +229,7 @@ static void on_stored(void *ctx, enum err e, const struct fault *why)
     }
     store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
                 (int64_t)u->size);
-    snprintf(path, sizeof path, "/programs/%s", info->sha256);
+    snprintf(path, sizeof path, "/%s/%s", u->is_packages ? "packages" : "programs", info->sha256);
     request_add_header(u->request, "Location", path);
     answer(u->request, is_new ? 201 : 200, info);
 }
@@ -233,10 +268,12 @@ static void put_gone(struct request *r)
     spill_free(u->spill);
     untar_free(u->check);
     form_free(u->form);
+    buf_free(&u->head);
     free(u);
 }
 
 const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
+const struct handler packages_put_handler = {put_packages_start, put_body, put_end, put_gone};
 
 bool program_find(const struct request *r, const char *id, struct blob_info *info)
 {
@@ -255,7 +292,7 @@ bool program_find(const struct request *r, const char *id, struct blob_info *inf
     return strcmp(info->sha256, id) == 0;
 }
 
-static void get_end(struct request *r)
+static void answer_lookup(struct request *r, const char *what, const char *route)
 {
     struct blob_info info;
     struct fault     why;
@@ -268,8 +305,12 @@ static void get_end(struct request *r)
         answer(r, 200, &info);
         return;
     }
-    fault_set(&why, ERR_NOT_FOUND, "there is no program '%.64s'; upload it with PUT /programs", id);
+    fault_set(&why, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s", what, id, route);
     request_fail_why(r, &why);
 }
 
+static void get_end(struct request *r) { answer_lookup(r, "program", "/programs"); }
+static void get_packages_end(struct request *r) { answer_lookup(r, "archive of packages", "/packages"); }
+
 const struct handler program_get_handler = {NULL, NULL, get_end, NULL};
+const struct handler packages_get_handler = {NULL, NULL, get_packages_end, NULL};

@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "api/http/inflate.h"
+#include "common/inflate.h"
 #include "api/http/origin.h"
 #include "common/net/address.h"
 #include "common/clock.h"

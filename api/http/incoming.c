@@ -4,7 +4,7 @@
  * A compressed body may expand a thousandfold. So a request gets at most UNPACKED_BYTES and ROUND_MS in each turn of
  * the loop. The remainder is its backlog; a request with a backlog is suspended and receives nothing more. */
 #include "api/http/http_impl.h"
-#include "api/http/inflate.h"
+#include "common/inflate.h"
 #include "common/clock.h"
 
 #define DROPPED_BYTES_MAX (64u << 20) /* of a body after its response; then the connection is closed */

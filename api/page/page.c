@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "api/http/http.h"
-#include "api/http/inflate.h"
+#include "common/inflate.h"
 #include "api/http/range.h"
 
 #define POLICY                                                                                                         \

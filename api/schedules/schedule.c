@@ -207,10 +207,13 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
 {
     const char  *text = text_of(fields, "text", "{}"), *name;
     json_t      *document = verbatim_load(text, strlen(text), NULL), *value;
+    json_t      *job = json_object_get(document, "job");
     bool         is_paused = json_object_get(fields, "paused");
     int64_t      due_ms = number_of(fields, "due");
     struct fault why;
 
+    if (strcmp(text_of(job, "kind", ""), "run") == 0)
+        json_object_del(json_object_get(job, "params"), "set"); /* variables may be secrets */
     buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
     json_object_foreach(document, name, value)
     {

@@ -84,6 +84,16 @@ static void pack_integer(struct buf *out, const char *name, int64_t value)
     buf_int(out, value);
 }
 
+/* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */
+char *msg_shown_params(const struct msg *m)
+{
+    char *shown = xstrdup(m->params), *variables = strstr(shown, ",\"set\":[");
+
+    if (variables)
+        memcpy(variables, "}", sizeof "}");
+    return shown;
+}
+
 void msg_pack(const struct msg *m, struct buf *out)
 {
     buf_text(out, "{\"id\":");

@@ -62,6 +62,10 @@ void        msg_free(struct msg *m);
 /* Before this time (wall) the job may not start; 0: it may at once. */
 int64_t msg_starts_ms(const struct msg *m);
 
+/* Returns params as a record may show them (owned): without the variables of a program, which may be secrets. The
+ * message must be one that this gateway has built. */
+char *msg_shown_params(const struct msg *m);
+
 /* Appends the packed form. */
 void msg_pack(const struct msg *m, struct buf *out);
 

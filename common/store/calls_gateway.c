@@ -44,6 +44,7 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
     struct call *c = call_about(s, SCRIPT_create, m->id, fn, ctx);
     struct buf   packed = {0}, options = {0};
     bool         has_options = job_options_pack(&options, m->options);
+    char        *shown = msg_shown_params(m);
 
     call_text(c, m->kind);
     call_int(c, m->created_ms);
@@ -59,8 +60,9 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
     call_bytes(c, packed.data, packed.len);
     call_text(c, own);
     call_bytes(c, options.data, has_options ? options.len : 0);
-    if (strcmp(m->params, "{}") != 0 && strlen(m->params) <= PARAMS_KEPT)
-        call_params(c, m->params);
+    if (strcmp(shown, "{}") != 0 && strlen(shown) <= PARAMS_KEPT)
+        call_params(c, shown);
+    free(shown);
     buf_free(&packed);
     buf_free(&options);
     call_run(c);

@@ -25,7 +25,7 @@ JAIL_PROBE = os.path.join(BUILD, "jail-probe")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 12, 2, 3, 4
+HELLO, READY, JOB, DONE = 13, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -36,7 +36,7 @@ IS_SANITIZED = b"__asan_init" in open(EXECUTOR, "rb").read() or b"__tsan_init" i
 class Hello(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("threads", ctypes.c_uint32), ("inline_max", ctypes.c_uint64),
                 ("memory_max", ctypes.c_uint64), ("ringbuf_bytes", ctypes.c_uint64), ("lists", ctypes.c_uint64),
-                ("positions", ctypes.c_uint64)]
+                ("positions", ctypes.c_uint64), ("packages", ctypes.c_uint64 * 4)]
 
 
 class Ready(ctypes.Structure):

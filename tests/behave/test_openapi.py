@@ -13,6 +13,7 @@ import jsonschema
 import pika
 import pytest
 from PIL import Image
+from test_run_packages import archive
 
 from openapi_contract import Contract
 from harness import eventually
@@ -46,7 +47,7 @@ SCHEDULE = {"cron": "0 0 29 2 *", "job": {"kind": "hash", "params": {"iterations
             "name": "leap day", "overlap": "run", "missed": "once"}
 BULK_PATHS = {"cancel": "/jobs", "retry": "/jobs/retry", "forget": "/jobs/forget"}
 SENDER = {"Authorization": "Bearer secret"}  # sending a program needs a key, even on an otherwise open gateway
-PROGRAM_PATHS = ("/programs", "/jobs/run")
+PROGRAM_PATHS = ("/programs", "/packages", "/jobs/run")
 
 
 class Client:
@@ -403,6 +404,13 @@ def program_calls(client):
     client("PUT", "/programs", 415, data=b"x", headers={"Content-Encoding": "br"})
     client("GET", "/programs/{id}", 200, program)
     client("GET", "/programs/{id}", 404, NO_ID)
+    packages = client("PUT", "/packages", 201, data=archive({})).json()["id"]
+    client("PUT", "/packages", 200, data=archive({}))
+    client("PUT", "/packages", 400, data=b"no archive")
+    client("PUT", "/packages", 413, data=archive({}, files=10**9))
+    client("PUT", "/packages", 415, data=b"x", headers={"Content-Encoding": "br"})
+    client("GET", "/packages/{id}", 200, packages)
+    client("GET", "/packages/{id}", 404, NO_ID)
     client("GET", "/environments", 200)
     client("POST", "/jobs/run", 403, query="arg=rev&env=theirs", data=b"x")
     parts = {"a.csv": ("a.csv", "1,2\n"), "b.csv": ("b.csv", "3\n4\n")}
@@ -565,6 +573,7 @@ def no_blob_space(client):
     for method, path, query, body in (
             ("POST", "/matrix_multiplication", "", row), ("PUT", "/blobs", "", 2 * LARGE),
             ("PUT", "/blobs/{id}", "", 2 * LARGE), ("PUT", "/programs", "name=x", 2 * LARGE),
+            ("PUT", "/packages", "", archive({"noise": os.urandom(2 * len(LARGE))})),
             ("PUT", "/enqueue", "iterations=1", 2 * LARGE),
             ("POST", "/jobs/hash", "iterations=1", 2 * LARGE)):
         client(method, path, 507, f"{NO_ID}-2", query, data=body, gateway=gateway)

@@ -58,7 +58,7 @@ class Leftovers:
     def _files(self):
         """The workers keep their cache of programs, and a folder for each kept process."""
         paths = [path for path in glob.glob(os.path.join(self._testbed.scratch, "*"))
-                 if not os.path.basename(path).startswith("millrace-programs-")]
+                 if not os.path.basename(path).startswith(("millrace-programs-", "millrace-packages-"))]
         if len(paths) > (kept := len(kept_processes(self._testbed))):
             yield f"{len(paths)} folders of commands for {kept} kept processes: {' '.join(paths)}"
         for path in glob.glob(os.path.join(self._testbed.blobs, "tmp", "*")):

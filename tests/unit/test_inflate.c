@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compressed bodies, in pieces of any size. */
-#include "api/http/inflate.h"
+#include "common/inflate.h"
 
 #include <string.h>
 #include <zlib.h>

@@ -21,7 +21,8 @@ int main(int argc, char **argv)
 
     if (root < 0 || fstat(STDIN_FILENO, &s))
         return 3;
-    e = unpack(STDIN_FILENO, (uint64_t)s.st_size, root, false, &(struct unpack_check){NULL, add, is_valid}, &why);
+    e = unpack(STDIN_FILENO, (uint64_t)s.st_size, &(struct unpack_order){.root = root},
+               &(struct unpack_check){NULL, add, is_valid}, &why);
     if (!e)
         return 0;
     fputs(why.detail, stderr);

@@ -172,6 +172,7 @@ struct task serve_task(const struct server *x, const struct args *args)
     return (struct task){.args = args,
                          .commands = x->listed[LIST_OF_COMMANDS],
                          .environments = x->listed[LIST_OF_ENVIRONMENTS],
+                         .package_limits = &x->hello.packages,
                          .refs = "",
                          .output_fd = -1,
                          .memory_max = x->hello.memory_max,
@@ -204,6 +205,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
         task.output_fd = fds[job->blob_count + job->has_state];
     task.output_max = job->output_max;
     task.progress = &shared->progress;
+    task.ready_ms = &shared->ready_ms;
     task.checkpoint = &shared->checkpoint;
     task.cores = (int)job->cores;
     task.memory_max *= job->cores ? job->cores : 1; /* each is a slot, and brings its memory */

@@ -264,7 +264,8 @@ static bool send_hello(struct child *c)
                                 .inline_max = c->config->inline_max,
                                 .memory_max = c->config->memory_max,
                                 .ringbuf_bytes = c->config->ringbuf_bytes,
-                                .positions = (uint64_t)c->config->positions};
+                                .positions = (uint64_t)c->config->positions,
+                                .packages = c->config->packages};
     int                fds[HELLO_FDS_MAX] = {c->memfd}, count = 1;
 
     for (int i = 0; c->config->lists && i < LISTS; i++)
@@ -507,6 +508,7 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->progress, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_wished, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
+    atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));
@@ -548,6 +550,13 @@ double child_progress(const struct child *c)
     double                     progress = atomic_load_explicit(&shared->progress, memory_order_relaxed);
 
     return progress >= 0 ? fmin(progress, 1) : 0; /* also for what is no number */
+}
+
+int64_t child_ready_ms(const struct child *c)
+{
+    const struct frame_shared *shared = c->shared;
+
+    return atomic_load_explicit(&shared->ready_ms, memory_order_relaxed);
 }
 
 bool child_checkpoint(const struct child *c, struct checkpoint *out)

@@ -47,6 +47,8 @@ struct child_config {
     int64_t     rest_ms;       /* without a job for so long it may go to sleep */
     size_t      ringbuf_bytes; /* for what its programs print; 0: nothing is wanted of it */
     int         positions;     /* jobs that it may have at once, 1 to POSITIONS_MAX */
+
+    struct package_limits packages;
 };
 
 /* What an executor is to compute. Borrowed for the call. */
@@ -165,6 +167,7 @@ void  child_run_batch(struct child *c, enum kind_id kind, uint32_t count, uint64
 const void *child_output(const struct child *c);
 uint64_t    child_output_max(const struct child *c);
 double      child_progress(const struct child *c); /* 0 to 1 */
+int64_t     child_ready_ms(const struct child *c); /* as in struct frame_shared */
 
 /* How far the job has come, also when the process has ended. False, and out is as it was: nothing is known of that. */
 bool child_checkpoint(const struct child *c, struct checkpoint *out);

@@ -79,6 +79,7 @@ enum err order_check(const struct settings *settings, struct commands *const *li
     out->limit_s = limit_s_of(settings, kind, &out->job.args);
     if (kind->runs_programs)
         read_needs(d->msg, out);
+    out->has_packages = kind == &run_spec && args_text(&out->job.args, kind_param_find(kind, "packages"));
     out->is_kept = d->msg->options[JOB_OPTION_process] && kind->check_process &&
                    !kind->check_process(&out->job.args, &(struct fault){0});
     if (kind->is_open_ended && out->result_max > limits.result_max)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environments.c - runs each interpreter once to get its versions, which clients need before they send a program. */
+/* environments.c - runs each interpreter once to get its versions and platform, which clients need
+ * before they send a program. */
 #include "worker/report/environments.h"
 
 #include <jansson.h>
@@ -19,14 +20,15 @@ struct query {
     struct environments  *all;
     const struct command *environment;
     struct buf            answer, error_text;
-    int                   open; /* handles: two pipes and the process */
+    struct buf            platform_name;
+    struct store_versions found[2]; /* versions and platform; their texts are owned, and NULL until known */
+    int                   open;     /* handles: two pipes and the process */
 };
 
 struct environments {
-    struct worker         *worker;
-    size_t                 count;
-    struct query          *queries; /* owned */
-    struct store_versions *found;   /* owned, with their versions; these are NULL until known */
+    struct worker *worker;
+    size_t         count;
+    struct query  *queries; /* owned */
 };
 
 /* ---- the store ---- */
@@ -38,19 +40,21 @@ void environments_report(struct worker *w)
     struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++)
-        if (all->found[i].versions && w->store && store_is_up(w->store))
-            store_environments(w->store, &all->found[i], 1, on_stored, w);
+        if (all->queries[i].found->versions && w->store && store_is_up(w->store))
+            store_environments(w->store, all->queries[i].found, 2, on_stored, w);
 }
 
 /* ---- one interpreter ---- */
 
 static void conclude(struct query *q)
 {
-    struct store_versions *found = &q->all->found[q - q->all->queries];
-    json_t                *doc = json_loadb(q->answer.data ? q->answer.data : "", q->answer.len, 0, NULL);
+    json_t *doc = json_loadb(q->answer.data ? q->answer.data : "", q->answer.len, 0, NULL);
+    json_t *versions = json_object_get(doc, "versions"), *platform = json_object_get(doc, "platform");
 
-    if (json_is_object(doc)) {
-        found->versions = json_dumps(doc, JSON_COMPACT);
+    if (json_is_object(versions) && json_is_object(platform)) {
+        buf_printf(&q->platform_name, "%s" PLATFORM_SUFFIX, q->environment->name);
+        q->found[0] = (struct store_versions){q->environment->name, json_dumps(versions, JSON_COMPACT)};
+        q->found[1] = (struct store_versions){q->platform_name.data, json_dumps(platform, JSON_COMPACT)};
         environments_report(q->all->worker);
     } else {
         buf_append(&q->error_text, "", 1);
@@ -108,7 +112,7 @@ static char **make_arguments(const struct command *e, const struct language *lan
 
     all[0] = e->argv[0];
     all[1] = (char *)language->option;
-    all[2] = (char *)language->versions;
+    all[2] = (char *)language->probe;
     for (size_t i = 0; i < count_of(e->modules); i++)
         all[3 + i] = e->modules[i];
     return all;
@@ -178,11 +182,9 @@ void environments_open(struct worker *w)
     all->worker = w;
     all->count = count;
     all->queries = xcalloc(count, sizeof *all->queries);
-    all->found = xcalloc(count, sizeof *all->found);
     for (size_t at = 0; (c = commands_next(list, &at));) {
         const struct language *language = language_of(c->argv[0]);
 
-        all->found[at - 1].name = c->name;
         all->queries[at - 1].all = all;
         all->queries[at - 1].environment = c;
         if (language)
@@ -206,12 +208,12 @@ void environments_free(struct worker *w)
     for (size_t i = 0; all && i < all->count; i++) {
         buf_free(&all->queries[i].answer);
         buf_free(&all->queries[i].error_text);
-        free((char *)all->found[i].versions);
+        buf_free(&all->queries[i].platform_name);
+        free((char *)all->queries[i].found[0].versions);
+        free((char *)all->queries[i].found[1].versions);
     }
-    if (all) {
+    if (all)
         free(all->queries);
-        free(all->found);
-    }
     free(all);
     w->environments = NULL;
 }

@@ -30,11 +30,23 @@
 
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
+#define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages */
 #define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
 
 bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_FETCH && s->step <= STEP_LIST; }
+
+/* The time limit of a job with packages starts when they are unpacked. */
+static void check_prepared(struct slot *s)
+{
+    int64_t ready_ms = s->is_preparing && s->step == STEP_RUN ? child_ready_ms(slot_child(s, s->delivery->kind)) : 0;
+
+    if (ready_ms <= 0)
+        return;
+    s->is_preparing = false;
+    s->limit_ms = ready_ms + s->order.limit_s * 1000;
+}
 
 /* The attempt ends without a result. */
 static enum step fail(struct slot *s, const struct fault *why)
@@ -127,6 +139,11 @@ void attempt_tick(struct slot *s, int64_t now_ms)
 {
     struct fault why;
 
+    check_prepared(s);
+    if (now_ms >= s->limit_ms && s->space == SPACE_AWAITED) {
+        slot_go(s, STEP_DRAIN);
+        return;
+    }
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
         usage_sample(s);
         child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
@@ -191,6 +208,7 @@ enum step attempt_fetch(struct slot *s)
     s->ended_by = 0;
     s->others_ms = 0;
     s->space = SPACE_UNCHECKED;
+    s->is_preparing = false;
     s->is_resumed = s->lease.checkpoint.done > 0;
     s->wait_ms = m->created_ms > 0 ? wall_ms() - m->created_ms : 0;
     if (s->wait_ms < 0)
@@ -203,7 +221,8 @@ enum step attempt_fetch(struct slot *s)
         s->is_dead = s->order.is_undecodable;
         return fail(s, &why);
     }
-    s->limit_ms = now_ms + s->order.limit_s * 1000;
+    s->is_preparing = s->order.has_packages;
+    s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
     if (s->is_detached)
         attempt_renew(s, now_ms);
     if (s->order.member_count > 1)
@@ -386,6 +405,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     usage_end(s);
     if (s->lease.cpu_ms || s->lease.peak_bytes)
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
+    check_prepared(s);
     s->done = *done;
     s->ended_by = done->status;
     s->usage.failure = done->err ? &s->done.report : NULL;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* space.h - deletes fetched results when the disk is too full for a new one. */
+/* space.h - handles a disk that is too full for a result or for packages. */
 #ifndef MILLRACE_SPACE_H
 #define MILLRACE_SPACE_H
 

@@ -24,18 +24,18 @@
 #define COPIES_SHARE 2 /* copies of inputs may take 1/2 of the job's memory limit */
 
 static struct kept {
-    bool                  is_alive;
-    struct buf            identity; /* of the jobs that it may serve */
-    struct run            run;
-    struct launch         launch; /* this and the next two: what run reads after the start */
-    struct command        command;
-    struct sandbox        sandbox;
-    struct cached_program program;
-    struct handover       inputs;
-    int                   socket;
-    int64_t               closed_ms; /* monotonic: when it closed its end; 0: it has not */
-    int64_t               idle_ms;   /* monotonic: the end of its last job */
-    int64_t               first_ms;  /* the duration of its first job, with the start */
+    bool            is_alive;
+    struct buf      identity; /* of the jobs that it may serve */
+    struct run      run;
+    struct launch   launch; /* this and the next two: what run reads after the start */
+    struct command  command;
+    struct sandbox  sandbox;
+    struct cached   cached[CACHE_KINDS];
+    struct handover inputs;
+    int             socket;
+    int64_t         closed_ms; /* monotonic: when it closed its end; 0: it has not */
+    int64_t         idle_ms;   /* monotonic: the end of its last job */
+    int64_t         first_ms;  /* the duration of its first job, with the start */
 } kept;
 
 static void end(void)
@@ -44,7 +44,8 @@ static void end(void)
         return;
     close(kept.socket);
     launch_end(&kept.run);
-    program_cache_close(&kept.program);
+    for (int i = 0; i < CACHE_KINDS; i++)
+        cache_close(&kept.cached[i]);
     handover_close(&kept.inputs);
     buf_free(&kept.identity);
     free(kept.command.name);
@@ -58,11 +59,13 @@ static struct buf identity_of(const struct kept_job *job)
     struct buf         text = {0};
     const char        *arg;
 
-    buf_printf(&text, "%s%c%s%c%s%c%s%c%d %llu", task->process->sender, 0, task->process->token, 0,
-               job->sent->program ? job->sent->program : "", 0, job->environment->name, 0, task->cores,
-               (unsigned long long)task->memory);
+    buf_printf(&text, "%s%c%s%c%s%c%s%c%s%c%d %llu", task->process->sender, 0, task->process->token, 0,
+               job->sent->program ? job->sent->program : "", 0, job->sent->packages ? job->sent->packages : "", 0,
+               job->environment->name, 0, task->cores, (unsigned long long)task->memory);
     for (size_t at = 0; (arg = args_next(task->args, "arg", &at));)
-        buf_printf(&text, "%c%s", 0, arg);
+        buf_printf(&text, "%carg %s", 0, arg);
+    for (size_t at = 0; (arg = args_next(task->args, "set", &at));)
+        buf_printf(&text, "%cset %s", 0, arg);
     return text;
 }
 
@@ -284,6 +287,7 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
         allow_writing();
         return ERR_OK;
     }
+    atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);
     e = serve(job, mono_ms(), needs_new);
     if (!*needs_new)
         return e;
@@ -295,7 +299,7 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
     return ERR_OK;
 }
 
-enum err kept_start(const struct kept_job *job, const struct launch *launch, struct cached_program *program)
+enum err kept_start(const struct kept_job *job, const struct launch *launch, struct cached cached[CACHE_KINDS])
 {
     int64_t  begun_ms = mono_ms();
     int      pair[2];
@@ -315,10 +319,13 @@ enum err kept_start(const struct kept_job *job, const struct launch *launch, str
     kept.socket = pair[0];
     kept.identity = identity_of(job);
     kept.inputs.bytes_max = kept.run.memory_max / COPIES_SHARE;
-    kept.program = *program;
-    program->lock = -1;
+    for (int i = 0; i < CACHE_KINDS; i++) {
+        kept.cached[i] = cached[i];
+        cached[i].lock = -1;
+    }
     kept.command = *launch->command;
     kept.command.name = xstrdup(kept.command.name);
+    kept.command.environment = NULL; /* borrowed, and needed only for the start */
     kept.sandbox = (struct sandbox){.mode = launch->sandbox->mode};
     kept.launch = (struct launch){.command = &kept.command, .sandbox = &kept.sandbox};
     kept.run.launch = &kept.launch;

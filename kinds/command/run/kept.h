@@ -8,8 +8,8 @@
 #ifndef MILLRACE_COMMAND_KEPT_H
 #define MILLRACE_COMMAND_KEPT_H
 
+#include "kinds/command/run/cache.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/program_cache.h"
 #include "kinds/command/spec/sent.h"
 
 /* All pointers are borrowed. */
@@ -24,7 +24,9 @@ struct kept_job {
  * or exceeded its memory: earlier jobs may be the cause. No process is kept then. */
 enum err kept_reuse(const struct kept_job *job, bool *needs_new) MUST_CHECK;
 
-/* Runs the job in a new process, and keeps that. The lock of the program is taken. Returns what a task_run returns. */
-enum err kept_start(const struct kept_job *job, const struct launch *launch, struct cached_program *program) MUST_CHECK;
+/* Runs the job in a new process, and keeps that. The locks of its program and packages are taken. Returns what a
+ * task_run returns. */
+enum err kept_start(const struct kept_job *job, const struct launch *launch,
+                    struct cached cached[CACHE_KINDS]) MUST_CHECK;
 
 #endif

@@ -60,7 +60,7 @@ static enum err allow(int ruleset, const char *path, uint64_t rights, struct fau
 static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t everything, struct fault *why)
 {
     struct sandbox_prefixes prefixes = sandbox_prefixes(box);
-    const char *const       own[] = {prefixes.called, prefixes.real, NULL};
+    const char *const       own[] = {prefixes.called, prefixes.real, box->packages, NULL};
     const struct {
         const char *const *paths;
         uint64_t           rights;

@@ -52,14 +52,15 @@ static char *PRINTF_LIKE(1, 2) text_of(const char *format, ...)
     return buf_detach(&text);
 }
 
-static bool is_listed(char *const *environment, const char *name)
+/* Returns the variable's value, or NULL. */
+static const char *find_listed(char *const *environment, const char *name)
 {
     size_t len = strlen(name);
 
     for (char *const *e = environment; e && *e; e++)
         if (strncmp(*e, name, len) == 0 && (*e)[len] == '=')
-            return true;
-    return false;
+            return *e + len + 1;
+    return NULL;
 }
 
 static bool has_landlock(const struct run *r)
@@ -78,39 +79,51 @@ static char **add_landlock_variables(char **at, char *const *listed, const char 
     snprintf(java, sizeof java, "-Djava.io.tmpdir=\"%s/" FOLDER_TMP "\"", home);
     snprintf(zsh, sizeof zsh, "%s/" FOLDER_TMP "/zsh", home);
     for (int i = 0; i < LANDLOCK_VARIABLES; i++)
-        if (!is_listed(listed, rows[i][0]))
+        if (!find_listed(listed, rows[i][0]))
             *at++ = text_of("%s=%s", rows[i][0], rows[i][1]);
     return at;
+}
+
+/* The result is owned. */
+static char *make_path(const struct run *r)
+{
+    const char *listed = find_listed(r->command->environment, "PATH"), *venv = r->launch->venv;
+    const char *ours = r->launch->path ? r->launch->path : getenv("PATH");
+    const char *path = listed ? listed : ours && *ours ? ours : PATH_DEFAULT;
+
+    return venv ? text_of("PATH=%s/bin:%s", venv, path) : text_of("PATH=%s", path);
 }
 
 /* The result is owned. Only PATH and LANG are inherited from the executor. */
 static char **make_environment(const struct run *r, const char *home)
 {
     char *const *listed = r->command->environment;
-    const char  *path = r->launch->path ? r->launch->path : getenv("PATH"), *lang = getenv("LANG");
+    const char  *lang = getenv("LANG");
     size_t       count = 0;
     int          threads = r->task->cores ? r->task->cores : 1;
     char       **environment, **at;
 
     while (listed && listed[count])
         count++;
-    at = environment = xcalloc(count + 7 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
+    at = environment = xcalloc(count + 8 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = text_of("HOME=%s", home);
     *at++ = text_of("TMPDIR=%s/" FOLDER_TMP, home);
     *at++ = text_of("MILLRACE_STATE=%s/" FOLDER_STATE, home);
     if (r->task->process)
         *at++ = text_of(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
-    if (!is_listed(listed, "PATH"))
-        *at++ = text_of("PATH=%s", path && *path ? path : PATH_DEFAULT);
-    if (!is_listed(listed, "LANG"))
+    *at++ = make_path(r);
+    if (r->launch->venv)
+        *at++ = text_of("VIRTUAL_ENV=%s", r->launch->venv);
+    if (!find_listed(listed, "LANG"))
         *at++ = text_of("LANG=%s", lang && *lang ? lang : LANG_DEFAULT);
     for (int i = 0; i < THREAD_VARIABLES; i++)
-        if (!is_listed(listed, thread_variables[i]))
+        if (!find_listed(listed, thread_variables[i]))
             *at++ = text_of("%s=%d", thread_variables[i], threads);
     if (has_landlock(r))
         at = add_landlock_variables(at, listed, home);
     for (size_t i = 0; i < count; i++)
-        *at++ = xstrdup(listed[i]);
+        if (strncmp(listed[i], "PATH=", strlen("PATH=")) != 0)
+            *at++ = xstrdup(listed[i]);
     return environment;
 }
 

@@ -18,6 +18,7 @@ struct launch {
     size_t                   file_count;
     const struct sandbox    *sandbox;       /* launch_run adds the folder; NULL: the program sees the host's files */
     const char              *path;          /* PATH of the program, unless the command sets one; NULL: ours */
+    const char              *venv;          /* the virtual environment, as the program sees it; NULL: none */
     const struct command    *environment;   /* its warm interpreter may run the program; NULL: none */
     bool                     may_be_folder; /* the program may create a folder in place of the output file */
     bool                     wants_tar;     /* even for a single output file */

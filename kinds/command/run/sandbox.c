@@ -256,6 +256,8 @@ static enum err expose_all(const struct sandbox *box, const char *root, struct f
         e = expose(root, *path, why);
     if (!e)
         e = expose_extras(box, root, false, why);
+    if (!e && box->packages)
+        e = bind_at(root, box->packages, SANDBOX_PACKAGES, why);
     return e ? e : expose_devices(root, why);
 }
 

@@ -21,13 +21,15 @@
 #include "common/err.h"
 #include "kinds/command/run/folder.h"
 
-#define SANDBOX_HOME "/job" /* the private folder */
-#define SANDBOX_WORK "work" /* the program's working directory, inside the private folder */
+#define SANDBOX_HOME "/job"          /* the private folder */
+#define SANDBOX_PACKAGES "/packages" /* the virtual environment */
+#define SANDBOX_WORK "work"          /* the program's working directory, inside the private folder */
 
 struct sandbox {
     enum sandbox_mode    mode;
     const struct folder *folder;
     const char          *program;     /* folder whose files are copied to SANDBOX_WORK; NULL: none */
+    const char          *packages;    /* folder of a virtual environment, shown read-only; NULL: none */
     const char          *interpreter; /* absolute path; its whole installation is visible */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */

@@ -11,23 +11,32 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/clock.h"
 #include "kinds/command/run/kept.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/program_cache.h"
+#include "kinds/command/run/venv.h"
+#include "kinds/command/spec/variables.h"
 
 #define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
+#define PROGRAM_CACHE_MAX (UINT64_C(1) << 30) /* bytes of tars, not counting the one being added */
 
 struct job {
-    struct sent           sent;
-    struct guard_file    *files;        /* owned */
-    struct cached_program program;      /* lock -1: no files were sent */
-    bool                  makes_folder; /* an argument contains "{out}/", so {out} must exist as a folder */
+    struct sent        sent;
+    struct guard_file *files;               /* owned */
+    struct cached      cached[CACHE_KINDS]; /* lock -1: none was sent */
+    bool               makes_folder;        /* an argument contains "{out}/", so {out} must exist as a folder */
 };
 
+/* The interpreter's own path would bypass the virtual environment. */
 static char **make_argv(const struct launch *l, const struct args *args, const struct places *places)
 {
-    (void)l;
-    return sent_argv(args, places);
+    char **argv = sent_argv(args, places);
+
+    if (l->venv && strcmp(argv[0], l->sandbox->interpreter) == 0) {
+        free(argv[0]);
+        argv[0] = xstrdup(strrchr(l->sandbox->interpreter, '/') + 1);
+    }
+    return argv;
 }
 
 static enum err prepare(const struct launch *l, const struct folder *folder, struct fault *why)
@@ -60,7 +69,7 @@ static struct guard_file *make_files(const struct task *task, const struct sent 
     return files;
 }
 
-/* Describes the job as if it were an entry in the operator's list of commands. */
+/* Describes the job as if it were an entry in the operator's list of commands. Its `environment` is owned. */
 static struct command as_command(const struct task *task, const struct command *environment, const struct sent *sent,
                                  bool has_in, bool has_out)
 {
@@ -70,10 +79,18 @@ static struct command as_command(const struct task *task, const struct command *
                  : has_in                         ? INPUT_FILE
                                                   : INPUT_STDIN,
         .output = has_out || task->process ? OUTPUT_FILE : OUTPUT_STDOUT,
-        .environment = environment->environment,
+        .environment = variables_list(task->args, environment),
         .memory_max = environment->memory_max,
         .has_network = environment->has_network,
     };
+}
+
+static const char *path_of(const struct cached *c) { return c->lock >= 0 ? c->path : NULL; }
+
+/* The warm interpreter is outside the sandbox, so it must not load sent packages; and its own would hide them. */
+static bool may_use_warm(const struct task *task, const struct job *j, const struct command *environment)
+{
+    return !j->sent.packages && !variables_need_new_interpreter(task->args, environment);
 }
 
 static enum err launch(struct task *task, struct job *j, const struct command *environment)
@@ -81,7 +98,8 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
     struct command command = as_command(task, environment, &j->sent, sent_mentions(task->args, SENT_IN),
                                         sent_mentions(task->args, SENT_OUT));
     struct sandbox sandbox = {.mode = sandbox_mode_chosen(),
-                              .program = j->program.lock >= 0 ? j->program.path : NULL,
+                              .program = path_of(&j->cached[CACHE_PROGRAMS]),
+                              .packages = path_of(&j->cached[CACHE_PACKAGES]),
                               .interpreter = environment->argv[0],
                               .folders = environment->folders};
     struct launch  launch = {
@@ -89,7 +107,8 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .files = j->files,
          .file_count = task->process ? 0 : j->sent.count,
          .sandbox = &sandbox,
-         .environment = environment,
+         .venv = sandbox.packages && sandbox_has_namespaces(&sandbox) ? SANDBOX_PACKAGES : sandbox.packages,
+         .environment = may_use_warm(task, j, environment) ? environment : NULL,
          .may_be_folder = true,
          .wants_tar = sent_wants_tar(task->args),
          .ctx = j,
@@ -104,17 +123,55 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
         abort();
     launch.path = path;
     if (task->process)
-        e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files}, &launch, &j->program);
+        e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files}, &launch, j->cached);
     else
         e = launch_run(task, &launch);
     free(path);
+    strings_free(command.environment);
     return e;
+}
+
+static enum err unpack_program(const void *ctx, int root, struct fault *why)
+{
+    return unpack_archive(ctx, &(struct unpack_order){.root = root}, why);
+}
+
+static enum err open_program(struct task *task, struct job *j)
+{
+    int                blob = j->sent.program_blob;
+    struct archive     tar = {j->sent.program, task->blob_fds[blob], task->blob_bytes[blob]};
+    struct cache_entry entry = {CACHE_PROGRAMS, tar.id, tar.bytes, PROGRAM_CACHE_MAX, unpack_program, &tar};
+    enum err           e = cache_open(&entry, &j->cached[CACHE_PROGRAMS], &task->why);
+
+    if (!e)
+        (void)cache_free_space(tar.bytes); /* for the job's own copy */
+    return e;
+}
+
+static enum err open_packages(struct task *task, struct job *j, const struct command *environment)
+{
+    int            blob = j->sent.packages_blob;
+    struct archive packages = {j->sent.packages, task->blob_fds[blob], task->blob_bytes[blob]};
+
+    return venv_open(&packages, environment->argv[0], task->package_limits, &j->cached[CACHE_PACKAGES], &task->why);
+}
+
+static enum err start(struct task *task, struct job *j, const struct command *environment)
+{
+    enum err e = j->sent.packages ? open_packages(task, j, environment) : ERR_OK;
+
+    if (!e && j->sent.program)
+        e = open_program(task, j);
+    if (e)
+        return e;
+    atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);
+    return launch(task, j, environment);
 }
 
 enum err run_run(struct task *task)
 {
-    struct input          in = {task->input, task->input_len, task->refs};
-    struct job            j = {.program = {.lock = -1}, .makes_folder = sent_mentions(task->args, SENT_OUT "/")};
+    struct input in = {task->input, task->input_len, task->refs};
+    struct job   j = {.cached = {{.lock = -1}, {.lock = -1}}, .makes_folder = sent_mentions(task->args, SENT_OUT "/")};
     const struct command *environment;
     bool                  needs_new = true;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);
@@ -127,14 +184,12 @@ enum err run_run(struct task *task)
         e = kept_reuse(&(struct kept_job){task, environment, &j.sent, j.files}, &needs_new);
     else if (!e)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
-    if (!e && needs_new && j.sent.program)
-        e = program_cache_open(j.sent.program, task->blob_fds[j.sent.program_blob],
-                               task->blob_bytes[j.sent.program_blob], &j.program, &task->why);
     if (!e && needs_new)
-        e = launch(task, &j, environment);
-    program_cache_close(&j.program);
+        e = start(task, &j, environment);
     if (e == ERR_DISK_FULL)
-        program_cache_evict(); /* for the next attempt */
+        (void)cache_evict(); /* for the next attempt */
+    for (int i = 0; i < CACHE_KINDS; i++)
+        cache_close(&j.cached[i]);
     free(j.files);
     sent_free(&j.sent);
     return e;

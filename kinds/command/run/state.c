@@ -68,7 +68,8 @@ static enum err unpack_into(struct state *s, int folder, struct fault *why)
     struct digest                  digest = {checksum_new(), io->restore_sum};
     struct unpack_check            check = {&digest, add_to_sum, has_expected_sum};
     struct filelist                f = {.what = "state folder", .is_in_use = true, .why = why};
-    enum err                       e = unpack(io->restore_fd, io->restore_bytes, folder, true, &check, why);
+    struct unpack_order            order = {.root = folder, .is_writable = true};
+    enum err                       e = unpack(io->restore_fd, io->restore_bytes, &order, &check, why);
 
     if (!e)
         e = list_files(folder, &f, s->fingerprint);

@@ -9,16 +9,33 @@
 
 #include "common/err.h"
 
-/* Verifies the tar's checksum. */
+/* Verifies the file's checksum. */
 struct unpack_check {
     void *ctx;
-    void (*add)(void *ctx, const void *bytes, size_t len); /* receives the whole tar, in order */
+    void (*add)(void *ctx, const void *bytes, size_t len); /* receives the whole file, in order */
     bool (*is_valid)(void *ctx);                           /* called after the last byte */
 };
 
-/* Extracts `bytes` bytes of fd into the folder root (borrowed). Unless is_writable, the files are read-only and keep
- * the tar's mtimes. ERR_DIGEST: the check failed. ERR_BODY: not an acceptable tar. ERR_DISK_FULL, ERR_IO. */
-enum err unpack(int fd, uint64_t bytes, int root, bool is_writable, const struct unpack_check *check,
+struct unpack_order {
+    int      root;                 /* the folder to fill; borrowed */
+    bool     is_writable;          /* else the files are read-only and keep the tar's mtimes */
+    bool     is_gzip;              /* the tar is compressed, so its size is no bound: */
+    uint64_t files_max, bytes_max; /* then it may have this many entries, of this total size */
+};
+
+/* Extracts the first `bytes` bytes of fd. ERR_DIGEST: the check failed. ERR_BODY: not an acceptable tar. ERR_DISK_FULL,
+ * ERR_IO. */
+enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const struct unpack_check *check,
                 struct fault *why) MUST_CHECK;
+
+/* A program or packages, in a blob. */
+struct archive {
+    const char *id; /* its SHA-256 */
+    int         fd;
+    uint64_t    bytes;
+};
+
+/* unpack with the id as the checksum; a mismatch is ERR_IO. */
+enum err unpack_archive(const struct archive *a, const struct unpack_order *order, struct fault *why) MUST_CHECK;
 
 #endif

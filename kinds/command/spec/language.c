@@ -5,16 +5,21 @@
 #include <stddef.h>
 #include <string.h>
 
-static const char python_versions[] =
-    "import importlib, json, sys\n"
+static const char python_probe[] =
+    "import importlib, json, os, sys, sysconfig\n"
     "found = {'python': '%d.%d.%d' % sys.version_info[:3]}\n"
     "for name in sys.argv[1:]:\n"
     "    found[name] = str(getattr(importlib.import_module(name), '__version__', ''))\n"
-    "print(json.dumps(found))\n";
+    "try:\n"
+    "    glibc = os.confstr('CS_GNU_LIBC_VERSION').split()[1]\n"
+    "except (AttributeError, OSError, ValueError):\n"
+    "    glibc = ''\n"
+    "platform = {'abi': sysconfig.get_config_var('SOABI') or '', 'machine': os.uname()[4], 'glibc': glibc}\n"
+    "print(json.dumps({'versions': found, 'platform': platform}))\n";
 
 extern const char warm_python[]; /* run/warm.py, embedded by the build */
 
-static const struct language languages[] = {{"python", "-c", python_versions, warm_python, "cm"}};
+static const struct language languages[] = {{"python", "-c", python_probe, warm_python, "cm"}};
 
 const struct language *language_of(const char *interpreter)
 {

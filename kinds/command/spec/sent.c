@@ -12,6 +12,8 @@
 #include "common/job/job.h"
 #include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
+#include "kinds/command/spec/language.h"
+#include "kinds/command/spec/variables.h"
 #include "common/sys/quote.h"
 #include "kinds/render.h"
 
@@ -19,7 +21,7 @@
 #define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is lower */
 #define INPUT_NAME "input"
 
-enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR };
+enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR, ROW_PACKAGES, ROW_SET };
 
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
@@ -31,6 +33,10 @@ static const struct param params[] = {
     [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: return {out} as a tar even if it has one file"},
     [ROW_SEPARATOR] = {"separator", PARAM_TEXT, 1, 16, false, NAN, "",
                        "a text that is removed from the arguments; within {in} it prevents the placeholder"},
+    [ROW_PACKAGES] = {"packages", PARAM_TEXT, 64, 64, false, NAN, "",
+                      "id of the Python packages that were sent: 64 hex digits"},
+    [ROW_SET] = {"set", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, false, NAN, "",
+                 "NAME=VALUE: an environment variable of the program; no record shows it"},
     {.type = PARAM_END},
 };
 
@@ -218,19 +224,29 @@ static enum err check_names(const struct sent *s, struct fault *why)
     return e;
 }
 
+/* The refs must name a blob for a program or packages exactly if the job has their id. */
+static bool read_archive(const json_t *doc, const struct args *args, int row, const char **id, int *blob)
+{
+    const json_t *index = json_object_get(doc, params[row].name);
+    json_int_t    number = json_integer_value(index);
+
+    *id = args_text(args, row);
+    *blob = (int)number;
+    return index ? *id && number >= 0 && number < (json_int_t)json_array_size(json_object_get(doc, "blobs")) : !*id;
+}
+
 static enum err read_refs(const json_t *doc, const struct args *args, const struct input *in, struct sent *out,
                           struct fault *why)
 {
-    const json_t *body = json_object_get(doc, "body"), *program = json_object_get(doc, "program");
+    const json_t *body = json_object_get(doc, "body");
     json_int_t    count = (json_int_t)json_array_size(json_object_get(doc, "blobs"));
     json_int_t    blob = body ? json_integer_value(body) : -1, size = json_integer_value(json_object_get(doc, "size"));
     const char   *name = args_text(args, ROW_NAME);
     enum err      e;
 
-    out->program = args_text(args, ROW_PROGRAM);
-    out->program_blob = (int)json_integer_value(program);
-    if (blob >= count || size < 0 || (body && (blob < 0 || in->body_len)) || !program != !out->program ||
-        out->program_blob < 0 || (program && out->program_blob >= count))
+    if (blob >= count || size < 0 || (body && (blob < 0 || in->body_len)) ||
+        !read_archive(doc, args, ROW_PROGRAM, &out->program, &out->program_blob) ||
+        !read_archive(doc, args, ROW_PACKAGES, &out->packages, &out->packages_blob))
         return refuse_refs(why);
     e = read_body(doc, (int)blob, body ? (uint64_t)size : in->body_len, out, why);
     if (!e)
@@ -270,24 +286,27 @@ static enum err add_blob(json_t *blobs, const struct blobs_face *face, const cha
 
     json_array_append_new(blobs, json_string(name));
     if (json_array_size(blobs) > INPUT_BLOBS_MAX)
-        return fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program among them", INPUT_BLOBS_MAX);
+        return fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program and packages among them",
+                         INPUT_BLOBS_MAX);
     return face->peek(face->ctx, name, NULL, 0, &got, &size, why);
 }
 
-static enum err refer_program(const struct args *args, const struct blobs_face *face, json_t *blobs, json_t *doc,
-                              struct fault *why)
+/* row: ROW_PROGRAM or ROW_PACKAGES. */
+static enum err refer_archive(const struct args *args, int row, const struct blobs_face *face, json_t *blobs,
+                              json_t *doc, struct fault *why)
 {
-    const char *program = args_text(args, ROW_PROGRAM);
+    const char *id = args_text(args, row), *what = params[row].name;
+    const char *route = row == ROW_PROGRAM ? "PUT /programs" : "PUT /packages";
     char        name[BLOB_NAME_BYTES];
 
-    if (!program)
+    if (!id)
         return ERR_OK;
-    if (program[strspn(program, "0123456789abcdef")])
-        return fault_set(why, ERR_PARAM, "program must be an id returned by PUT /programs");
-    blob_name_digest(name, program);
-    json_object_set_new(doc, "program", json_integer((json_int_t)json_array_size(blobs)));
+    if (id[strspn(id, "0123456789abcdef")])
+        return fault_set(why, ERR_PARAM, "%s must be an id returned by %s", what, route);
+    blob_name_digest(name, id);
+    json_object_set_new(doc, what, json_integer((json_int_t)json_array_size(blobs)));
     if (add_blob(blobs, face, name, why))
-        return fault_set(why, ERR_NO_BLOB, "the fleet has no program %.64s; PUT /programs sends it", program);
+        return fault_set(why, ERR_NO_BLOB, "the fleet has no %s %.64s; %s sends it", what, id, route);
     return ERR_OK;
 }
 
@@ -321,9 +340,11 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
 {
     json_t  *doc = input->refs.len ? json_loadb(input->refs.data, input->refs.len, 0, NULL) : json_object();
     json_t  *blobs = json_array(), *body = json_incref(json_array_get(json_object_get(doc, "blobs"), 0));
-    enum err e = refer_program(args, face, blobs, doc, why);
+    enum err e = refer_archive(args, ROW_PROGRAM, face, blobs, doc, why);
     char    *text;
 
+    if (!e)
+        e = refer_archive(args, ROW_PACKAGES, face, blobs, doc, why);
     if (!e)
         e = refer_named(args, face, blobs, doc, why);
     if (body) {
@@ -331,7 +352,8 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
         json_array_append(blobs, body);
     }
     if (!e && json_array_size(blobs) > INPUT_BLOBS_MAX)
-        e = fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program and input among them", INPUT_BLOBS_MAX);
+        e = fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program, packages and input among them",
+                      INPUT_BLOBS_MAX);
     json_object_set(doc, "blobs", blobs);
     text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
     input->refs.len = 0;
@@ -351,18 +373,23 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
 static enum err check(const struct args *args, const struct input *in, const struct limits *limits,
                       uint64_t *result_bytes, struct fault *why)
 {
-    const struct command *environment;
+    const struct command *environment = NULL;
     const char           *first = args_rest(args, "arg"), *output = args_text(args, ROW_OUTPUT);
     struct sent           sent;
     enum err              e = sent_environment(limits->environments, args, &environment, why);
 
     *result_bytes = limits->result_max;
-    if (e)
+    if (!environment)
         return e;
     if (!first || !*first)
         return fault_set(why, ERR_PARAM, "the first arg names the program; it cannot be empty");
     if (output && (strcmp(output, "tar") != 0 || !sent_mentions(args, SENT_OUT)))
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
+    if (args_text(args, ROW_PACKAGES) && !language_of(environment->argv[0]))
+        return fault_set(why, ERR_PARAM, "packages are for Python, and the environment '%s' has %.200s; choose another",
+                         environment->name, environment->argv[0]);
+    if (variables_check(args, environment, why))
+        return why->err;
     e = sent_read(args, in, &sent, why);
     sent_free(&sent);
     return e;

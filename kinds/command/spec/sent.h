@@ -6,6 +6,7 @@
  *   {"blobs":["..","..",".."],"program":0,"named":[["model.npy",1]],"body":2,"size":700000,"files":[["a.csv",300000]]}
  *
  *   program    index of the blob with the program's tar; absent: no files were sent
+ *   packages   the same for the archive of Python packages
  *   named      input files that are separate blobs: name and index
  *   body,size  index and size of the blob that holds the body; absent: the body is in the message
  *   files      the files in the body, in order: name and size; absent: the body is one file */
@@ -29,6 +30,8 @@ struct sent_file {
 struct sent {
     const char       *program; /* the program's id, borrowed from args; NULL: none */
     int               program_blob;
+    const char       *packages; /* likewise */
+    int               packages_blob;
     struct sent_file *files; /* owned */
     size_t            count;
     bool              is_folder; /* the files came with their own names, so {in} is a folder */

@@ -27,6 +27,14 @@ replace = function(job, change, is_dry, retention)
         return count == 1 and changed or '{' .. member .. ',' .. string.sub(params, 2)
     end
 
+    -- As msg_shown_params, but a foreign producer may have written the members in any order.
+    local function without_variables(params)
+        local members = cjson.decode(params)
+        local has_variables = members.set ~= nil
+        members.set = nil
+        return has_variables and cjson.encode(members) or params
+    end
+
     local function refs_with_program(text)
         local refs = cjson.decode(text or '{}')
         refs.blobs = refs.blobs or {}
@@ -67,9 +75,10 @@ replace = function(job, change, is_dry, retention)
     local function create(id, old, body, max, own)
         local key, now, params = 'job:' .. id, (clock()), params_with_program(old.params)
         local b, packed = describe(id, old, params, body, max)
+        local shown = without_variables(params)
         transition.create_in_outbox(id, b, packed, now)
         for field, value in pairs({act = change.act, own = own or nil, message = body == '' and packed or nil,
-                                   params0 = #params <= PARAMS_KEPT and params or nil}) do
+                                   params0 = #shown <= PARAMS_KEPT and shown or nil}) do
             call('HSET', key, field, value)
         end
         if change.has_quota then

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* inflate.h - decompresses a request body (Content-Encoding) while it arrives; hides zlib.
+/* inflate.h - decompresses a request body (Content-Encoding) or a file in pieces; hides zlib.
  *
  * Accepts gzip with one or more members, and deflate with or without the zlib header. Input is buffered until it is
  * read, and output is read in pieces, because a few bytes may expand to very many.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* inflate.c - parses Content-Encoding, and drives zlib's inflate. */
-#include "api/http/inflate.h"
+#include "common/inflate.h"
 
 #include <stdbool.h>
 #include <stdint.h>

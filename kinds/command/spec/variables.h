@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* variables.h - the environment variables that a job of the kind `run` sets for its program: set=NAME=VALUE.
+ *
+ * A value may be a secret. No error quotes one, and records omit the parameter (msg_put_shown_params). */
+#ifndef MILLRACE_COMMAND_VARIABLES_H
+#define MILLRACE_COMMAND_VARIABLES_H
+
+#include "kinds/command/spec/list.h"
+
+/* Refuses malformed and repeated names, and those that the sandbox or the operator's environment sets. ERR_PARAM. */
+enum err variables_check(const struct args *args, const struct command *environment, struct fault *why) MUST_CHECK;
+
+/* True if the environment's preloaded interpreter has read one of the variables already, when it started. */
+bool variables_need_new_interpreter(const struct args *args, const struct command *environment);
+
+/* Returns NAME=VALUE for the environment's variables and the job's, then NULL. Free it with strings_free. */
+char **variables_list(const struct args *args, const struct command *environment);
+
+#endif
