@@ -25,6 +25,7 @@ nav:
           - guide/programs.md
           - guide/commands.md
           - guide/sending-files.md
+          - guide/packages.md
           - guide/output.md
           - guide/failures.md
           - guide/checkpoints.md

@@ -130,7 +130,8 @@ class Rig:
         """A Program with the fleet's settings; it has a log of its own."""
         self._count += 1
         env = {**clean_environment(), "MILLRACE_AMQP_URL": self.amqp_url, "MILLRACE_REDIS_URL": self.redis_url,
-               "MILLRACE_QUEUE_TYPE": self.queue_type, "MILLRACE_BLOB_DIR": self.blobs, "MILLRACE_LOG": "warn"}
+               "MILLRACE_QUEUE_TYPE": self.queue_type, "MILLRACE_BLOB_DIR": self.blobs, "MILLRACE_LOG": "warn",
+               "TMPDIR": self.path}
         env.update({f"MILLRACE_{key.upper()}": str(value) for key, value in settings.items()})
         log = self._folder.file("log", f"{name}-{self._count}.log")
         return Program(name, [built(name)], env, log)
