@@ -108,6 +108,15 @@ def outputs(here):
 
 
 @contextmanager
+def stopped(worker):
+    worker.sigstop()
+    try:
+        yield
+    finally:
+        worker.sigcont()
+
+
+@contextmanager
 def serve(answers):
     """A stand-in for a gateway. answers: (status, document) by method and path. Yields its URL and the requests."""
     seen = []
@@ -174,7 +183,8 @@ class TestVirtualEnvironment:
 
     @pytest.mark.parametrize("words", [("--env", "other"), ("--param", "env=other"), ("env=other",)])
     def test_the_environment_can_be_named(self, ann, venv, words):
-        assert ann.json("submit", "--packages", venv, *words, "--", "true")["params"]["env"] == "other"
+        job = ann.out("submit", "--packages", venv, *words, "--", "true")
+        assert ann.json("status", job)["params"]["env"] == "other"
 
     def test_the_packers_refusal_is_printed_and_nothing_is_sent(self, fleet, ann, venv):
         before = stored(fleet)
@@ -257,8 +267,9 @@ class TestVariables:
     def test_no_error_has_the_value(self, ann, here, word, status, words):
         for line in ("run", word, "--", "true"), ("sweep", word, "--", "true", ":::", "1"), (
                 "map", word, "in", "out", "--", "true"):
-            error = ann.run(*line, status=status, input="").stderr
-            assert words in error and SECRET not in error
+            client = ann.start(*line, stdin=subprocess.DEVNULL)
+            error = client.communicate(timeout=120)[1]
+            assert client.returncode == status and words in error and SECRET not in error
 
     @pytest.mark.parametrize("option", ["--set=A=1", "--packages=.venv"])
     def test_the_options_need_a_program(self, ann, option):
@@ -294,7 +305,7 @@ class TestRetry:
         editable.write_text("FACTOR = 3")
         ann.run("retry", job, "--with", "scripts")
         replacement = ann.json("status", job)["replaced_by"]
-        fresh = ann.json("submit", "--packages", ".venv", "-w", "scripts", "--", "true")
+        fresh = ann.json("status", ann.out("submit", "--packages", ".venv", "-w", "scripts", "--", "true"))
         assert ann.json("status", replacement)["params"]["program"] == fresh["params"]["program"]
 
     def test_on_another_machine_it_says_how_to_send_editable_installs(self, ann, editable, here):
@@ -331,15 +342,16 @@ class TestMap:
         assert outputs(here) == {"a": "1.0old\n", "b": "1.0new\n"}
         assert ann.out("status", "out") == "2 of 2 done."
 
-    def test_a_killed_client_finds_its_jobs_with_the_same_variables(self, ann, here):
-        line = "--set", "TOKEN=t", "in", "out"
-        client = ann.start("map", "--name", here.parent.name, "-p", "delay=3s", *line, "--", "sh", "-c", "echo $TOKEN")
-        eventually(lambda: "\ngroup\t" in "".join(path.read_text() for path in here.glob("out/.millrace/journal")), 60)
-        eventually(lambda: len(jobs_of(ann, "--group", here.parent.name)) == 2, 60)
-        client.kill()
-        client.communicate()
-        ann.run("map", "--resume", *line)
-        assert outputs(here) == {"a": "t\n", "b": "t\n"} and len(jobs_of(ann, "--group", here.parent.name)) == 2
+    @pytest.mark.parametrize("value, jobs", [("t", 2), ("changed", 4)])
+    def test_after_a_kill_only_jobs_with_the_same_values_are_used(self, fleet, ann, here, value, jobs):
+        name = uuid.uuid4().hex[:9]
+        with stopped(fleet.workers[0]):
+            client = ann.start("map", "--name", name, "--set=TOKEN=t", "in", "out", "--", "sh", "-c", "echo $TOKEN")
+            eventually(lambda: name in ann.out("group", "ls") and len(jobs_of(ann, "--group", name)) == 2, 60)
+            client.kill()
+            client.communicate()
+        ann.run("map", "--resume", f"--set=TOKEN={value}", "in", "out")
+        assert outputs(here) == dict.fromkeys("ab", f"{value}\n") and len(jobs_of(ann, "--group", name)) == jobs
 
     def test_packages_can_be_added_to_a_run(self, ann, venv, here):
         ann.run("map", "in", "out", "--", *VERSION, status=JOB)
@@ -477,14 +489,11 @@ class TestBuilds:
 
     def test_a_slow_build_is_announced_and_outlives_the_client(self, fleet, ann, here):
         (here / "list.txt").write_text("extra\nwords==2.0")
-        fleet.workers[0].sigstop()
-        try:
+        with stopped(fleet.workers[0]):
             client = ann.start("submit", "--packages", "list.txt", "--", *VERSION)
             announced = client.stderr.readline()
             client.send_signal(signal.SIGINT)
             assert "The build continues" in client.communicate(timeout=60)[1] and client.returncode == INTERRUPTED
-        finally:
-            fleet.workers[0].sigcont()
         assert "the fleet is building list.txt" in announced
         accepted = stored(fleet)[1]
         assert ann.out("run", "--packages", "list.txt", "--", *VERSION, input="") == "2.0"
