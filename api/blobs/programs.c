@@ -18,6 +18,7 @@
 #include "api/auth/caller.h"
 #include "api/auth/program_auth.h"
 #include "api/auth/quota.h"
+#include "api/blobs/package_result.h"
 #include "api/gateway.h"
 #include "api/http/form.h"
 #include "api/http/query.h"
@@ -43,6 +44,8 @@ struct upload {
     bool            is_packages;
     struct buf      head;     /* of packages: their first MANIFEST_HEAD_BYTES */
     struct manifest manifest; /* zero until the head is complete */
+
+    struct package_result *result; /* owned; NULL: the archive is the body */
 };
 
 static const struct untar_callbacks no_callbacks = {0};
@@ -113,13 +116,15 @@ static enum err begin(struct upload *u, struct fault *why)
     const char     *type = request_header(u->request, "Content-Type");
     int64_t         length = request_body_length(u->request);
     struct buf      head = {0};
-    const char     *sender;
+    const char     *sender, *job = request_query(u->request, "result");
     enum err        e = program_auth_check(u->request, &sender, why);
 
     if (!e && !gw->blobs)
         e = fault_set(why, ERR_NO_BLOBS, "programs need a blob directory: set MILLRACE_BLOB_DIR");
     if (!e)
         e = query_only(u->request, why);
+    if (!e && job)
+        return package_result_new(u->request, job, &u->result, why);
     if (!e && u->name)
         e = check_name(u->name, why);
     if (!e)
@@ -160,7 +165,9 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if (!(u->form ? form_feed(u->form, bytes, len, &why) : append(u, bytes, len, &why)))
+    if (u->result)
+        fault_set(&why, ERR_BODY, "with result, the archive is that job's result; send no body");
+    else if (!(u->form ? form_feed(u->form, bytes, len, &why) : append(u, bytes, len, &why)))
         return;
     spill_drop(u->spill);
     request_fail_why(r, &why);
@@ -192,7 +199,7 @@ static enum err complete(struct upload *u, struct fault *why)
     return e ? fault_set(why, e, "the program cannot be stored") : ERR_OK;
 }
 
-static void answer(struct request *r, int status, const struct blob_info *info)
+void program_answer(struct request *r, int status, const struct blob_info *info)
 {
     struct buf body = {0};
 
@@ -211,27 +218,37 @@ static enum err note_sender(const struct request *r, const struct blob_info *inf
     return blob_add_sender(gw->blobs, name, request_caller(r)->name, why);
 }
 
+void program_answer_stored(struct request *r, const char *route, const struct blob_info *info)
+{
+    struct fault why;
+    bool         is_new = false;
+    char         path[SHA256_DIGITS + 16];
+
+    if (note_sender(r, info, &is_new, &why)) {
+        request_fail_why(r, &why);
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", route, info->sha256);
+    request_add_header(r, "Location", path);
+    program_answer(r, is_new ? 201 : 200, info);
+}
+
 static void on_stored(void *ctx, enum err e, const struct fault *why)
 {
     struct upload          *u = ctx;
     const char             *name;
     const struct blob_info *info = e ? NULL : spill_info(u->spill, 0, &name);
-    struct fault            note_error;
-    bool                    is_new = false;
-    char                    path[SHA256_DIGITS + 16];
 
     request_gateway(u->request)->submits--;
     if (e || info->was_there)
         quota_release(request_gateway(u->request), request_caller(u->request), u->id);
-    if (e || note_sender(u->request, info, &is_new, &note_error)) {
-        request_fail_why(u->request, e ? why : &note_error);
+    if (e) {
+        request_fail_why(u->request, why);
         return;
     }
     store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
                 (int64_t)u->size);
-    snprintf(path, sizeof path, "/%s/%s", u->is_packages ? "packages" : "programs", info->sha256);
-    request_add_header(u->request, "Location", path);
-    answer(u->request, is_new ? 201 : 200, info);
+    program_answer_stored(u->request, u->is_packages ? "/packages" : "/programs", info);
 }
 
 static void on_admitted(void *ctx, const struct denial *denial)
@@ -251,6 +268,10 @@ static void put_end(struct request *r)
     struct upload *u = request_state(r);
     struct fault   why;
 
+    if (u->result) {
+        package_result_store(u->result);
+        return;
+    }
     if (complete(u, &why)) {
         spill_drop(u->spill);
         request_fail_why(r, &why);
@@ -266,6 +287,7 @@ static void put_gone(struct request *r)
     struct upload *u = request_state(r);
 
     spill_free(u->spill);
+    package_result_free(u->result);
     untar_free(u->check);
     form_free(u->form);
     buf_free(&u->head);
@@ -302,7 +324,7 @@ static void answer_lookup(struct request *r, const char *what, const char *route
     for (char *c = id; *c; c++)
         *c = (char)tolower((unsigned char)*c);
     if (program_find(r, id, &info)) {
-        answer(r, 200, &info);
+        program_answer(r, 200, &info);
         return;
     }
     fault_set(&why, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s", what, id, route);

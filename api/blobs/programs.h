@@ -9,6 +9,13 @@
 
 extern const struct handler program_put_handler, program_get_handler, packages_put_handler, packages_get_handler;
 
+/* Answers with the id and size of a stored archive. */
+void program_answer(struct request *r, int status, const struct blob_info *info);
+
+/* Records the caller as a sender of the archive that was just stored, and answers. route: "/programs" or "/packages".
+ */
+void program_answer_stored(struct request *r, const char *route, const struct blob_info *info);
+
 /* Returns true if the caller can use the program. Touches the blob, so that the sweep keeps it for the next job. */
 bool program_find(const struct request *r, const char *id, struct blob_info *info);
 

@@ -11,6 +11,7 @@
 
 #include "api/auth/access.h"
 #include "api/http/query.h"
+#include "api/input/lent.h"
 #include "api/input/spill.h"
 
 enum err result_files_add(struct submit *s, const char *value, struct fault *why)
@@ -33,31 +34,6 @@ enum err result_files_add(struct submit *s, const char *value, struct fault *why
     return args_set(s->kind, s->args, "blob", value, why);
 }
 
-static enum err check_job(const char *job, const struct store_reply *reply, struct fault *why)
-{
-    const struct record *record = reply->record;
-
-    if (reply->answer == STORE_GONE)
-        return fault_set(why, ERR_NOT_FOUND, "result names the job %s, which is not there, or has expired", job);
-    if (reply->answer != STORE_OK)
-        return fault_set(why, ERR_STORE_DOWN, NO_STORE);
-    if (!job_state_is_terminal(record->state))
-        return fault_set(why, ERR_WRONG_STATE, "result names the job %s, which is %s; wait for it, or use result_of",
-                         job, job_state_name(record->state));
-    if (record->state != JOB_COMPLETED)
-        return fault_set(why, ERR_NO_RESULT, "result names the job %s, which has ended as %s", job,
-                         job_state_name(record->state));
-    if (record->members_total)
-        return fault_set(why, ERR_PARAM, "the result of the job %s is in tiles; download it and upload it as a blob",
-                         job);
-    return ERR_OK;
-}
-
-static enum err refuse_gone(const char *job, struct fault *why)
-{
-    return fault_set(why, ERR_RESULT_GONE, "the result of the job %s was deleted or lost; run that job again", job);
-}
-
 static enum err use_blob(struct submit *s, const char *job, const char *name, struct fault *why)
 {
     size_t   got;
@@ -66,7 +42,7 @@ static enum err use_blob(struct submit *s, const char *job, const char *name, st
 
     if (!e)
         spill_alias(s->spill, job, name);
-    return e == ERR_NO_BLOB ? refuse_gone(job, why) : e;
+    return e == ERR_NO_BLOB ? lent_refuse_gone(job, why) : e;
 }
 
 static enum err use_bytes(struct submit *s, const char *job, const struct store_reply *reply, struct fault *why)
@@ -87,7 +63,7 @@ static void on_lent(void *ctx, const struct store_reply *reply)
     struct submit *s = ctx;
     const char    *job = s->result_files.jobs[s->result_files.found++];
     struct fault   why;
-    enum err       e = check_job(job, reply, &why);
+    enum err       e = lent_check(job, reply, &why);
 
     s->gw->result_lookups--;
     if (!e && !s->fn && !s->request) /* READ needs the request's headers */

@@ -106,6 +106,10 @@ void blob_seal(struct blob_writer *w, const void *head, const char *sum, const c
  * shared directory. */
 void blob_seal_by_digest(struct blob_writer *w, const void *head, blob_done_fn *done, void *ctx);
 
+/* The same for a copy of the sealed blob `name`, for which blob_open reports the SHA-256 from then on. Nothing is copied
+ * if the digest's blob is there. ERR_NO_BLOB, ERR_DISK_FULL, ERR_BUSY, ERR_IO. */
+void blob_copy_by_digest(struct blob_store *b, const char *name, blob_done_fn *done, void *ctx);
+
 /* Records that this sender has sent such a blob. The record lies beside the blob, so it does not depend on Redis.
  * ERR_DISK_FULL, ERR_IO. */
 enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why) MUST_CHECK;

@@ -130,6 +130,11 @@ enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is
 enum err draft_seal(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
                     struct blob_info *info, struct fault *why) MUST_CHECK;
 
+/* The same for a name that is the digest of its bytes. A blob of that name does as well: info->was_there. ERR_BUSY in
+ * place of ERR_WRONG_STATE. */
+enum err draft_seal_by_digest(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
+                              struct blob_info *info, struct fault *why) MUST_CHECK;
+
 /* Takes its name, where it still has that in tmp. */
 void draft_unname(const struct dir *d, struct draft *f);
 

@@ -21,8 +21,6 @@
 #define BUFFER_BYTES (256 * 1024)
 #define PIECES_MAX 4                       /* buffers of one writer that may be under way */
 #define WRITE_BACK_BYTES (4 * 1024 * 1024) /* handed to the disk at one time */
-#define TWIN_TRIES 200                     /* of a blob that is sealed twice at one time, so long after another: */
-#define TWIN_US 10000
 
 struct blob_writer {
     struct blob_store  *store;
@@ -382,21 +380,6 @@ static enum err verify(struct seal *s)
     return e;
 }
 
-/* The blob of this name, which has these bytes, is to be found for a while again. */
-static enum err renew(struct seal *s)
-{
-    int      fd;
-    enum err e = dir_find(&s->writer->store->dir, s->writer->name, &fd, &s->info, &s->why);
-
-    if (e)
-        return e;
-    (void)futimens(fd, NULL);
-    close(fd);
-    s->info.was_there = true;
-    return ERR_OK;
-}
-
-/* Somebody who seals the same at this moment has its sum there already, and the blob in a moment. */
 static enum err seal_by_digest(struct seal *s)
 {
     struct blob_writer *w = s->writer;
@@ -405,15 +388,7 @@ static enum err seal_by_digest(struct seal *s)
     if (e)
         return e;
     blob_name_digest(w->name, s->sum.sha256);
-    for (int tries = 0; tries < TWIN_TRIES; tries++) {
-        e = draft_seal(&w->store->dir, &w->draft, w->name, &s->sum, &s->info, &s->why);
-        if (e == ERR_WRONG_STATE)
-            e = renew(s);
-        if (e != ERR_NO_BLOB)
-            return e;
-        usleep(TWIN_US);
-    }
-    return fault_set(&s->why, ERR_BUSY, "the same bytes are being stored; try again in a minute");
+    return draft_seal_by_digest(&w->store->dir, &w->draft, w->name, &s->sum, &s->info, &s->why);
 }
 
 static void seal_run(struct pool_job *job)

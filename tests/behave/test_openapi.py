@@ -419,6 +419,12 @@ def program_calls(client):
     worker = client.fleet.start_worker(MILLRACE_KINDS="run")
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
+    echoed = client.end(client.submit("/jobs/run", "arg=cat", archive({"share/a": "1"})))
+    client("PUT", "/packages", 201, query=f"result={echoed}")
+    client("DELETE", "/jobs/{id}/result", 204, echoed)
+    client("PUT", "/packages", 410, query=f"result={echoed}")
+    client("PUT", "/packages", 404, query=f"result={NO_ID}")
+    client("PUT", "/packages", 409, query="result=" + client.end(client.submit("/jobs/run", "arg=false")))
     group = client("POST", "/groups", 201).json()["id"]
     for line in "echo+raised+2+KeyError+>%263", "exit+1":
         client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* package_result.c - stores the result of a build as packages, with the checks of an upload.
+ *
+ *   look up the job -> check the manifest -> reserve quota -> free disk space -> store under the digest -> answer
+ *
+ * A result in a blob is copied on the thread pool. Its digest then stays with that blob, so a repeat reads neither. */
+#include "api/blobs/package_result.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/auth/access.h"
+#include "api/auth/caller.h"
+#include "api/auth/quota.h"
+#include "api/blobs/programs.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/input/lent.h"
+#include "api/input/spill.h"
+#include "common/reclaim/reclaim.h"
+#include "kinds/command/spec/manifest.h"
+
+struct package_result {
+    struct request  *request;
+    struct gateway  *gw;
+    char             job[JOB_ID_BYTES];
+    char             reservation[JOB_ID_BYTES]; /* in the key's quota */
+    char             blob[BLOB_NAME_BYTES];     /* "": the result was in Redis, and is in spill */
+    struct spill    *spill;                     /* owned */
+    struct blob_info info;                      /* of the result; without a blob only its size */
+};
+
+static void on_stored(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct package_result *p = ctx;
+    struct fault           gone;
+
+    p->gw->submits--;
+    if (e || info->was_there)
+        quota_release(p->gw, request_caller(p->request), p->reservation);
+    if (e == ERR_NO_BLOB) {
+        lent_refuse_gone(p->job, &gone);
+        why = &gone;
+    }
+    if (e)
+        request_fail_why(p->request, why);
+    else
+        program_answer_stored(p->request, "/packages", info);
+}
+
+static void on_sealed(void *ctx, enum err e, const struct fault *why)
+{
+    struct package_result *p = ctx;
+    const char            *name;
+
+    on_stored(p, e, why, e ? NULL : spill_info(p->spill, 0, &name));
+}
+
+static void on_space(void *ctx, bool has_dropped)
+{
+    struct package_result *p = ctx;
+    struct fault           why;
+
+    (void)has_dropped;
+    if (p->gw->is_stopping) /* its blobs may be closed */
+        on_stored(p, fault_set(&why, ERR_BUSY, "this gateway is stopping; try again"), &why, NULL);
+    else
+        blob_copy_by_digest(p->gw->blobs, p->blob, on_stored, p);
+}
+
+static void on_admitted(void *ctx, const struct denial *denial)
+{
+    struct package_result *p = ctx;
+    struct gateway        *gw = p->gw;
+
+    if (denial) {
+        gw->submits--;
+        quota_refuse(p->request, denial);
+    } else if (!*p->blob) {
+        spill_seal_by_digest(p->spill, on_sealed, p);
+    } else if (blob_lack(gw->blobs, p->info.size + gw->announced_bytes).with_reserve) {
+        reclaim(gw->store, gw->blobs, p->info.size, p->info.size + gw->announced_bytes, on_space, p);
+    } else {
+        on_space(p, false);
+    }
+}
+
+static enum err take_bytes(struct package_result *p, const char *bytes, size_t len, struct manifest *manifest,
+                           struct fault *why)
+{
+    struct spilled *blob;
+    enum err        e = manifest_parse(bytes, len < MANIFEST_HEAD_BYTES ? len : MANIFEST_HEAD_BYTES, manifest, why);
+
+    p->info.size = (int64_t)len;
+    if (!e)
+        e = spill_create(p->spill, NULL, p->info.size, 0, &blob, why);
+    return e ? e : spill_append(blob, bytes, len, why);
+}
+
+static void on_discarded(void *ctx, const struct store_reply *reply)
+{
+    (void)ctx;
+    (void)reply;
+}
+
+static enum err take_blob(struct package_result *p, const char *name, struct manifest *manifest, struct fault *why)
+{
+    int      fd;
+    enum err e = blob_open(p->gw->blobs, name, &fd, &p->info, why);
+
+    if (e == ERR_NO_BLOB) { /* otherwise reuse=1 would find this job again */
+        store_discard(p->gw->store, p->job, on_discarded, NULL);
+        return lent_refuse_gone(p->job, why);
+    }
+    if (e)
+        return e;
+    snprintf(p->blob, sizeof p->blob, "%s", name);
+    e = manifest_read(fd, manifest, why);
+    close(fd);
+    return e;
+}
+
+static void on_lent(void *ctx, const struct store_reply *reply)
+{
+    struct package_result *p = ctx;
+    struct manifest        manifest = {0};
+    struct blob_info       stored;
+    struct fault           why;
+    enum err               e = lent_check(p->job, reply, &why);
+
+    if (!e)
+        e = reply->data ? take_bytes(p, reply->data, reply->data_len, &manifest, &why)
+                        : take_blob(p, reply->record->result_blob, &manifest, &why);
+    if (!e)
+        e = manifest_check_limits(&manifest, (uint64_t)p->info.size, &p->gw->limits.packages, &why);
+    if (!e && !program_find(p->request, p->info.sha256, &stored)) {
+        job_id_new(p->reservation);
+        quota_admit_upload(p->request, p->reservation, p->info.size, on_admitted, p);
+        return;
+    }
+    p->gw->submits--;
+    if (e)
+        request_fail_why(p->request, &why);
+    else
+        program_answer(p->request, 200, &stored);
+}
+
+enum err package_result_new(struct request *r, const char *job, struct package_result **out, struct fault *why)
+{
+    struct package_result p = {.request = r, .gw = request_gateway(r)};
+
+    if (!query_id(job, p.job))
+        return fault_set(why, ERR_PARAM, "result must be the id of a completed job, not '%.60s'", job);
+    p.spill = spill_new(p.gw);
+    *out = xmemdup(&p, sizeof p);
+    return ERR_OK;
+}
+
+void package_result_store(struct package_result *p)
+{
+    p->gw->submits++;
+    store_lend(p->gw->store, p->job, access_sole_sender(request_caller(p->request)), on_lent, p);
+}
+
+void package_result_free(struct package_result *p)
+{
+    if (p)
+        spill_free(p->spill);
+    free(p);
+}
