@@ -52,6 +52,7 @@ nav:
           - operate/ec2.md
           - operate/cicd.md
           - operate/capacity.md
+          - operate/builder.md
       - Secure:
           - operate/keys.md
           - operate/tls.md

@@ -12,7 +12,7 @@ files_of(matrix_spec matrix/spec
     origin gather notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables)
+files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables build)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/warm.py)
 file(READ command/run/warm.py warm_python HEX)
@@ -30,8 +30,16 @@ target_link_libraries(kind_raw PUBLIC ground)
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run launch sent cache venv platform sandbox landlock warm guard tree walls folder filelist
     collect state unpack media tail progress hint syscall_proxy copy descriptors exec leftovers process
-    kept answer handover cause failure)
-add_library(kind_command STATIC ${command_run})
+    kept answer handover cause failure build)
+# The builder's program with the packer, as a zip file in an array.
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)
+file(GLOB builder_sources CONFIGURE_DEPENDS command/builder/*.py ${packer_folder}/*.py)
+add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
+    COMMAND Python3::Interpreter -I ${packer_folder}/bundle.py packer.zip
+    COMMAND Python3::Interpreter -I ${CMAKE_CURRENT_SOURCE_DIR}/command/builder/bundle.py packer.zip builder.zip
+    COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/cli/program/embed.cmake)
+add_library(kind_command STATIC ${command_run} ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run

@@ -83,7 +83,7 @@ class Local:
 
 def environment():
     kept = {name: value for name, value in os.environ.items() if not name.startswith("MILLRACE_")}
-    return {**kept, "MILLRACE_BUILD": BUILD}
+    return {**kept, "MILLRACE_BUILD": BUILD, "UV_DEFAULT_INDEX": "file:///no-index"}  # so no builder reaches PyPI
 
 
 def run(*arguments, seconds=60, **env):

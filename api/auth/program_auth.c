@@ -4,7 +4,7 @@
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
-#include "kinds/command/spec/list.h"
+#include "kinds/command/spec/build.h"
 
 enum err program_auth_check(const struct request *r, const char **name, struct fault *why)
 {
@@ -23,11 +23,13 @@ enum err program_auth_check(const struct request *r, const char **name, struct f
 enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key, struct fault *why)
 {
     const char           *name = args_text(args, kind_param_find(&run_spec, "env"));
-    const struct command *environment;
+    const struct command *environment, *builder;
     enum err              e;
 
     if (!gw->limits.environments)
         return fault_set(why, ERR_NO_PROGRAMS, "this gateway has no MILLRACE_ENVIRONMENTS_FILE any more");
+    if (build_format(args) && build_find_builder(gw->limits.environments, key, &builder, why))
+        return why->err;
     e = environment_choose(gw->limits.environments, name, key, &environment, why);
     return e || name ? e : args_set(&run_spec, args, "env", environment->name, why);
 }

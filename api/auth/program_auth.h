@@ -13,8 +13,8 @@ struct request;
 /* *name: of the request's key, "" if the key has none; borrowed. ERR_NO_PROGRAMS, ERR_KEY. */
 enum err program_auth_check(const struct request *r, const char **name, struct fault *why) MUST_CHECK;
 
-/* Chooses the environment for a job of the kind run, and sets it in args. key: the name of the sender's key.
- * ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_PARAM. */
+/* Chooses the environment for a job of the kind run, and sets it in args. For a build, also checks that the key may
+ * use the builder. key: the name of the sender's key. ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_PARAM. */
 enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key,
                              struct fault *why) MUST_CHECK;
 

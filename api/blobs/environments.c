@@ -49,13 +49,21 @@ static void put_environment(const struct request *r, const struct command *c, co
     buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
 }
 
+static bool may_build(const struct request *r)
+{
+    const struct command *builder = commands_builder(request_gateway(r)->limits.environments);
+    const char           *key = request_caller(r)->name;
+
+    return builder && key && command_is_for_key(builder, key);
+}
+
 static void put_package_limits(const struct request *r, struct buf *out)
 {
     const struct package_limits *limits = &request_gateway(r)->limits.packages;
 
-    buf_printf(out, "{\"size_max\":%llu,\"unpacked_max\":%llu,\"files_max\":%llu}",
+    buf_printf(out, "{\"size_max\":%llu,\"unpacked_max\":%llu,\"files_max\":%llu,\"has_builder\":%s}",
                (unsigned long long)limits->size_max, (unsigned long long)limits->unpacked_max,
-               (unsigned long long)limits->files_max);
+               (unsigned long long)limits->files_max, may_build(r) ? "true" : "false");
 }
 
 static void on_versions(void *ctx, const struct store_reply *reply)

@@ -72,6 +72,14 @@ enum err message_read_head(struct submit *s, struct fault *why)
     return e ? e : begin_body(s, &head, why);
 }
 
+enum err message_feed(struct submit *s, const char *bytes, size_t len, struct fault *why)
+{
+    bool     is_build = s->kind_id == KIND_ID_run && build_format(s->args);
+    enum err e = is_build ? build_scan_feed(&s->build_scan, bytes, len, why) : ERR_OK;
+
+    return e ? e : body_feed(s->body, bytes, len, why);
+}
+
 enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct fault *why)
 {
     const struct body_head head = {.type = spec->type, .length = (int64_t)spec->len};
@@ -88,7 +96,7 @@ enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct
         e = body_refer(s->body, spec->blob, why);
     if (!e && spec->type && spec->len > AHEAD_FROM)
         e = fault_set(why, ERR_TOO_LARGE, "a document of %zu bytes needs a request of its own", spec->len);
-    return e || !spec->len ? e : body_feed(s->body, spec->input, spec->len, why);
+    return e || !spec->len ? e : message_feed(s, spec->input, spec->len, why);
 }
 
 /* input->refs is empty or ends with a NUL. */

@@ -5,9 +5,11 @@
 
 #include "api/submit/submit_impl.h"
 
-/* One of these comes first. After message_read_head the caller feeds s->body. */
+/* One of these comes first. After message_read_head the caller calls message_feed for each piece of the body. */
 enum err message_read_head(struct submit *s, struct fault *why) MUST_CHECK;
 enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct fault *why) MUST_CHECK;
+
+enum err message_feed(struct submit *s, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 /* Validates the job and fills s->msg, except traceparent and idempotency. Frees s->body and s->args. */
 enum err message_finish(struct submit *s, struct fault *why) MUST_CHECK;

@@ -220,7 +220,7 @@ static void on_body(struct request *r, const char *bytes, size_t len)
     struct submit *s = request_state(r);
     struct fault   why;
 
-    if (!body_feed(s->body, bytes, len, &why))
+    if (!message_feed(s, bytes, len, &why))
         return;
     body_free(s->body);
     s->body = NULL;

@@ -7,6 +7,7 @@
 #include "api/gateway.h"
 #include "api/submit/options.h"
 #include "api/submit/submit.h"
+#include "kinds/command/spec/build.h"
 
 #define NO_STORE "Redis does not answer; nothing was accepted"
 #define NO_GROUP "there is no such group, or it ended and has expired"
@@ -43,6 +44,7 @@ struct submit {
     struct result_files     result_files;
     struct args            *args;         /* owned, until msg is built */
     struct body            *body;         /* likewise */
+    struct build_scan       build_scan;   /* of the body of a build */
     struct spill           *spill;        /* owned: the blobs that arrived with the job */
     struct msg             *msg;          /* owned */
     struct fault           *withheld;     /* owned: an error of READ that waits for ACCESS */

@@ -35,14 +35,14 @@ CLOUD_TOOLS = ("kubectl", "terraform")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
 BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"),
-                  programs=CLOUD_TOOLS)]
+                  programs=(*CLOUD_TOOLS, "uv"))]
 PARTS = {
-    "product": [Run(has_c_tests=True)],
+    "product": [Run(has_c_tests=True, programs=("uv",))],
     "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=CLOUD_TOOLS),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
     # The other folders break servers, or start no Millrace program.
-    "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan"),
+    "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan", programs=("uv",)),
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
     "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server"))],

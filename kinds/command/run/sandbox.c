@@ -223,8 +223,10 @@ static enum err expose_extras(const struct sandbox *box, const char *root, bool 
             break;
         if (!*from || (strncmp(from, "/tmp/", 5) == 0) != is_in_tmp)
             continue;
-        e = expose(root, from, why);
         snprintf(path, sizeof path, "%s%s", root, from);
+        if (is_in_tmp && (access(from, F_OK) || access(path, F_OK) == 0))
+            continue; /* missing or visible: there will be no new mount to write-protect */
+        e = expose(root, from, why);
         if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only))
             e = refuse(why, "write-protecting", from);
     }

@@ -12,9 +12,11 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "kinds/command/run/build.h"
 #include "kinds/command/run/kept.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/run/venv.h"
+#include "kinds/command/spec/build.h"
 #include "kinds/command/spec/variables.h"
 
 #define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
@@ -185,7 +187,7 @@ enum err run_run(struct task *task)
     else if (!e)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && needs_new)
-        e = start(task, &j, environment);
+        e = build_format(task->args) ? build_run(task, environment, j.files) : start(task, &j, environment);
     if (e == ERR_DISK_FULL)
         (void)cache_evict(); /* for the next attempt */
     for (int i = 0; i < CACHE_KINDS; i++)

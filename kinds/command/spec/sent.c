@@ -10,6 +10,7 @@
 
 #include "common/job/blobname.h"
 #include "common/job/job.h"
+#include "kinds/command/spec/build.h"
 #include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/language.h"
@@ -21,13 +22,14 @@
 #define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is lower */
 #define INPUT_NAME "input"
 
-enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR, ROW_PACKAGES, ROW_SET };
+enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR, ROW_PACKAGES, ROW_SET, ROW_BUILD };
 
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
     [ROW_ENV] = {"env", PARAM_TEXT, 1, 64, false, NAN, "", "the environment; the first one that the key may use"},
     [ROW_NAME] = {"name", PARAM_TEXT, 1, NAME_MAX_BYTES, false, NAN, "", "file name of the input"},
-    [ROW_ARG] = {"arg", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, true, NAN, "", "the program and its arguments, in order"},
+    [ROW_ARG] = {"arg", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, false, NAN, "",
+                 "the program and its arguments, in order"},
     [ROW_BLOB] = {"blob", PARAM_LIST, 38, 37 + NAME_MAX_BYTES, false, NAN, "",
                   "ID/FILE: a blob as one more input file"},
     [ROW_OUTPUT] = {"output", PARAM_TEXT, 1, 16, false, NAN, "", "tar: return {out} as a tar even if it has one file"},
@@ -37,6 +39,8 @@ static const struct param params[] = {
                       "id of the Python packages that were sent: 64 hex digits"},
     [ROW_SET] = {"set", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, false, NAN, "",
                  "NAME=VALUE: an environment variable of the program; no record shows it"},
+    [ROW_BUILD] = {"build", PARAM_TEXT, 1, 16, false, NAN, "",
+                   "requirements, lock or script: in place of arg, builds the packages that the input lists"},
     {.type = PARAM_END},
 };
 
@@ -381,7 +385,11 @@ static enum err check(const struct args *args, const struct input *in, const str
     *result_bytes = limits->result_max;
     if (!environment)
         return e;
-    if (!first || !*first)
+    if (build_format(args))
+        return build_check(args, in, limits->environments, environment, why);
+    if (!first)
+        return fault_set(why, ERR_PARAM, "arg is missing: %s", params[ROW_ARG].help);
+    if (!*first)
         return fault_set(why, ERR_PARAM, "the first arg names the program; it cannot be empty");
     if (output && (strcmp(output, "tar") != 0 || !sent_mentions(args, SENT_OUT)))
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
@@ -399,6 +407,8 @@ static enum err check_process(const struct args *args, struct fault *why)
 {
     const char *arg;
 
+    if (build_format(args))
+        return build_refuse("process", why);
     if (sent_wants_tar(args))
         return fault_set(why, ERR_PARAM, "with process, the result is the program's answer; leave out output");
     for (size_t at = 0; (arg = args_next(args, "arg", &at));)

@@ -102,7 +102,7 @@ replace = function(job, change, is_dry, retention)
         return nil
     elseif (r[4] or '') ~= change.sender or not change.environments[params.env or ''] or is_live and r[5] then
         return false
-    elseif type(params.arg) == 'table' and params.arg[2] == PYTHON_RUNNER then
+    elseif params.build or type(params.arg) == 'table' and params.arg[2] == PYTHON_RUNNER then
         return false
     elseif is_dry then
         return true
