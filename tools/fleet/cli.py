@@ -7,7 +7,7 @@ import signal
 import sys
 import time
 
-from fleet import process
+from fleet import process, program_access
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import BUILD, REPOSITORY, Supervisor, seconds_of
@@ -134,6 +134,8 @@ def _tell_names(options, url):
         authority = Folder(options.data).file("tls", "authority.pem")
         lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
+    if line := program_access.describe_builder(Folder(options.data), os.environ):
+        print(line, file=sys.stderr, flush=True)
     print("the clients, for this shell: export " + " ".join(lines), file=sys.stderr, flush=True)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lets the user who starts a local fleet, and no other user, send programs to it.
 
-    DIR/environments.json            the Python interpreters of this machine
+    DIR/environments.json            the Python interpreters of this machine, and a builder if it has uv
     DIR/program-keys                 the checksum of a key that is generated for this run
     ~/.config/millrace/PORT.key      the key, readable only by this user; the clients look for it there
 
@@ -17,6 +17,7 @@ import shutil
 import subprocess
 from collections.abc import Mapping
 
+from fleet import builder
 from fleet.folder import Folder
 
 MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed
@@ -26,12 +27,16 @@ PROBE = ("import importlib.util, json, sys; "
          "print(json.dumps([sys.executable, [name for name in sys.argv[1:] if importlib.util.find_spec(name)]]))")
 
 
-def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str, str]:
-    """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
+def is_automatic(environ: Mapping[str, str]) -> bool:
     overrides = ("MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_API_KEY_FILE", "MILLRACE_PROGRAM_KEY_FILE",
                  "MILLRACE_AMQP_URL", "MILLRACE_REDIS_URL")
     listen = environ.get("MILLRACE_LISTEN", "127.0.0.1")
-    if any(name in environ for name in overrides) or listen not in ("127.0.0.1", "::1", "localhost"):
+    return not any(name in environ for name in overrides) and listen in ("127.0.0.1", "::1", "localhost")
+
+
+def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str, str]:
+    """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
+    if not is_automatic(environ):
         return {}
     found = environments()
     path = key_path(port, environ)
@@ -43,10 +48,21 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
         write_private(path, key + "\n")
     except OSError:
         return {}  # the home folder is not writable: the fleet runs without sent programs
+    if entry := builder.entry(environ):
+        found["builder"] = {**entry, "keys": [SENDER]}
     write_private(folder.file("environments.json"), json.dumps(found, indent=4) + "\n")
     write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
     return {"MILLRACE_ENVIRONMENTS_FILE": folder.file("environments.json"),
             "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
+
+
+def describe_builder(folder: Folder, environ: Mapping[str, str]) -> str | None:
+    """One line about the builder that `settings` has listed; None if there is none."""
+    try:
+        with open(folder.file("environments.json"), encoding="utf-8") as file:
+            return builder.describe(json.load(file)["builder"]) if is_automatic(environ) else None
+    except (OSError, ValueError, KeyError):
+        return None
 
 
 def key_path(port: int, environ: Mapping[str, str]) -> str | None:

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The builder of a local fleet (docs/operate/builder.md): the user's own uv, index, proxy and certificates."""
+
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Mapping
+from typing import Any
+from urllib.parse import quote
+
+INDEX_VARIABLES = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "PIP_INDEX_URL")
+PYPI = "https://pypi.org/simple"
+INDEX = re.compile(r"(?:[\w.-]+=)?(https?://[^/?#]+[^@#]*)")  # uv allows NAME=URL; the daemons refuse other forms
+PROXY_VARIABLES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
+CERTIFICATE_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
+PROBE_SECONDS = 20
+
+
+def entry(environ: Mapping[str, str]) -> dict[str, Any] | None:
+    """The builder's entry for the list of environments; None without uv, or if the user's index is not on the web."""
+    index = INDEX.fullmatch(next((environ[name] for name in INDEX_VARIABLES if environ.get(name)), PYPI).strip())
+    uv = find_uv(environ) if index else None
+    if not index or not uv:
+        return None
+    certificates = {name: environ[name] for name in CERTIFICATE_VARIABLES if re.match("/.", environ.get(name, ""))}
+    proxies = {name: value for name, value in environ.items() if name.upper() in PROXY_VARIABLES}
+    return {"uv": uv, "indexes": [quote(index[1], safe=":/?[]@!$&'()*+,;=%")], "environment": proxies | certificates,
+            "folders": list(certificates.values())}
+
+
+def find_uv(environ: Mapping[str, str]) -> str | None:
+    """The path of the real program: the one on PATH may be a version manager's wrapper, which fails in the sandbox."""
+    program = shutil.which("uv", path=environ.get("PATH"))
+    if not program:
+        return None
+    command = [program, "run", "--no-project", "--no-config", "--no-cache", "--offline", "--python", sys.executable,
+               "--", sys.executable, "-I", "-c", "import os; print(os.environ['UV'])"]
+    try:
+        return subprocess.run(command, capture_output=True, text=True, timeout=PROBE_SECONDS, check=True, cwd="/",
+                              env=environ, stdin=subprocess.DEVNULL).stdout.strip()
+    except (OSError, subprocess.SubprocessError):
+        return None
+
+
+def describe(listed: Mapping[str, Any]) -> str:
+    """One line for the user, without the credentials of the index."""
+    index = re.sub(r"(?<=://)[^/]*@", "", listed["indexes"][0])
+    return f"--packages requirements.txt is built by {listed['uv']} from {index}"
