@@ -16,7 +16,7 @@ x-servers: &servers
   MILLRACE_REDIS_URL: redis://store:6379/0
 
 # A file, not one of the configs below: Compose cannot write those into a read-only container.
-x-environments: &environments ./k8s/components/programs/environments.json:/etc/millrace/environments.json:ro
+x-environments: &environments ./docker/environments.json:/etc/millrace/environments.json:ro
 
 x-needs: &needs
   broker: {condition: service_healthy}
