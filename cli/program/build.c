@@ -38,13 +38,22 @@ static enum outcome submit(struct cli *cli, const struct package_list *list, con
     return job_submit(cli, &t, 0, job);
 }
 
-static void report_failure(const char *path, const json_t *record)
+/* The builder repeats uv's error as the last line of its output, and that line becomes the cause. One copy is enough.
+ */
+static void report_failure(const char *path, json_t *record)
 {
-    const json_t *error = json_object_get(record, "error");
+    json_t     *error = json_object_get(record, "error");
+    const char *output = text_of(error, "output"), *cause = error_cause(error), *last = strrchr(output, '\n');
+    const char *from_uv = strstr(output, "error: ");
+    bool        is_repeated = last && !strcmp(last + 1, cause);
 
+    if (is_repeated && from_uv && from_uv < last)
+        cause = "";
+    if (is_repeated)
+        json_object_set_new(error, "output", json_stringn(output, (size_t)(last - output)));
     complain("the build of %s %s, so nothing was submitted (job %s)%s%s", path,
              strcmp(text_of(record, "state"), "cancelled") ? "failed" : "was cancelled", text_of(record, "id"),
-             *error_cause(error) ? ": " : "", error_cause(error));
+             *cause ? ": " : "", cause);
     print_error_output(stderr, error, OUTPUT_INDENT);
 }
 

@@ -483,9 +483,14 @@ class TestBuilds:
                             ("submit", "--array", "1-3", "--name", "never", "--", "true")):
             blobs, jobs, groups = stored(fleet)
             error = ann.run(verb, "--packages", "list.txt", *rest, status=JOB).stderr
-            assert error.count("the build of list.txt failed") == 1 and "words==7" in error
+            assert error.count("the build of list.txt failed") == error.count("No solution found") == 1, error
             assert stored(fleet) == (blobs, jobs + 1, groups)
         assert not (here / "out/.millrace/journal").exists()
+
+    def test_a_line_that_the_builder_refuses_is_reported(self, ann, here):
+        (here / "list.txt").write_text("-e .")
+        error = ann.run("submit", "--packages", "list.txt", "--", "true", status=JOB).stderr
+        assert len(error.splitlines()) == 1 and "-e" in error.partition("): ")[2], error
 
     def test_a_slow_build_is_announced_and_outlives_the_client(self, fleet, ann, here):
         (here / "list.txt").write_text("extra\nwords==2.0")
