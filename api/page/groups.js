@@ -130,7 +130,7 @@ function buttons(found, reload) {
     ];
 }
 
-/** Returns a box with a link for each cause of the group's failed jobs, and a function that is told their number. */
+/** Returns a box with a link for each cause of the group's failed jobs, and a function to update it with their number. */
 function causeLinks(id) {
     const el = h("div", { class: "causes" }),
         query = `group=${id}&state=failed`;

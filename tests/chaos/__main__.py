@@ -36,12 +36,13 @@ def main():
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
     faults = [fault for fault in FAULTS if matches(fault.name, options.faults)
               and not (options.without and matches(fault.name, options.without))]
-    if any(fault.name.endswith("release-before") for fault in faults):
+    has_previous_release = any(fault.name.endswith("release-before") for fault in faults)
+    if has_previous_release:
         previous_release()  # build it now rather than during a burst
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    testbed = Testbed(folder, brokers)
+    testbed = Testbed(folder, brokers, has_previous_release)
     try:
         problems = run(testbed, options, [fault for fault in faults if testbed.allows(fault)])
     finally:

@@ -12,6 +12,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tarfile
 import tempfile
 import time
@@ -50,7 +51,9 @@ class User:
         answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
         if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
             return None
-        if "program" in params and b'"no-blob"' in answer.body and self.testbed.lost:
+        if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
+            return None
+        if "packages" in params and answer.status == 400 and self.testbed.has_previous_release:
             return None
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
@@ -152,15 +155,35 @@ def command(user):
 
 def sent_program(user):
     """A program that no worker has unpacked before."""
-    prefix, text, file = user.name(), user.name(), io.BytesIO()
-    source = f"import sys; print({prefix!r} + open(sys.argv[1]).read(), end='')".encode()
-    with tarfile.open(fileobj=file, mode="w") as tar:
-        entry = tarfile.TarInfo("job.py")
-        entry.size = len(source)
-        tar.addfile(entry, io.BytesIO(source))
-    program = user.client.request("PUT", "/programs", file.getvalue()).json()["id"]
+    prefix, text = user.name(), user.name()
+    source = f"import sys; print({prefix!r} + open(sys.argv[1]).read(), end='')"
+    program = user.client.request("PUT", "/programs", tar_of({"job.py": source})).json()["id"]
     user.submit("run", text.encode(), lambda result: result == (prefix + text).encode(), program=program,
                 arg=["python3", "job.py", "{in}"])
+
+
+def sent_packages(user):
+    """Three jobs need packages that no worker has unpacked before, and each reads all of their files."""
+    text, count = user.name(), 300
+    files = {f"share/{number}": text for number in range(count)}
+    manifest = {"format": 1, "abi": sysconfig.get_config_var("SOABI"), "files": count, "bytes": count * len(text)}
+    answer = user.client.request("PUT", "/packages", tar_of({"manifest.json": json.dumps(manifest), **files}, "gz"))
+    if answer.status == 404 and user.testbed.has_previous_release:
+        return
+    ends = ("completed", "failed") if user.testbed.has_previous_release else ("completed",)  # its workers refuse them
+    for own in "abc":
+        user.submit("run", b"", (text * count + own).encode().__eq__, ends, packages=answer.json()["id"],
+                    set=f"OWN={own}", arg=["sh", "-c", "cat $VIRTUAL_ENV/share/* && printf $OWN"])
+
+
+def tar_of(texts, compression=""):
+    file = io.BytesIO()
+    with tarfile.open(fileobj=file, mode=f"w:{compression}") as tar:
+        for name, text in texts.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(text.encode())
+            tar.addfile(entry, io.BytesIO(text.encode()))
+    return file.getvalue()
 
 
 # ---- jobs that the client follows, cancels or retries
@@ -291,4 +314,4 @@ LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
-    (sent_program, 2), (python_calls, 1), (sweep, 0.5))
+    (sent_program, 2), (sent_packages, 0.5), (python_calls, 1), (sweep, 0.5))

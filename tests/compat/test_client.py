@@ -117,6 +117,21 @@ def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_s
         "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python")})
 
 
+@pytest.mark.part("packages")
+def test_a_worker_of_version_2_does_not_run_a_job_without_its_variables(make_fleet, standing_servers):
+    version, = (version for version in versions.versions() if version.name == "2")
+    standing_servers.empty()
+    fleet = make_fleet(standing_servers, **stored.settings(version.folder))
+    fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
+    fleet.build = versions.programs(version)
+    fleet.start_worker(MILLRACE_KINDS="run")
+    key = {"Authorization": f"Bearer {KEY}"}
+    job = fleet.call("POST", "/jobs/run?arg=true&set=TOKEN=s3cret", headers=key).json()["id"]
+    record = fleet.call("GET", f"/jobs/{job}?wait=50", headers=key)
+    assert (record.json()["state"], record.json()["error"]["code"]) == ("failed", "bad-parameter")
+    assert "s3cret" not in record.text + str([*fleet.logs()])
+
+
 def test_every_name_of_the_version_still_exists_with_the_same_meaning(fleet, version):
     old = recording.read_json(os.path.join(version.folder, "interface.json"))
     gateway = interface.Gateway(fleet.gateways[0].url, KEY)

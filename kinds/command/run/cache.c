@@ -225,16 +225,17 @@ static enum err make_entry(int cache, const char *path, const struct cache_entry
 static enum err add_entry(int cache, const char *path, const struct cache_entry *entry, struct fault *why)
 {
     struct folder f = {.fd = -1};
-    const char   *name = f.path + snprintf(f.path, sizeof f.path, "%.400s/", path);
+    char          name[CACHE_NAME_BYTES + 1];
     enum err      e = ERR_OK;
 
-    snprintf(f.path, sizeof f.path, "%.400s/.%.95s", path, entry->name);
+    snprintf(name, sizeof name, ".%.95s", entry->name);
+    snprintf(f.path, sizeof f.path, "%.400s/%s", path, name);
     if (mkdirat(cache, name, S_IRWXU) && errno != EEXIST)
         return refuse(why, "making the folder", f.path);
     f.fd = openat(cache, name, OPEN_FOLDER);
-    if (f.fd == -1)
-        return errno == ENOENT ? ERR_OK : refuse(why, "opening the folder", f.path);
-    if (flock(f.fd, LOCK_EX | LOCK_NB)) {
+    if (f.fd < 0) {
+        e = errno == ENOENT ? ERR_OK : refuse(why, "opening the folder", f.path);
+    } else if (flock(f.fd, LOCK_EX | LOCK_NB)) {
         /* A shared lock, because the folder may be in use as the entry by the time that we get it. */
         if (errno != EWOULDBLOCK || (flock(f.fd, LOCK_SH) && errno != EINTR))
             e = refuse(why, "locking the folder", f.path);
