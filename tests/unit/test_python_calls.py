@@ -248,17 +248,28 @@ def listed(interpreter="/opt/python3", allowed=True, **versions):
 ])
 def test_the_environment_that_fits_best_is_chosen(worse, better):
     both = [{"name": "worse", **worse}, {"name": "better", **better}]
-    assert environment.choose(both, None) == environment.choose(both[::-1], None) == "better"
+    assert environment.ranked(both, None)[0] == environment.ranked(both[::-1], None)[0] == "better"
+
+
+def test_with_packages_the_numpy_of_an_environment_does_not_count():
+    both = [{"name": "patch", **listed(python=HERE)}, {"name": "numpy", **listed(python=OTHER_PATCH, numpy=NUMPY)}]
+    assert environment.ranked(both, None) == ["numpy", "patch"]
+    assert environment.ranked(both, None, has_packages=True) == ["patch", "numpy"]
 
 
 def test_a_virtual_environment_is_not_the_interpreter_that_it_links_to(tmp_path):
     (tmp_path / "python3").symlink_to(PYTHON)
     both = [{"name": "venv", **listed(str(tmp_path / "python3"), python=HERE)},
             {"name": "base", **listed(PYTHON, python=HERE)}]
-    assert environment.choose(both, None) == "base"
+    assert environment.ranked(both, None)[0] == "base"
 
 
 # ---- the program ------------------------------------------------------------------------------
+
+def test_the_packer_is_not_sent_with_the_program():
+    names = tarfile.open(fileobj=io.BytesIO(program.archive([], program.own_modules()))).getnames()
+    assert "millrace/serving.py" in names and not [name for name in names if name.startswith("millrace/packer/")]
+
 
 
 def names(extra=()):

@@ -17,6 +17,8 @@ Executor, in the client
     snapshots               pickles a call at submit, with plain, definitions, sharing and mentions
     sources                 selects the user's modules; program, files and ignore pack them into a tar
     delivery                submits jobs, with packing (their input), arrays and environment
+    requirements, packages  reads packages=; sends a virtual environment with packer/, or has the fleet build one
+    variables               checks variables=
     ends, results           follows the ends of the jobs; reads their results, with unpacking
     hazards, lookups        warn when a call would behave differently on the fleet
 
@@ -27,7 +29,7 @@ Named maps, which outlive their client
     named_calling           runs a job on the worker
     portable                definitions for a program that did not send them; used on both sides
 
-Executor, on the worker (this package is sent with each program)
+Executor, on the worker (this package, without packer/, is sent with each program)
     call, serving           the entry point; gets jobs and returns their results
     calling, main_module    runs the calls of a job; keeps __main__ and its variables
     watching, raised        records the calls' file accesses; reports the calls that raised to the worker

@@ -165,6 +165,16 @@ class Client:
         body = None if data is None else body_of(data)
         return self._gateways.send(Request(method, path + _query(parameters), headers, body, is_repeatable))
 
+    def has(self, path: str) -> bool:
+        """Returns False if a GET of the path is answered with 404."""
+        try:
+            self.call("GET", path)
+        except Refused as refused:
+            if refused.status != 404:
+                raise
+            return False
+        return True
+
     def fetch(self, path: str, file: str | os.PathLike[str], /, *, headers: Mapping[str, str] | None = None,
               **parameters: Any) -> None:
         """Downloads a response to a file, which appears only when it is complete."""

@@ -10,6 +10,7 @@ import sys
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from . import hazards
@@ -23,8 +24,10 @@ from .futures import Future
 from .job import ENDS
 from .pace import BUDGET_SECONDS, Cost
 from .packing import FILES_MAX, Call, Limits, Outcome, Packer, Pickled, Series, Snapshot, Span
+from .requirements import Requirements
 from .results import Results, show_output
 from .sources import Sources, Version
+from .variables import Variables
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
@@ -40,6 +43,9 @@ class Options(NamedTuple):
     is_fresh: bool
     calls_per_process: int | None
     parameters: dict[str, Any]
+    packages: Path | Requirements | None
+    variables: Variables
+    has_progress: bool
 
 
 class JobLost(Exception):
@@ -52,11 +58,13 @@ class JobLost(Exception):
 class Delivery:
     def __init__(self, client: Client, options: Options) -> None:
         self._client, self._options = client, options
-        self.environment = Environment(client, options.env)
+        self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress)
         self.environment.check_parameters(options.parameters)
-        self.sources = Sources(options.files)
+        self.environment.check_variables()
+        self.sources = Sources(options.files, self.environment.editable)
         from .snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self.snapshots = Snapshots(options.initializer)
+        self.environment.send_packages()  # after the checks, which are quick
         self._arrays, self._results = Arrays(client), Results(client)
         client.when_full(self._make_room)
         self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and sends the program."""
+"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and sends the program and
+its packages."""
 from __future__ import annotations
 
 import os
@@ -7,42 +8,71 @@ import re
 import sys
 import threading
 import time
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from . import hazards, lookups, program, rebuild
 from .errors import MillraceError, Refused, WrongPython
 from .packing import Report
+from .requirements import Requirements
 from .sources import Archive, Version
 from .unpacking import RemoteTraceback, add_note
+from .variables import Variables
 
 if TYPE_CHECKING:
     from .client import Client
+    from .packages import Packages
 
 HERE = "{}.{}".format(*sys.version_info[:2])
 ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
+RESERVED_VARIABLE = "MILLRACE_TRIAL"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
 Listed = dict[str, Any]  # an entry of GET /environments
 
 
 class Environment:
-    def __init__(self, client: Client, name: str | None) -> None:
-        """name None chooses the best match for this process. Raises WrongPython if none has this Python version."""
+    def __init__(self, client: Client, name: str | None, packages: Path | Requirements | None = None,
+                 variables: Variables | None = None, has_progress: bool = False) -> None:
+        """name None chooses the best match for this process. Raises WrongPython if none has this Python version, and
+        MillraceError if the fleet cannot take the packages or the variables. Sends nothing."""
         self._client = client
+        self._variables = variables or Variables({})
         end = time.monotonic() + REPORT_SECONDS
-        while _is_best_pending(listed := client.call("GET", "/environments").json()["environments"]):
+        while _is_best_pending((document := client.call("GET", "/environments").json())["environments"]):
             if name is not None or time.monotonic() > end:
                 break
             time.sleep(0.2)
-        self.name = choose(listed, name)
+        listed, self._takes_packages = document["environments"], "packages" in document
+        if not self._takes_packages and (packages or self._variables.parameter()):
+            raise MillraceError(f"this gateway is too old for {'packages' if packages else 'variables'}=: upgrade the "
+                                "fleet")
+        self._packages = _packages_for(client, packages, document, name, has_progress) if packages else None
+        self.name = self._packages.env if self._packages else ranked(listed, name)[0]
+        self.editable = self._packages.editable if self._packages else set()
         self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
         self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
 
     def parameters(self, version: Version) -> dict[str, Any]:
-        """Uploads the program if necessary, and returns the parameters of a job that runs calls with it."""
-        return {"program": self._send_program(version), "env": self.name, "arg": ARGUMENTS}
+        """Sends the program and the packages if necessary, and returns the parameters of a job that runs calls with
+        them. They are for a batch line: a URL must not have the variables."""
+        return {"program": self._send_program(version), "env": self.name, "arg": ARGUMENTS,
+                "packages": self.send_packages(), "set": self._variables.parameter()}
+
+    def send_packages(self) -> str | None:
+        """Returns the id of the packages, when the fleet has them."""
+        return self._packages.id() if self._packages else None
+
+    def check_variables(self) -> None:
+        """Raises ValueError if the gateway would refuse them. It checks them in order, and the trial job cannot be
+        accepted: its last variable is reserved."""
+        if variables := self._variables.parameter():
+            trial = {"env": self.name, "arg": ARGUMENTS, "set": [*variables, f"{RESERVED_VARIABLE}="]}
+            for reply in self._client.submit_lines([{"kind": "run", "params": trial, "input": "-"}], None):
+                if isinstance(reply, Refused) and reply.status == 400 and RESERVED_VARIABLE not in reply.detail:
+                    raise ValueError(f"the fleet refuses variables=: {reply.detail}")
 
     def check_parameters(self, parameters: dict[str, Any]) -> None:
         """Raises ValueError if the gateway would refuse jobs with these parameters. The trial job cannot be accepted:
@@ -60,9 +90,11 @@ class Environment:
         """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
         here, there = rebuild.numpy_version(), report.numpy
         if here and there and _major(here) != _major(there):
-            hazards.warn(f"this process has NumPy {here} and the environment {self.name!r} has {there}. They compute "
-                         "with other types in places, and cannot read all of each other's objects: install the same "
-                         "major version on both sides, or choose another environment with env=.")
+            place = self._packages.origin if self._packages else f"the environment {self.name!r}"
+            other = "" if self._packages else ", or choose another environment with env="
+            hazards.warn(f"this process has NumPy {here} and {place} has {there}. They compute with other types in "
+                         "places, and cannot read all of each other's objects: install the same major version on both "
+                         f"sides{other}.")
         lookups.check(report, version)
         for error in (one.error for one in report.outcomes if one.error is not None):
             if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, version)):
@@ -70,10 +102,7 @@ class Environment:
 
     def _advice(self, error: BaseException, version: Version) -> str | None:
         if isinstance(error, ModuleNotFoundError):
-            others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
-            return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. Send a "
-                    "module of your own with Executor(files=[PATH]). Have a package installed for that environment's "
-                    f"interpreter on the workers, or choose another environment with env={others}.")
+            return self._module_advice()
         if isinstance(error, FileNotFoundError) and isinstance(error.filename, str) and os.path.exists(error.filename):
             return lookups.advice(error.filename, version)
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
@@ -82,19 +111,33 @@ class Environment:
                     "function's code, or pass it as an argument.")
         return None
 
+    def _module_advice(self) -> str:
+        own = "Send a module of your own with Executor(files=[PATH])."
+        if self._packages:
+            return (f"The call ran with the packages of {self._packages.origin}, which hide those of the workers, and "
+                    f"the module was neither among them nor sent. {self._packages.remedy}. {own}")
+        others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
+        bring = ('Bring your packages with Executor(packages="local") from a virtual environment, or with '
+                 'Executor(packages=["NAME", ...]). Or have' if self._takes_packages else "Have")
+        return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. {own} "
+                f"{bring} a package installed for that environment's interpreter on the workers, or choose another "
+                f"environment with env={others}.")
+
     def _send_program(self, version: Version) -> str:
         """Uploads the program unless the fleet has it, and returns its id."""
         archive = version.archive()
         with self._lock:
-            if archive.digest not in self._sent and not self._is_known(archive.digest):
+            if archive.digest not in self._sent and not self._client.has(f"/programs/{archive.digest}"):
                 self._put(archive, version)
             self._sent.add(archive.digest)
         return archive.digest
 
     def forget(self) -> None:
-        """Call when the fleet may have lost the program: it will be uploaded again."""
+        """Call when the fleet may have lost the program or the packages: they will be sent again."""
         with self._lock:
             self._sent.clear()
+        if self._packages:
+            self._packages.forget()
 
     def _put(self, archive: Archive, version: Version) -> None:
         try:
@@ -103,19 +146,21 @@ class Environment:
             refused.add_note("These files were sent: " + ", ".join(sorted(map(str, version.paths))))
             raise
 
-    def _is_known(self, digest: str) -> bool:
-        try:
-            self._client.call("GET", f"/programs/{digest}")
-        except Refused as refused:
-            if refused.status != 404:
-                raise
-            return False
-        return True
+
+def _packages_for(client: Client, wanted: Path | Requirements, document: dict[str, Any], name: str | None,
+                  has_progress: bool) -> Packages:
+    from .packages import Built, Packed  # most programs need neither subprocess nor tempfile
+
+    names = ranked(document["environments"], name, has_packages=True)
+    if isinstance(wanted, Requirements):
+        return Built(client, wanted, names[0])
+    by_name = {one["name"]: one for one in document["environments"]}
+    return Packed(client, wanted, {**document, "environments": [by_name[one] for one in names]}, name, has_progress)
 
 
-def choose(environments: list[Listed], name: str | None) -> str:
-    """Returns the name of the environment to use. Versions are unknown until a worker starts, so calling.py checks
-    too."""
+def ranked(environments: list[Listed], name: str | None, *, has_packages: bool = False) -> list[str]:
+    """Returns the names of the environments that can run the calls, the best first, or raises. Versions are unknown
+    until a worker starts, so calling.py checks too. has_packages: they hide the environment's NumPy."""
     names = [one["name"] for one in environments]
     if name is not None and name not in names:
         raise MillraceError(f"the fleet has no environment {name!r}, only {', '.join(names) or 'none'}")
@@ -130,8 +175,8 @@ def choose(environments: list[Listed], name: str | None) -> str:
     if not fitting:
         raise MillraceError("the fleet has no environment with Python that this key may use: see "
                             "docs/guide/programs.md for how to add one")
-    best: str = (max(fitting, key=_fit) if len(fitting) > 1 else fitting[0])["name"]  # the first wins a tie
-    return best
+    numpy = _own_numpy() if len(fitting) > 1 and not has_packages else None
+    return [one["name"] for one in sorted(fitting, key=lambda one: _fit(one, numpy), reverse=True)]  # ties keep order
 
 
 def _usable(environments: list[Listed]) -> list[Listed]:
@@ -146,9 +191,10 @@ def _is_best_pending(environments: list[Listed]) -> bool:
     return bool(own) and not any(map(_python, own)) and any(map(_python, environments))
 
 
-def _fit(environment: Listed) -> tuple[bool, ...]:
+def _fit(environment: Listed, here: str | None) -> tuple[bool, ...]:
+    """here: the version of NumPy to match."""
     versions, interpreter = environment["versions"], environment["interpreter"]
-    here, there = _own_numpy(), versions.get("numpy")
+    there = versions.get("numpy")
     return (_is_this_interpreter(interpreter),
             bool(here) and here == there,
             bool(here and there and _major(here) == _major(there)),

@@ -10,12 +10,12 @@ import functools
 import os
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice, repeat
 from typing import Any, Literal, TypeVar, overload
 
-from . import dask
+from . import dask, requirements
 from .backlog import Task
 from .client import Client
 from .delivery import Delivery, Options
@@ -27,8 +27,9 @@ from .group import Group
 from .named import NamedMap
 from .named_sending import Sender
 from .packing import Call, Series
-from .progress import Progress
+from .progress import Progress, check_tqdm
 from .slots import Slots
+from .variables import Variables
 
 T = TypeVar("T")
 
@@ -44,7 +45,11 @@ class Executor(concurrent.futures.Executor):
     fresh                starts a new process for each job; otherwise a slot keeps its process for the next job
     env                  the environment on the workers (docs/guide/programs.md). Default: the best for this Python
     files                files and folders that the functions read or import; imported modules are sent automatically
-    progress             shows a tqdm progress bar
+    packages             the installed packages for the calls, instead of the environment's: "local" for this virtual
+                         environment, or the path of one; for the fleet to build, a list of requirements or the path of
+                         a requirements.txt, a uv.lock or a script (PEP 723). The constructor waits until they are sent
+    variables            environment variables for the calls
+    progress             shows tqdm progress bars
     patience             seconds to keep retrying a request while no gateway accepts it
     parameters           for each job, such as timeout=60
     """
@@ -53,6 +58,7 @@ class Executor(concurrent.futures.Executor):
                  initializer: Callable[..., Any] | None = None, initargs: Iterable[Any] = (), *,
                  max_workers: int | None = None, max_tasks_per_child: int | None = None, mp_context: object = None,
                  fresh: bool = False, env: str | None = None, files: Iterable[str | os.PathLike[str]] = (),
+                 packages: requirements.Wanted | None = None, variables: Mapping[str, str] | None = None,
                  progress: bool = False, patience: Duration = 300, **parameters: Any) -> None:
         if url is not None and not isinstance(url, str):
             url, max_workers = None, url
@@ -63,16 +69,18 @@ class Executor(concurrent.futures.Executor):
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
         setup = None if initializer is None else functools.partial(initializer, *initargs)
-        self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters)
+        self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters,
+                                None if packages is None else requirements.read(packages),
+                                Variables({} if variables is None else variables), progress)
         self._client = Client(url, key, patience=patience)
-        self._limit, self._has_progress = max_workers, progress
+        self._limit = max_workers
         self._connect()
 
     def _connect(self) -> None:
-        progress = Progress(self._has_progress)
+        check_tqdm(self._options.has_progress)
         self._delivery = Delivery(self._client, self._options)
         self._slots = Slots(self._client, self._limit)
-        self._dispatcher = Dispatcher(self._delivery, self._slots, progress)
+        self._dispatcher = Dispatcher(self._delivery, self._slots, Progress(self._options.has_progress))
         self._awaited: list[Group] = []  # of the named maps that are not detached
 
     def _follow_fork(self) -> None:
@@ -125,7 +133,7 @@ class Executor(concurrent.futures.Executor):
         self._dispatcher.check_open()
         sender = self._sender()
         group = sender.send_map(fn, zip(*iterables), Series(is_steady), name, chunksize, retain)
-        named: NamedMap[T] = NamedMap(group, sender, self._has_progress)
+        named: NamedMap[T] = NamedMap(group, sender, self._options.has_progress)
         if detach:
             return named
         self._awaited.append(group)
@@ -134,7 +142,7 @@ class Executor(concurrent.futures.Executor):
     def attach(self, name: str) -> NamedMap[Any]:
         """Returns the key's newest map with this name, or the map whose group has this id."""
         self._follow_fork()
-        return NamedMap(self._client.find_group(name), self._sender(), self._has_progress)
+        return NamedMap(self._client.find_group(name), self._sender(), self._options.has_progress)
 
     def _sender(self) -> Sender:
         return Sender(self._client, self._delivery, self._options, self._limit)

@@ -76,7 +76,7 @@ def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
     for name in report.missing:
         if any(name in state.environment for state in states):
             warn(f"a call looked for the environment variable {name}, which is set here but is not sent to the fleet. "
-                 "Set it in Executor(initializer=), or pass its value as an argument.")
+                 "Set it with Executor(variables=), or pass its value as an argument.")
 
 
 def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from .futures import Future
     from .results import RemoteValue
 
-FILES_MAX = 12  # input files of a job besides its body
+FILES_MAX = 12  # input files of a job besides its body. With it, the program and the packages, 16 are allowed
 
 Span = tuple[str, int, int]  # the id of a blob or job, and an offset and a length in that blob or result
 

@@ -2,7 +2,7 @@
 """Packs what a worker needs to call this program's functions: call.py, cloudpickle and the program's own modules.
 
 Functions of the main file are pickled with each call. Own modules are sent as files, so that a worker imports them as
-this process did. Installed packages are not sent: the fleet's environment provides them.
+this process did. Installed packages are not part of it: the fleet's environment or packages.py provides them.
 """
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from pathlib import Path
 from .files import Selection
 
 RUNNER = "millrace_call.py"
+CLIENT_ONLY = "millrace/packer/"  # every program would have to compile it, and every job to copy it
 # Later marshal versions depend on reference counts, so the same source could give different bytes in another process.
 # Python 3.14 needs them anyway, for its new constants.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
@@ -47,6 +48,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
     runtime = _package("cloudpickle"), Path(__file__).parent
     for module in [*runtime, *sorted(modules, key=_import_order)]:
         chosen.add_module(module, is_quiet=module in runtime)
+    chosen.entries = {name: path for name, path in chosen.entries.items() if not name.startswith(CLIENT_ONLY)}
     chosen.add_named(paths)
     if notice := chosen.notice():
         warnings.warn(notice, stacklevel=2)

@@ -109,10 +109,14 @@ class Version:
 
 
 class Sources:
-    """Tracks the files of one executor. Thread-safe. files: the paths that the user named."""
+    """Tracks the files of one executor. Thread-safe.
 
-    def __init__(self, files: Iterable[str | os.PathLike[str]]) -> None:
-        self._files = {Path(file) for file in files}
+    files      the paths that the user named
+    editable   modules that are sent even if nothing seems to import them
+    """
+
+    def __init__(self, files: Iterable[str | os.PathLike[str]], editable: Iterable[Path] = ()) -> None:
+        self._files, self._editable = {Path(file) for file in files}, set(editable)
         program.check(self._files)
         self._imports: frozenset[str] = frozenset()
         self._module_count = 0  # len(sys.modules) at the last check
@@ -129,7 +133,7 @@ class Sources:
                 loaded = program.own_modules()
                 modules = _modules_in(loaded)
                 if not version or is_reloaded or modules != version.modules or imports != self._imports:
-                    paths = loaded | _imported_later(imports, modules)
+                    paths = loaded | self._editable | _imported_later(imports, modules)
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
                         version = self._version = Version(self._files, paths, modules)
                 self._module_count, self._imports = count, imports

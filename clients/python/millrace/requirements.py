@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the argument packages= of an Executor: a virtual environment, or a text from which the fleet builds one."""
+from __future__ import annotations
+
+import codecs
+import os
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import NamedTuple, Union
+
+Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
+
+INCLUDE = re.compile(r"(?:-([rc])\s*|--([rc])(?:equirement|onstraint)(?:\s*=\s*|\s+))(.+)")
+SCRIPT_HEADER = re.compile(r"^# /// script\n(?:#(?: .*)?\n)*# ///$", re.MULTILINE)  # PEP 723
+CREDENTIALS = re.compile(r'(?<!ssh)://[^/"\s]*@|://[^/"\s]*:[^/"\s]*@')  # ssh://git@host has none
+OTHER_FORMATS = {  # what to do instead, by the file's name or suffix
+    "pyproject.toml": "run `uv lock` and name uv.lock",
+    **dict.fromkeys([".yml", ".yaml"], "it installs no conda packages. List their names on PyPI instead"),
+    **dict.fromkeys([".toml", ".lock", "Pipfile"], "export it as a requirements.txt")}
+
+
+class Requirements(NamedTuple):
+    origin: str  # for messages
+    form: str  # the job's parameter `build`
+    text: str
+
+
+def read(wanted: Wanted) -> Path | Requirements:
+    """Returns the absolute path of a virtual environment, or what to build. Raises OSError, TypeError or ValueError."""
+    if isinstance(wanted, str) and wanted == "local":
+        return Path(sys.prefix)
+    if isinstance(wanted, (str, os.PathLike)) and os.path.isdir(wanted):
+        return Path(wanted).absolute()
+    found = _read_file(Path(wanted)) if isinstance(wanted, (str, os.PathLike)) else _read_list(wanted)
+    if not found.text:
+        raise ValueError(f"{found.origin} lists no packages: add some, or leave the argument out")
+    if CREDENTIALS.search(found.text):
+        raise ValueError(f"{found.origin} has a URL with a password or token, so it was not sent. Remove the URL and "
+                         "ask the operator to list that index, or send a virtual environment")
+    return found
+
+
+def _read_list(wanted: object) -> Requirements:
+    lines = list(wanted) if isinstance(wanted, Iterable) and not isinstance(wanted, dict) else None
+    if lines is None or not all(isinstance(line, str) for line in lines):
+        raise TypeError('packages must be "local", a path, or a list of requirements such as ["pandas==2.2.3"]')
+    return Requirements("the list in packages=", "requirements", "".join(_expand("\n".join(lines), Path(), ())))
+
+
+def _read_file(path: Path) -> Requirements:
+    if not path.exists():
+        raise FileNotFoundError(f"packages={str(path)!r}: no such file or folder. Name a virtual environment, a "
+                                'requirements.txt, a uv.lock or a script, or list requirements: ["pandas==2.2.3"]')
+    if path.name == "uv.lock":
+        return Requirements(str(path), "lock", _text_of(path))
+    if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(path.suffix):
+        raise ValueError(f"the fleet cannot build from {path}: {remedy}")
+    if path.suffix != ".py":
+        return Requirements(str(path), "requirements", "".join(_expand(_text_of(path), path.parent, (path.resolve(),))))
+    if not (header := SCRIPT_HEADER.search(_text_of(path))):
+        raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "
+                         f"`uv add --script {path} NAME`, or name a requirements.txt")
+    return Requirements(str(path), "script", header[0] + "\n")
+
+
+def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint: bool = False) -> Iterator[str]:
+    """Yields the lines without comments, and in place of -r FILE and -c FILE those of that file.
+
+    including: the files that are being read.
+    """
+    for raw in re.sub(r"(?m)(^|[ \t])#.*", "", text).replace("\\\n", " ").split("\n"):
+        line = " ".join(raw.split())
+        if found := INCLUDE.fullmatch(line):
+            if "://" in found[3]:
+                raise ValueError("-r and -c cannot name a URL in packages=: download the file, and name its path")
+            path = folder / found[3].strip("\"'")
+            if path.resolve() in including:
+                raise ValueError(f"{path} includes itself: remove that -r or -c line")
+            yield from _expand(_text_of(path), path.parent, (*including, path.resolve()),
+                               is_constraint or "c" in found.group(1, 2))
+        elif line:
+            yield f"--constraint {line}\n" if is_constraint else f"{line}\n"
+
+
+def _text_of(path: Path) -> str:
+    """PowerShell writes the output of `pip freeze` as UTF-16."""
+    data = path.read_bytes()
+    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+    return data.decode(encoding, errors="replace").replace("\r\n", "\n")

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Executor(packages=, variables=) with a virtual environment, on a real fleet without a builder."""
+import hashlib
+import importlib
+import json
+import os
+import pathlib
+import pickle
+import subprocess
+import traceback
+
+import numpy
+import pytest
+
+from cli import environment
+from python_client import PACKAGE, millrace
+from millrace.gateways import Gateways
+from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
+from wheels import install, install_editable, make_venv, make_wheel, make_wheel_of, site_packages
+
+PYTHON = "/usr/bin/python3"
+KEY = "one"
+SECRET = "s3cret =&?% é\n\"value"
+FILES_MAX = 3000
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("settings")
+    (folder / "environments.json").write_text(json.dumps({
+        "sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": PYTHON, "modules": ["numpy"]}}))
+    (folder / "keys").write_text(f"ann:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
+                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys", MILLRACE_PACKAGES_FILES_MAX=FILES_MAX)
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    return fleet
+
+
+@pytest.fixture(autouse=True)
+def settings(fleet, tmp_path, monkeypatch):
+    monkeypatch.setenv("MILLRACE_URL", fleet.gateways[0].url)
+    monkeypatch.setenv("MILLRACE_API_KEY", KEY)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setattr("millrace.program.own_modules", set)  # else the modules of the tests would be sent
+
+
+@pytest.fixture
+def requests(monkeypatch):
+    """The method and the URL of each request of this process."""
+    sent, send = [], Gateways.send
+
+    def recording(self, request, *more, **options):
+        sent.append(f"{request.method} {request.path}")
+        return send(self, request, *more, **options)
+    monkeypatch.setattr(Gateways, "send", recording)
+    return sent
+
+
+@pytest.fixture
+def venv(tmp_path):
+    """Has the module `greet`, with a content that no other test has sent."""
+    return make_venv(tmp_path / "venv", [greet(tmp_path, "1")])
+
+
+def greet(folder, version):
+    return make_wheel(folder, "greet", version, {"greet.py": f"VERSION = {version!r}  # {folder}"})
+
+
+def call(executor, text):
+    """Evaluates an expression on the fleet."""
+    return executor.submit(eval, text, {}).result()
+
+
+GREET = "__import__('greet').VERSION"
+BOTH = f"{GREET}, __import__('os').environ['TOKEN']"
+
+
+def run_in(venv, folder, text):
+    """Runs a script with the Python of a virtual environment, in which millrace is an editable install."""
+    install(venv, make_wheel_of(folder, "cloudpickle"))
+    install_editable(venv, "millrace-fleet", PACKAGE)
+    (folder / "script.py").write_text(text)
+    variables = {name: os.environ[name] for name in ("MILLRACE_URL", "MILLRACE_API_KEY", "XDG_CACHE_HOME")}
+    done = subprocess.run([venv / "bin" / "python", "-B", folder / "script.py"], env=environment(**variables),
+                          capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+# ---- packages ---------------------------------------------------------------------------------
+
+def test_local_sends_the_virtual_environment_of_the_program_with_progress_bars(venv, tmp_path):
+    install(venv, make_wheel_of(tmp_path, "tqdm"))
+    done = run_in(venv, tmp_path, """
+import importlib.util, greet, millrace
+def look(_):
+    return greet.VERSION, importlib.util.find_spec("numpy")
+with millrace.Executor(packages="local", progress=True) as fleet:
+    print(set(fleet.map(look, range(20))))
+""")
+    assert done.stdout == "{('1', None)}\n"
+    assert "packing packages: 100%" in done.stderr and "uploading packages: 100%" in done.stderr
+
+
+def test_an_editable_install_is_sent_with_the_program_even_if_nothing_imports_it_here(venv, tmp_path, requests):
+    (tmp_path / "project" / "mine").mkdir(parents=True)
+    install_editable(venv, "mine", tmp_path / "project", "4.2")
+    command = "import mine, importlib.metadata as m; print(mine.VALUE, m.version('mine'))"
+    for value in 1, 2:
+        (tmp_path / "project" / "mine" / "__init__.py").write_text(f"VALUE = {value}")
+        with millrace.Executor(packages=venv) as executor:
+            assert call(executor, "__import__('mine').VALUE") == value
+            child = executor.submit(subprocess.check_output, ["python3", "-c", command], cwd="/")
+            assert child.result() == b"%d 4.2\n" % value
+    assert requests.count("PUT /packages") == 1
+
+
+def test_packages_are_packed_and_uploaded_only_when_needed(venv, tmp_path, requests, monkeypatch):
+    def version():
+        with millrace.Executor(packages=str(venv)) as executor:
+            return call(executor, GREET), requests.count("PUT /packages")
+    assert version() == ("1", 1)
+    (remembered,) = (tmp_path / "cache").glob("millrace/packages/*")
+    before = remembered.stat().st_ino
+    assert version() == ("1", 1)
+    assert remembered.stat().st_ino == before  # packing replaces the file
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "other"))
+    assert version() == ("1", 1)
+    install(venv, greet(tmp_path, "2"))
+    assert version() == ("2", 2)
+
+
+@pytest.mark.parametrize("name", [None, "lost"])
+def test_packages_that_the_fleet_lost_are_sent_again(fleet, venv, requests, name):
+    with millrace.Executor(packages=venv) as executor:
+        assert call(executor, GREET) == "1"
+        for path in pathlib.Path(fleet.blob_dir).rglob("*"):
+            if path.is_file():
+                path.unlink()
+        assert list(executor.map(eval, [GREET] * 9, [{}] * 9, name=name)) == ["1"] * 9
+    assert requests.count("PUT /packages") == 2
+
+
+def test_two_executors_have_different_versions_at_the_same_time(venv, tmp_path):
+    other = make_venv(tmp_path / "other", [greet(tmp_path, "2")])
+    with millrace.Executor(packages=venv) as one, millrace.Executor(packages=other) as two:
+        assert [call(executor, GREET) for executor in (one, two, one, two)] == ["1", "2", "1", "2"]
+
+
+@pytest.mark.parametrize("name", [None, "blobs"])
+def test_a_job_with_packages_has_room_for_the_most_blobs_that_the_client_names(venv, name):
+    pieces = [pickle.PickleBuffer(bytearray([number]) * 300_000) for number in range(20)]
+    with millrace.Executor(packages=venv) as executor:
+        texts = ["sum(bytes(piece)[0] for piece in pieces)"] * 2
+        assert list(executor.map(eval, texts, [{"pieces": pieces}, {"pieces": pieces}], name=name)) == [190, 190]
+
+
+def test_a_missing_module_gets_the_advice_that_applies(venv):
+    def advice(**options):
+        with millrace.Executor(**options) as executor:
+            return "\n".join(executor.submit(importlib.import_module, "absent").exception().__notes__)
+    assert 'Executor(packages="local")' in advice()
+    assert f"Install its package in {venv}." in advice(packages=venv) and "env=" not in advice(packages=venv)
+
+
+@pytest.mark.filterwarnings("error::RuntimeWarning")
+def test_the_warning_about_numpy_follows_the_packages_and_not_the_environment(venv, tmp_path, monkeypatch):
+    install(venv, make_wheel(tmp_path, "numpy", "99.0", {"numpy/__init__.py": "__version__ = '99.0'"}))
+    version = "__import__('numpy').__version__"
+    with millrace.Executor(packages=venv) as executor:
+        with pytest.warns(RuntimeWarning, match=f"NumPy {numpy.__version__} and {venv} has 99.0.*both sides.$"):
+            assert call(executor, version) == "99.0"
+        monkeypatch.setattr("numpy.__version__", "99.1")
+        assert call(executor, version) == "99.0"
+
+
+def test_without_a_builder_a_list_is_refused_with_what_the_operator_has_to_add():
+    with pytest.raises(millrace.Refused, match="MILLRACE_ENVIRONMENTS_FILE"):
+        millrace.Executor(packages=["greet"])
+
+
+def test_what_cannot_work_is_refused_before_anything_is_sent(venv, tmp_path, requests):
+    with pytest.raises(millrace.MillraceError, match="not a virtual environment.*requirements.txt"):
+        millrace.Executor(packages="/usr")
+    with pytest.raises(millrace.MillraceError, match="'sh' has /bin/sh"):
+        millrace.Executor(packages=venv, env="sh")
+    with pytest.raises(FileNotFoundError):
+        millrace.Executor(packages=venv, files=[tmp_path / "absent"])
+    for number in range(FILES_MAX // 2):
+        (site_packages(venv) / f"module{number}.py").touch()
+    with pytest.raises(millrace.MillraceError, match="MILLRACE_PACKAGES_FILES_MAX"):
+        millrace.Executor(packages=venv)
+    site_packages(venv).parent.rename(venv / "lib" / "python3.99")
+    with pytest.raises(millrace.WrongPython, match=f"python3.99.*Start this program with {venv}/bin/python"):
+        millrace.Executor(packages=venv)
+    assert set(requests) == {"GET /environments"}
+
+
+@pytest.mark.parametrize("option", [{"packages": "local"}, {"packages": ["greet"]}, {"variables": {"A": "b"}}])
+def test_an_old_gateway_is_named_as_the_cause(gateway, option):  # noqa: F811
+    gateway.answers = [says(200, {"environments": [{"name": "py", "interpreter": "/bin/python3", "versions": {}}]})]
+    with pytest.raises(millrace.MillraceError, match=f"too old for {[*option][0]}=: upgrade the fleet"):
+        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", **option)
+
+
+# ---- variables --------------------------------------------------------------------------------
+
+def test_variables_reach_the_calls_and_no_url_record_log_or_repr(fleet, requests):
+    variables = {"TOKEN": SECRET, "EMPTY": "", "PYTHONHASHSEED": "7"}
+    expected = subprocess.check_output([PYTHON, "-c", "print(hash('a'))"], env={"PYTHONHASHSEED": "7"})
+    with millrace.Executor(variables=variables, timeout=60) as executor:
+        future = executor.submit(os.getenv, "TOKEN")
+        assert (future.result(), executor.submit(os.getenv, "EMPTY").result()) == (SECRET, "")
+        assert executor.submit(hash, "a").result() == int(expected)
+        shown = [requests, vars(executor), millrace.Client().job(future.job).record, fleet.logs()]
+    assert "s3cret" not in repr(shown)
+    with millrace.Executor() as executor:
+        assert executor.submit(os.getenv, "TOKEN").result() is None
+
+
+@pytest.mark.parametrize("variables, error, words", [
+    ({"HOME": SECRET}, ValueError, "refuses variables=.*HOME"), ({"A B": SECRET}, ValueError, "refuses variables="),
+    ({f"A={SECRET}": ""}, ValueError, "without `=`"), ({"A": SECRET.encode()}, TypeError, "A must be a str, not bytes"),
+    ({"A": SECRET + "\0"}, ValueError, "without NUL"), ([f"A={SECRET}"], TypeError, "must be a dict")])
+def test_a_wrong_variable_is_refused_at_once_without_its_value(variables, error, words):
+    with pytest.raises(error, match=words) as raised:
+        millrace.Executor(variables=variables).shutdown()
+    assert "s3cret" not in "".join(traceback.format_exception(raised.value))
+
+
+# ---- the other interfaces ---------------------------------------------------------------------
+
+def test_a_named_map_and_its_rerun_have_the_options_of_their_executors(venv, tmp_path):
+    with millrace.Executor(packages=venv) as executor:
+        named = executor.map(eval, [GREET, BOTH], [{}, {}], name="options", detach=True)
+        assert [type(one.exception()) for one in named.failures()] == [KeyError]
+    install(venv, greet(tmp_path, "2"))
+    with millrace.Executor(packages=venv, variables={"TOKEN": SECRET}) as executor:
+        assert list(executor.attach("options").rerun(eval)) == ["1", ("2", SECRET)]
+
+
+def test_a_pool_has_both_options(venv):
+    with millrace.Pool(packages=venv, variables={"TOKEN": SECRET}) as pool:
+        assert pool.starmap(eval, [(BOTH, {})] * 3) == [("1", SECRET)] * 3
+
+
+def test_joblib_has_both_options(venv, tmp_path):
+    install(venv, make_wheel_of(tmp_path, "joblib"))
+    assert run_in(venv, tmp_path, f"""
+import joblib, millrace.joblib
+with joblib.parallel_backend("millrace", packages="local", variables={{"TOKEN": "t"}}):
+    for n_jobs in -1, 2:
+        print(set(joblib.Parallel(n_jobs)(joblib.delayed(eval)({BOTH!r}, {{}}) for _ in range(3))))
+""").stdout == "{('1', 't')}\n" * 2
+
+
+def test_dask_has_both_options(venv, tmp_path):
+    import dask
+    for name in "dask", "toolz", "tlz", "yaml", "packaging":
+        (site_packages(venv) / name).symlink_to(importlib.util.find_spec(name).submodule_search_locations[0])
+    with millrace.Executor(packages=venv, variables={"TOKEN": SECRET}) as executor:
+        assert dask.delayed(eval)(BOTH, {}).compute(scheduler=executor) == ("1", SECRET)
+
+
+def test_the_child_of_a_fork_has_both_options(venv, tmp_path):
+    assert run_in(venv, tmp_path, f"""
+import os, millrace
+os.chdir({str(tmp_path)!r})
+fleet = millrace.Executor(packages="venv", variables={{"TOKEN": "t"}})
+os.chdir("/")
+if os.fork():
+    os.wait()
+else:
+    print(*fleet.submit(eval, {BOTH!r}, {{}}).result())
+""").stdout == "1 t\n"
