@@ -120,6 +120,11 @@ def test_the_archive_has_a_manifest_and_the_layout_of_a_virtual_environment(pack
         f"{SITE}/greet/__pycache__/__init__.{sys.implementation.cache_tag}.pyc": 0o644}
 
 
+def test_the_data_of_a_wheel_does_not_replace_the_manifest(packer, venv, tmp_path):
+    install(venv, make_wheel(tmp_path, "app", "1", {"app-1.data/data/manifest.json": "{}"}))
+    assert json.loads(packer.files(venv)["manifest.json"])["distributions"] == {"app": "1", "greet": "1.0"}
+
+
 def test_the_bytecode_is_used_although_the_times_have_changed(packer, venv):
     host = packer.unpacked(venv)
     (host / SITE / "greet" / "__init__.py").write_text("raise SystemExit('compiled again')")

@@ -24,6 +24,7 @@ SITE = f"lib/{PYTHON_FOLDER}/site-packages"
 # Files that the tools for virtual environments add. The host brings its own interpreter.
 OWN_SCRIPT = re.compile(r"(python|pypy|\U0001d70bthon)[\d.]*t?|(de)?activate(_this)?(\.\w+)?|pydoc\.bat", re.IGNORECASE)
 OWN_MODULES = "_virtualenv.pth", "_virtualenv.py"
+RESERVED_NAMES = "manifest.json", "pyvenv.cfg"  # a wheel's data could have them
 # Metadata about this one installation. direct_url.json can hold a password.
 LOCAL_METADATA = "direct_url.json", "uv_cache.json", "uv_build.json", "REQUESTED", "SOURCES.txt"
 # The first line of a Python script, or the three lines that pip and uv write if the path is long or has a space.
@@ -126,7 +127,7 @@ class Contents:
         for distribution in self.distributions:
             for path in distribution.outside_paths():
                 name = self._name_of(path)
-                is_data = is_inside(path, self.prefix) and not name.startswith(("bin/", "pyvenv.cfg"))
+                is_data = is_inside(path, self.prefix) and not name.startswith("bin/") and name not in RESERVED_NAMES
                 if is_data and os.path.isfile(path):
                     self._add_tree(name, path)
 

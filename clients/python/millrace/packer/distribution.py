@@ -25,7 +25,7 @@ class Distribution:
     def name_and_version(self) -> tuple[str, str]:
         """The name is normalized (PEP 503)."""
         head = (self.read("METADATA") or self.read("PKG-INFO") or read_text(self.folder)).partition("\n\n")[0]
-        fields = dict(re.findall(r"^(Name|Version): *(\S+)", head, re.MULTILINE))
+        fields = dict(re.findall(r"^(Name|Version): *([!-~]+)", head, re.MULTILINE))
         name = fields.get("Name") or os.path.splitext(os.path.basename(self.folder))[0].partition("-")[0]
         return re.sub(r"[-_.]+", "-", name).lower(), fields.get("Version", "")
 
