@@ -7,6 +7,7 @@ Runs on this machine's release. The part `systems` also builds and tests the pac
 
 import base64
 import io
+import json
 import os
 import shutil
 import subprocess
@@ -16,9 +17,10 @@ from pathlib import Path
 import numpy
 import pytest
 
+import builds
 import host
 import rootfs
-from harness import BUILD, IS_SANITIZED, REPOSITORY
+from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "docs"))
 import pages  # noqa: E402
@@ -54,7 +56,7 @@ def machine(package, tmp_path_factory):
     file, release = package
     folder = tmp_path_factory.mktemp("plain")
     rootfs.make(release, folder / "root", "systemd-sysv", "sudo",
-                download=(file, "rabbitmq-server", "redis-server", "python3-venv"))
+                download=(file, "rabbitmq-server", "redis-server", "python3-venv", "python3-mpmath"))
     made = host.Host("plain", "192.0.2.1", str(folder), [str(file.parent)], str(folder / "root"))
     try:
         yield made
@@ -235,16 +237,43 @@ python3 -m zipfile -c ~/index/$name-$version-py3-none-any.whl *
 """
 
 
-def test_a_colleague_runs_a_function_with_only_the_wheel_and_a_key(python_fleet):
-    """She is another user here. Her virtual environment hides the host's client, and she calls its network address."""
+@pytest.fixture(scope="module")
+def colleague(python_fleet):
+    """The name of a user who has followed the section "A colleague's first function". She is on the same host, but her
+    virtual environment hides its Python packages, and she calls its network address."""
     python_fleet.run("useradd", "--create-home", "--shell", "/bin/bash", "ann")
-    apt(python_fleet, "install", "python3-venv")
-    shell(python_fleet, "ann", f"name=cloudpickle{REPACK}")
+    apt(python_fleet, "install", "python3-venv", "python3-mpmath")
+    for name in "cloudpickle", "mpmath":
+        shell(python_fleet, "ann", f"name={name}{REPACK}")
+    apt(python_fleet, "purge", "python3-mpmath")
     by_the_admin, by_the_colleague = blocks_below("A colleague's first function")
     follow(python_fleet, "admin", by_the_admin)
     python_fleet.run("sh", "-ec", "mv /home/admin/for-ann /home/ann; chown -R ann /home/ann")
     follow(python_fleet, "ann", by_the_colleague, "cd for-ann; export PIP_NO_INDEX=1 PIP_FIND_LINKS=~/index")
-    assert shell(python_fleet, "admin", "millrace --key @me.key run -- echo mine </dev/null") == "mine\n"
+    return "ann"
+
+
+def test_the_packages_of_a_colleague_are_unpacked_on_disk_and_only_her_jobs_see_them(python_fleet, colleague):
+    assert python_fleet.run("find", "/var/cache/millrace/tmp", "-path", "*/site-packages/mpmath")
+    find = "import importlib.util; print(importlib.util.find_spec('mpmath'))"
+    assert shell(python_fleet, "admin", f'millrace --key @me.key run -- python3 -c "{find}" </dev/null') == "None\n"
+
+
+@builds.needs_uv
+def test_a_builder_works_within_the_limits_of_the_unit(python_fleet, colleague, package):
+    python_fleet.run("install", shutil.copy(builds.UV, package[0].with_name("uv")), "/usr/local/bin/")
+    python_fleet.run("sh", "-ec", f"cd /home/{colleague}/index; for wheel in *.whl; do "
+                                  "install -D -t /srv/index/${wheel%%-*} $wheel; done")
+    python_fleet.run("systemd-run", "python3", "-m", "http.server", "-b", "127.0.0.1", "-d", "/srv/index", "8000")
+    ask = "import urllib.request; urllib.request.urlopen('http://127.0.0.1:8000')"
+    eventually(lambda: python_fleet.try_run("python3", "-c", ask).returncode == 0, what="the index answers")
+    listed = json.loads(python_fleet.run("cat", "/etc/millrace/environments.json"))
+    listed["builder"] = {"uv": "/usr/local/bin/uv", "indexes": ["http://127.0.0.1:8000/"]}
+    python_fleet.run("tee", "/etc/millrace/environments.json", input=json.dumps(listed))
+    python_fleet.run("systemctl", "restart", *DAEMONS)
+    script = """cd for-ann; sed -i 's/packages="local"/packages=["mpmath"]/' zeros.py; grep -qF '["mpmath"]' zeros.py
+                MILLRACE_API_KEY=@ann.key venv/bin/python3 zeros.py"""
+    assert shell(python_fleet, colleague, script) == "[14.13, 21.02, 25.01]\n"
 
 
 def test_python_can_be_switched_off_again(python_fleet):
