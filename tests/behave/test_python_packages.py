@@ -13,6 +13,7 @@ import numpy
 import pytest
 
 from cli import environment
+from lacking import LANDLOCK, lacking
 from python_client import PACKAGE, millrace
 from millrace.gateways import Gateways
 from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
@@ -103,6 +104,21 @@ with millrace.Executor(packages="local", progress=True) as fleet:
     assert "packing packages: 100%" in done.stderr and "uploading packages: 100%" in done.stderr
 
 
+@pytest.fixture(params=["", *["namespaces"] * (LANDLOCK > 0)])
+def each_sandbox(fleet, request):
+    """The only worker that takes jobs lacks these features of the kernel."""
+    if not request.param:
+        yield
+        return
+    fleet.workers[-1].stop()
+    worker = fleet.start_worker(within=lacking(request.param), MILLRACE_KINDS="run")
+    assert worker.events("landlock")
+    yield
+    worker.stop()
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+
+
+@pytest.mark.usefixtures("each_sandbox")
 def test_an_editable_install_is_sent_with_the_program_even_if_nothing_imports_it_here(venv, tmp_path, requests):
     (tmp_path / "project" / "mine").mkdir(parents=True)
     install_editable(venv, "mine", tmp_path / "project", "4.2")

@@ -703,7 +703,7 @@ def the_recursion_limit(pool):
 os.environ.update(SCRIPT_UNIT="mile", SCRIPT_SECRET="hidden", COLUMNS="70")
 
 
-@differs("environment variable SCRIPT_UNIT.*initializer=")
+@differs("environment variable SCRIPT_UNIT.*variables=")
 def an_environment_variable(pool):
     return pool.submit(lambda name: os.getenv(f"SCRIPT_{name}", "km"), "UNIT").result()
 
