@@ -60,11 +60,10 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why)
 static void on_space(void *ctx, bool has_dropped)
 {
     struct package_result *p = ctx;
-    struct fault           why;
 
     (void)has_dropped;
     if (p->gw->is_stopping) /* its blobs may be closed */
-        on_stored(p, fault_set(&why, ERR_BUSY, "this gateway is stopping; try again"), &why, NULL);
+        on_stored(p, ERR_BUSY, &(struct fault){.err = ERR_BUSY, .detail = "this gateway is stopping; try again"}, NULL);
     else
         blob_copy_by_digest(p->gw->blobs, p->blob, on_stored, p);
 }

@@ -225,13 +225,22 @@ static json_t *describe_input(const struct call *call)
     return json_pack("{s:b, s:o}", "required", !call->kind->takes_empty, "content", content);
 }
 
+/* A body of a media type is required, unless the parameter `result` can take its place. */
+static bool is_body_required(const struct route *route)
+{
+    for (const struct call_param *p = route->params; p && p->name; p++)
+        if (strcmp(p->name, "result") == 0)
+            return false;
+    return strchr(route->body, '/') != NULL;
+}
+
 static json_t *describe_body(const struct call *call)
 {
     if (call->kind)
         return call->kind->takes_body ? describe_input(call) : NULL;
     if (!call->route->body)
         return NULL;
-    return json_pack("{s:b, s:o}", "required", strchr(call->route->body, '/') != NULL, "content",
+    return json_pack("{s:b, s:o}", "required", is_body_required(call->route), "content",
                      describe_content(call->route->body));
 }
 

@@ -195,6 +195,12 @@ class TestBuilds:
         again = run(fleet, "words", reuse=1, label="kept")
         assert again["id"] != first and again["state"] == "completed"
 
+    def test_an_expired_build_is_made_again(self, fleet):
+        first = run(fleet, "words==1.0", reuse=1)["id"]
+        assert fleet.servers.store().pexpire(f"job:{first}", 1)
+        eventually(lambda: not fleet.job(first))
+        assert built(fleet, "words==1.0", reuse=1) == {"words": "1.0"}
+
     def test_a_retry_cannot_give_a_build_a_program(self, fleet):
         record = fails(fleet, "missing", label="retried")
         program = fleet.call("PUT", "/programs?name=a.py", data="1", headers=key("ann")).json()["id"]
@@ -272,6 +278,12 @@ class TestOtherWorkers:
         start_worker(**{setting: value})
         fails(no_workers, "bulky", setting)
         no_workers.public.wheels.pop()
+
+    def test_a_download_ends_as_soon_as_it_exceeds_a_limit(self, no_workers, start_worker, tmp_path):
+        (tmp_path / "uv").write_text('#!/bin/sh\nhead -c 2M /dev/zero >"$TMPDIR/wheel"\nexec sleep 3600\n')
+        (tmp_path / "uv").chmod(0o755)
+        start_worker(MILLRACE_PACKAGES_UNPACKED_MAX="1M", **other_list(no_workers, tmp_path, uv=f"{tmp_path}/uv"))
+        fails(no_workers, "endless", "MILLRACE_PACKAGES_UNPACKED_MAX")
 
 
 def test_run_up_lists_a_builder_with_the_users_index(tmp_path):
