@@ -574,7 +574,8 @@ def no_blob_dir(client):
 def no_blob_space(client):
     """A gateway with small upload limits (413) and an even smaller blob quota (507)."""
     gateway = client.fleet.start_gateway(MILLRACE_BLOB_QUOTA=500_000, MILLRACE_UPLOAD_MAX=1_000_000,
-                                         MILLRACE_RESULT_MAX=1_000_000, MILLRACE_PROGRAM_MAX=1_000_000)
+                                         MILLRACE_RESULT_MAX=1_000_000, MILLRACE_PROGRAM_MAX=1_000_000,
+                                         MILLRACE_PACKAGES_MAX=1_000_000)
     row = json.dumps({"A": [[0.5] * 70_000], "B": [[1]]})
     for method, path, query, body in (
             ("POST", "/matrix_multiplication", "", row), ("PUT", "/blobs", "", 2 * LARGE),
