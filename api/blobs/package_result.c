@@ -37,7 +37,7 @@ static void on_stored(void *ctx, enum err e, const struct fault *why, const stru
     struct fault           gone;
 
     p->gw->submits--;
-    if (e || info->was_there)
+    if (!info || info->was_there)
         quota_release(p->gw, request_caller(p->request), p->reservation);
     if (e == ERR_NO_BLOB) {
         lent_refuse_gone(p->job, &gone);

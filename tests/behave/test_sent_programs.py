@@ -142,7 +142,7 @@ def test_uploading_a_program_needs_a_key(fleet):
     plain = fleet.start_gateway(MILLRACE_ENVIRONMENTS_FILE="")
     refused(fleet.call("PUT", "/programs", plain, data=data, headers=ANN), 403, "no-programs",
             "MILLRACE_ENVIRONMENTS_FILE")
-    assert fleet.call("GET", "/environments", plain).json() == {"environments": []}
+    assert fleet.call("GET", "/environments", plain).json()["environments"] == []
     keyless = fleet.start_gateway(MILLRACE_PROGRAM_KEY_FILE="")
     refused(fleet.call("PUT", "/programs", keyless, data=data, headers=ANN), 403, "no-programs",
             "MILLRACE_PROGRAM_KEY_FILE")

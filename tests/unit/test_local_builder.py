@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""tools/fleet/builder.py: the builder that `./run up` lists. Nothing is built here."""
+
+import os
+
+import pytest
+from builds import UV, needs_uv
+
+from fleet import builder
+
+
+def test_without_uv_there_is_no_builder(tmp_path):
+    assert builder.entry({"PATH": str(tmp_path)}) is None
+
+
+@needs_uv
+@pytest.mark.parametrize("variables, index", [
+    ({}, builder.PYPI),
+    ({"PIP_INDEX_URL": "http://me:a b@localhost/c"}, "http://me:a%20b@localhost/c"),
+    ({"PIP_INDEX_URL": "http://localhost/c", "UV_INDEX_URL": "http://localhost/b"}, "http://localhost/b"),
+    ({"UV_INDEX_URL": "http://localhost/b", "UV_DEFAULT_INDEX": "mine=http://localhost/a"}, "http://localhost/a"),
+    ({"PIP_INDEX_URL": "file:///srv/wheels"}, None)])
+def test_the_index_is_the_users(variables, index):
+    entry = builder.entry({"PATH": os.path.dirname(UV), **variables})
+    assert (entry and (entry["uv"], entry["indexes"])) == (index and (UV, [index]))
+
+
+@needs_uv
+def test_only_proxies_and_certificates_are_passed_on():
+    passed = {"https_proxy": "http://localhost:3128", "SSL_CERT_FILE": "/srv/ca.pem"}
+    entry = builder.entry({"PATH": os.path.dirname(UV), "TOKEN": "secret", **passed})
+    assert (entry["environment"], entry["folders"]) == (passed, ["/srv/ca.pem"])
