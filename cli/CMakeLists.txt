@@ -19,8 +19,8 @@ set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)
 file(GLOB packer_sources CONFIGURE_DEPENDS ${packer}/*.py)
 add_custom_command(OUTPUT packer_zip.c
     COMMAND Python3::Interpreter -I ${packer}/bundle.py packer.zip
-    COMMAND ${CMAKE_COMMAND} -DIN=packer.zip -DNAME=packer_zip -P ${CMAKE_CURRENT_SOURCE_DIR}/program/embed.cmake
-    DEPENDS ${packer_sources} program/embed.cmake VERBATIM)
+    COMMAND ${CMAKE_COMMAND} -DIN=packer.zip -DNAME=packer_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake
+    DEPENDS ${packer_sources} ${PROJECT_SOURCE_DIR}/tools/embed.cmake VERBATIM)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c

@@ -38,7 +38,7 @@ file(GLOB builder_sources CONFIGURE_DEPENDS command/builder/*.py ${packer_folder
 add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
     COMMAND Python3::Interpreter -I ${packer_folder}/bundle.py packer.zip
     COMMAND Python3::Interpreter -I ${CMAKE_CURRENT_SOURCE_DIR}/command/builder/bundle.py packer.zip builder.zip
-    COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/cli/program/embed.cmake)
+    COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake)
 add_library(kind_command STATIC ${command_run} ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 

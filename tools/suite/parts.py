@@ -38,13 +38,13 @@ BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("li
                   programs=(*CLOUD_TOOLS, "uv"))]
 PARTS = {
     "product": [Run(has_c_tests=True, programs=("uv",))],
-    "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=CLOUD_TOOLS),
+    "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=(*CLOUD_TOOLS, "uv")),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
     # The other folders break servers, or start no Millrace program.
     "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan", programs=("uv",)),
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
-    "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server"))],
+    "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server", "uv"))],
     "long": [Run(marks=("long",), packages=("bench",), programs=CLOUD_TOOLS)],
 }
