@@ -274,6 +274,15 @@ def test_the_id_is_remembered_until_a_file_changes(packer, venv):
     assert len(ids) == len(changes)
 
 
+def test_a_file_that_changes_and_keeps_its_size_and_time_is_packed_again(packer, venv):
+    words = site_packages(venv) / "greet" / "words.txt"
+    before = words.stat()
+    packer.pack(venv)
+    words.write_text(words.read_text().swapcase())
+    os.utime(words, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert packer.inspect(venv)["id"] is None
+
+
 def test_a_damaged_or_unwritable_cache_is_no_error(packer, venv):
     packed = packer.pack(venv)
     (stored,) = (packer.cache / "millrace" / "packages").iterdir()

@@ -98,7 +98,8 @@ class Contents:
                 return
             raise
         if stat.S_ISREG(status.st_mode):
-            stamp = status.st_ino, status.st_mtime_ns
+            # A tool may restore the mtime. But the ctime also changes whenever uv links the file into another folder.
+            stamp = status.st_ino, status.st_mtime_ns, status.st_ctime_ns if status.st_nlink == 1 else 0
             self._files.setdefault(name, Entry(name, path, status.st_size, bool(status.st_mode & stat.S_IXUSR), stamp))
         elif stat.S_ISDIR(status.st_mode):
             if os.path.islink(path):
