@@ -6,8 +6,10 @@ import json
 import os
 import pathlib
 import pickle
+import re
 import subprocess
 import traceback
+import warnings
 
 import numpy
 import pytest
@@ -16,6 +18,7 @@ from cli import environment
 from lacking import LANDLOCK, lacking
 from python_client import PACKAGE, millrace
 from millrace.gateways import Gateways
+from millrace.packing import input_head
 from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 from wheels import install, install_editable, make_venv, make_wheel, make_wheel_of, site_packages
 
@@ -29,7 +32,8 @@ FILES_MAX = 3000
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("settings")
     (folder / "environments.json").write_text(json.dumps({
-        "sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": PYTHON, "modules": ["numpy"]}}))
+        "sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": PYTHON, "modules": ["numpy"]},
+        "second": {"interpreter": PYTHON}}))
     (folder / "keys").write_text(f"ann:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
                                 MILLRACE_PROGRAM_KEY_FILE=folder / "keys", MILLRACE_PACKAGES_FILES_MAX=FILES_MAX)
@@ -130,6 +134,78 @@ def test_an_editable_install_is_sent_with_the_program_even_if_nothing_imports_it
             child = executor.submit(subprocess.check_output, ["python3", "-c", command], cwd="/")
             assert child.result() == b"%d 4.2\n" % value
     assert requests.count("PUT /packages") == 1
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+@pytest.mark.parametrize("first", ["import pk", ""])
+def test_an_editable_install_does_not_replace_the_module_that_the_program_imports(venv, tmp_path, first):
+    names = "pk", "greet", "colorsys"  # beside the script, installed, and of the standard library
+    write(tmp_path, {"pk.py": "", **{f"project/src/{name}/__init__.py": "IS_EDITABLE = True" for name in names}})
+    install_editable(venv, "pk", tmp_path / "project" / "src")
+    done = run_in(venv, tmp_path, f"""
+import importlib, millrace
+{first}
+def look():
+    return [hasattr(importlib.import_module(name), "IS_EDITABLE") for name in {names}]
+with millrace.Executor(packages="local") as fleet:
+    print(fleet.submit(look).result(), look())
+""")
+    assert (done.stdout, done.stderr) == ("[False, False, False] [False, False, False]\n", "")
+
+
+@pytest.mark.parametrize("files, remedy", [([], "send it with Executor(files="), (["."], "relative path conf/scale.")])
+def test_a_file_outside_an_editable_package_is_named_with_the_cause(venv, tmp_path, files, remedy):
+    write(tmp_path / "project", {"conf/scale": "3", "src/pk/__init__.py": """
+import pathlib
+FILE = pathlib.Path(__file__).parents[2] / "conf/scale"
+SCALE = int(FILE.read_text()) if FILE.exists() else 1
+def scale(): return SCALE
+def read(): return FILE.read_text()
+"""})
+    install_editable(venv, "pk", tmp_path / "project" / "src")
+    done = run_in(venv, tmp_path, f"""
+import os, millrace, pk
+os.chdir({str(tmp_path / "project")!r})
+with millrace.Executor(packages="local", files={files}) as fleet:
+    fleet.submit(pk.scale).result()
+    print(*fleet.submit(pk.read).exception().__notes__)
+""")
+    for text in done.stdout, done.stderr:
+        assert f"{tmp_path}/project/conf/scale exists here, but a path from a module's __file__" in text
+        assert remedy in text
+    assert re.search("other values than this process in pk.SCALE.*__file__ that leaves the package", done.stderr)
+
+
+def test_an_ignored_module_of_an_editable_install_is_sent_only_if_something_imports_it(venv, tmp_path):
+    write(tmp_path / "repository", {
+        ".git/HEAD": "", ".gitignore": "*_local.py\n", "project/pyproject.toml": "", "project/secrets_local.py": "",
+        "project/pk/__init__.py": "import needed_local", "project/pk/settings_local.py": "",
+        "project/needed_local.py": "", "project/late_local.py": ""})
+    install_editable(venv, "pk", tmp_path / "repository" / "project")
+
+    def look():
+        import glob
+        import late_local  # noqa: F401
+        return sorted(glob.glob("**/*_local.py", recursive=True))
+    with millrace.Executor(packages=venv) as executor, warnings.catch_warnings(action="ignore"):
+        assert executor.submit(look).result() == ["late_local.py", "needed_local.py", "pk/settings_local.py"]
+
+
+def test_the_notice_of_omitted_files_names_none_that_was_sent(venv, tmp_path, monkeypatch):
+    write(tmp_path / "project", {
+        ".gitignore": "local_settings.py\ngenerated/\n*.log\n", "run.log": "", "src/pk/__init__.py": "",
+        "src/pk/local_settings.py": "", "src/pk/generated/table.py": "", "src/pk/.hidden": ""})
+    install_editable(venv, "pk", tmp_path / "project" / "src")
+    monkeypatch.chdir(tmp_path / "project")
+    with pytest.warns(UserWarning, match=r"left out of the program: 1 by .gitignore \(run.log\); to"):
+        with millrace.Executor(packages=venv, files=["."]) as executor:
+            sent = ["pk/local_settings.py", "pk/generated/table.py", "src/pk/.hidden"]
+            assert all(executor.map(os.path.exists, sent))
 
 
 def test_packages_are_packed_and_uploaded_only_when_needed(venv, tmp_path, requests, monkeypatch):
@@ -238,7 +314,9 @@ def test_variables_reach_the_calls_and_no_url_record_log_or_repr(fleet, requests
 @pytest.mark.parametrize("variables, error, words", [
     ({"HOME": SECRET}, ValueError, "refuses variables=.*HOME"), ({"A B": SECRET}, ValueError, "refuses variables="),
     ({f"A={SECRET}": ""}, ValueError, "without `=`"), ({"A": SECRET.encode()}, TypeError, "A must be a str, not bytes"),
-    ({"A": SECRET + "\0"}, ValueError, "without NUL"), ([f"A={SECRET}"], TypeError, "must be a dict")])
+    ({"A": SECRET + "\0"}, ValueError, "without NUL"), ([f"A={SECRET}"], TypeError, "must be a dict"),
+    *(({"A": "", "BIG": SECRET * count, "C": SECRET * other}, ValueError, "too long, and BIG is the longest")
+      for count, other in [(10_000, 1), (200_000, 1), (150, 149)])])
 def test_a_wrong_variable_is_refused_at_once_without_its_value(variables, error, words):
     with pytest.raises(error, match=words) as raised:
         millrace.Executor(variables=variables).shutdown()
@@ -254,6 +332,65 @@ def test_a_named_map_and_its_rerun_have_the_options_of_their_executors(venv, tmp
     install(venv, greet(tmp_path, "2"))
     with millrace.Executor(packages=venv, variables={"TOKEN": SECRET}) as executor:
         assert list(executor.attach("options").rerun(eval)) == ["1", ("2", SECRET)]
+
+
+def fail_one(how, name, **options):
+    """Sends a map whose second call raises, or ends its process. Returns the parameters of that call's job."""
+    with millrace.Executor(**options) as executor:
+        (failed,) = executor.map(eval, ["0", how], [{}, {}], name=name, detach=True).failures()
+    return millrace.Client().job(failed.job).record["params"]
+
+
+RAISES, EXITS = "1 / 0", "__import__('os')._exit(9)"
+
+
+@pytest.mark.parametrize("how", [RAISES, EXITS])
+def test_a_rerun_keeps_the_packages_and_asks_for_the_variables(venv, how):
+    parameters = fail_one(how, "kept", packages=venv, variables={"MODE": "a", "TOKEN": SECRET})
+    pack = parameters["blob"][0].partition("/")[0]
+    assert b"s3cret" not in millrace.Client().call("GET", f"/blobs/{pack}").body
+    if how == RAISES:
+        millrace.Client().delete_blob(pack)  # as after a day
+    with millrace.Executor(variables={"MODE": "a"}) as executor:
+        with pytest.raises(millrace.MillraceError, match=r"lacks: TOKEN\..*variables={'MODE': ..., 'TOKEN': ...}"):
+            executor.attach("kept").rerun(max)
+        assert executor.attach("kept").group.record["jobs"]["accepted"] == 2
+    with millrace.Executor(variables={"MODE": "a", "TOKEN": "new"}) as executor:
+        (failed,) = executor.attach("kept").rerun(lambda *_: __import__("absent")).failures()
+        assert "packages of the map's earlier run" in failed.exception().__notes__[0]
+        assert list(executor.attach("kept").rerun(lambda *_: eval(BOTH))) == [0, ("1", "new")]
+        assert executor.submit(importlib.util.find_spec, "greet").result() is None
+
+
+def test_a_rerun_names_the_remedy_if_the_fleet_has_lost_the_packages(fleet, venv):
+    packages = fail_one(RAISES, "gone", packages=venv)["packages"]
+    size = millrace.Client().call("GET", f"/packages/{packages}").json()["size"]
+    for path in pathlib.Path(fleet.blob_dir).rglob("*"):
+        if path.is_file() and path.stat().st_size == size:
+            path.unlink()
+    with millrace.Executor() as executor:
+        with pytest.raises(millrace.MillraceError, match=r"no longer has the packages.*Executor\(packages=\)"):
+            executor.attach("gone").rerun(max)
+    with millrace.Executor(packages=venv) as executor:
+        assert list(executor.attach("gone").rerun(lambda *_: eval(GREET))) == [0, "1"]
+
+
+def test_a_rerun_keeps_the_environment_unless_the_executor_names_one():
+    def rerun(**options):
+        with millrace.Executor(**options) as executor:
+            (failed,) = executor.attach("env").rerun(eval).failures()
+        return millrace.Client().job(failed.job).record["params"]["env"]
+    fail_one(RAISES, "env", env="second")
+    assert [rerun(), rerun(env="python3"), rerun()] == ["second", "python3", "python3"]
+
+
+@pytest.mark.parametrize("how", [RAISES, EXITS])
+def test_a_map_that_was_stored_without_its_setup_is_rerun_with_the_packages_of_its_records(venv, monkeypatch, how):
+    with monkeypatch.context() as patch:
+        patch.setattr("millrace.named_sending.input_head", lambda *given, setup: input_head(*given, setup=None))
+        fail_one(how, "earlier", packages=venv)
+    with millrace.Executor() as executor:
+        assert list(executor.attach("earlier").rerun(lambda *_: eval(GREET))) == [0, "1"]
 
 
 def test_a_pool_has_both_options(venv):

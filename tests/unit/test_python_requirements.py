@@ -39,6 +39,17 @@ def test_a_script_gives_its_header_alone_and_a_lock_file_its_text():
     assert read(Path("uv.lock"))[1:] == ("lock", "version = 1 # kept\n")
 
 
+def test_a_script_without_a_suffix_is_recognised_by_its_header():
+    Path("tool").write_text(f"#!/usr/bin/env -S uv run --script\n{HEADER}import greet\n")
+    Path("needs").write_text("greet\n")
+    assert [read("tool")[1:], read("needs")[1:]] == [("script", HEADER), ("requirements", "greet\n")]
+
+
+def test_a_package_may_have_a_name_like_a_file():
+    Path("black").touch()
+    assert read(["discord.py", "ruamel.yaml", "black"]).text == "discord.py\nruamel.yaml\nblack\n"
+
+
 @pytest.mark.parametrize("wanted, error, words", [
     ("pandas", FileNotFoundError, r'no such file or folder.*\["pandas==2.2.3"\]'),
     ("plain.py", ValueError, "uv add --script plain.py"),
@@ -46,6 +57,9 @@ def test_a_script_gives_its_header_alone_and_a_lock_file_its_text():
     (["-r absent.txt"], FileNotFoundError, "absent.txt"),
     (["-r https://ann:secret@example.org/r.txt"], ValueError, "^-r and -c cannot name a URL in packages=: [a-z ,]*$"),
     (["a @ https://secret@example.org/a.whl"], ValueError, "^the list in packages= has a URL with a password or token"),
+    (["requirements.txt"], ValueError, "drop the brackets, as in packages='requirements.txt', or .*'-r requirements"),
+    (["plain.py"], ValueError, "drop the brackets, as in packages='plain.py'$"),
+    (["local"], ValueError, "drop the brackets"),
     (["# none"], ValueError, "packages= lists no packages"),
     ("pyproject.toml", ValueError, "run `uv lock`"),
     ("environment.yml", ValueError, "no conda packages"),

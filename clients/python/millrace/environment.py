@@ -3,6 +3,7 @@
 its packages."""
 from __future__ import annotations
 
+import copy
 import os
 import re
 import sys
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import hazards, lookups, program, rebuild
 from .errors import MillraceError, Refused, WrongPython
-from .packing import Report
+from .packing import Report, Setup
 from .requirements import Requirements
 from .sources import Archive, Version
 from .unpacking import RemoteTraceback, add_note
@@ -27,6 +28,7 @@ HERE = "{}.{}".format(*sys.version_info[:2])
 ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 RESERVED_VARIABLE = "MILLRACE_TRIAL"
+TOO_LONG = re.compile(r"too long|\d bytes")
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
 Listed = dict[str, Any]  # an entry of GET /environments
@@ -52,8 +54,35 @@ class Environment:
         self.name = self._packages.env if self._packages else ranked(listed, name)[0]
         self.editable = self._packages.editable if self._packages else set()
         self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
+        self._is_named = name is not None
+        self._possible = {one["name"] for one in _usable(listed) if _python(one) in (HERE, "")}
         self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
+
+    def for_rerun(self, earlier: Setup) -> Environment:
+        """Returns this environment, with the earlier job's packages and name unless the user has chosen others. Raises
+        MillraceError if it lacks variables of that job."""
+        from .packages import Inherited
+
+        if missing := [name for name in earlier.variables if name not in self._variables.names()]:
+            raise MillraceError(f"these calls ran with variables that this executor lacks: {', '.join(missing)}. Their "
+                                "values cannot be read back, so nothing was run again. Attach the map with "
+                                f"Executor(variables={{{', '.join(f'{name!r}: ...' for name in earlier.variables)}}})")
+        if self._packages:
+            return self
+        same = copy.copy(self)
+        if not self._is_named and earlier.env in self._possible:
+            same.name, same._others = earlier.env, sorted({self.name, *self._others} - {earlier.env})
+        elif not self._is_named:
+            hazards.warn(f"these calls ran in the environment {earlier.env!r}, which the fleet no longer offers to "
+                         f"this program. They run again in {self.name!r}; choose another with Executor(env=).")
+        if earlier.packages:
+            same._packages = Inherited(self._client, earlier.packages, same.name)
+        return same
+
+    def setup(self) -> Setup:
+        """Sends the packages if necessary."""
+        return Setup(self.name, self.send_packages(), self._variables.names())
 
     def parameters(self, version: Version) -> dict[str, Any]:
         """Sends the program and the packages if necessary, and returns the parameters of a job that runs calls with
@@ -71,7 +100,12 @@ class Environment:
         if variables := self._variables.parameter():
             trial = {"env": self.name, "arg": ARGUMENTS, "set": [*variables, f"{RESERVED_VARIABLE}="]}
             for reply in self._client.submit_lines([{"kind": "run", "params": trial, "input": "-"}], None):
-                if isinstance(reply, Refused) and reply.status == 400 and RESERVED_VARIABLE not in reply.detail:
+                if not isinstance(reply, Refused) or RESERVED_VARIABLE in reply.detail:
+                    continue
+                if reply.status == 413 or TOO_LONG.search(reply.detail):
+                    raise ValueError(f"the variables are too long, and {self._variables.longest()} is the longest: "
+                                     f"send large values with files=. The fleet answered: {reply.detail}")
+                if reply.status == 400:
                     raise ValueError(f"the fleet refuses variables=: {reply.detail}")
 
     def check_parameters(self, parameters: dict[str, Any]) -> None:
@@ -97,14 +131,16 @@ class Environment:
                          f"sides{other}.")
         lookups.check(report, version)
         for error in (one.error for one in report.outcomes if one.error is not None):
-            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, version)):
+            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, report, version)):
                 add_note(error, note)
 
-    def _advice(self, error: BaseException, version: Version) -> str | None:
+    def _advice(self, error: BaseException, report: Report, version: Version) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             return self._module_advice()
-        if isinstance(error, FileNotFoundError) and isinstance(error.filename, str) and os.path.exists(error.filename):
-            return lookups.advice(error.filename, version)
+        if isinstance(error, FileNotFoundError) and isinstance(error.filename, str):
+            if os.path.exists(error.filename):
+                return lookups.advice(error.filename, version)
+            return lookups.advice_outside_module(error.filename, report.files, version)
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):
             return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "

@@ -6,6 +6,7 @@ docs/guide/sending-files.md has the rules. tests/unit/test_packers.py checks thi
 """
 from __future__ import annotations
 
+import functools
 import os
 import posixpath
 from collections import Counter
@@ -25,6 +26,7 @@ IGNORED = "by .gitignore", "by .gitignore"
 HIDDEN = "hidden in an imported package", "hidden in imported packages"
 FOLDER_LINK = "link to a folder", "links to folders"
 SPECIAL = "broken link or special file", "broken links or special files"
+Omitted = dict[str, tuple[Reason, Path]]  # by the names that the files would have had
 
 
 def name_of(path: PurePath) -> str:
@@ -34,6 +36,13 @@ def name_of(path: PurePath) -> str:
     return "/".join(path.parts)
 
 
+def is_ignored_by_git(path: Path) -> bool:
+    """Whether a .gitignore of its repository lists this absolute path itself, rather than a folder above it."""
+    place, rules = _rules_above(path.parent)
+    rules += ignore.read(path.parent / ".gitignore", place)
+    return ignore.is_ignored(rules, (*place, os.fsencode(path.name)), path.is_dir())
+
+
 class Selection:
     """Collects the files of a program. Its methods raise OSError if something cannot be read, and ValueError if two
     files would have the same name."""
@@ -41,7 +50,8 @@ class Selection:
     def __init__(self) -> None:
         self.entries: dict[str, Path] = {}  # files and empty folders, by their names in the program
         self._named: set[str] = set()
-        self._omitted: dict[str, Reason] = {}
+        self._omitted: Omitted = {}
+        self._folders: set[Path] = set()  # whose contents were added
         self._bytes = 0
 
     def add_file(self, name: str, path: Path) -> None:
@@ -60,7 +70,8 @@ class Selection:
         is_quiet: omitted files are not reported.
         """
         omitted = {} if is_quiet else self._omitted
-        for name, found in _walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]:
+        walked = self._walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]
+        for name, found in walked:
             if name not in self.entries:  # as in an import, the first one wins
                 self.add_file(name, found)
 
@@ -70,8 +81,8 @@ class Selection:
             name = name_of(path)
             if path.is_dir():
                 name = posixpath.join(name, "")
-                place, rules = ((), []) if path.parts else _rules_above()
-                for inner, found in _walk(path, name, place, rules, self._omitted):
+                place, rules = ((), []) if path.parts else _rules_above(Path.cwd())
+                for inner, found in self._walk(path, name, place, rules, self._omitted):
                     self.add_file(inner, found)
             elif path.is_file():
                 self.add_file(name, path)
@@ -100,15 +111,52 @@ class Selection:
 
     def notice(self) -> str:
         """Returns one line that counts the omitted files, or "" if there are none."""
-        missing = sorted(self._omitted.keys() - self.entries.keys() - self._named)
+        missing = self._missing()
         counts = []
         for reason in IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
-            if names := [name for name in missing if self._omitted[name] == reason]:
+            if names := sorted(name for name in missing if missing[name] == reason):
                 examples = names[:EXAMPLES_MAX] + ["..."] * (len(names) > EXAMPLES_MAX)
                 counts.append(f"{len(names)} {reason[len(names) > 1]} ({', '.join(examples)})")
-        has_remedy = any(self._omitted[name] != SPECIAL for name in missing)
+        has_remedy = any(reason != SPECIAL for reason in missing.values())
         remedy = "; to send one, name it in files=" if has_remedy else ""
         return f"left out of the program: {', '.join(counts)}{remedy}" if counts else ""
+
+    def _missing(self) -> dict[str, Reason]:
+        """Returns the omitted files that were not added under any name: src/pk/a.py may be there as pk/a.py."""
+        if not (names := self._omitted.keys() - self.entries.keys() - self._named):
+            return {}
+        real = functools.cache(os.path.realpath)
+        added = {(real(path.parent), path.name) for path in (*self.entries.values(), *self._folders)}
+        return {name: reason for name, (reason, path) in self._omitted.items()
+                if name in names and (real(path.parent), path.name) not in added}
+
+    def _walk(self, folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
+              omitted: Omitted) -> Iterator[tuple[str, Path]]:
+        """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
+
+        place: the folder's path as the rules see it. rules: those of the parent folders; None in an imported package.
+        """
+        self._folders.add(folder)
+        if rules is not None:
+            rules = rules + ignore.read(folder / ".gitignore", place)
+        is_empty = True
+        for path in folder.iterdir():
+            name = prefix + path.name + ("/" if path.is_dir() else "")
+            inner = (*place, os.fsencode(path.name))
+            is_folder = name.endswith("/") and not path.is_symlink()
+            if path.name == ".git" or is_folder and path.name == "__pycache__" or rules is None and path.name in LITTER:
+                continue
+            if rules is None and path.name.startswith("."):
+                omitted[name] = HIDDEN, path
+            elif rules and ignore.is_ignored(rules, inner, is_folder):
+                omitted[name] = IGNORED, path
+            elif is_folder or path.is_file():
+                is_empty = False
+                yield from self._walk(path, name, inner, rules, omitted) if is_folder else [(name, path)]
+            else:
+                omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
+        if is_empty and prefix:
+            yield prefix, folder
 
 
 def _clash(name: str, one: Path, other: Path) -> ValueError:
@@ -116,39 +164,10 @@ def _clash(name: str, one: Path, other: Path) -> ValueError:
                       "them by relative paths")
 
 
-def _rules_above() -> tuple[ignore.Parts, list[ignore.Rule]]:
-    """Returns the working directory's path within its repository, and the rules of its parent folders."""
-    here = Path.cwd()
+def _rules_above(here: Path) -> tuple[ignore.Parts, list[ignore.Rule]]:
+    """Returns a folder's path within its repository, and the rules of its parent folders."""
     top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
     parts = here.relative_to(top).parts
     place = tuple(map(os.fsencode, parts))
     return place, [rule for depth in range(len(parts))
                    for rule in ignore.read(top.joinpath(*parts[:depth], ".gitignore"), place[:depth])]
-
-
-def _walk(folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
-          omitted: dict[str, Reason]) -> Iterator[tuple[str, Path]]:
-    """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
-
-    place: the folder's path as the rules see it. rules: those of the parent folders; None in an imported package.
-    """
-    if rules is not None:
-        rules = rules + ignore.read(folder / ".gitignore", place)
-    is_empty = True
-    for path in folder.iterdir():
-        name = prefix + path.name + ("/" if path.is_dir() else "")
-        inner = (*place, os.fsencode(path.name))
-        is_folder = name.endswith("/") and not path.is_symlink()
-        if path.name == ".git" or (is_folder and path.name == "__pycache__") or (rules is None and path.name in LITTER):
-            continue
-        if rules is None and path.name.startswith("."):
-            omitted[name] = HIDDEN
-        elif rules and ignore.is_ignored(rules, inner, is_folder):
-            omitted[name] = IGNORED
-        elif is_folder or path.is_file():
-            is_empty = False
-            yield from _walk(path, name, inner, rules, omitted) if is_folder else [(name, path)]
-        else:
-            omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL
-    if is_empty and prefix:
-        yield prefix, folder

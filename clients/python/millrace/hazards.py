@@ -72,7 +72,8 @@ def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
                          if report.variables.get(place, here) != here}):
         warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: a worker imports "
              "the modules anew, without what the program has set in them. If the calls need these values, set them in "
-             "Executor(initializer=), or pass them as arguments.")
+             "Executor(initializer=), or pass them as arguments. If a module reads them from a file, the worker may "
+             "lack it: a path from __file__ that leaves the package, as in a src layout, leads elsewhere there.")
     for name in report.missing:
         if any(name in state.environment for state in states):
             warn(f"a call looked for the environment variable {name}, which is set here but is not sent to the fleet. "

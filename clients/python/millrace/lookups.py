@@ -44,6 +44,22 @@ def advice(path: str, version: Version) -> str:
             "relative path.")
 
 
+def advice_outside_module(path: str, use: FileUse, version: Version) -> str | None:
+    """Returns advice if a module finds a file here by going up from its __file__, and on the worker came to path."""
+    if not os.path.isabs(path) or _is_in(path, [use.folder]):
+        return None
+    for folder in sorted({module.parent for module in version.imported if module.name != __package__}):
+        here = os.path.normpath(folder / os.path.relpath(path, use.folder))
+        if here != path and os.path.exists(here):
+            name = _sent_name(here, version)
+            remedy = (f"open it by the relative path {name}" if name
+                      else "send it with Executor(files=[PATH]) and open it by a relative path")
+            return (f"{here} exists here, but a path from a module's __file__ does not lead to it on the worker, which "
+                    f"has the modules of {folder} directly in its working directory. Move it into the package, or "
+                    f"{remedy}.")
+    return None
+
+
 def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
     """Yields warnings about missing files. raised: the paths that an exception already names."""
     for path, is_own in use.missing:
@@ -51,6 +67,8 @@ def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
             for here in _places(path, use, version):
                 if os.path.exists(here):
                     yield f"a call did not find a file: {advice(here, version)}"
+            if is_own and (text := advice_outside_module(path, use, version)):
+                yield f"a call did not find a file: {text}"
 
 
 def _searched(use: FileUse, version: Version) -> Iterator[str]:

@@ -12,7 +12,7 @@ from .group import Group
 from .named_ends import Chain, Chains, describe_missing
 from .named_results import ArgumentsGone, CallResult, Reader
 from .named_sending import Layout, PlannedJob, Sender
-from .packing import Series
+from .packing import Series, Setup
 from .progress import Progress
 
 T = TypeVar("T")
@@ -59,12 +59,19 @@ class NamedMap(Generic[T]):
     def rerun(self, function: Callable[..., T], timeout: Duration | None = None) -> NamedMap[T]:
         """Submits the calls of failures() again with this function, and with the files and options of the executor.
 
+        They keep their packages and environment unless the executor has its own. Raises MillraceError if the fleet has
+        lost those packages, or if the executor lacks variables that the calls had.
+
         Returns this map when the fleet has them. Their outcomes replace the old ones, for all readers.
         """
         failed = {call.index: call for call in self.failures(timeout)}
         calls = self._sender.pickle_calls(function, _arguments_of(failed.values()), Series(is_steady=True))
-        jobs = [(index, list(own)) for index, own in groupby(calls, lambda call: self._layout.index_of(call.number))]
-        self._sender.submit(self.group, [PlannedJob(index, own, failed[own[0].number].job) for index, own in jobs])
+        jobs: dict[Setup, list[PlannedJob]] = {}
+        for index, same_job in groupby(calls, lambda call: self._layout.index_of(call.number)):
+            own = list(same_job)
+            earlier = failed[own[0].number]
+            jobs.setdefault(earlier.submitted.setup, []).append(PlannedJob(index, own, earlier.job))
+        self._sender.send_rerun(self.group, jobs)
         return self
 
     def cancel(self) -> None:
@@ -91,7 +98,7 @@ def _arguments_of(failed: Iterable[CallResult[Any]]) -> Iterator[tuple[int, Sequ
     for _, same_job in groupby(failed, lambda call: call.job):
         calls = list(same_job)
         try:
-            yield from [(call.index, call.arguments or ()) for call in calls]
+            yield from [(call.index, call.submitted.arguments) for call in calls]
         except ArgumentsGone:
             skipped += [call.index for call in calls]
     if skipped:

@@ -3,13 +3,14 @@
 result has all that another program needs. named_sending.py and named_results.py are the client's side.
 
 The input is a *pack*, a blob that several jobs share. A job gets it as the file `calls-START-STOP`, which names its
-slice. The first pickle is as in calling.py; the second is a list of
+slice. The first pickle is as in calling.py, with "setup": the fields of packing.Setup. The second is a list of
         (the call's number in the map, the key of its definitions, a call as in calling.py, the table of its arguments)
 The call has one value of a future: the tuple of its arguments. portable.py describes keys and tables.
 
 The result is as in calling.py, followed by a pickle: for each call
         (its number, the table of its outcome, None if it returned, else (its arguments as in the pack, their table))
-The arguments are there because the fleet keeps the input only of a job that has not completed.
+The arguments are there, and "setup" is in the JSON, because the fleet keeps the input only of a job that has not
+completed.
 """
 from __future__ import annotations
 
@@ -44,7 +45,8 @@ class NamedRunner(Runner):
         self._calls += len(outcomes)
         _, _, calls_max = head["limits"]
         is_last = has_run_out or calls_max is not None and self._calls + len(outcomes) > calls_max
-        return self._end_job(outcomes, start, is_last, pickle.dumps(notes, protocol=5), late=False)
+        return self._end_job(outcomes, start, is_last, pickle.dumps(notes, protocol=5), late=False,
+                             setup=head["setup"])
 
     def _run_one(self, call: Call, is_last: bool) -> Outcome:
         self._main.places.used.clear()

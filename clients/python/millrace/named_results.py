@@ -7,7 +7,7 @@ import io
 import json
 import pickle
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from . import rebuild, unpacking
 from .delivery import failure_of
@@ -16,7 +16,7 @@ from .errors import JobFailed, MillraceError, Refused
 from .named_calling import find_pack
 from .named_ends import Chain
 from .named_sending import Layout, Sender
-from .packing import Outcome
+from .packing import Outcome, Setup
 from .portable import Table
 from .results import download, head_of_success, show_output
 
@@ -32,6 +32,13 @@ class ArgumentsGone(MillraceError):
     """The fleet no longer has the arguments of a call."""
 
 
+class Submitted(NamedTuple):
+    """What the rerun of a call needs."""
+
+    arguments: tuple[Any, ...]
+    setup: Setup
+
+
 class CallResult(Generic[T]):
     """The outcome of one call of a named map.
 
@@ -40,10 +47,9 @@ class CallResult(Generic[T]):
     seconds   its run time; None if that is unknown
     """
 
-    def __init__(self, index: int, job: str, outcome: Outcome,
-                 load_arguments: Callable[[], tuple[Any, ...]] | None) -> None:
+    def __init__(self, index: int, job: str, outcome: Outcome, load: Callable[[], Submitted] | None) -> None:
         self.index, self.job, self.seconds = index, job, outcome.seconds
-        self._outcome, self._load_arguments = outcome, load_arguments
+        self._outcome, self._load = outcome, load
 
     def __repr__(self) -> str:
         error = self._outcome.error
@@ -60,10 +66,17 @@ class CallResult(Generic[T]):
         """The call's own, or JobFailed or JobCancelled, or the reason why its value cannot be unpickled here."""
         return self._outcome.error
 
-    @functools.cached_property
+    @property
     def arguments(self) -> tuple[Any, ...] | None:
         """Those of a failed call, as they were at the submit. None if the call has returned."""
-        return self._load_arguments() if self._load_arguments else None
+        return self.submitted.arguments if self._load else None
+
+    @functools.cached_property
+    def submitted(self) -> Submitted:
+        """For rerun(). Raises ArgumentsGone."""
+        if not self._load:
+            raise ArgumentsGone(f"call {self.index} has returned, so its arguments were not kept")
+        return self._load()
 
 
 class Reader:
@@ -73,6 +86,7 @@ class Reader:
         self._sender, self._client, self._layout, self._only_failed = sender, sender.client, layout, only_failed
         self._blob = functools.lru_cache(BLOBS_CACHED)(self._download_blob)
         self._pack = functools.lru_cache(1)(self._load_pack)
+        self._parameters = functools.lru_cache(1)(self._load_parameters)
 
     def calls(self, chain: Chain) -> list[CallResult[Any]]:
         """Returns the calls of an index in their order."""
@@ -88,7 +102,7 @@ class Reader:
         for number in (number for number in numbers if number not in found):
             error = failure_of(last) or JobFailed(last.job, "result-gone", "this call's result was deleted or lost")
             found[number] = CallResult(number, last.job, Outcome(None, error, None),
-                                       functools.partial(self._arguments_in_pack, last.job, number))
+                                       functools.partial(self._submitted_in_pack, last.job, number))
         return [call for number in numbers if (call := found[number])]
 
     def _has_only_returned(self, end: End) -> bool:
@@ -119,22 +133,31 @@ class Reader:
                 yield number, None
             elif not arguments or has_failed_ones:
                 outcomes.append(unpacking.outcome(data, entry, self._sender.definitions(table)))
-                load = functools.partial(self._load_arguments, *arguments) if arguments else None
+                load = functools.partial(self._submitted, job, head.get("setup"), *arguments) if arguments else None
                 yield number, CallResult(number, job, outcomes[-1], load)
         self._sender.explain(unpacking.report(head, outcomes), notes[0][1])
 
     # -- arguments
 
-    def _arguments_in_pack(self, job: str, number: int) -> tuple[Any, ...]:
-        if number not in (pack := self._pack(job)):
+    def _submitted_in_pack(self, job: str, number: int) -> Submitted:
+        head, pack = self._pack(job)
+        if number not in pack:
             raise ArgumentsGone(f"the fleet has neither the result nor the arguments of call {number}")
-        return self._load_arguments(*pack[number])
+        return self._submitted(job, head.get("setup"), *pack[number])
 
-    def _load_pack(self, job: str) -> dict[int, tuple[Packed, Table]]:
-        name, own = find_pack(self._client.job(job).record["params"]["blob"])
+    def _submitted(self, job: str, setup: Sequence[Any] | None, packed: Packed, table: Table) -> Submitted:
+        """setup: None if an earlier client has sent the job. Its record has all but the variables."""
+        env, packages, variables = setup or (*map(self._parameters(job).get, ("env", "packages")), ())
+        return Submitted(self._load_arguments(packed, table), Setup(env, packages, tuple(variables)))
+
+    def _load_parameters(self, job: str) -> Any:
+        return self._client.job(job).record["params"]
+
+    def _load_pack(self, job: str) -> tuple[dict[str, Any], dict[int, tuple[Packed, Table]]]:
+        name, own = find_pack(self._parameters(job)["blob"])
         file = io.BytesIO(self._blob(name.partition("/")[0]))
-        pickle.load(file)  # the head
-        return {number: (call[2][0], table) for number, _, call, table in pickle.load(file)[own]}
+        head = pickle.load(file)
+        return head, {number: (call[2][0], table) for number, _, call, table in pickle.load(file)[own]}
 
     def _load_arguments(self, packed: Packed, table: Table) -> tuple[Any, ...]:
         parts: Sequence[Any] = packed[0]

@@ -13,7 +13,7 @@ import re
 import reprlib
 import uuid
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -22,10 +22,11 @@ from .body import Body
 from .client import Client
 from .delivery import Delivery, Options
 from .durations import Duration
+from .environment import Environment
 from .errors import GatewayAway, MillraceError, Refused
 from .futures import Future
 from .group import Group
-from .packing import FILES_MAX, Call, Limits, Pickled, Piece, Report, Series, Snapshot, Span, input_head
+from .packing import FILES_MAX, Call, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, Span, input_head
 from .portable import Copies, Found, Table
 from .raised import one_line
 from .sources import Version
@@ -102,6 +103,7 @@ class Sender:
         self._definitions: dict[str, Sequence[Any]] = {}  # the lists that were sent, by key
         self._functions: dict[tuple[int, ...], Function] = {}  # of the last submit, by the id() of those definitions
         self._version: Version | None = None  # of the last submit
+        self._environment = delivery.environment  # of the last submit
 
     def send_map(self, function: Callable[..., Any], arguments: Iterable[Sequence[Any]], series: Series, name: str,
                  chunksize: int | None, retain: Duration | None) -> Group:
@@ -115,7 +117,7 @@ class Sender:
         try:
             if not group.record.get("description"):
                 raise MillraceError("named maps need gateways of version 0.3.0 or later; upgrade the fleet")
-            self.submit(group, jobs)
+            self._submit(group, jobs, self._delivery.environment)
         except BaseException as error:
             if not isinstance(error, GatewayAway):
                 with suppress(MillraceError):
@@ -148,14 +150,23 @@ class Sender:
         self._definitions |= {key: snapshot.definitions.objects, key_of_roots: roots}
         return Function(snapshot, key, copies.table(key_of_roots, roots, range(len(roots))))
 
-    def submit(self, group: Group, jobs: Sequence[PlannedJob]) -> None:
+    def send_rerun(self, group: Group, jobs: Mapping[Setup, Sequence[PlannedJob]]) -> None:
+        """jobs: by the setup of those that they replace. Submits none if one of the setups cannot be repeated."""
+        environments = [self._delivery.environment.for_rerun(earlier) for earlier in jobs]
+        for environment in environments:
+            environment.send_packages()
+        for environment, own in zip(environments, jobs.values()):
+            self._submit(group, own, environment)
+
+    def _submit(self, group: Group, jobs: Sequence[PlannedJob], environment: Environment) -> None:
         """Submits jobs with calls of the last pickle_calls()."""
         if not jobs or not self._version:
             return
-        self._delivery.environment.forget()  # the fleet deletes a program that was not used for a day
-        parameters = self._delivery.environment.parameters(self._version) | self._options.parameters
+        self._environment = environment
+        environment.forget()  # the fleet deletes a program that was not used for a day
+        parameters = environment.parameters(self._version) | self._options.parameters
         parameters["process"] = None if self._options.is_fresh else uuid.uuid4().hex
-        packs = Packs(self.client, jobs, self._options.calls_per_process)
+        packs = Packs(self.client, jobs, self._options.calls_per_process, environment.setup())
         lines: list[dict[str, Any]] = []
         for count, (job, files) in enumerate(packs.upload(), 1):
             label = job.calls[0].label if len(job.calls) == 1 else f"{len(job.calls)} calls: {job.calls[0].label}, ..."
@@ -173,15 +184,15 @@ class Sender:
     def explain(self, report: Report, table: Table) -> None:
         """Warns of differences between this process and a job that it has sent. table: of one of the job's calls."""
         if self._version and table[0] in self._definitions:
-            self._delivery.environment.explain(report, self._version)
+            self._environment.explain(report, self._version)
             hazards.check_state(report, [one.snapshot for one in self._functions.values() if one.key == table[0]])
 
 
 class Packs:
     """Uploads the inputs of jobs. A large array that several calls use is a blob of its own."""
 
-    def __init__(self, client: Client, jobs: Sequence[PlannedJob], calls_per_process: int | None) -> None:
-        self._client, self._jobs = client, jobs
+    def __init__(self, client: Client, jobs: Sequence[PlannedJob], calls_per_process: int | None, setup: Setup) -> None:
+        self._client, self._jobs, self._setup = client, jobs, setup
         self._limits = Limits(math.inf, 0, calls_per_process)
         functions = {id(call.function): call.function.snapshot for job in jobs for call in job.calls}.values()
         uses = Counter(array for job in jobs for call in job.calls for array in call.arguments.buffers)
@@ -221,8 +232,8 @@ class Packs:
         entries = [(number, function.key, (*packed[id(function)], [self._plain(arguments, arrays)],
                                            function.snapshot.state.argv), function.table)
                    for number, _, function, arguments in calls]
-        return Body("application/octet-stream", input_head(list(functions.values()), self._limits),
-                    pickle.dumps(entries, protocol=5))
+        head = input_head(list(functions.values()), self._limits, setup=tuple(self._setup))
+        return Body("application/octet-stream", head, pickle.dumps(entries, protocol=5))
 
     def _plain(self, pickled: Pickled, arrays: set[Piece]) -> tuple[list[bytes], list[Span | bytes]]:
         return [part.data for part in pickled.parts], [self._span_or_bytes(one, arrays) for one in pickled.buffers]

@@ -13,6 +13,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from contextlib import closing
+from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import Any
 
@@ -80,7 +81,8 @@ class Packed(Packages):
         found = self._inspect(env)
         super().__init__(client, found["env"], str(prefix), f"Install its package in {prefix}")
         self._id = found["id"]
-        self.editable = {path for path in map(Path, found["editable"]) if path.name != __package__}  # is sent anyway
+        self.editable = {path for path in map(Path, found["editable"])
+                         if path.name != __package__ and not _is_hidden(path, prefix)}  # millrace is sent anyway
 
     def _send(self) -> str:
         with tempfile.TemporaryDirectory(prefix="millrace-") as folder:
@@ -148,6 +150,18 @@ class Built(Packages):
         return built
 
 
+class Inherited(Packages):
+    """Those of a job that a rerun replaces. This process knows only their id, so it cannot send them again."""
+
+    def __init__(self, client: Client, packages: str, env: str) -> None:
+        super().__init__(client, env, "the map's earlier run", "Rerun from an Executor(packages=) that has its package")
+        self._id = packages
+
+    def _send(self) -> str:
+        raise MillraceError("the fleet no longer has the packages that these calls ran with, so nothing was run again. "
+                            "Attach the map with Executor(packages=), as the program that sent it had")
+
+
 class ShownBody(Body):
     """A file whose upload moves a progress bar."""
 
@@ -161,6 +175,13 @@ class ShownBody(Body):
             yield block
             sent += len(block)
             self._progress.move_to(sent, self.length)
+
+
+def _is_hidden(editable: Path, prefix: Path) -> bool:
+    """Whether the virtual environment imports a standard or installed module of that name instead."""
+    name = editable.name.partition(".")[0]
+    installed = PathFinder.find_spec(name, [str(site) for site in prefix.glob("lib/python3*/site-packages")])
+    return name in sys.stdlib_module_names or bool(installed and installed.origin)
 
 
 def _python_of(prefix: Path) -> Path:

@@ -121,14 +121,22 @@ class Limits(NamedTuple):
     calls_per_process: int | None
 
 
-def input_head(calls: Sequence[Snapshot], limits: Limits) -> bytes:
-    """Returns the first pickle of a job's input."""
+class Setup(NamedTuple):
+    """What a job of a named map runs with, and its rerun needs again."""
+
+    env: str
+    packages: str | None  # their id
+    variables: tuple[str, ...]  # only the names: the values may be secrets
+
+
+def input_head(calls: Sequence[Snapshot], limits: Limits, **fields: Any) -> bytes:
+    """Returns the first pickle of a job's input. fields: more members of it."""
     import cloudpickle
     states = {id(one.state): one.state for one in calls}.values()
     return pickle.dumps({
         "python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "limits": tuple(limits),
         "modules": sorted({name for state in states for name in state.modules}),
-        "variables": sorted({place for state in states for place in state.variables})})
+        "variables": sorted({place for state in states for place in state.variables}), **fields})
 
 
 class Packer:

@@ -46,7 +46,18 @@ def _read_list(wanted: object) -> Requirements:
     lines = list(wanted) if isinstance(wanted, Iterable) and not isinstance(wanted, dict) else None
     if lines is None or not all(isinstance(line, str) for line in lines):
         raise TypeError('packages must be "local", a path, or a list of requirements such as ["pandas==2.2.3"]')
+    if file := next(filter(_is_no_requirement, lines), None):
+        several = f", or list it as {'-r ' + file!r}" if file.endswith((".txt", ".in")) else ""
+        raise ValueError(f"a list in packages= names packages, and {file!r} is not one: drop the brackets, as in "
+                         f"packages={file!r}{several}")
     return Requirements("the list in packages=", "requirements", "".join(_expand("\n".join(lines), Path(), ())))
+
+
+def _is_no_requirement(item: str) -> bool:
+    """Whether it is a value for packages= itself. A package's name may look like a file's: discord.py, ruamel.yaml."""
+    if item == "local" or re.fullmatch(r"[^-#@\s][^#@\s]*\.txt", item):
+        return True
+    return item.endswith((".txt", ".in", ".lock", ".py", ".toml")) and os.path.isfile(item)
 
 
 def _read_file(path: Path) -> Requirements:
@@ -57,12 +68,12 @@ def _read_file(path: Path) -> Requirements:
         return Requirements(str(path), "lock", _text_of(path))
     if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(path.suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
-    if path.suffix != ".py":
-        return Requirements(str(path), "requirements", "".join(_expand(_text_of(path), path.parent, (path.resolve(),))))
-    if not (header := SCRIPT_HEADER.search(_text_of(path))):
+    if header := SCRIPT_HEADER.search(text := _text_of(path)):
+        return Requirements(str(path), "script", header[0] + "\n")
+    if path.suffix == ".py":
         raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "
                          f"`uv add --script {path} NAME`, or name a requirements.txt")
-    return Requirements(str(path), "script", header[0] + "\n")
+    return Requirements(str(path), "requirements", "".join(_expand(text, path.parent, (path.resolve(),))))
 
 
 def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint: bool = False) -> Iterator[str]:

@@ -24,6 +24,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from . import hazards, program
+from .files import is_ignored_by_git
 
 PACKAGE = Path(__file__).parent  # it counts as an own module if it is on PYTHONPATH
 
@@ -112,11 +113,12 @@ class Sources:
     """Tracks the files of one executor. Thread-safe.
 
     files      the paths that the user named
-    editable   modules that are sent even if nothing seems to import them
+    editable   modules that are sent even if nothing seems to import them, unless .gitignore lists them
     """
 
     def __init__(self, files: Iterable[str | os.PathLike[str]], editable: Iterable[Path] = ()) -> None:
         self._files, self._editable = {Path(file) for file in files}, set(editable)
+        self._ignored = set(filter(is_ignored_by_git, self._editable))
         program.check(self._files)
         self._imports: frozenset[str] = frozenset()
         self._module_count = 0  # len(sys.modules) at the last check
@@ -133,7 +135,8 @@ class Sources:
                 loaded = program.own_modules()
                 modules = _modules_in(loaded)
                 if not version or is_reloaded or modules != version.modules or imports != self._imports:
-                    paths = loaded | self._editable | _imported_later(imports, modules)
+                    editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
+                    paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
                         version = self._version = Version(self._files, paths, modules)
                 self._module_count, self._imports = count, imports
@@ -159,19 +162,36 @@ def all_code(code: types.CodeType) -> Iterator[types.CodeType]:
 
 def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
     """Returns the loaded modules in these paths, except this package, which looks like an own module in a checkout."""
-    names = {path.name.partition(".")[0] for path in paths} - {__package__}
+    names = set(map(_name_of, paths)) - {__package__}
     return {name: module for name, module in list(sys.modules.items())
             if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
 
 
-def _imported_later(imports: Iterable[str], modules: dict[str, types.ModuleType]) -> set[Path]:
-    """Own modules that are not loaded yet, but named in imports or by an import statement of another own module."""
+def _preferred(editable: Path) -> list[Path]:
+    """Returns the own module of the same name that this process has imported or would import, else the editable one.
+    The parts of a namespace package hide nothing."""
+    places = _own_places(_name_of(editable))
+    return places if any(place.is_file() or (place / "__init__.py").exists() for place in places) else [editable]
+
+
+def _name_of(module: Path) -> str:
+    return module.name.partition(".")[0]
+
+
+def _imported_later(imports: Iterable[str], modules: dict[str, types.ModuleType], sent: set[Path],
+                    editable: set[Path]) -> set[Path]:
+    """Own modules that are not loaded yet, but named in imports or by an import statement of another own module.
+
+    sent: more modules to search for import statements. editable: more modules that those may name.
+    """
     found: set[Path] = set()
     names, seen = set(imports), set(sys.modules) | set(sys.stdlib_module_names)
     files = [file for module in modules.values() if (file := getattr(module, "__file__", None))]
+    files += [file for path in sent for file in _files_below(path)]
     while True:
         names.update(name for file in files if (code := _compiled(file)) for name in imports_of(code))
         paths = {path for name in names - seen for path in _own_places(name)}
+        paths.update(place for path in editable if _name_of(path) in names - seen for place in _preferred(path))
         if not paths:
             return found
         found, seen = found | paths, seen | names

@@ -22,6 +22,13 @@ class Variables:
     def __repr__(self) -> str:
         return f"<Variables {', '.join(self._given)}>"
 
+    def names(self) -> tuple[str, ...]:
+        return tuple(self._given)
+
+    def longest(self) -> str:
+        """Returns the name of the variable that takes the most bytes."""
+        return max(self._given, key=lambda name: len((name + self._given[name]).encode()))
+
     def parameter(self) -> list[str] | None:
         """Returns the value of `set` in a batch line."""
         return [f"{name}={value}" for name, value in self._given.items()] or None
