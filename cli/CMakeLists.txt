@@ -8,7 +8,7 @@ add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c pla
     place/explain.c table.c)
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 # Likewise the packer behind --with.
-add_library(pack_core STATIC program/pack.c program/ignore.c program/omitted.c)
+add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
 add_library(sweep_core STATIC scratch.c sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)

@@ -11,14 +11,15 @@ static const struct {
     const char *one, *many;
 } labels[OMITTED_REASONS] = {
     [OMITTED_IGNORED] = {"by .gitignore", "by .gitignore"},
+    [OMITTED_HIDDEN] = {"hidden in an editable install", "hidden in editable installs"},
     [OMITTED_FOLDER_LINK] = {"link to a folder", "links to folders"},
     [OMITTED_SPECIAL] = {"broken link or special file", "broken links or special files"},
 };
 
-void omitted_add(struct omitted *o, const char *name, enum omission_reason reason)
+void omitted_add(struct omitted *o, const char *name, const char *shown, enum omission_reason reason)
 {
     o->list = xrealloc(o->list, (o->count + 1) * sizeof *o->list);
-    o->list[o->count++] = (struct omission){xstrdup(name), reason};
+    o->list[o->count++] = (struct omission){xstrdup(name), xstrdup(shown), reason};
 }
 
 static int by_name_and_reason(const void *a, const void *b)
@@ -26,7 +27,8 @@ static int by_name_and_reason(const void *a, const void *b)
     const struct omission *one = a, *other = b;
     int                    order = strcmp(one->name, other->name);
 
-    return order ? order : (int)one->reason - (int)other->reason;
+    order = order ? order : (int)one->reason - (int)other->reason;
+    return order ? order : strcmp(one->shown, other->shown);
 }
 
 void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const char *name), const void *ctx,
@@ -44,7 +46,7 @@ void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const cha
         if ((i && strcmp(one->name, o->list[i - 1].name) == 0) || is_sent(ctx, one->name))
             continue;
         if (++counts[one->reason] <= EXAMPLES_MAX)
-            buf_printf(&examples[one->reason], "%s%s", counts[one->reason] > 1 ? ", " : "", one->name);
+            buf_printf(&examples[one->reason], "%s%s", counts[one->reason] > 1 ? ", " : "", one->shown);
     }
     for (size_t r = 0; r < OMITTED_REASONS; r++) {
         if (counts[r])
@@ -54,14 +56,16 @@ void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const cha
         has_begun |= counts[r] > 0;
         buf_free(&examples[r]);
     }
-    if (counts[OMITTED_IGNORED] || counts[OMITTED_FOLDER_LINK])
+    if (counts[OMITTED_IGNORED] || counts[OMITTED_HIDDEN] || counts[OMITTED_FOLDER_LINK])
         buf_printf(line, "; to send one, name it with --with");
 }
 
 void omitted_free(struct omitted *o)
 {
-    for (size_t i = 0; i < o->count; i++)
+    for (size_t i = 0; i < o->count; i++) {
         free(o->list[i].name);
+        free(o->list[i].shown);
+    }
     free(o->list);
     *o = (struct omitted){0};
 }

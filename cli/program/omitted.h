@@ -8,10 +8,11 @@
 
 #include "common/buf.h"
 
-enum omission_reason { OMITTED_IGNORED, OMITTED_FOLDER_LINK, OMITTED_SPECIAL, OMITTED_REASONS };
+enum omission_reason { OMITTED_IGNORED, OMITTED_HIDDEN, OMITTED_FOLDER_LINK, OMITTED_SPECIAL, OMITTED_REASONS };
 
 struct omission {
-    char                *name; /* owned: the path in the archive; a folder ends with a slash */
+    char                *name;  /* owned: the path in the archive; a folder ends with a slash */
+    char                *shown; /* owned: what the notice calls it */
     enum omission_reason reason;
 };
 
@@ -20,7 +21,7 @@ struct omitted {
     size_t           count;
 };
 
-void omitted_add(struct omitted *o, const char *name, enum omission_reason reason);
+void omitted_add(struct omitted *o, const char *name, const char *shown, enum omission_reason reason);
 
 /* Appends the report without a newline, or nothing if no file was omitted. Skips names for which is_sent is true:
  * another --with path included them. */

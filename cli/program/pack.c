@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/program/editable.h"
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
 #include "common/sys/tar.h"
@@ -23,12 +24,13 @@
 static const char *const build_files[] = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"};
 
 struct entry {
-    char           *name; /* owned: in the archive; an empty folder ends with a slash */
-    char           *path; /* owned: on disk */
-    uint64_t        size;
-    bool            is_executable;
-    struct timespec modified; /* on disk */
-    uint32_t        mtime;    /* in the archive */
+    char             *name; /* owned: in the archive; an empty folder ends with a slash */
+    char             *path; /* owned: on disk */
+    uint64_t          size;
+    bool              is_executable;
+    struct timespec   modified; /* on disk */
+    uint32_t          mtime;    /* in the archive */
+    const struct buf *contents; /* borrowed: of a file that is not on disk; else NULL */
 };
 
 struct packing {
@@ -40,6 +42,9 @@ struct packing {
     struct omitted     omitted;
     const char *const *paths, *const *skipped;
     size_t        skipped_count; /* times that a skipped folder was found */
+    struct buf    walked;        /* the names of the folders that were read, each with a slash and a NUL */
+    struct buf    import_list;   /* the contents of EDITABLE_LIST */
+    bool          is_in_module;  /* the rules for editable installs apply */
     struct fault *why;
 };
 
@@ -71,7 +76,7 @@ static enum err add_file(struct packing *p, const char *path, const char *name, 
                          "the program has more than %d MiB with %.200s; what .gitignore leaves out is not sent",
                          (int)(PACK_MAX >> 20), path);
     append(p, (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0,
-                             s->st_mtim, 0});
+                             s->st_mtim, 0, NULL});
     p->file_count++;
     return ERR_OK;
 }
@@ -91,12 +96,22 @@ static bool is_skipped(const struct packing *p, const struct stat *s)
     return false;
 }
 
-static void omit(struct packing *p, const char *name, bool is_folder, enum omission_reason reason)
+/* The name of a module's file may be one that --with does not take, so the notice has its path. */
+static void omit(struct packing *p, const char *path, const char *name, bool is_folder, enum omission_reason reason)
 {
-    char *shown = is_folder ? join(name, "") : xstrdup(name);
+    const char *known = p->is_in_module ? path : name;
+    char *full = is_folder ? join(name, "") : xstrdup(name), *shown = is_folder ? join(known, "") : xstrdup(known);
 
-    omitted_add(&p->omitted, shown, reason);
+    omitted_add(&p->omitted, full, shown, reason);
+    free(full);
     free(shown);
+}
+
+static bool is_ignored(const struct packing *p, const char *from_top, bool is_folder)
+{
+    if (p->is_in_module && !is_folder && editable_is_built(basename(from_top)))
+        return false;
+    return ignore_has(&p->ignore, from_top, is_folder);
 }
 
 static enum err add_folder(struct packing *p, const char *path, const char *name, const char *from_top, int depth);
@@ -113,18 +128,21 @@ static enum err add_entry(struct packing *p, const char *folder, const char *fil
 
     if (!exists)
         e = io_error(p, path);
-    else if (strcmp(file, ".git") == 0 || (S_ISDIR(s.st_mode) && strcmp(file, "__pycache__") == 0))
+    else if (strcmp(file, ".git") == 0 || (S_ISDIR(s.st_mode) && strcmp(file, "__pycache__") == 0) ||
+             (p->is_in_module && editable_is_litter(file)))
         e = ERR_OK;
     else if (leads_to_folder && is_skipped(p, &target))
         p->skipped_count++;
-    else if (ignore_has(&p->ignore, seen, S_ISDIR(s.st_mode)))
-        omit(p, inner, leads_to_folder, OMITTED_IGNORED);
+    else if (is_ignored(p, seen, S_ISDIR(s.st_mode)))
+        omit(p, path, inner, leads_to_folder, OMITTED_IGNORED);
+    else if (p->is_in_module && *file == '.')
+        omit(p, path, inner, leads_to_folder, OMITTED_HIDDEN);
     else if (S_ISDIR(s.st_mode))
         e = add_folder(p, path, inner, seen, depth + 1);
     else if (has_target && S_ISREG(target.st_mode))
         e = add_file(p, path, inner, &target);
     else
-        omit(p, inner, leads_to_folder, leads_to_folder ? OMITTED_FOLDER_LINK : OMITTED_SPECIAL);
+        omit(p, path, inner, leads_to_folder, leads_to_folder ? OMITTED_FOLDER_LINK : OMITTED_SPECIAL);
     free(path);
     free(inner);
     free(seen);
@@ -139,6 +157,7 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     struct dirent *entry;
     enum err       e = ERR_OK;
 
+    buf_printf(&p->walked, "%s/%c", name, '\0');
     if (!stream)
         e = depth > DEPTH_MAX ? fault_set(p->why, ERR_PARAM, "%.300s is nested too deeply", path) : io_error(p, path);
     if (stream)
@@ -157,8 +176,8 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     return e;
 }
 
-/* Length of the prefix of the absolute path that is the repository's root; the full length outside a repository. */
-static size_t root_length(const char *path)
+/* Length of the prefix of the absolute path that is the repository's root; `otherwise` outside a repository. */
+static size_t root_length(const char *path, size_t otherwise)
 {
     for (size_t len = strlen(path); len; len = (size_t)((const char *)memrchr(path, '/', len) - path)) {
         char       *git;
@@ -172,19 +191,15 @@ static size_t root_length(const char *path)
         if (exists)
             return len;
     }
-    return strlen(path);
+    return otherwise;
 }
 
-/* Reads the .gitignore files above the working directory. *seen: its path relative to the root; owned. */
-static enum err read_above(struct packing *p, char **seen)
+/* Reads the .gitignore files above an absolute path, from the folder that its first `top` bytes name. *seen: the path
+ * relative to that folder; owned. */
+static enum err read_above(struct packing *p, const char *real, size_t top, char **seen)
 {
-    char    *real = realpath(".", NULL);
-    size_t   top;
     enum err e = ERR_OK;
 
-    if (!real)
-        return io_error(p, ".");
-    top = root_length(real);
     for (size_t at = top; !e && real[at]; at += 1 + strcspn(real + at + 1, "/")) {
         char *file, *base;
 
@@ -197,7 +212,6 @@ static enum err read_above(struct packing *p, char **seen)
         free(base);
     }
     *seen = xstrdup(real[top] ? real + top + 1 : "");
-    free(real);
     return e;
 }
 
@@ -227,28 +241,191 @@ static char *name_of(const char *path)
 /* ".", "./" and the like. */
 static bool is_dot(const char *path) { return *path == '.' && !path[strspn(path, "./")] && !strstr(path, ".."); }
 
-static enum err add_path(struct packing *p, const char *path)
+static enum err add_named_folder(struct packing *p, const char *path, const char *name)
 {
-    char       *name = name_of(path), *from_top = NULL;
+    char    *real = is_dot(path) ? realpath(".", NULL) : NULL, *from_top = NULL;
+    enum err e = ERR_OK;
+
+    if (is_dot(path))
+        e = real ? read_above(p, real, root_length(real, strlen(real)), &from_top) : io_error(p, ".");
+    if (!e)
+        e = add_folder(p, path, name, from_top ? from_top : "", 0);
+    ignore_free(&p->ignore);
+    free(from_top);
+    free(real);
+    return e;
+}
+
+/* Adds a path of --with. name is taken. */
+static enum err add_path(struct packing *p, const char *path, char *name)
+{
     struct stat s;
     enum err    e;
 
-    if (stat(path, &s)) {
+    if (stat(path, &s))
         e = io_error(p, path);
-    } else if (S_ISREG(s.st_mode)) { /* a file named explicitly overrides .gitignore */
+    else if (S_ISREG(s.st_mode)) /* a file named explicitly overrides .gitignore */
         e = add_file(p, path, name, &s);
-    } else if (!S_ISDIR(s.st_mode)) {
+    else if (S_ISDIR(s.st_mode))
+        e = add_named_folder(p, path, name);
+    else
         e = fault_set(p->why, ERR_PARAM, "%.300s is neither a file nor a folder", path);
-    } else {
-        e = is_dot(path) ? read_above(p, &from_top) : ERR_OK;
-        if (!e)
-            e = add_folder(p, path, name, from_top ? from_top : "", 0);
-        free(from_top);
-        ignore_free(&p->ignore);
-    }
     free(name);
     return e;
 }
+
+/* ---- editable installs ---- */
+
+struct module {
+    char       *real; /* owned: from editable_locate */
+    const char *path; /* the end of `real` if it is below the working directory, else all of it */
+    char       *name; /* owned: in the archive */
+};
+
+static char *join_below(const char *name, const char *below) { return *below ? join(name, below) : xstrdup(name); }
+
+/* Returns (owned) the name that the outermost path of --with around the module gives it, or NULL. */
+static char *name_within_paths(const struct packing *p, const char *module)
+{
+    const char *longest = NULL;
+    char       *found = NULL;
+
+    for (const char *const *path = p->paths; *path; path++) {
+        char       *real = realpath(*path, NULL), *name = name_of(*path);
+        const char *below = editable_below(real, module);
+
+        if (below && (*below || !strcmp(basename(name), basename(module))) && (!longest || below < longest)) {
+            free(found);
+            found = join_below(name, below);
+            longest = below;
+        }
+        free(real);
+        free(name);
+    }
+    return found;
+}
+
+/* True if a file from elsewhere would be imported by the same name as the module at this relative path. */
+static bool has_namesake(const struct packing *p, const char *path)
+{
+    size_t      len = (size_t)(basename(path) - path) + strcspn(basename(path), ".");
+    struct stat s;
+
+    for (const struct entry *entry = p->entries; entry < p->entries + p->count; entry++)
+        if (!strncmp(entry->name, path, len) && strchr("./", entry->name[len]) &&
+            (stat(entry->path, &s) || !is_same_file(&s, entry->name)))
+            return true;
+    return false;
+}
+
+/* Modules from one folder get the same number, and so stay beside each other. */
+static char *name_apart(const char *const *modules, size_t index)
+{
+    const char *file = basename(modules[index]);
+    size_t      len = (size_t)(file - modules[index]), first = 0;
+    struct buf  name = {0};
+
+    while (strncmp(modules[first], modules[index], len) != 0 || strchr(modules[first] + len, '/'))
+        first++;
+    buf_printf(&name, EDITABLE_FOLDER "/%zu/%s", first + 1, file);
+    return buf_detach(&name);
+}
+
+/* Sets path and name. A module keeps its place among the user's files if it has one, so paths from __file__ work. */
+static void place_module(const struct packing *p, const char *const *modules, size_t index, struct module *m)
+{
+    char       *here = realpath(".", NULL);
+    const char *below = editable_below(here, m->real);
+
+    m->path = below && *below ? below : m->real;
+    m->name = name_within_paths(p, m->real);
+    if (!m->name)
+        m->name = *m->path != '/' && !has_namesake(p, m->path) ? xstrdup(m->path) : name_apart(modules, index);
+    free(here);
+}
+
+static bool is_in_ignored_folder(const struct packing *p, const char *from_top)
+{
+    char *folder = xstrdup(from_top), *slash;
+    bool  is_found = false;
+
+    while (!is_found && (slash = strrchr(folder, '/'))) {
+        *slash = '\0';
+        is_found = ignore_has(&p->ignore, folder, true);
+    }
+    free(folder);
+    return is_found;
+}
+
+static enum err add_module_files(struct packing *p, const struct module *m, const struct stat *s)
+{
+    char    *seen;
+    bool     is_folder = S_ISDIR(s->st_mode);
+    enum err e = read_above(p, m->real, root_length(m->real, 0), &seen);
+
+    p->is_in_module = true;
+    if (is_ignored(p, seen, is_folder) || (!editable_is_in_link_tree(m->real) && is_in_ignored_folder(p, seen)))
+        omit(p, m->path, m->name, is_folder, OMITTED_IGNORED);
+    else if (!e)
+        e = is_folder ? add_folder(p, m->path, m->name, seen, 0) : add_file(p, m->path, m->name, s);
+    p->is_in_module = false;
+    ignore_free(&p->ignore);
+    free(seen);
+    return e;
+}
+
+/* A path of --with inside the module also goes to its place there, however it is spelled. */
+static enum err add_paths_inside(struct packing *p, const struct module *m)
+{
+    char    *target = realpath(m->real, NULL);
+    enum err e = ERR_OK;
+
+    for (const char *const *path = p->paths; *path && !e; path++) {
+        char       *real = editable_locate(*path);
+        const char *below = real ? editable_below(m->real, real) : NULL;
+
+        if (real && !below)
+            below = editable_below(target, real);
+        if (below)
+            e = add_path(p, *path, join_below(m->name, below));
+        free(real);
+    }
+    free(target);
+    return e;
+}
+
+static enum err add_module(struct packing *p, const char *const *modules, size_t index)
+{
+    struct module m = {.real = editable_locate(modules[index])};
+    struct stat   s;
+    enum err      e;
+
+    if (!m.real || stat(m.real, &s)) {
+        e = io_error(p, modules[index]);
+    } else {
+        place_module(p, modules, index, &m);
+        buf_printf(&p->import_list, "%.*s%c", (int)(basename(m.name) - m.name), m.name, '\0');
+        e = add_module_files(p, &m, &s);
+        if (!e)
+            e = add_paths_inside(p, &m);
+    }
+    free(m.real);
+    free(m.name);
+    return e;
+}
+
+static enum err add_modules(struct packing *p, const char *const *modules)
+{
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; modules[i] && !e; i++)
+        e = add_module(p, modules, i);
+    append(p, (struct entry){.name = xstrdup(EDITABLE_LIST), .path = xstrdup(""), .contents = &p->import_list});
+    p->file_count++;
+    return e;
+}
+
+/* ---- writing the tar ---- */
 
 static bool has_build_file(const struct packing *p)
 {
@@ -311,6 +488,14 @@ static enum err put_file(struct packing *p, const struct entry *entry, struct bu
     return e ? e : tar_end_file(entry->size, put, out);
 }
 
+static enum err put_contents(const struct entry *entry, struct buf *out)
+{
+    enum err e = tar_begin_file(entry->name, entry->contents->len, false, entry->mtime, put, out);
+
+    buf_append(out, entry->contents->data, entry->contents->len);
+    return e ? e : tar_end_file(entry->contents->len, put, out);
+}
+
 static int by_name(const void *a, const void *b)
 {
     return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
@@ -354,6 +539,8 @@ static enum err put_entry(struct packing *p, size_t index, struct buf *out)
 
     if (other)
         return refuse_conflict(p, other, entry);
+    if (entry->contents)
+        return put_contents(entry, out);
     if (!index || strcmp(entry->name, entry[-1].name) != 0)
         return is_folder(entry->name) ? tar_put_folder(entry->name, put, out) : put_file(p, entry, out);
     if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_same_file(&s, entry[-1].path)))
@@ -367,24 +554,21 @@ static bool is_sent(const void *ctx, const char *name)
     const struct packing *p = ctx;
     bool                  is_found = find(p, name) != NULL;
 
-    for (const char *const *path = p->paths; !is_found && is_folder(name) && *path; path++) {
-        char *named = name_of(*path), *folder = join(named, "");
-
-        is_found = strcmp(folder, name) == 0;
-        free(named);
-        free(folder);
-    }
+    for (size_t at = 0; !is_found && is_folder(name) && at < p->walked.len; at += strlen(p->walked.data + at) + 1)
+        is_found = strcmp(p->walked.data + at, name) == 0;
     return is_found;
 }
 
-enum err pack(const char *const *paths, const char *const *skipped, struct buf *out, struct buf *notice,
-              struct fault *why)
+enum err pack(const char *const *paths, const char *const *modules, const char *const *skipped, struct buf *out,
+              struct buf *notice, struct fault *why)
 {
     struct packing p = {.paths = paths, .skipped = skipped, .why = why};
     enum err       e = ERR_OK;
 
     for (; *paths && !e; paths++)
-        e = add_path(&p, *paths);
+        e = add_path(&p, *paths, name_of(*paths));
+    if (!e && modules && *modules)
+        e = add_modules(&p, modules);
     if (p.count && has_build_file(&p))
         order_times(&p);
     if (p.count)
@@ -402,6 +586,8 @@ enum err pack(const char *const *paths, const char *const *skipped, struct buf *
         free(p.entries[i].path);
     }
     free(p.entries);
+    buf_free(&p.walked);
+    buf_free(&p.import_list);
     omitted_free(&p.omitted);
     return e;
 }

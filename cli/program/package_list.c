@@ -2,6 +2,7 @@
 /* package_list.c - turns a file into the body of a build request. The builder checks the requirements themselves. */
 #include "cli/program/package_list.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -99,23 +100,20 @@ static char *resolve(const char *from, const char *file)
     return buf_detach(&path);
 }
 
-/* prefix: what each line of the file starts with in the request. */
+/* prefix: what each line of the file starts with in the request. text, the file's, is changed. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
-static enum outcome put_requirements(const char *path, const char *prefix, int depth, struct buf *out)
+static enum outcome put_requirements(const char *path, char *text, const char *prefix, int depth, struct buf *out)
 {
-    struct buf   text = {0};
-    enum outcome o = read_text(path, &text);
-    char        *rest = text.data;
     const char  *line;
+    enum outcome o;
 
-    if (!o) {
-        simplify(text.data);
-        o = check_no_password(path, text.data);
-    }
-    for (int number = 0; !o && (line = text_next_line(&rest, &number));) {
+    simplify(text);
+    o = check_no_password(path, text);
+    for (int number = 0; !o && (line = text_next_line(&text, &number));) {
         const char *constraints = value_of(line, "-c", "--constraint");
         const char *file = constraints ? constraints : value_of(line, "-r", "--requirement");
         char       *included = file ? resolve(path, file) : NULL;
+        struct buf  inner = {0};
 
         if (!file)
             buf_printf(out, "%s%s\n", prefix, line);
@@ -123,17 +121,17 @@ static enum outcome put_requirements(const char *path, const char *prefix, int d
             o = give_up(EXIT_LOCAL, "%s: -r and -c need the name of a local file; download the list first", path);
         else if (depth == DEPTH_MAX)
             o = give_up(EXIT_LOCAL, "%s includes itself by -r or -c, or is nested more than %d deep", path, DEPTH_MAX);
-        else
-            o = put_requirements(included, constraints ? "--constraint " : prefix, depth + 1, out);
+        else if (!(o = read_text(included, &inner)))
+            o = put_requirements(included, inner.data, constraints ? "--constraint " : prefix, depth + 1, out);
+        buf_free(&inner);
         free(included);
     }
-    buf_free(&text);
     return o;
 }
 
-static enum outcome read_requirements(const char *path, struct buf *out)
+static enum outcome read_requirements(const char *path, char *text, struct buf *out)
 {
-    enum outcome o = put_requirements(path, "", 0, out);
+    enum outcome o = put_requirements(path, text, "", 0, out);
 
     if (!o && !out->len)
         return give_up(EXIT_LOCAL, "%s lists no packages; add some, or leave out --packages",
@@ -143,9 +141,10 @@ static enum outcome read_requirements(const char *path, struct buf *out)
 
 /* ---- other formats ---- */
 
-/* The block ends at the last HEADER_END in its run of comment lines (PEP 723). text is split in place. */
-static void put_header(char *text, struct buf *out)
+/* The block ends at the last HEADER_END in its run of comment lines (PEP 723). */
+static void put_header(const char *script, struct buf *out)
 {
+    char       *copy = xstrdup(script), *text = copy;
     const char *line = strsep(&text, "\n");
     size_t      complete = 0;
 
@@ -158,22 +157,29 @@ static void put_header(char *text, struct buf *out)
     }
     out->len = complete;
     *buf_reserve(out, 1) = '\0';
+    free(copy);
 }
 
-static enum outcome read_script(const char *path, struct buf *out)
+/* A script need not end in .py, so the header decides. */
+static enum outcome read_script_or_requirements(const char *path, struct package_list *list)
 {
     struct buf   text = {0};
     enum outcome o = read_text(path, &text);
 
-    if (!o)
-        put_header(text.data, out);
+    if (!o && !file_is_called(path, ".txt"))
+        put_header(text.data, &list->text);
+    list->format = list->text.len ? "script" : "requirements";
+    if (list->text.len)
+        o = check_no_password(path, list->text.data);
+    else if (!o && file_is_called(path, ".py"))
+        o = give_up(EXIT_LOCAL,
+                    "%s has no block from \"" HEADER_START "\" to \"" HEADER_END
+                    "\" (PEP 723); add one with `uv add --script`, or give --packages a requirements.txt",
+                    path);
+    else if (!o)
+        o = read_requirements(path, text.data, &list->text);
     buf_free(&text);
-    if (!o && !out->len)
-        return give_up(EXIT_LOCAL,
-                       "%s has no block from \"" HEADER_START "\" to \"" HEADER_END
-                       "\" (PEP 723); add one with `uv add --script`, or give --packages a requirements.txt",
-                       path);
-    return o ? o : check_no_password(path, out->data);
+    return o;
 }
 
 static enum outcome read_lock(const char *path, struct buf *out)
@@ -197,13 +203,17 @@ static const char *remedy_for(const char *path)
 
 enum outcome package_list_read(const char *path, struct package_list *list)
 {
-    bool is_script = file_is_called(path, ".py"), is_lock = !strcmp(basename(path), "uv.lock");
-
-    *list = (struct package_list){.format = is_lock ? "lock" : is_script ? "script" : "requirements"};
-    if (is_lock)
+    *list = (struct package_list){.format = "lock"};
+    if (!package_list_is_stdin(path) && access(path, F_OK) && errno == ENOENT)
+        return give_up(EXIT_LOCAL,
+                       "--packages %.200s: %s. It takes a path: of a virtual environment (such as .venv or "
+                       "\"$VIRTUAL_ENV\"), a requirements.txt with lines such as numpy==2.2.3, a uv.lock, or a script "
+                       "with a PEP 723 header",
+                       path, strerror(ENOENT));
+    if (!strcmp(basename(path), "uv.lock"))
         return read_lock(path, &list->text);
     if (remedy_for(path))
         return give_up(EXIT_USAGE, "the fleet cannot build from %s; %s, or a virtual environment", path,
                        remedy_for(path));
-    return is_script ? read_script(path, &list->text) : read_requirements(path, &list->text);
+    return read_script_or_requirements(path, list);
 }

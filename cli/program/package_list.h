@@ -13,9 +13,9 @@ struct package_list {
     struct buf  text;   /* the body of the request */
 };
 
-/* The file's name decides the format; "-" is the standard input. Requirements lose their comments, and include the
- * files of -r and -c. Of a script only the PEP 723 block is kept. Refuses a URL with a password. Prints any error. The
- * caller frees list->text, also after an error. */
+/* The file's name or a PEP 723 block decides the format; "-" is the standard input. Requirements lose their comments,
+ * and include the files of -r and -c. Of a script only the PEP 723 block is kept. Refuses a URL with a password. Prints
+ * any error. The caller frees list->text, also after an error. */
 enum outcome package_list_read(const char *path, struct package_list *list);
 
 bool package_list_is_stdin(const char *path);

@@ -12,6 +12,7 @@
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
 #include "cli/program/variables.h"
+#include "cli/program/venv.h"
 
 #define ENV_PARAM "env="
 
@@ -32,7 +33,31 @@ const char *program_option_given(const struct line *line, int first)
     return NULL;
 }
 
-enum outcome program_read(const struct line *line, int first, struct sent_program *program)
+/* Other tools set variables with --env, so its value may be a secret. */
+static enum outcome check_environment(const char *name)
+{
+    int len = name ? (int)strcspn(name, "=") : 0;
+
+    if (name && name[len])
+        return give_up(EXIT_USAGE, "--env names an environment of the fleet; for a variable, give --set %.*s=VALUE",
+                       len, name);
+    return EXIT_OK;
+}
+
+void program_use_venv(struct line *line, const char *prefix)
+{
+    const char **word = line->program;
+
+    if (!word || !*word || !prefix)
+        return;
+    if (!strcmp(basename(*word), "env"))
+        for (word++; *word && strchr(*word, '=');)
+            word++;
+    if (*word)
+        *word = venv_command(prefix, *word);
+}
+
+enum outcome program_read(struct line *line, int first, struct sent_program *program)
 {
     const char *param;
 
@@ -41,6 +66,9 @@ enum outcome program_read(const struct line *line, int first, struct sent_progra
                                      .packages.path = line_text(line, first + PROGRAM_PACKAGES, NULL)};
     for (int at = 0; (param = line_next(line, first + PROGRAM_PARAM, &at));)
         program_note_param(program, param);
+    program_use_venv(line, program->packages.path);
+    if (check_environment(program->environment))
+        return EXIT_USAGE;
     return variables_read(line, first + PROGRAM_SET, &program->variables);
 }
 
@@ -81,29 +109,24 @@ static enum outcome upload(struct cli *cli, const struct buf *tar)
     return o;
 }
 
-/* The paths of --with and of the editable installs. The list is owned, its texts are borrowed. */
-static const char **list_paths(const struct sent_program *program)
+/* The modules of the editable installs. The list is owned, its texts are borrowed. */
+static const char **list_modules(const struct sent_program *program)
 {
     const json_t *editable = json_object_get(program->packages.local, "editable");
-    size_t        count = 0;
-    const char  **paths;
+    const char  **modules = xcalloc(json_array_size(editable) + 1, sizeof *modules);
 
-    while (program->with[count])
-        count++;
-    paths = xcalloc(count + json_array_size(editable) + 1, sizeof *paths);
-    memcpy(paths, program->with, count * sizeof *paths);
     for (size_t i = 0; i < json_array_size(editable); i++)
-        paths[count + i] = json_string_value(json_array_get(editable, i));
-    return paths;
+        modules[i] = json_string_value(json_array_get(editable, i));
+    return modules;
 }
 
 /* The virtual environment is left out: it often lies in the folder of --with. */
-static enum outcome make_tar(const struct sent_program *program, const char *const *paths, struct buf *tar)
+static enum outcome make_tar(const struct sent_program *program, const char *const *modules, struct buf *tar)
 {
     const char  *skipped[] = {text_of(program->packages.local, "venv"), program->skipped[0], program->skipped[1], NULL};
     struct buf   notice = {0};
     struct fault why;
-    enum err     e = pack(paths, skipped, tar, &notice, &why);
+    enum err     e = pack(program->with, modules, skipped, tar, &notice, &why);
 
     if (notice.len)
         complain("%s", notice.data);
@@ -126,14 +149,15 @@ static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent
 
 enum outcome program_send_files(struct cli *cli, struct sent_program *program)
 {
-    const char **paths = list_paths(program);
+    const char **modules = list_modules(program);
+    bool         has_files = *program->with || *modules;
     struct buf   tar = {0};
-    enum outcome o = *paths ? make_tar(program, paths, &tar) : EXIT_OK;
+    enum outcome o = has_files ? make_tar(program, modules, &tar) : EXIT_OK;
 
-    if (!o && *paths)
+    if (!o && has_files)
         o = send_tar(cli, &tar, program);
     buf_free(&tar);
-    free(paths);
+    free(modules);
     return o;
 }
 

@@ -42,8 +42,14 @@ const char **program_files_given(const struct line *line, int option);
 /* Returns the name of a given option that needs a program (--with, --packages or --set), or NULL. */
 const char *program_option_given(const struct line *line, int first);
 
-/* Reads the options of PROGRAM_ROWS(first). Prints any error. Call program_fini in any case. */
-enum outcome program_read(const struct line *line, int first, struct sent_program *program);
+/* If the command, also after `env NAME=VALUE..`, is a file in bin/ of the virtual environment at prefix, replaces it
+ * with the name that a job finds in PATH. prefix may be NULL, or any value of --packages. */
+void program_use_venv(struct line *line, const char *prefix);
+
+/* Reads the options of PROGRAM_ROWS(first), and calls program_use_venv. Prints any error. Call program_fini in any
+ * case.
+ */
+enum outcome program_read(struct line *line, int first, struct sent_program *program);
 
 /* Takes note of a further parameter, "NAME=VALUE", that may name the environment. pair is borrowed until the end. */
 void program_note_param(struct sent_program *program, const char *pair);

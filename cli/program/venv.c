@@ -3,8 +3,10 @@
 #include "cli/program/venv.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/client/calls.h"
@@ -56,6 +58,34 @@ enum outcome venv_check(const char *folder)
     return give_up(EXIT_LOCAL, "the Python of %s is gone (" PACKER_PYTHON "); create it again, " OR_A_LIST, folder);
 }
 
+const char *venv_command(const char *prefix, const char *word)
+{
+    const char *file = basename(word);
+    struct buf  bin = {0}, folder = {0};
+    struct stat one, other;
+    bool        is_inside;
+
+    buf_printf(&bin, "%s/bin", prefix);
+    buf_printf(&folder, "%.*s", (int)(file - word), word);
+    is_inside = *file && file > word && !access(word, F_OK) && !stat(bin.data, &one) && !stat(folder.data, &other) &&
+                one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+    buf_free(&bin);
+    buf_free(&folder);
+    if (!is_inside)
+        return word;
+    return fnmatch("python3.[0-9]*", file, 0) == 0 ? "python3" : file;
+}
+
+/* Once the archive is packed, the packer knows its real sizes. */
+static enum outcome check_limits(const char *prefix, const json_t *fleet, const struct packages *packages)
+{
+    json_t      *found;
+    enum outcome o = packer_run("inspect", prefix, packages->environment, fleet, &found);
+
+    json_decref(found);
+    return o;
+}
+
 static enum outcome upload(struct cli *cli, const char *archive, struct packages *packages)
 {
     struct transfer t;
@@ -74,7 +104,7 @@ static enum outcome upload(struct cli *cli, const char *archive, struct packages
 
 /* The fleet may have the archive although its id was not remembered here: a colleague or another folder gave the same.
  */
-static enum outcome pack_and_upload(struct cli *cli, const char *prefix, struct packages *packages)
+static enum outcome pack_and_upload(struct cli *cli, const char *prefix, const json_t *fleet, struct packages *packages)
 {
     int          fd = scratch_open();
     char         archive[SCRATCH_PATH_BYTES];
@@ -89,6 +119,8 @@ static enum outcome pack_and_upload(struct cli *cli, const char *prefix, struct 
     snprintf(packages->id, sizeof packages->id, "%s", text_of(packed, "id"));
     if (!o)
         o = call_exists(cli, "packages", packages->id, &is_stored);
+    if (!o && !is_stored)
+        o = check_limits(prefix, fleet, packages);
     if (!o && !is_stored)
         o = upload(cli, archive, packages);
     json_decref(packed);
@@ -111,10 +143,12 @@ enum outcome venv_send(struct cli *cli, const json_t *fleet, bool is_dry, struct
         json_object_set_new(packages->local, "venv", json_string(prefix));
         json_object_set(packages->local, "editable", json_object_get(found, "editable"));
     }
+    if (!o && *text_of(found, "notice"))
+        complain("%s", text_of(found, "notice"));
     if (!o && !is_dry && *packages->id)
         o = call_exists(cli, "packages", packages->id, &is_stored);
     if (!o && !is_dry && !is_stored)
-        o = pack_and_upload(cli, prefix, packages);
+        o = pack_and_upload(cli, prefix, fleet, packages);
     json_decref(found);
     free(prefix);
     return o;

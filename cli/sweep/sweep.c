@@ -140,6 +140,25 @@ static enum outcome read_params(struct sweep *s)
     return EXIT_OK;
 }
 
+/* A value that --set NAME takes from the client's environment may have any text. */
+static enum outcome check_variables(const struct sweep *s)
+{
+    const char *given;
+
+    for (int at = 0; (given = line_next(&s->cli->line, PROGRAM + PROGRAM_SET, &at));) {
+        int         name = (int)strcspn(given, "=");
+        size_t      len = 0;
+        const char *found = given[name] ? template_find_placeholder(&s->grid, given + name + 1, &len) : NULL;
+
+        if (found)
+            return give_up(EXIT_USAGE,
+                           "--set gives all runs the same value, and does not replace %.*s. Start the command with "
+                           "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
+                           (int)len, found, name, given, (int)len, found, name, given);
+    }
+    return EXIT_OK;
+}
+
 static bool is_own_option(const char *word)
 {
     const struct option *option = options;
@@ -181,11 +200,13 @@ static enum outcome read_arguments(struct sweep *s)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {1} ::: 1 2 3");
     if (line_has(line, DETACH) && (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV)))
         return give_up(EXIT_USAGE, "--detach fetches no results; give --out and --csv to `millrace results`");
-    o = group_name_is_usable(s->name) ? program_read(line, PROGRAM, &s->program) : EXIT_USAGE;
+    o = group_name_is_usable(s->name) ? program_read(&s->cli->line, PROGRAM, &s->program) : EXIT_USAGE;
     if (!o)
         o = read_params(s);
     if (!o)
         o = read_sources(s);
+    if (!o)
+        o = check_variables(s);
     if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)

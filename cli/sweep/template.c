@@ -145,6 +145,20 @@ static enum err find_column(const struct grid *g, const char *word, const char *
     return ERR_OK;
 }
 
+/* Within a longer text, {} is more likely JSON. */
+const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len)
+{
+    for (const char *at = text; (at = strchr(at, '{')); at++) {
+        int column = NO_COLUMN;
+
+        *len = 2 + strcspn(at + 1, "{}");
+        if (at[*len - 1] == '}' && (at == text || at[-1] != '$') &&
+            !find_column(grid, text, at, *len, !strcmp(text, "{}"), &column, &(struct fault){0}) && column != NO_COLUMN)
+            return at;
+    }
+    return NULL;
+}
+
 static void add_piece(struct word *w, const char *text, size_t len, int column)
 {
     w->pieces = xrealloc(w->pieces, (w->count + 1) * sizeof *w->pieces);

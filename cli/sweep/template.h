@@ -44,6 +44,9 @@ void     template_free(struct template *t);
 /* Returns the number of the first list that no placeholder stands for, or 0. */
 long template_unused_list(const struct template *t);
 
+/* Returns the first placeholder in a text that is not part of the command, and its length; or NULL. */
+const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len);
+
 /* True if the len bytes are {in}, {out} or {state}. */
 bool template_is_for_worker(const char *braces, size_t len);
 

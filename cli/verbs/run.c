@@ -111,7 +111,7 @@ const struct verb verb_run = {
         "\n"
         "--packages sends a virtual environment if the fleet lacks it, and its editable installs with the files.\n"
         "From a list, or - for stdin, the fleet builds one: millrace run --packages requirements.txt -- python3 ...\n"
-        "The values of --set are in no record. --set NAME also keeps a secret out of ps and the shell's history.\n",
+        "Records do not show the values of --set, unless the program prints them. --set NAME keeps one out of ps.\n",
     .options = options,
     .takes_program = true,
     .run = run,

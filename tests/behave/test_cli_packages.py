@@ -168,7 +168,7 @@ class TestVirtualEnvironment:
         for _ in range(2):
             ended = ann.run("run", "--packages", venv, "--", *VERSION, input="")
             assert (ended.stdout, ended.stderr) == ("1.0\n", "")
-        assert (here / "calls").read_text().split() == ["inspect", "pack", "inspect"]
+        assert (here / "calls").read_text().split() == ["inspect", "pack", "inspect", "inspect"]
         upgrade(venv)
         assert ann.out("run", "--packages", venv, "--", *VERSION, input="") == "2.0"
         assert os.listdir(here.parent / "tmp") == []
@@ -227,7 +227,8 @@ class TestVirtualEnvironment:
         (["x/pyvenv.cfg", "x/Scripts/python.exe"], "x", "for Windows"),
         (["x/pyvenv.cfg", "x/bin/activate"], "x", "is gone"),
         (["x/pyvenv.cfg", "x/bin/python"], "x", "cannot be run"),
-        ([], "absent", "No such file")])
+        ([], "local", "No such file or directory. It takes a path: of a virtual environment"),
+        ([], "alpha==1.0", "a requirements.txt with lines such as")])
     def test_another_folder_is_refused_with_a_remedy(self, ann, here, files, folder, words):
         for name in files:
             (here / name).parent.mkdir(parents=True, exist_ok=True)
@@ -238,6 +239,31 @@ class TestVirtualEnvironment:
         with serve({("GET", "/environments"): (200, {"environments": []})}) as (url, _):
             ended = client_of(url, here).run("submit", "--packages", venv, "--", "true", status=REFUSED)
         assert "upgrade the fleet" in ended.stderr
+
+    def test_the_real_size_is_checked_before_the_upload(self, fleet, venv, here):
+        document = fleet.call("GET", "/environments").json()
+        document["packages"]["size_max"] = 100
+
+        class Answers(dict):
+            def __missing__(self, _):
+                return 404, {"code": "no-blob", "detail": "absent"}
+
+        with serve(Answers({("GET", "/environments"): (200, document)})) as (url, _):
+            ended = client_of(url, here).run("submit", "--packages", venv, "--", "true", status=LOCAL)
+        assert "bytes when packed, and the fleet accepts 100" in ended.stderr
+
+    def test_a_command_in_it_runs_from_the_jobs_own(self, ann, venv, here):
+        install(venv, make_wheel(here.parent, "tool", "1", {"tool.py": "def main(): print('tool')"},
+                                 scripts={"tool": "tool:main"}))
+        given, code = ("--packages", ".venv"), VERSION[1:]
+        for python in ".venv/bin/python", next(venv.glob("bin/python3.*")):
+            assert ann.out("run", *given, "--", python, *code, input="") == "1.0"
+        assert ann.out("result", "--wait", ann.out("submit", *given, "--", "./.venv/bin/tool")) == "tool"
+        assert ann.out("sweep", *given, "--", "env", "A={1}", ".venv/bin/python", *code, ":::", "x") == "1.0"
+        ann.run("map", *given, "in", "out", "--", ".venv/bin/tool")
+        (here / "in" / "c").write_text("c")
+        ann.run("map", "--resume", "in", "out", "--", ".venv/bin/tool")
+        assert outputs(here) == dict.fromkeys("abc", "tool\n")
 
     def test_a_dry_run_sends_and_builds_nothing(self, fleet, ann, venv, here):
         (here / "list.txt").write_text("extra")
@@ -263,6 +289,7 @@ class TestVariables:
         (f"--set={SECRET}", USAGE, "NAME=VALUE"), (f"--set=1A={SECRET}", USAGE, "digit"),
         (f"--set=={SECRET}", USAGE, "NAME=VALUE"), ("--set=NOT_EXPORTED", USAGE, "export it"),
         (f"--set=A={SECRET}\udcff", USAGE, "not UTF-8"), (f"--sets=A={SECRET}", USAGE, "'--sets' is no option"),
+        (f"--env=TOKEN={SECRET}", USAGE, "--set TOKEN=VALUE"),
         (f"--set=HOME={SECRET}", REFUSED, "HOME")])
     def test_no_error_has_the_value(self, ann, here, word, status, words):
         for line in ("run", word, "--", "true"), ("sweep", word, "--", "true", ":::", "1"), (
@@ -270,6 +297,16 @@ class TestVariables:
             client = ann.start(*line, stdin=subprocess.DEVNULL)
             error = client.communicate(timeout=120)[1]
             assert client.returncode == status and words in error and SECRET not in error
+
+    @pytest.mark.parametrize("value, placeholder", [("{1}", "{1}"), (SECRET + "{index}", "{index}"), ("{}", "{}")])
+    def test_sweep_refuses_a_placeholder_in_a_value(self, ann, value, placeholder):
+        error = ann.run("sweep", f"--set=SEED={value}", "--", "true", ":::", "1", status=USAGE).stderr
+        assert f"-- env SEED={placeholder} " in error and SECRET not in error
+
+    def test_sweep_passes_other_braces_and_the_remedies_work(self, ann):
+        ann.env["KEPT"] = "{1}"
+        assert ann.out("sweep", '--set=A={"a":{}} ${1}', "--set=KEPT", "--", "env", "SEED={1}", "printenv", "A", "KEPT",
+                       "SEED", ":::", "7") == '{"a":{}} ${1}\n{1}\n7'
 
     @pytest.mark.parametrize("option", ["--set=A=1", "--packages=.venv"])
     def test_the_options_need_a_program(self, ann, option):
@@ -287,6 +324,94 @@ def editable(venv, here):
     (here / "scripts" / "fit.py").write_text("import os, own, words\n"
                                              "print(6 // own.FACTOR, words.VERSION, os.environ.get('TOKEN'))")
     return here.parent / "source" / "own.py"
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+class TestEditableInstalls:
+    PROJECT = {"src/pk/__init__.py": "from pathlib import Path\nTOP = Path(__file__).parents[2]", "conf/scale": "3",
+               "main.py": "import pk; print((pk.TOP / 'conf/scale').read_text())"}
+    PRIVATE = {".git/HEAD": "", ".gitignore": "local_*\n*.so\n_version.py\n", "pyproject.toml": "", "local_top.py": "",
+               **dict.fromkeys(["pk/__init__.py", "pk/.env", "pk/.gitkeep", "pk/local_settings.py", "pk/_version.py",
+                                "pk/fast.abi3.so"], "")}
+    LIST = "python3", "-c", "import os, pk; print(*sorted(set(os.listdir(pk.__path__[0])) - {'__pycache__'}))"
+
+    def run(self, ann, paths, *command):
+        return ann.run("run", "--packages", ".venv", *[f"--with={path}" for path in paths], "--", *command, input="")
+
+    @pytest.mark.parametrize("project, paths, script", [
+        (".", ["."], "main.py"), (".", ["conf", "main.py"], "main.py"), ("../far", ["../far"], "far/main.py")])
+    def test_a_module_keeps_its_place_and_is_sent_once(self, ann, venv, here, project, paths, script):
+        write(here / project, self.PROJECT)
+        install_editable(venv, "pk", here / project / "src")
+        found = self.run(ann, paths, "sh", "-c", f"find . -name __init__.py | wc -l; cd /; python3 ~/work/{script}")
+        assert (found.stdout, found.stderr) == ("1\n3\n", "")
+
+    @pytest.mark.parametrize("source, scripts", [("../far", "."), ("src", "."), (".", "../far")])
+    def test_a_module_beside_the_script_comes_first(self, ann, venv, here, source, scripts):
+        write(here / source, {"pk/__init__.py": "print('editable')"})
+        write(here / scripts, {"pk.py": "print('beside')", "main.py": "import pk"})
+        install_editable(venv, "pk", here / source)
+        (site_packages(venv) / "pk-1.0.dist-info/top_level.txt").write_text("pk")
+        assert self.run(ann, [f"{scripts}/main.py", f"{scripts}/pk.py"], "python3", "main.py").stdout == "beside\n"
+
+    def test_a_module_in_the_working_directory_does_not_come_first(self, ann, editable, here):
+        editable.write_text("FACTOR = 2")
+        (here / "own.py").write_text("FACTOR = 6")
+        assert self.run(ann, ["."], "python3", "scripts/fit.py").stdout == "3 1.0 None\n"
+
+    def test_two_projects_share_a_namespace(self, ann, venv, here):
+        for name in "ab":
+            write(here.parent / name, {f"corp/{name}.py": "", "corp/data": name})
+            install_editable(venv, f"corp-{name}", here.parent / name)
+        self.run(ann, [], "python3", "-c", "import corp.a, corp.b")
+
+    @pytest.mark.parametrize("project", [".", "../far"])
+    def test_ignored_and_hidden_files_stay_here_unless_built_or_named(self, ann, venv, here, project):
+        write(here / project, self.PRIVATE)
+        install_editable(venv, "pk", here / project)
+        shown = "" if project == "." else f"{here.parent}/far/"
+        ended = self.run(ann, [], *self.LIST)
+        assert ended.stdout == "__init__.py _version.py fast.abi3.so\n"
+        assert ended.stderr == (
+            f"millrace: left out of the program: 2 by .gitignore ({shown}local_top.py, {shown}pk/local_settings.py), "
+            f"1 hidden in an editable install ({shown}pk/.env); to send one, name it with --with\n")
+        assert self.run(ann, [], "find", ".", "-name", "local_*", "-o", "-name", "__init__.py").stdout.count("\n") == 1
+        for start in shown, f"{project}/", f"{here}/{project}/":
+            paths = [start + name for name in ("pk/.env", "pk/local_settings.py", "local_top.py")]
+            ended = self.run(ann, paths, *self.LIST[:2], "import local_top; " + self.LIST[2])
+            assert (ended.stdout, ended.stderr) == (".env __init__.py _version.py fast.abi3.so local_settings.py\n", "")
+
+    @pytest.mark.parametrize("git", [{".git/HEAD": ""}, {}])
+    def test_the_notice_for_the_working_directory_is_true(self, ann, venv, here, git):
+        write(here, {**git, ".gitignore": ".env\n*.so", "src/pk/.env": "", "src/pk/__init__.py": "", "src/pk/a.so": ""})
+        install_editable(venv, "pk", here / "src")
+        ended = self.run(ann, ["."], *self.LIST)
+        assert ended.stdout == "__init__.py a.so\n" and ": 1 by .gitignore (src/pk/.env); " in ended.stderr
+
+    def test_a_module_in_an_ignored_folder_is_sent_if_named_or_made_by_setuptools(self, ann, venv, here):
+        links = "build/__editable__.strict-1-py3-none-any"
+        write(here, {".git/HEAD": "", ".gitignore": "vendor/\nbuild/", "vendor/src/pk/a.py": "",
+                     f"{links}/strict.py": ""})
+        install_editable(venv, "pk", here / "vendor/src")
+        install_editable(venv, "strict", here / links)
+        assert ": 1 by .gitignore (vendor/src/pk/); " in self.run(ann, [], "python3", "-c", "import strict").stderr
+        for path in "vendor", "vendor/src/pk/":
+            ended = self.run(ann, [path], *self.LIST)
+            assert (ended.stdout, ended.stderr) == ("a.py\n", "")
+
+    def test_a_renamed_package_follows_the_same_rules(self, ann, venv, here):
+        write(here.parent / "far", {name.replace("pk/", "lib/"): text for name, text in self.PRIVATE.items()})
+        install(venv, make_wheel(here.parent, "pk", "1", {
+            "pk-1.dist-info/direct_url.json": '{"url": "file:///far", "dir_info": {"editable": true}}',
+            "pk.pth": "import finder", "finder.py": f"MAPPING = {{'pk': '{here.parent}/far/lib'}}"}))
+        ended = self.run(ann, [], *self.LIST)
+        assert ended.stdout == "__init__.py _version.py fast.abi3.so\n"
+        assert ended.stderr.count("left out of the packages: 2 ") == 1 and "lib/local_settings.py" in ended.stderr
 
 
 class TestRetry:
@@ -341,6 +466,27 @@ class TestMap:
         assert "has changed" in ann.run("map", "--resume", "--set", "TOKEN=new", "in", "out").stderr
         assert outputs(here) == {"a": "1.0old\n", "b": "1.0new\n"}
         assert ann.out("status", "out") == "2 of 2 done."
+
+    @pytest.mark.parametrize("is_gone", [False, True])
+    def test_a_repeated_command_keeps_the_packages_and_needs_the_variables(self, ann, venv, here, is_gone):
+        line = "in", "out", "--", *SHOW
+        ann.run("map", "--packages", venv, "--set=TOKEN=t", *line)
+        if is_gone:
+            shutil.rmtree(venv)
+        for name in "cd":
+            (here / "in" / name).write_text(name)
+            assert "--set TOKEN" in ann.run("map", "--resume", *line, status=USAGE).stderr
+            assert "has changed" not in ann.run("map", "--resume", "--set=TOKEN=t", *line).stderr
+        assert outputs(here) == dict.fromkeys("abcd", "1.0 t\n")
+
+    def test_a_repeated_command_reads_the_packages_again_for_the_same_environment(self, ann, venv, here):
+        line = "in", "out", "--", *self.FAILS_FOR_B
+        ann.run("map", "--packages", venv, "--env", "other", *line, status=JOB)
+        ann.run("map", "--resume", *line, status=JOB)
+        upgrade(venv)
+        ann.run("map", "--resume", *line)
+        assert outputs(here) == {"a": "1.0\n", "b": "2.0\n"}
+        assert {job["params"]["env"] for job in jobs_of(ann, "--group", "out")} == {"other"}
 
     @pytest.mark.parametrize("value, jobs", [("t", 2), ("changed", 4)])
     def test_after_a_kill_only_jobs_with_the_same_values_are_used(self, fleet, ann, here, value, jobs):
@@ -412,9 +558,10 @@ class TestLists:
             "/jobs/run?build=requirements&reuse=1&env=py",
             "a==1  --hash=sha256:0\nb\nd\n--constraint a<2\n--constraint f<3\n")
 
-    def test_of_a_script_only_the_header_is_sent(self, send):
+    @pytest.mark.parametrize("name", ["fit.py", "fit"])
+    def test_of_a_script_only_the_header_is_sent(self, send, name):
         header = '# /// script\n# dependencies = [\n#\n#   "a"]\n# ///\n'
-        assert send({"fit.py": f"#!/usr/bin/env python3\n{header}# more\nURL = 'http://u:p@localhost'\n"}) == (
+        assert send({name: f"#!/usr/bin/env python3\n{header}# more\nURL = 'http://u:p@localhost'\n"}) == (
             "/jobs/run?build=script&reuse=1&env=py", header)
 
     def test_a_lock_is_sent_as_it_is(self, send):

@@ -8,7 +8,7 @@ int main(int argc, char **argv)
 {
     struct buf   tar = {0}, notice = {0};
     struct fault why;
-    enum err     e = pack((const char *const *)argv + (argc > 0), NULL, &tar, &notice, &why);
+    enum err     e = pack((const char *const *)argv + (argc > 0), NULL, NULL, &tar, &notice, &why);
 
     if (e || notice.len)
         fputs(e ? why.detail : notice.data, stderr);

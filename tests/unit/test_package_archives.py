@@ -443,6 +443,23 @@ def test_a_package_that_a_finder_renames_is_in_the_archive(packer, tmp_path):
     assert sent == [f"{SITE}/mine/__init__.py"]
 
 
+@pytest.mark.parametrize("rules", [
+    "a*\n!ab", "/lib/a\nsub/", "lib/**/b", "lib/sub/**\n!b", "*\n!*/\n!a", "\\#c\n[^a-b]\nab \n# a", "[[:alpha:]]b\r\n",
+    "**/sub/a\n\\*", "lib/", "a/"])
+def test_a_renamed_package_lacks_what_git_ignores(packer, venv, tmp_path, rules):
+    names = [folder + file for folder in ("", "sub/", "sub/deep/") for file in ("a", "ab", "b", "#c", "d", "*")]
+    project = write(tmp_path / "project", {".gitignore": rules, "lib/sub/.gitignore": "/d",
+                                           **{f"lib/{name}": "" for name in names}})
+    write(tmp_path, {".gitignore": "b"})  # is outside the repository
+    subprocess.run(["git", "init", "-q", project], check=True)
+    kept = subprocess.check_output(["git", "ls-files", "-o", "--exclude-per-directory=.gitignore"], cwd=project / "lib",
+                                   text=True).split()
+    editable(venv, project, {**SETUPTOOLS, f"{FINDER}.py": "MAPPING = {'mine': '@/lib'}\n"})
+    sent = {name.partition("/mine/")[2] for name in packer.files(venv) if "/mine/" in name}
+    assert sent == set(kept) - {"sub/.gitignore"}
+    assert packer.inspect(venv)["notice"].startswith("left out of the packages: ")
+
+
 def test_an_editable_install_that_builds_on_import_is_refused(packer, venv, tmp_path):
     editable(venv, tmp_path, {"mine-editable.pth": "import _mine_loader", "_mine_loader.py": "install('@/build')"})
     assert "mine is an editable install that works only on this machine" in packer.refusal(venv)

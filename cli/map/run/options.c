@@ -198,7 +198,7 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
     return check_program(line, out, why);
 }
 
-enum outcome map_options_read_program(const struct line *line, struct map_options *o)
+enum outcome map_options_read_program(struct line *line, struct map_options *o)
 {
     enum outcome outcome = program_read(line, PROGRAM, &o->program);
 

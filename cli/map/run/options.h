@@ -30,7 +30,7 @@ extern const struct option map_option_rows[];
 enum err map_options_read(const struct line *line, struct map_options *out, struct fault *why) MUST_CHECK;
 
 /* The second step: sets o->program. Prints any error. */
-enum outcome map_options_read_program(const struct line *line, struct map_options *o);
+enum outcome map_options_read_program(struct line *line, struct map_options *o);
 
 /* Returns (owned) the target of the command after "--", with --env and --param, but without what has to be sent. */
 char *map_options_command(const struct line *line);

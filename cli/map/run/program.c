@@ -64,6 +64,15 @@ static char *remove_param(char *target, const char *name)
     return rest;
 }
 
+static bool has_packages(const char *target)
+{
+    char *id = target_value(target, "packages", 0);
+    bool  is_found = id != NULL;
+
+    free(id);
+    return is_found;
+}
+
 /* Returns (owned) the command with what was sent for it. command is taken. The order of the parameters must not depend
  * on whether the command is from the command line or from the journal. */
 static char *complete(char *command, const struct sent_program *program)
@@ -74,7 +83,7 @@ static char *complete(char *command, const struct sent_program *program)
     buf_text(&target, start);
     if (!program->environment && program->packages.environment)
         query_put(&target, "env", program->packages.environment);
-    if (program->packages.path)
+    if (program->packages.path || (*program->packages.id && !has_packages(command)))
         query_put(&target, "packages", program->packages.id);
     for (char *const *pair = program->variables; *pair; pair++) {
         query_put(&target, "variable", "");
@@ -104,7 +113,7 @@ bool map_is_same_command(const char *a, const char *b)
     return is_same;
 }
 
-/* ---- a run that continues without a command ---- */
+/* ---- a run that continues ---- */
 
 /* Splits `lines` in place. Returns the paths (an owned list that ends with NULL), or NULL after a notice if they do not
  * stand for the same files here. */
@@ -202,18 +211,44 @@ static enum outcome resume(struct cli *cli, struct map_options *o, const struct 
         sources->files = join_files(program->with);
     if (program->packages.path)
         sources->packages = absolute_path(program->packages.path);
-    return check_variables(st->target, program->variables) ? EXIT_USAGE : send_earlier(cli, o, st, packages);
+    return send_earlier(cli, o, st, packages);
 }
 
 /* ---- a command on the command line ---- */
 
-static enum outcome send_given(struct cli *cli, struct map_options *o, struct sources *sources)
+/* The earlier run's packages stay, and with them its environment unless the command line names one. */
+static enum outcome send_with_earlier_packages(struct cli *cli, struct sent_program *program, const struct state *st,
+                                               const char *packages)
+{
+    const char  *given = program->environment;
+    char        *earlier = target_value(st->target, "env", 0);
+    enum outcome outcome;
+
+    find_earlier_packages(st->sources.packages, packages, &program->packages);
+    program_use_venv(&cli->line, program->packages.path);
+    program->environment = given ? given : earlier;
+    outcome = program_send(cli, program);
+    program->environment = given;
+    if (program->packages.environment)
+        free(earlier);
+    else
+        program->packages.environment = earlier;
+    return outcome;
+}
+
+static enum outcome send_given(struct cli *cli, struct map_options *o, const struct state *st, const char *packages,
+                               struct sources *sources)
 {
     struct sent_program *program = &o->program;
-    enum outcome         outcome = program_send(cli, program);
+    char                *command = map_options_command(&cli->line);
+    bool                 keeps_packages = packages && !program->packages.path && !has_packages(command);
+    enum outcome         outcome =
+        keeps_packages ? send_with_earlier_packages(cli, program, st, packages) : program_send(cli, program);
 
+    free(command); /* its first word may have changed */
     sources->files = *program->id ? join_files(program->with) : xstrdup("");
-    sources->packages = absolute_path(program->packages.path);
+    if (!keeps_packages)
+        sources->packages = absolute_path(program->packages.path);
     o->target = complete(map_options_command(&cli->line), program);
     return outcome;
 }
@@ -232,11 +267,13 @@ enum outcome map_send_program(struct cli *cli, struct map_options *o, const stru
                        o->program_option);
     if (!cli->line.program && (o->target || !has_earlier))
         return EXIT_OK;
+    if (has_earlier && check_variables(st->target, o->program.variables))
+        return EXIT_USAGE;
     sources->values = digest_values(o->program.variables, dataset);
     packages = has_earlier ? target_value(st->target, "packages", 0) : NULL;
     if (packages) /* a dry run of a list assumes the same result */
         snprintf(o->program.packages.id, sizeof o->program.packages.id, "%s", packages);
-    outcome = cli->line.program ? send_given(cli, o, sources) : resume(cli, o, st, packages, sources);
+    outcome = cli->line.program ? send_given(cli, o, st, packages, sources) : resume(cli, o, st, packages, sources);
     free(packages);
     return outcome;
 }

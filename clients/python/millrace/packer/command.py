@@ -4,6 +4,7 @@
 inspect PREFIX [ENV]  Standard input is the body of GET /environments. Refuses packages that the fleet cannot run or
                       that are beyond its limits. Prints {"env": the chosen environment, "id": that of the last archive
                       if no file has changed since, else null, "editable": [modules to send with the program]}.
+                      If files of an editable install stay out of the archive, it adds "notice": a line for the user.
 pack PREFIX FILE      Writes the archive and remembers its id. Prints lines {"done": BYTES, "total": BYTES}, and then
                       {"id": SHA-256, "size": BYTES}.
 
@@ -48,7 +49,10 @@ def inspect(prefix: str, env: str | None = None) -> None:
     packed = cache.recall(contents)
     chosen = fleet.choose(document, env, packed["glibc"] if packed else least_glibc(contents))
     fleet.check_limits(document, packed or contents.estimate())
-    _print({"env": chosen, "id": packed["id"] if packed else None, "editable": contents.editable})
+    found: dict[str, object] = {"env": chosen, "id": packed["id"] if packed else None, "editable": contents.editable}
+    if notice := contents.omitted.notice():
+        found["notice"] = notice
+    _print(found)
 
 
 def pack(prefix: str, path: str) -> None:

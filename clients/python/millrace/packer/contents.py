@@ -18,6 +18,7 @@ from typing import NamedTuple
 from . import BUILD_INSTEAD, Refusal
 from .distribution import Distribution, read_text
 from .editable import Editables, is_inside
+from .omitted import Omitted
 
 PYTHON_FOLDER = "python{}.{}".format(*sys.version_info) + ("t" if sysconfig.get_config_var("Py_GIL_DISABLED") else "")
 SITE = f"lib/{PYTHON_FOLDER}/site-packages"
@@ -30,8 +31,18 @@ LOCAL_METADATA = "direct_url.json", "uv_cache.json", "uv_build.json", "REQUESTED
 # The first line of a Python script, or the three lines that pip and uv write if the path is long or has a space.
 SHEBANG = re.compile(rb"#!/bin/sh\n'''exec' .*python.* \"\$0\" \"\$@\"\n' '''\n"
                      rb"|#! *[\"']?/.*/python[\d.]*t?[\"']?( .*)?\r?\n")
-# With editable installs, the folder of the program's files is importable from any script and working directory.
-PROGRAM_PTH = "_millrace_editable.pth", b'import os, sys; sys.path.append(os.environ.get("HOME", "") + "/work")\n'
+# With editable installs, their modules in the program are importable from any script and working directory. The C
+# client lists their folders (cli/program/editable.h). The Python client puts them at the program's top.
+PROGRAM_HOOK = {"_millrace_editable.pth": b"import _millrace_editable\n", "_millrace_editable.py": b"""\
+import os, sys
+top = os.environ.get("HOME", "") + "/work"
+try:
+    with open(top + "/.millrace-editable/folders", "rb") as file:
+        folders = os.fsdecode(file.read()).split("\\0")[:-1]
+except OSError:
+    folders = []
+sys.path += dict.fromkeys(os.path.normpath(f"{top}/{folder}") for folder in [*folders, ""])
+"""}
 
 
 class Entry(NamedTuple):
@@ -55,11 +66,13 @@ class Contents:
 
     entries   sorted by name
     editable  absolute paths of the modules and packages to send with the program
+    omitted   what was left out of the editable installs that are in the archive
     """
 
     def __init__(self, prefix: str) -> None:
         self.prefix = os.path.realpath(prefix)
         self._files: dict[str, Entry] = {}
+        self.omitted = Omitted()
         sites = _site_folders(self.prefix)
         listed = [f"{site}/{name}" for site in sites for name in sorted(os.listdir(site))]
         self.distributions = [Distribution(path) for path in listed if path.endswith((".dist-info", ".egg-info"))]
@@ -86,11 +99,13 @@ class Contents:
         return {"files": sum(1 + entry.is_source for entry in self.entries),
                 "bytes": sum(entry.size for entry in self.entries)}
 
-    def _add_tree(self, name: str, path: str, above: tuple[str, ...] = (), *, has_hidden: bool = True) -> None:
+    def _add_tree(self, name: str, path: str, above: tuple[str, ...] = (), *, is_editable: bool = False) -> None:
         """Adds a file, or all below a folder. Skips broken links, links that would loop, and special files.
 
         above: the real paths of the folders that hold the links which led here.
         """
+        if is_editable and (path == self.prefix or self.omitted.leaves_out(path)):
+            return
         try:
             status = os.stat(path)
         except OSError:
@@ -107,8 +122,8 @@ class Contents:
                 if any(is_inside(folder, os.path.realpath(path)) for folder in above):
                     return
             for child in os.listdir(path):
-                if child != "__pycache__" and (has_hidden or child[0] != "." and f"{path}/{child}" != self.prefix):
-                    self._add_tree(f"{name}/{child}", f"{path}/{child}", above, has_hidden=has_hidden)
+                if child != "__pycache__":
+                    self._add_tree(f"{name}/{child}", f"{path}/{child}", above, is_editable=is_editable)
 
     def _add_scripts(self) -> None:
         folder = f"{self.prefix}/bin"
@@ -149,10 +164,9 @@ class Contents:
             self._files.pop(self._name_of(path), None)
         sent, renamed = editables.split()
         for relative, path in renamed.items():
-            self._add_tree(f"{SITE}/{relative}", path, has_hidden=False)
-        if sent:
-            name, data = f"{SITE}/{PROGRAM_PTH[0]}", PROGRAM_PTH[1]
-            self._files[name] = Entry(name, "", len(data), False, (), data)
+            self._add_tree(f"{SITE}/{relative}", path, is_editable=True)
+        for file, data in PROGRAM_HOOK.items() if sent else ():
+            self._files[f"{SITE}/{file}"] = Entry(f"{SITE}/{file}", "", len(data), False, (), data)
         return sent
 
     def _add_egg_info(self, project: str) -> None:
