@@ -86,7 +86,8 @@
 /* How every job is submitted; more: errors that only some kinds give. */
 #define SUBMIT_WITH(more)                                                                                              \
     .space = SPACE_JOB, .params = PARAMS({"group", "text", .help = "The job joins this group: its id or name."}),      \
-    .headers = PARAMS(REPEATABLE, {"traceparent", "text", .help = "W3C trace context, for the logs."}),                \
+    .headers = PARAMS(REPEATABLE, {"traceparent", "text", .help = "W3C trace context, for the logs."},                 \
+                      {"Millrace-Set", "text", .help = "With set=-: percent-encoded NAME=VALUE, joined by &."}),       \
     .answers = ANSWERS({202, "Accepted"}),                                                                             \
     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_SHAPE, ERR_BODY, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE,            \
                      ERR_TOO_LARGE, ERR_MEDIA, ERR_KEY_REUSED, ERR_NO_BLOB, ERR_RESULT_LARGE, ERR_STORE_DOWN,          \

@@ -52,7 +52,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|build)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build)\.h)"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
 

@@ -93,7 +93,7 @@ enum space {
     SPACE_CHECKED,  /* there is enough, as far as the size is known */
     SPACE_HOPELESS, /* deleting all fetched results would not be enough */
     SPACE_MISSED,   /* a write found the disk full */
-    SPACE_AWAITED,  /* its packages do not fit; the job goes back to the queue at limit_ms */
+    SPACE_AWAITED,  /* its packages do not fit; the job comes back through a delay queue */
 };
 
 /* output.c: how much of the last attempt's output the store has. */
@@ -135,13 +135,16 @@ struct meter {
     char                sender[KEY_NAME_BYTES]; /* who is charged; "": nobody */
 };
 
+#define KEPT_ARCHIVES 2
+
 /* kept.c: what a slot remembers while it keeps a process. */
 struct kept {
     int64_t  slots;                    /* that its last job had */
     int64_t  begun_ms;                 /* monotonic: the start of its last job */
-    char     program[BLOB_NAME_BYTES]; /* the blob of its program; "": none is open */
-    int      program_fd;               /* owned */
-    uint64_t program_bytes;
+    int      archive_count;            /* open blobs: of its program, its packages or both */
+    char     archives[KEPT_ARCHIVES][BLOB_NAME_BYTES];
+    int      archive_fds[KEPT_ARCHIVES]; /* owned */
+    uint64_t archive_bytes[KEPT_ARCHIVES];
 };
 
 /* Why STEP_COPY publishes a successor. */

@@ -529,12 +529,10 @@ static int hex_digit(char c)
     return at ? (int)(at - digits) : -1;
 }
 
-/* Undoes %-escapes in place, but for %00: an escaped NUL would cut the text short. */
-static size_t unescape(void *ctx, struct MHD_Connection *connection, char *text)
+size_t http_unescape(char *text)
 {
     char *out = text;
 
-    (void)ctx, (void)connection;
     for (const char *in = text; *in; in++) {
         int high = *in == '%' ? hex_digit(in[1]) : -1, low = high >= 0 ? hex_digit(in[2]) : -1;
         int byte = low >= 0 ? high * 16 + low : 0;
@@ -544,6 +542,12 @@ static size_t unescape(void *ctx, struct MHD_Connection *connection, char *text)
     }
     *out = 0;
     return (size_t)(out - text);
+}
+
+static size_t unescape(void *ctx, struct MHD_Connection *connection, char *text)
+{
+    (void)ctx, (void)connection;
+    return http_unescape(text);
 }
 
 static void on_check(uv_check_t *check)

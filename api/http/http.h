@@ -178,6 +178,9 @@ const char *request_prefix(const struct request *r);
 /* Whether the client has closed his side by now. */
 bool request_has_left(const struct request *r);
 
+/* Undoes %-escapes in place, but for %00: an escaped NUL would cut the text short. Returns the new length. */
+size_t http_unescape(char *text);
+
 /* Calls fn for each query parameter in order, value "" without one; stops at the first error. A value that is
  * not UTF-8 is refused by name. */
 enum err request_each_query(struct request *r,

@@ -140,6 +140,7 @@ def test_a_scripts_header_gives_its_dependencies(fleet):
     (header('dependencies = ["greet\\n--no-binary greet"]'), "is not a requirement"),
     (header('dependencies = ["words"]', "[tool.uv.sources]", 'words = { path = "../words" }'), "a URL or a path"),
     (header("[[tool.uv.index]]", 'url = "https://HOST/other"'), "does not list the index"),
+    (header("[[tool.uv.index]]", 'url = "https://HOST/other"', "explicit = true"), "remove `explicit`"),
     (header("[tool.uv]", 'find-links = ["wheels"]'), "does not support 'find-links'"),
     (header('dependencies = ["words"]', "[tool.uv]", 'exclude-newer = "2001-01-01T00:00:00Z"'), "No solution found")])
 def test_a_header_that_cannot_work_is_refused(fleet, text, words):

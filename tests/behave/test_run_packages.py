@@ -139,8 +139,9 @@ class TestInBothSandboxes:
 
     @pytest.mark.parametrize("command", [
         ["python3", "-c", SHOW], ["python", "-c", SHOW], [PYTHON, "-c", SHOW], ["show"], ["sh", "-c", "show"],
-        ["python3", "-c", f"import subprocess, sys; subprocess.run([sys.executable, '-c', {SHOW!r}])"]], ids=range(6))
-    def test_every_way_to_start_python__finds_the_packages(self, fleet, command):
+        [os.path.realpath(PYTHON), "-c", SHOW],
+        ["python3", "-c", f"import subprocess, sys; subprocess.run([sys.executable, '-c', {SHOW!r}])"]], ids=range(7))
+    def test_python_by_name_or_path_and_scripts__find_the_packages(self, fleet, command):
         files = {SITE + "deep/pear.py": "version = 7", SITE + "pear.pth": "deep\n",
                  "bin/show": f"#!/usr/bin/env python3\n{SHOW}"}
         assert output(fleet, *command, packages=upload(fleet, archive(files))).text == "7\n"
@@ -194,12 +195,24 @@ for change in ["os.chmod(file, 0o666)", "os.fchmod(os.open(file, os.O_RDONLY), 0
         (archive({"x/y": ""}, [("bin", "x")]), "bad-body", "bin/python3"),
         (archive({"a": bytes(MIB)}, bytes=1), "bad-body", "announces"),
         (archive({"a": "", "b": ""}, files=1), "bad-body", "announces"),
+        (archive({f"{number}/" + "a/" * 400 + "b": "" for number in range(9)}), "bad-body", "folders"),
         (archive({}) + gzip.compress(bytes(8 * MIB)), "bad-body", "announces"),
-        (archive({"a": random.Random(1).randbytes(9000)})[:-500], "bad-body", "cut short")], ids=range(9))
+        (archive({"a": random.Random(1).randbytes(9000)})[:-500], "bad-body", "cut short")], ids=range(10))
     def test_archive_that_cannot_work__fails_the_job_once_and_leaves_nothing(self, fleet, data, code, word):
         packages = upload(fleet, data)
         assert len(failed(fleet, code, word, arguments=["true"], packages=packages)["attempts"]) == 1
         assert not cached(fleet.scratch, "*" + packages)
+
+
+def test_wrapper_script_and_search_path_of_the_operator__do_not_hide_packages(no_workers, start_worker, tmp_path):
+    (tmp_path / "pear.py").write_text("version = 'of the operator'")
+    (tmp_path / "python3").write_text(f'#!/bin/sh\ntest "$NEEDED" && exec {PYTHON} "$@"\n')
+    (tmp_path / "python3").chmod(0o755)
+    (tmp_path / "list").write_text(json.dumps({"python3": {
+        "interpreter": str(tmp_path / "python3"), "environment": {"PYTHONPATH": str(tmp_path), "NEEDED": "1"}}}))
+    start_worker(MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
+    assert python(no_workers, SHOW) == "of the operator\n"
+    assert python(no_workers, SHOW, packages=pear(no_workers, "mine")) == "mine\n"
 
 
 class TestCache:
@@ -214,9 +227,9 @@ class TestCache:
         lock = os.open(half, os.O_RDONLY)
         fcntl.flock(lock, fcntl.LOCK_EX)
         show = "sh", "-c", f"cat $VIRTUAL_ENV/{SITE}pear.py"
-        job = submit(no_workers, *show, packages=packages, timeout=4, attempts=1)
+        job = submit(no_workers, *show, packages=packages, timeout=8, attempts=1)
         no_workers.wait_state(job.json()["id"], "in-progress")
-        assert no_workers.call("GET", f"/jobs/{job.json()['id']}?wait=6").json()["state"] == "in-progress"
+        assert no_workers.call("GET", f"/jobs/{job.json()['id']}?wait=10", timeout=60).json()["state"] == "in-progress"
         os.close(lock)
         assert no_workers.wait_end(job.json()["id"])["state"] == "completed"
         assert no_workers.result(job.json()["id"]).text == "version = 'whole'" and cached(tmp_path) == [entry]
@@ -246,13 +259,25 @@ class TestCache:
         start_worker(TMPDIR=tmp_path, MILLRACE_RESULT_MAX="1M")
         assert python(no_workers, SHOW, packages=pear(no_workers, 1, 2 * MIB)) == "1\n"
 
+    def test_full_disk_for_downloads__costs_no_job_unless_the_archive_is_too_large(self, no_workers, small_disk,
+                                                                                   start_worker):
+        worker = start_worker(MILLRACE_BLOB_DIR=small_disk / "blobs", MILLRACE_BLOB_URL=no_workers.gateways[0].url)
+        large, small = (upload(no_workers, archive({"noise": os.urandom(size * MIB)})) for size in (33, 4))
+        failed(no_workers, "disk-full", arguments=["true"], packages=large, attempts=1)
+        (small_disk / "filler").write_bytes(bytes(30 * MIB))
+        job = submit(no_workers, "true", packages=small, attempts=1).json()["id"]
+        eventually(lambda: worker.events("packages-no-space"), 60)
+        (small_disk / "filler").unlink()
+        assert no_workers.wait_end(job, 60)["state"] == "completed"
+
     def test_full_disk__costs_no_job_and_no_attempt(self, no_workers, small_disk, start_worker):
-        worker = start_worker(TMPDIR=small_disk)
+        worker = start_worker(TMPDIR=small_disk, MILLRACE_SLOTS=1)
         for version in range(3):  # each evicts the one before
             assert python(no_workers, SHOW, packages=pear(no_workers, version, 20 * MIB)) == f"{version}\n"
         failed(no_workers, "bad-parameter", "TMPDIR", arguments=["true"], packages=pear(no_workers, 1, 40 * MIB))
         (small_disk / "filler").write_bytes(bytes(10 * MIB))
         job = submit(no_workers, "python3", "-c", SHOW, packages=pear(no_workers, 4, 25 * MIB), attempts=1).json()["id"]
         eventually(lambda: len(worker.events("packages-no-space")) > 1, 60)
+        assert python(no_workers, "print('not blocked')") == "not blocked\n"
         (small_disk / "filler").unlink()
         assert no_workers.wait_end(job, 60)["state"] == "completed" and no_workers.result(job).text == "4\n"

@@ -2,13 +2,16 @@
 """Variables of a job of the kind run: where they arrive, where they must not, and which are refused."""
 
 import json
+import os
 import subprocess
 
 import psutil
 import pytest
+from cli import PROGRAM
 from test_run import KEY, PYTHON, output, python, run, send, start_gateway, submit
 
 from harness import eventually, refused
+from proxy import Proxy
 
 SECRET = "s3cret-9f1"
 IS_WARM = "import sys; print('gc' in sys.modules and 'ctypes' in sys.modules)"
@@ -80,6 +83,45 @@ def test_variables__are_in_no_process_outside_the_sandbox(fleet):
     eventually(lambda: "sleep" in [one.name() for one in worker.children(recursive=True)], 60)
     assert [one.name() for one in worker.children(recursive=True) if "TOKEN" in one.environ()] == ["sleep"]
     assert fleet.call("DELETE", f"/jobs/{job}", headers=KEY).ok
+
+
+@pytest.mark.parametrize("process", [[], "t"], ids=["own", "kept"])
+def test_value_that_an_exception_quotes__is_replaced_by_its_name(fleet, process):
+    record = run(fleet, "python3", "-c", "import os; int(os.environ['TOKEN'])", set=[f"TOKEN={SECRET}", "N=10"],
+                 process=process)
+    assert record["error"]["cause"] == "ValueError: invalid literal for int() with base 10: '${TOKEN}'"
+    assert SECRET not in json.dumps(record) + str([*fleet.logs()])
+
+
+def test_value_in_the_exception_of_a_call__is_replaced_by_its_name(fleet):
+    record = run(fleet, "sh", "-c", "echo raised 1 KeyError: $TOKEN >&3", set=f"TOKEN={SECRET}")
+    assert record["raised"] == {"calls": 1, "cause": "KeyError: ${TOKEN}"}
+
+
+def test_value_that_a_killed_program_has_printed__is_not_in_its_record(fleet):
+    job = submit(fleet, "sh", "-c", "echo $TOKEN; sleep 600", set=f"TOKEN={SECRET}").json()["id"]
+    eventually(lambda: SECRET in fleet.call("GET", f"/jobs/{job}/output", headers=KEY).text, 60)
+    os.kill(fleet.workers[0].executors()[0], 9)
+    assert eventually(lambda: fleet.job(job)["attempts"][0].get("said"), 60) == "${TOKEN}"
+    assert fleet.call("DELETE", f"/jobs/{job}", headers=KEY).ok
+
+
+@pytest.mark.parametrize("words", [["run"], ["run", "-p", "label=set=1"], ["submit"]], ids=" ".join)
+def test_client__sends_variables_in_a_header_and_not_in_the_url(fleet, words):
+    requests, value, url = bytearray(), f"{SECRET} &set=+%20ü", fleet.gateways[0].url
+    proxy = Proxy(int(url.rpartition(":")[2]))
+    proxy.edit_request = lambda data: requests.extend(data) or data
+    check = f"import os; assert (os.environ['A'][::-1], os.environ['B']) == ({value[::-1]!r}, '')"
+    done = subprocess.run([PROGRAM, *words, "--set", "A", "--set", "B=", "--", "python3", "-c", check],
+                          env={"MILLRACE_URL": proxy.url(url), "MILLRACE_API_KEY": "one", "A": value},
+                          stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    proxy.close()
+    assert done.returncode == 0, done
+    assert [line.partition(b":")[0] for line in requests.splitlines() if SECRET.encode() in line] == [b"Millrace-Set"]
+
+
+def test_header_that_a_proxy_has_removed__is_missed(fleet):
+    refused(submit(fleet, "true", set="-"), 400, "bad-parameter", "Millrace-Set")
 
 
 def test_variables__are_in_no_answer_or_log_and_survive_a_retry_with_another_program(fleet):

@@ -100,12 +100,17 @@ void goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
         blob_fetch(b, state, on_state, r);
 }
 
-bool goods_reuse(struct goods *g, int fd, uint64_t bytes)
+bool goods_reuse(struct goods *g, const int *fds, const uint64_t *bytes, int count)
 {
-    g->inputs[0] = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    g->input_bytes[0] = bytes;
-    g->input_count = g->inputs[0] >= 0;
-    return g->input_count;
+    for (g->input_count = 0; g->input_count < count; g->input_count++) {
+        g->inputs[g->input_count] = fcntl(fds[g->input_count], F_DUPFD_CLOEXEC, 0);
+        g->input_bytes[g->input_count] = bytes[g->input_count];
+        if (g->inputs[g->input_count] < 0) {
+            goods_drop(g);
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the result ----------------------------------------------------------------- */

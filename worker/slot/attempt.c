@@ -140,10 +140,6 @@ void attempt_tick(struct slot *s, int64_t now_ms)
     struct fault why;
 
     check_prepared(s);
-    if (now_ms >= s->limit_ms && s->space == SPACE_AWAITED) {
-        slot_go(s, STEP_DRAIN);
-        return;
-    }
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
         usage_sample(s);
         child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
@@ -228,7 +224,7 @@ enum step attempt_fetch(struct slot *s)
     if (s->order.member_count > 1)
         return STEP_LIST;
     counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
-    if ((s->order.job.blob_count == 0 && !*checkpoints_blob(s)) || kept_reuse_program(s))
+    if ((s->order.job.blob_count == 0 && !*checkpoints_blob(s)) || kept_reuse_archives(s))
         return STEP_RUN;
     goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s);
     return STEP_FETCH;

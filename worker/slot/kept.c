@@ -66,19 +66,27 @@ bool kept_make_room(struct slot *s, const struct child *c)
     return keeper_of(s)->keeping == KEEPING_NOTHING;
 }
 
-static void close_program(struct kept *k)
+static void close_archives(struct kept *k)
 {
-    if (*k->program)
-        close(k->program_fd);
-    *k->program = '\0';
+    while (k->archive_count)
+        close(k->archive_fds[--k->archive_count]);
 }
 
-static bool has_only_its_program(const struct slot *s)
+static bool has_only_archives(const struct slot *s)
 {
-    const struct kind_spec *run = kinds[KIND_ID_run];
+    const struct decoded *job = &s->order.job;
 
-    return s->order.is_kept && s->order.job.blob_count == 1 &&
-           args_text(&s->order.job.args, kind_param_find(run, "program"));
+    return s->order.is_kept &&
+           job->blob_count == s->order.has_packages + !!args_text(&job->args, kind_param_find(&run_spec, "program"));
+}
+
+static bool has_its_archives_open(const struct slot *s)
+{
+    bool is_same = s->kept.archive_count == s->order.job.blob_count;
+
+    for (int i = 0; i < s->kept.archive_count && is_same; i++)
+        is_same = strcmp(s->kept.archives[i], s->order.job.blobs[i]) == 0;
+    return is_same;
 }
 
 void kept_begin(struct slot *s)
@@ -91,21 +99,24 @@ void kept_begin(struct slot *s)
     k->begun_ms = mono_ms();
     k->slots =
         job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
-    if (!has_only_its_program(s) || strcmp(k->program, s->order.job.blobs[0]) == 0)
+    if (!has_only_archives(s) || has_its_archives_open(s))
         return;
-    close_program(k);
-    k->program_fd = fcntl(s->goods.inputs[0], F_DUPFD_CLOEXEC, 0);
-    k->program_bytes = s->goods.input_bytes[0];
-    if (k->program_fd >= 0)
-        memcpy(k->program, s->order.job.blobs[0], sizeof k->program);
+    close_archives(k);
+    for (int i = 0; i < s->order.job.blob_count; k->archive_count = ++i) {
+        k->archive_fds[i] = fcntl(s->goods.inputs[i], F_DUPFD_CLOEXEC, 0);
+        if (k->archive_fds[i] < 0)
+            return;
+        k->archive_bytes[i] = s->goods.input_bytes[i];
+        memcpy(k->archives[i], s->order.job.blobs[i], BLOB_NAME_BYTES);
+    }
 }
 
-bool kept_reuse_program(struct slot *s)
+bool kept_reuse_archives(struct slot *s)
 {
     const struct kept *k = &s->kept;
 
-    return has_only_its_program(s) && strcmp(k->program, s->order.job.blobs[0]) == 0 &&
-           goods_reuse(&s->goods, k->program_fd, k->program_bytes);
+    return has_only_archives(s) && has_its_archives_open(s) &&
+           goods_reuse(&s->goods, k->archive_fds, k->archive_bytes, k->archive_count);
 }
 
 void kept_tick(struct slot *s)
@@ -113,7 +124,7 @@ void kept_tick(struct slot *s)
     if (s->worker->phase != PHASE_SERVING)
         child_release(keeper_of(s));
     if (keeper_of(s)->keeping == KEEPING_NOTHING && keeper_of(s)->state != CHILD_BUSY)
-        close_program(&s->kept);
+        close_archives(&s->kept);
 }
 
 bool kept_end_idle(struct worker *w)

@@ -405,9 +405,11 @@ static enum step enter_drain(struct slot *s)
 
 static enum step enter_pause(struct slot *s)
 {
+    bool is_resumed = s->space != SPACE_AWAITED;
+
     s->is_asked = true;
-    s->copy_reason = COPY_RESUME;
-    store_drain(s->worker->store, &s->lease, true, on_answer, s);
+    s->copy_reason = is_resumed ? COPY_RESUME : COPY_DELAY;
+    store_drain(s->worker->store, &s->lease, is_resumed, on_answer, s);
     return STEP_PAUSE;
 }
 

@@ -3,7 +3,7 @@
  *
  *   too little space before RUN  -> RECLAIM -> RUN
  *   the disk became full in RUN  -> RECLAIM -> DRAIN if that helped, else FAIL
- *   no space for packages        -> RECLAIM -> DRAIN after a pause
+ *   no space for packages        -> PAUSE, and a copy through a delay queue
  *
  * The second path is for results of unknown size. The executor's write cannot be repeated, so the job runs again,
  * without counting an attempt. A worker without the shared directory leaves this to the gateway that receives its
@@ -15,14 +15,13 @@
 
 #include <stdlib.h>
 
-#include "common/clock.h"
 #include "common/reclaim/reclaim.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/slot.h"
 
 #define GAIN_SHARE 8 /* a job runs again only with 1/8 more space, so it cannot repeat for ever */
-#define PAUSE_MS 5000
+#define AWAIT_RUNG 2 /* 4 s */
 
 /* A reclaim in flight. It may outlive its attempt. */
 struct reclaim_call {
@@ -43,14 +42,22 @@ bool space_is_short(const struct slot *s)
            blob_lack(s->worker->blobs, known_bytes(s)).with_reserve;
 }
 
+/* The executor refuses packages that can never fit. A download that fails on a disk with free space may be such a case,
+ * so it counts as an attempt. */
+static bool lacks_space_for_packages(const struct slot *s)
+{
+    return s->fault.err == ERR_DISK_FULL && s->is_preparing &&
+           (s->step != STEP_FETCH || blob_lack(s->worker->blobs, 0).with_reserve);
+}
+
 enum step space_after_failure(struct slot *s)
 {
-    if (s->fault.err == ERR_DISK_FULL && s->is_preparing) {
+    if (lacks_space_for_packages(s)) {
         log_event(EVENT_PACKAGES_NO_SPACE, SLOT_JOB(s), LOG_TEXT("reason", s->fault.detail));
         (void)kept_end_idle(s->worker); /* they keep their packages from being evicted */
         s->space = SPACE_AWAITED;
-        s->limit_ms = mono_ms() + PAUSE_MS;
-        return STEP_RECLAIM;
+        s->rung = AWAIT_RUNG;
+        return STEP_PAUSE;
     }
     if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker))
         return STEP_FAIL;
@@ -65,8 +72,7 @@ static void on_reclaimed(void *ctx, bool has_dropped)
     bool                fits;
 
     free(ctx);
-    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != call.fence ||
-        s->space == SPACE_AWAITED)
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != call.fence)
         return;
     fits = !blob_lack(s->worker->blobs, call.needed).bytes;
     if (s->space == SPACE_MISSED) {
@@ -80,13 +86,10 @@ static void on_reclaimed(void *ctx, bool has_dropped)
 enum step space_reclaim(struct slot *s)
 {
     struct worker       *w = s->worker;
-    struct reclaim_call *call;
+    struct reclaim_call *call = xcalloc(1, sizeof *call);
     int64_t              written = goods_output_bytes(&s->goods); /* still on the disk; aim for as much again */
     int64_t              needed = written > 0 ? written / GAIN_SHARE : known_bytes(s);
 
-    if (s->space == SPACE_AWAITED && !shares_directory(w))
-        return STEP_RECLAIM;
-    call = xcalloc(1, sizeof *call);
     *call = (struct reclaim_call){s, s->lease.fence, needed, blob_lack(w->blobs, needed).bytes > 0};
     if (written > 0)
         reclaim(w->store, w->blobs, 0, written, on_reclaimed, call);

@@ -6,7 +6,7 @@
 #include "worker/worker.h"
 
 bool      space_is_short(const struct slot *s); /* true if RECLAIM has to come before RUN */
-enum step space_after_failure(struct slot *s);  /* after s->fault: RECLAIM if a full disk can be freed, or FAIL */
+enum step space_after_failure(struct slot *s);  /* after s->fault: RECLAIM or PAUSE for a full disk, else FAIL */
 enum step space_reclaim(struct slot *s);
 
 #endif

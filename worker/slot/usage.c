@@ -14,6 +14,8 @@
 #include "common/clock.h"
 #include "common/store/tally.h"
 #include "common/sys/proctree.h"
+#include "kinds/command/spec/variables.h"
+#include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/simd.h"
 
@@ -134,10 +136,9 @@ static size_t last_lines(const char *text, size_t len)
     return from;
 }
 
-static void put_tail(struct buf *out, const struct child *c)
+static void put_last_lines(struct buf *out, char *text, size_t len)
 {
-    char   text[2 * TAIL_BYTES];
-    size_t len = child_last_printed(c, sizeof text, text), from;
+    size_t from;
 
     while (len && text[len - 1] == '\n')
         len--;
@@ -148,6 +149,18 @@ static void put_tail(struct buf *out, const struct child *c)
         *zero = ' ';
     buf_text(out, ",\"said\":");
     buf_json_bytes(out, text + from, len - from);
+}
+
+static void put_tail(struct buf *out, const struct slot *s)
+{
+    const size_t most = 2 * TAIL_BYTES + PARAMS_REST_BYTES; /* a variable that reaches into the last lines is whole */
+    struct buf   text = {0};
+
+    text.len = child_last_printed(s->usage.child, most, buf_reserve(&text, most));
+    if (attempt_kind(s) == &run_spec)
+        variables_hide(&s->order.job.args, &text);
+    put_last_lines(out, text.data, text.len);
+    buf_free(&text);
 }
 
 /* The texts of a program_report come from the executor, and may lack their NUL. */
@@ -174,7 +187,7 @@ void usage_report(struct slot *s, int status)
     u->report.len = 0;
     buf_printf(&u->report, "{\"status\":%d,\"cpu\":%lld,\"peak\":%lld", status, (long long)s->lease.cpu_ms,
                (long long)s->lease.peak_bytes);
-    put_tail(&u->report, u->child);
+    put_tail(&u->report, s);
     if (u->failure) {
         put_text(&u->report, "cause", u->failure->cause, sizeof u->failure->cause);
         put_text(&u->report, "tail", u->failure->output, sizeof u->failure->output);

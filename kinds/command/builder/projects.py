@@ -49,7 +49,11 @@ def read_script(text: str, uv: Uv) -> Request:
 
 def _add_uv_settings(request: Request, settings: dict[str, Any]) -> None:
     """Refuses what it cannot follow: without its source, a name could mean another package."""
-    request.indexes = [str(index.get("url")) for index in _list_of(dict, settings, "index")]
+    indexes = _list_of(dict, settings, "index")
+    if any(index.get("explicit") for index in indexes):
+        raise BuildError("the fleet searches a script's index first for all packages: remove `explicit` if that is "
+                         f"acceptable, or {OWN_ENVIRONMENT}")
+    request.indexes = [str(index.get("url")) for index in indexes]
     for name, source in _table(settings, "sources").items():
         if not isinstance(source, dict) or set(source) != {"index"}:
             raise BuildError(f"[tool.uv.sources] takes {quote(name)} from a URL or a path, and the fleet installs "

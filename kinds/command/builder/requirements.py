@@ -41,8 +41,9 @@ def decode(data: bytes) -> str:
 
 
 def quote(text: str) -> str:
-    """Returns the text for a message, without the credentials or the query of a URL."""
+    """Returns the text for a message, without the credentials, path and query of a URL, which may hold a token."""
     text = re.sub(r"://(?=[^/]*[:@]).*@", "://***@", text[:LINE_MAX], flags=re.DOTALL).partition("?")[0]
+    text = re.sub(r"(://[^/\s]*/)\S+", r"\1...", text)
     return repr(text if len(text) <= SHOWN_MAX else text[:SHOWN_MAX] + "...")
 
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* build.c - starts the builder's program in a new interpreter of the job's environment. The variables and the memory
- * limit are the builder's alone. The indexes are in a variable, because all users of a host can read arguments. */
+ * limit are the builder's. The indexes are in a variable, because all users of a host can read arguments. */
 #include "kinds/command/run/build.h"
 
 #include <errno.h>
@@ -71,13 +71,16 @@ static char **make_argv(const struct launch *l, const struct args *args, const s
     return argv.items;
 }
 
-static char **make_variables(const struct command *builder)
+static char **make_variables(const struct command *builder, const struct command *environment)
 {
     struct strings variables = {0};
     struct buf     indexes = {0};
 
     for (char **url = builder->indexes; *url; url++)
         buf_printf(&indexes, " %s", *url);
+    for (char **listed = environment->environment; listed && *listed; listed++)
+        if (strncmp(*listed, "LD_", strlen("LD_")) == 0) /* the interpreter may need them to start */
+            add(&variables, "%s", *listed);
     add_all(&variables, builder->environment);
     add(&variables, "MILLRACE_INDEXES=%s", indexes.data);
     buf_free(&indexes);
@@ -116,7 +119,7 @@ static enum err launch(struct task *task, const struct build *b, const struct co
     struct command    command = {.name = "the builder",
                                  .input = INPUT_DIRECTORY,
                                  .output = OUTPUT_FILE,
-                                 .environment = make_variables(b->builder),
+                                 .environment = make_variables(b->builder, environment),
                                  .memory_max = b->builder->memory_max,
                                  .is_retry = {[EX_TEMPFAIL] = true},
                                  .has_network = true};

@@ -14,7 +14,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ORPHAN_S 60 /* age of an abandoned temporary folder; a live one is locked sooner */
+#define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
+#define SPARE_SHARE 8 /* of the disk: unused entries leave it free for downloads and the jobs' folders */
+#define SPARE_MAX (UINT64_C(2) << 30)
 #define FILES "files"
 #define BYTES "bytes"
 
@@ -166,12 +168,38 @@ bool cache_evict(void)
     return is_any;
 }
 
-bool cache_free_space(uint64_t bytes)
+static uint64_t cached_bytes(void)
+{
+    uint64_t bytes = 0;
+
+    for (int kind = 0; kind < CACHE_KINDS; kind++) {
+        char              path[FOLDER_PATH_BYTES];
+        struct cache_scan all;
+        int               cache;
+
+        name_cache((enum cache_kind)kind, path);
+        if (open_cache(path, &cache, &(struct fault){0}))
+            continue;
+        scan(cache, path, (struct timespec){0}, &all);
+        bytes += all.bytes;
+        close(cache);
+    }
+    return bytes;
+}
+
+static uint64_t missing_bytes(uint64_t wanted)
 {
     struct statvfs disk;
 
-    while (statvfs(folder_base(), &disk) == 0 && disk.f_blocks && (uint64_t)disk.f_bavail * disk.f_frsize < bytes)
-        if (!cache_evict())
+    if (statvfs(folder_base(), &disk) || !disk.f_blocks || (uint64_t)disk.f_bavail * disk.f_frsize >= wanted)
+        return 0;
+    return wanted - (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+bool cache_free_space(uint64_t bytes)
+{
+    for (uint64_t missing; (missing = missing_bytes(bytes));)
+        if (missing > cached_bytes() || !cache_evict())
             return false;
     return true;
 }
@@ -214,11 +242,17 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
 static enum err make_entry(int cache, const char *path, const struct cache_entry *entry, struct folder *f,
                            struct fault *why)
 {
+    uint64_t share = cache_disk_bytes() / SPARE_SHARE;
+    enum err e = entry->check ? entry->check(entry->ctx, why) : ERR_OK;
+
+    if (e)
+        return e;
     (void)evict(cache, path, entry->others_max, false);
-    if (cache_free_space(entry->bytes))
-        return fill(cache, entry, f, why);
-    return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
-                     (unsigned long long)entry->bytes);
+    if (!cache_free_space(entry->bytes + (share < SPARE_MAX ? share : SPARE_MAX)) && !cache_free_space(entry->bytes))
+        return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
+                         (unsigned long long)entry->bytes);
+    e = fill(cache, entry, f, why);
+    return e == ERR_DISK_FULL && cache_evict() ? ERR_OK : e;
 }
 
 /* Makes the entry, or waits for whoever has its temporary folder. After ERR_OK the caller looks for it again. */
@@ -260,11 +294,8 @@ enum err cache_open(const struct cache_entry *entry, struct cached *out, struct 
     e = open_cache(path, &cache, why);
     if (e)
         return e;
-    while (!e && !lock_entry(cache, path, entry->name, out)) {
+    while (!e && !lock_entry(cache, path, entry->name, out))
         e = add_entry(cache, path, entry, why);
-        if (e == ERR_DISK_FULL && cache_evict())
-            e = ERR_OK;
-    }
     close(cache);
     return e;
 }

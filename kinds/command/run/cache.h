@@ -24,9 +24,11 @@ struct cache_entry {
     const char     *name;
     uint64_t        bytes;      /* that it needs on the disk */
     uint64_t        others_max; /* bytes that the other entries may keep; those in use always stay */
+    /* Optional: refuses the entry before others are evicted for it. */
+    enum err (*check)(void *ctx, struct fault *why);
     /* Writes the contents into the folder root (borrowed). */
     enum err (*fill)(const void *ctx, int root, struct fault *why);
-    const void *ctx;
+    void *ctx;
 };
 
 struct cached {
@@ -35,7 +37,7 @@ struct cached {
 };
 
 /* Finds and locks an entry. On a miss, makes it or waits for the process that does. ERR_DISK_FULL, ERR_IO, and the
- * errors of fill. */
+ * errors of check and fill. */
 enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why) MUST_CHECK;
 
 void cache_close(struct cached *c);
@@ -43,7 +45,8 @@ void cache_close(struct cached *c);
 /* For a full disk: evicts the least recently used program, or else packages. Returns false if all are in use. */
 bool cache_evict(void);
 
-/* Evicts until the disk has this many free bytes. Returns false if that is not possible. */
+/* Evicts until the disk has this many free bytes. Returns false if that is not possible, as when they are more than the
+ * caches hold: then nothing is evicted. */
 bool cache_free_space(uint64_t bytes);
 
 /* The size of the disk that holds the caches; UINT64_MAX if it is unknown. */

@@ -12,6 +12,7 @@
 #include "kinds/command/run/cause.h"
 #include "kinds/command/run/hint.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/spec/variables.h"
 
 #define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)"
 
@@ -22,6 +23,19 @@ static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
     va_start(args, format);
     vsnprintf(r->task->report.cause, sizeof r->task->report.cause, format, args);
     va_end(args);
+}
+
+static void hide_variables(const struct run *r, struct tail *tail)
+{
+    struct buf text = {0};
+
+    if (!r->launch->sandbox || !tail->len) /* a listed command has no variables, but may have a parameter `set` */
+        return;
+    buf_append(&text, tail->bytes, tail->len);
+    variables_hide(r->task->args, &text);
+    tail->len = 0;
+    tail_add(tail, text.data, text.len);
+    buf_free(&text);
 }
 
 static void find_cause(const struct tail *tail, char out[CAUSE_LINE_BYTES])
@@ -51,6 +65,7 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...)
     va_start(args, format);
     vsnprintf(cause, sizeof r->task->report.cause, format, args);
     va_end(args);
+    hide_variables(r, &r->tail);
     tail_print(&r->tail, output);
     return fault_set(&r->task->why, e, "%s%s%s", cause, *output ? ": " : "", output);
 }
@@ -124,6 +139,7 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
     if (!code)
         return ERR_OK;
     r->task->status = status;
+    hide_variables(r, &r->tail);
     find_cause(&r->tail, line);
     return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), line) : explain_exit_code(r, e, code, line);
 }
@@ -134,6 +150,7 @@ static void report_raised(struct run *r)
     char        line[CAUSE_LINE_BYTES];
 
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
+    hide_variables(r, &text);
     find_cause(&text, line);
     r->task->report.raised = r->progress.raised;
     if (cause_is_memory(line))
@@ -145,8 +162,10 @@ static void report_raised(struct run *r)
 void failure_end_report(struct run *r, enum err e)
 {
     if (e) {
-        char *lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
+        char *lines;
 
+        hide_variables(r, &r->tail);
+        lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
         memcpy(r->task->report.output, lines, strlen(lines) + 1);
         free(lines);
     } else if (r->progress.raised) {

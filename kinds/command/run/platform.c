@@ -8,17 +8,17 @@
 #include <spawn.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "kinds/command/spec/language.h"
 
 /* Returns what the probe has printed (owned), or NULL. */
-static json_t *run_probe(const char *interpreter)
+static json_t *run_probe(const char *interpreter, char *const *envp)
 {
     const struct language     *language = language_of(interpreter);
     char *const                argv[] = {(char *)interpreter, (char *)language->option, (char *)language->probe, NULL};
-    char *const                envp[] = {"HOME=/nonexistent", NULL};
     posix_spawn_file_actions_t actions;
     json_t                    *doc = NULL;
     int                        ends[2];
@@ -41,11 +41,14 @@ static json_t *run_probe(const char *interpreter)
     return doc;
 }
 
-enum err platform_probe(const char *interpreter, struct platform *out, struct fault *why)
+enum err platform_probe(const struct command *environment, struct platform *out, struct fault *why)
 {
-    json_t     *doc = run_probe(interpreter);
-    const char *abi, *glibc;
-    bool        is_read = doc && json_unpack(doc, "{s:{s:s, s:s}}", "platform", "abi", &abi, "glibc", &glibc) == 0;
+    const char *interpreter = environment->argv[0], *executable, *abi, *glibc;
+    json_t *doc = run_probe(interpreter, environment->environment ? environment->environment : (char *const[]){NULL});
+    bool    is_read = doc &&
+                   json_unpack(doc, "{s:s, s:{s:s, s:s}}", "executable", &executable, "platform", "abi", &abi, "glibc",
+                               &glibc) == 0 &&
+                   realpath(executable, out->executable);
 
     if (is_read) {
         snprintf(out->abi, sizeof out->abi, "%s", abi);

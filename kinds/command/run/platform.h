@@ -3,15 +3,17 @@
 #ifndef MILLRACE_COMMAND_PLATFORM_H
 #define MILLRACE_COMMAND_PLATFORM_H
 
-#include "common/err.h"
+#include <limits.h>
 
-/* As in struct manifest. */
+#include "kinds/command/spec/list.h"
+
 struct platform {
-    char abi[64];
-    char glibc[16]; /* "": another C library */
+    char executable[PATH_MAX]; /* behind symlinks and wrapper scripts, so not in a virtual environment */
+    char abi[64];              /* as in struct manifest */
+    char glibc[16];            /* "": another C library */
 };
 
-/* Runs the interpreter, which must be of a known language (language.h), outside any sandbox. ERR_IO. */
-enum err platform_probe(const char *interpreter, struct platform *out, struct fault *why) MUST_CHECK;
+/* Runs the environment's interpreter, which must be of a known language (language.h), outside any sandbox. ERR_IO. */
+enum err platform_probe(const struct command *environment, struct platform *out, struct fault *why) MUST_CHECK;
 
 #endif

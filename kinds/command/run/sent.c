@@ -29,12 +29,19 @@ struct job {
     bool               makes_folder;        /* an argument contains "{out}/", so {out} must exist as a folder */
 };
 
+static bool is_same_file(const char *path, const char *other)
+{
+    struct stat a, b;
+
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
 /* The interpreter's own path would bypass the virtual environment. */
 static char **make_argv(const struct launch *l, const struct args *args, const struct places *places)
 {
     char **argv = sent_argv(args, places);
 
-    if (l->venv && strcmp(argv[0], l->sandbox->interpreter) == 0) {
+    if (l->venv && *argv[0] == '/' && is_same_file(argv[0], l->sandbox->interpreter)) {
         free(argv[0]);
         argv[0] = xstrdup(strrchr(l->sandbox->interpreter, '/') + 1);
     }
@@ -142,7 +149,12 @@ static enum err open_program(struct task *task, struct job *j)
 {
     int                blob = j->sent.program_blob;
     struct archive     tar = {j->sent.program, task->blob_fds[blob], task->blob_bytes[blob]};
-    struct cache_entry entry = {CACHE_PROGRAMS, tar.id, tar.bytes, PROGRAM_CACHE_MAX, unpack_program, &tar};
+    struct cache_entry entry = {.kind = CACHE_PROGRAMS,
+                                .name = tar.id,
+                                .bytes = tar.bytes,
+                                .others_max = PROGRAM_CACHE_MAX,
+                                .fill = unpack_program,
+                                .ctx = &tar};
     enum err           e = cache_open(&entry, &j->cached[CACHE_PROGRAMS], &task->why);
 
     if (!e)
@@ -155,7 +167,7 @@ static enum err open_packages(struct task *task, struct job *j, const struct com
     int            blob = j->sent.packages_blob;
     struct archive packages = {j->sent.packages, task->blob_fds[blob], task->blob_bytes[blob]};
 
-    return venv_open(&packages, environment->argv[0], task->package_limits, &j->cached[CACHE_PACKAGES], &task->why);
+    return venv_open(&packages, environment, task->package_limits, &j->cached[CACHE_PACKAGES], &task->why);
 }
 
 static enum err start(struct task *task, struct job *j, const struct command *environment)
@@ -188,7 +200,7 @@ enum err run_run(struct task *task)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && needs_new)
         e = build_format(task->args) ? build_run(task, environment, j.files) : start(task, &j, environment);
-    if (e == ERR_DISK_FULL)
+    if (e == ERR_DISK_FULL && (!j.sent.packages || *task->ready_ms))
         (void)cache_evict(); /* for the next attempt */
     for (int i = 0; i < CACHE_KINDS; i++)
         cache_close(&j.cached[i]);

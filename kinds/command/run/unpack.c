@@ -18,6 +18,7 @@
 
 #define CHUNK_BYTES (256UL * 1024)
 #define HEADERS_MAX (16UL * 1024) /* bytes of a tar for one entry, besides its contents */
+#define FOLDERS_FREE 1024         /* a compressed tar may imply these folders, and one more for each entry */
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
@@ -27,26 +28,28 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
 struct unpacking {
     const struct unpack_order *order;
     struct untar              *tar;
-    struct unpacker           *gzip;                    /* NULL: the tar is not compressed */
-    int                        file;                    /* currently being written; -1: none */
-    time_t                     mtime;                   /* of that file */
-    uint64_t                   files, bytes, tar_bytes; /* so far */
+    struct unpacker           *gzip;                             /* NULL: the tar is not compressed */
+    int                        file;                             /* currently being written; -1: none */
+    time_t                     mtime;                            /* of that file */
+    uint64_t                   files, folders, bytes, tar_bytes; /* so far */
 };
 
 static enum err refuse_excess(struct fault *why)
 {
-    return fault_set(why, ERR_BODY, "the archive has more files or bytes than it announces");
+    return fault_set(why, ERR_BODY, "the archive has more files, folders or bytes than it announces");
 }
 
 /* Opens or creates the parent folder of path without following symlinks; -1 with errno. *name: the basename. */
-static int open_parent(int root, const char *path, const char **name)
+static int open_parent(struct unpacking *u, const char *path, const char **name)
 {
-    int at = openat(root, ".", OPEN_FOLDER);
+    int at = openat(u->order->root, ".", OPEN_FOLDER);
 
     for (const char *slash; at >= 0 && (slash = strchr(path, '/')); path = slash + 1) {
         char *part = strndup(path, (size_t)(slash - path));
-        int   next = part && (mkdirat(at, part, S_IRWXU) == 0 || errno == EEXIST) ? openat(at, part, OPEN_FOLDER) : -1;
+        bool  is_new = part && mkdirat(at, part, S_IRWXU) == 0;
+        int   next = is_new || (part && errno == EEXIST) ? openat(at, part, OPEN_FOLDER) : -1;
 
+        u->folders += is_new;
         free(part);
         close(at);
         at = next;
@@ -74,7 +77,7 @@ static int create_entry(struct unpacking *u, int parent, const char *name, const
         u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
         return u->file < 0 ? -1 : 0;
     }
-    other = open_parent(u->order->root, entry->target, &target_name);
+    other = open_parent(u, entry->target, &target_name);
     rc = other < 0 ? -1 : linkat(other, target_name, parent, name, 0);
     if (other >= 0)
         close(other);
@@ -88,10 +91,11 @@ static enum err begin_entry(void *ctx, const struct untar_entry *entry, struct f
     int               parent;
     enum err          e;
 
-    if (u->gzip && (++u->files > u->order->files_max || entry->size > u->order->bytes_max - u->bytes))
+    if (u->gzip && (++u->files > u->order->files_max || u->folders > u->order->files_max + FOLDERS_FREE ||
+                    entry->size > u->order->bytes_max - u->bytes))
         return refuse_excess(why);
     u->bytes += entry->size;
-    parent = open_parent(u->order->root, entry->path, &name);
+    parent = open_parent(u, entry->path, &name);
     e = parent < 0 || create_entry(u, parent, name, entry) ? refuse(why, "unpacking", entry->path) : ERR_OK;
     if (parent >= 0)
         close(parent);

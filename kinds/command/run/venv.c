@@ -3,7 +3,6 @@
 #include "kinds/command/run/venv.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,29 +15,31 @@
 #include "kinds/command/spec/manifest.h"
 
 #define BLOCK_BYTES 4096 /* a file or folder takes up to this much more than its size */
-#define SPARE_SHARE 16   /* the jobs' own folders need a share of the disk too */
-#define SPARE_MAX (UINT64_C(256) << 20)
+#define JOBS_SHARE 16    /* the jobs' own folders need a share of the disk too */
+#define JOBS_MAX (UINT64_C(256) << 20)
 #define BUILD_REMEDY "Pass a requirements.txt as the packages, so that the fleet builds them"
 
 struct order {
     const struct archive *packages;
     struct manifest       manifest;
-    const char           *listed;                /* the interpreter as the operator has named it */
-    char                  interpreter[PATH_MAX]; /* without symlinks, so not in another virtual environment */
+    const struct command *environment;
+    const char           *listed;   /* its interpreter */
+    struct platform       platform; /* known only when the packages are to be unpacked */
 };
 
-static enum err check_platform(const struct order *o, struct fault *why)
+static enum err check_platform(void *ctx, struct fault *why)
 {
+    struct order          *o = ctx;
     const struct manifest *m = &o->manifest;
-    struct platform        here;
-    enum err               e = platform_probe(o->listed, &here, why);
+    const struct platform *here = &o->platform;
+    enum err               e = platform_probe(o->environment, &o->platform, why);
 
-    if (!e && strcmp(m->abi, here.abi) != 0)
+    if (!e && strcmp(m->abi, here->abi) != 0)
         e = fault_set(why, ERR_PARAM, "the packages are for %s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
-                      o->listed, here.abi);
-    if (!e && strverscmp(m->glibc, here.glibc) > 0)
+                      o->listed, here->abi);
+    if (!e && strverscmp(m->glibc, here->glibc) > 0)
         e = fault_set(why, ERR_PARAM, "the packages need glibc %s, and this worker has %s. " BUILD_REMEDY, m->glibc,
-                      here.glibc);
+                      here->glibc);
     return e;
 }
 
@@ -63,13 +64,14 @@ static bool put_configuration(int root, const char *interpreter)
 
 static enum err add_interpreter(const struct order *o, int root, struct fault *why)
 {
-    const char *const names[] = {"python", "python3", strrchr(o->listed, '/') + 1, strrchr(o->interpreter, '/') + 1};
+    const char       *executable = o->platform.executable;
+    const char *const names[] = {"python", "python3", strrchr(o->listed, '/') + 1, strrchr(executable, '/') + 1};
     int      bin = mkdirat(root, "bin", S_IRWXU) == 0 || errno == EEXIST ? openat(root, "bin", OPEN_FOLDER) : -1;
-    bool     is_done = bin >= 0 && put_configuration(root, o->interpreter);
+    bool     is_done = bin >= 0 && put_configuration(root, executable);
     enum err e = ERR_OK;
 
     for (size_t i = 0; i < sizeof names / sizeof *names && is_done; i++)
-        is_done = put_link(bin, names[i], o->interpreter);
+        is_done = put_link(bin, names[i], executable);
     is_done = is_done && (symlinkat("lib", root, "lib64") == 0 || errno == EEXIST); /* Fedora's Python looks there */
     if (!is_done)
         e = fault_set(why, disk_err() == ERR_DISK_FULL ? ERR_DISK_FULL : ERR_BODY,
@@ -86,10 +88,8 @@ static enum err fill(const void *ctx, int root, struct fault *why)
                                  .is_gzip = true,
                                  .files_max = o->manifest.files + 1,
                                  .bytes_max = o->manifest.bytes + MANIFEST_MAX};
-    enum err            e = check_platform(o, why);
+    enum err            e = unpack_archive(o->packages, &order, why);
 
-    if (!e)
-        e = unpack_archive(o->packages, &order, why);
     return e ? e : add_interpreter(o, root, why);
 }
 
@@ -100,11 +100,14 @@ static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
     int            fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
     ssize_t        len = fd < 0 ? 0 : read(fd, boot, sizeof boot);
     struct sha256 *sum = sha256_new();
+    char          *real = realpath(o->listed, NULL); /* changes when /usr/bin/python3 gets another version */
 
     if (fd >= 0)
         close(fd);
     sha256_add(sum, boot, len > 0 ? (size_t)len : 0);
-    sha256_add(sum, o->interpreter, strlen(o->interpreter) + 1);
+    if (real)
+        sha256_add(sum, real, strlen(real) + 1);
+    free(real);
     sha256_add(sum, strrchr(o->listed, '/'), strlen(strrchr(o->listed, '/')));
     sha256_hex(sum, hex);
     sha256_free(sum);
@@ -115,7 +118,7 @@ static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
 static enum err check_size(const struct order *o, const struct package_limits *limits, uint64_t *bytes,
                            struct fault *why)
 {
-    uint64_t disk = cache_disk_bytes(), spare = disk / SPARE_SHARE < SPARE_MAX ? disk / SPARE_SHARE : SPARE_MAX;
+    uint64_t disk = cache_disk_bytes(), spare = disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX;
 
     if (manifest_check_limits(&o->manifest, o->packages->bytes, limits, why))
         return why->err = ERR_PARAM;
@@ -142,18 +145,16 @@ static enum err open_without_file_limit(const struct cache_entry *entry, struct 
     return e;
 }
 
-enum err venv_open(const struct archive *packages, const char *interpreter, const struct package_limits *limits,
-                   struct cached *out, struct fault *why)
+enum err venv_open(const struct archive *packages, const struct command *environment,
+                   const struct package_limits *limits, struct cached *out, struct fault *why)
 {
-    struct order       o = {.packages = packages, .listed = interpreter};
+    struct order       o = {.packages = packages, .environment = environment, .listed = environment->argv[0]};
     char               name[CACHE_NAME_BYTES];
-    struct cache_entry entry = {.kind = CACHE_PACKAGES, .name = name, .fill = fill, .ctx = &o};
+    struct cache_entry entry = {.kind = CACHE_PACKAGES, .name = name, .check = check_platform, .fill = fill, .ctx = &o};
     enum err           e = manifest_read(packages->fd, &o.manifest, why);
 
     if (!e)
         e = check_size(&o, limits, &entry.bytes, why);
-    if (!e && !realpath(interpreter, o.interpreter))
-        e = fault_set(why, ERR_IO, "the interpreter %.200s: %s", interpreter, strerror(errno));
     if (e)
         return e;
     name_entry(&o, name);

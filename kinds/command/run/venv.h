@@ -8,11 +8,11 @@
 
 #include "kinds/command/run/cache.h"
 #include "kinds/command/run/unpack.h"
-#include "kinds/kind.h"
+#include "kinds/command/spec/list.h"
 
 /* Finds or makes the virtual environment, and locks it. ERR_BODY: not an acceptable archive. ERR_PARAM: it does not fit
  * the interpreter, the limits or the disk. ERR_DISK_FULL: it may fit later. ERR_IO. */
-enum err venv_open(const struct archive *packages, const char *interpreter, const struct package_limits *limits,
-                   struct cached *out, struct fault *why) MUST_CHECK;
+enum err venv_open(const struct archive *packages, const struct command *environment,
+                   const struct package_limits *limits, struct cached *out, struct fault *why) MUST_CHECK;
 
 #endif

@@ -15,7 +15,7 @@ static const char python_probe[] =
     "except (AttributeError, OSError, ValueError):\n"
     "    glibc = ''\n"
     "platform = {'abi': sysconfig.get_config_var('SOABI') or '', 'machine': os.uname()[4], 'glibc': glibc}\n"
-    "print(json.dumps({'versions': found, 'platform': platform}))\n";
+    "print(json.dumps({'versions': found, 'platform': platform, 'executable': sys.executable}))\n";
 
 extern const char warm_python[]; /* run/warm.py, embedded by the build */
 

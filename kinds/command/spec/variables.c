@@ -10,6 +10,7 @@
 #define DIGITS "0123456789"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_" DIGITS
 #define NAME_BYTES 256
+#define HIDDEN_MIN 8 /* bytes; a shorter value, such as 1, also occurs by chance */
 
 static const struct {
     const char *patterns[8];
@@ -44,6 +45,13 @@ static bool has_same_name(const char *pair, const char *other)
     return strncmp(pair, other, strcspn(pair, "=") + 1) == 0;
 }
 
+/* The operator's search paths would hide the packages that a job brings. */
+static bool applies(const char *listed, const struct args *args)
+{
+    return !args_text(args, kind_param_find(&run_spec, "packages")) ||
+           !(has_same_name("PYTHONPATH=", listed) || has_same_name("PYTHONHOME=", listed));
+}
+
 /* later: the position in args after this pair. */
 static enum err check_pair(const char *pair, const struct args *args, size_t later, const struct command *environment,
                            struct fault *why)
@@ -60,7 +68,7 @@ static enum err check_pair(const char *pair, const struct args *args, size_t lat
         if (matches(reserved[i].patterns, name))
             return fault_set(why, ERR_PARAM, "a job cannot set the variable %s: %s", name, reserved[i].reason);
     for (char *const *listed = environment->environment; listed && *listed; listed++)
-        if (has_same_name(pair, *listed))
+        if (has_same_name(pair, *listed) && applies(*listed, args))
             return fault_set(why, ERR_PARAM,
                              "a job cannot set the variable %s: the operator sets it for the environment '%s'", name,
                              environment->name);
@@ -102,6 +110,31 @@ bool variables_need_new_interpreter(const struct args *args, const struct comman
     return false;
 }
 
+static void hide_value(const char *pair, struct buf *text)
+{
+    const char *value = strchr(pair, '=') + 1, *at = text->data, *end = at + text->len, *found;
+    struct buf  hidden = {0};
+
+    if (strlen(value) < HIDDEN_MIN)
+        return;
+    while ((found = memmem(at, (size_t)(end - at), value, strlen(value)))) {
+        buf_append(&hidden, at, (size_t)(found - at));
+        buf_printf(&hidden, "${%.*s}", (int)(value - 1 - pair), pair);
+        at = found + strlen(value);
+    }
+    buf_append(&hidden, at, (size_t)(end - at));
+    buf_free(text);
+    *text = hidden;
+}
+
+void variables_hide(const struct args *args, struct buf *text)
+{
+    const char *pair;
+
+    for (size_t at = 0; text->len && (pair = args_next(args, "set", &at));)
+        hide_value(pair, text);
+}
+
 char **variables_list(const struct args *args, const struct command *environment)
 {
     char *const *listed = environment->environment;
@@ -114,8 +147,9 @@ char **variables_list(const struct args *args, const struct command *environment
     while (args_next(args, "set", &at))
         count++;
     next = list = xcalloc(count + 1, sizeof *list);
-    while (listed && *listed)
-        *next++ = xstrdup(*listed++);
+    for (; listed && *listed; listed++)
+        if (applies(*listed, args))
+            *next++ = xstrdup(*listed);
     for (at = 0; (pair = args_next(args, "set", &at));)
         *next++ = xstrdup(pair);
     return list;
