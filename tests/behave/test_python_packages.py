@@ -142,6 +142,18 @@ def write(folder, files):
         (folder / name).write_text(text)
 
 
+def test_files_that_stay_out_of_the_archive_are_named(venv, tmp_path):
+    write(tmp_path / "project", {"lib/__init__.py": "", "lib/.env": "secret"})
+    install_editable(venv, "mine", tmp_path / "nowhere")
+    site = site_packages(venv)
+    write(site, {"mine.pth": "import mine_finder\n",
+                 "mine_finder.py": f"MAPPING = {{'mine': '{tmp_path}/project/lib'}}"})
+    with next(site.glob("mine-*/RECORD")).open("a") as record:
+        record.write("mine.pth,,\nmine_finder.py,,\n")
+    with pytest.warns(Warning, match="left out of the packages"):
+        millrace.Executor(packages=venv).shutdown()
+
+
 @pytest.mark.parametrize("first", ["import pk", ""])
 def test_an_editable_install_does_not_replace_the_module_that_the_program_imports(venv, tmp_path, first):
     names = "pk", "greet", "colorsys"  # beside the script, installed, and of the standard library

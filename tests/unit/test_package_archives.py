@@ -460,6 +460,12 @@ def test_a_renamed_package_lacks_what_git_ignores(packer, venv, tmp_path, rules)
     assert packer.inspect(venv)["notice"].startswith("left out of the packages: ")
 
 
+def test_a_pth_file_may_name_the_data_of_a_wheel(packer, venv):
+    (site_packages(venv) / "data.pth").write_text(f"{venv}/share/greet\n")
+    host = packer.unpacked(venv)
+    assert output(host, "-c", "import sys; print(sys.path[-1])").strip() == f"{host}/share/greet"
+
+
 def test_an_editable_install_that_builds_on_import_is_refused(packer, venv, tmp_path):
     editable(venv, tmp_path, {"mine-editable.pth": "import _mine_loader", "_mine_loader.py": "install('@/build')"})
     assert "mine is an editable install that works only on this machine" in packer.refusal(venv)

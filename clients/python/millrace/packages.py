@@ -17,6 +17,7 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import Any
 
+from . import hazards
 from .body import Body
 from .client import Client
 from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, WrongPython
@@ -81,6 +82,8 @@ class Packed(Packages):
         found = self._inspect(env)
         super().__init__(client, found["env"], str(prefix), f"Install its package in {prefix}")
         self._id = found["id"]
+        if "notice" in found:
+            hazards.warn(found["notice"])
         self.editable = {path for path in map(Path, found["editable"])
                          if path.name != __package__ and not _is_hidden(path, prefix)}  # millrace is sent anyway
 

@@ -43,7 +43,7 @@ class Editables:
                     kept.append(line)
             elif line and not line.startswith("#"):
                 folder = os.path.realpath(os.path.join(site, line))
-                if any(is_inside(folder, f"{self._prefix}/{lib}") for lib in ("lib", "lib64")):
+                if any(is_inside(folder, f"{self._prefix}/{top}") for top in ("lib", "lib64", "share")):
                     kept.append(os.path.relpath(folder, site))
                 elif os.path.basename(folder) in ("site-packages", "dist-packages"):
                     raise _foreign_site(path, folder)
