@@ -7,6 +7,7 @@ import json
 import uuid
 
 import pytest
+from test_run_packages import archive
 
 from harness import kinds, refused
 from callers import Caller
@@ -67,6 +68,8 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("DELETE", "/blobs/{id}"): ("y-nyyy", "blob"),
     ("PUT", "/programs"): (SUBMIT, None, "name=a.sh", b"echo"),
     ("GET", "/programs/{id}"): (SEE, "program"),
+    ("PUT", "/packages"): (SUBMIT, None, "", archive({})),
+    ("GET", "/packages/{id}"): (SEE, "packages"),
     ("GET", "/environments"): (FLEET, None),
     ("GET", "/dead"): (WATCH, None),
     ("POST", "/dead/{id}/replay"): (OPERATE, "dead"),
@@ -125,6 +128,7 @@ MAKE_OBJECT = {
     "act": lambda ann: ann.made("POST", "/jobs/forget?kind=image"),
     "blob": lambda ann: ann.made("PUT", "/blobs", data=b"x"),
     "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),  # differs from CALLS' program
+    "packages": lambda ann: ann.made("PUT", "/packages", data=archive({"of": "ann"})),
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
     "dead": lambda _: str(uuid.uuid4()),
