@@ -271,7 +271,6 @@ def test_the_packer_is_not_sent_with_the_program():
     assert "millrace/serving.py" in names and not [name for name in names if name.startswith("millrace/packer/")]
 
 
-
 def names(extra=()):
     return tarfile.open(fileobj=io.BytesIO(program.archive(extra, program.own_modules()))).getnames()
 
