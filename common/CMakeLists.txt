@@ -21,7 +21,7 @@ add_library(curl_loaded STATIC net/curl.c)
 target_link_libraries(curl_loaded PUBLIC ground)
 target_include_directories(curl_loaded PUBLIC ${libcurl_INCLUDE_DIRS})
 
-foreach(folder IN ITEMS store broker blob unbundle reclaim)
+foreach(folder IN ITEMS store broker s3 blob unbundle reclaim)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

@@ -21,6 +21,7 @@ LAYERS = {
         "submit/ groups/ jobs/",
         "results/ blobs/ callbacks/ fleet/ repair/ page/",
         "queue/ input/",
+        "objects/",
         "auth/",
         "reply/",
         "gateway",
@@ -46,6 +47,7 @@ LAYERS = {
     "common": [
         "unbundle/ reclaim/",
         "broker/ store/ blob/",
+        "s3/",
         "job/ net/ sys/",
         "*",
     ],
@@ -53,6 +55,7 @@ LAYERS = {
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
 SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build)\.h)"
+S3 = r"common/s3/(s3|transfer|threads)\.h"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
 
@@ -60,6 +63,7 @@ RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/
 RULES = [
     (r"common/broker/.*", rf"{GROUND}|common/broker/.*", r"amqp.*|uv\.h"),
     (r"common/store/.*", rf"{GROUND}|common/store/.*", r"hiredis/.*|uv\.h|jansson\.h"),
+    (r"common/s3/.*", rf"{GROUND}|common/s3/.*", r"uv\.h|openssl/.*|expat\.h|jansson\.h"),
     (r"common/blob/remote\.c", rf"{GROUND}|common/blob/.*", r"uv\.h|jansson\.h"),
     (r"common/blob/.*", rf"{GROUND}|common/blob/.*", r"uv\.h|openssl/.*|jansson\.h"),
     (r"common/unbundle/.*", rf"{GROUND}|common/(store|broker)/(store|broker)\.h|common/unbundle/.*", r"(?!)"),
@@ -89,7 +93,7 @@ RULES = [
     (r"api/http/(certificate|tls)\.[ch]", rf"{GROUND}|api/http/(certificate|tls)\.h", r"gnutls/.*"),
     (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
     (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
-    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
+    (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|unbundle|reclaim)\.h|{S3}|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(progress|query|replace)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
@@ -97,10 +101,10 @@ RULES = [
      r"seccomp\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
-    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|{SPECS}|worker/(?!executor).*",
+    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
 ]
-LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib)")
+LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib|expat)")
 
 
 def place(name):

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* s3.h - a client for one S3 bucket, for the process that holds the credentials. transfer.h moves an object's bytes.
+ *
+ * A function that takes a `struct s3_call` blocks, and may be called from any thread but the loop's. It repeats what
+ * may pass (no connection, a stalled transfer, 5xx, SlowDown) with backoff, and fails with:
+ *
+ *   ERR_NO_OBJECT       the object, the bucket or the multipart upload does not exist
+ *   ERR_BUCKET_DENIED   the server refuses the credentials, the action or the request
+ *   ERR_BUCKET_DOWN     the patience has run out, or the call was cancelled
+ *
+ * A fault names the object and the server's error code, and never contains a signed URL or a credential.
+ */
+#ifndef MILLRACE_S3_H
+#define MILLRACE_S3_H
+
+#include <stdatomic.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/buf.h"
+#include "common/err.h"
+#include "common/job/object.h"
+
+#define S3_UPLOAD_ID_BYTES 1024
+#define S3_TOKEN_BYTES 2048
+#define S3_PAGE_MAX 1000
+#define S3_PARTS_MAX 10000
+
+struct s3_call {
+    const atomic_bool *is_cancelled; /* once it is set, the call ends within a second */
+    int64_t            patience_ms;  /* how long it goes on without progress, whether the server is down or silent */
+};
+
+/* ---- the loop's thread; nothing here uses the network ---- */
+
+struct s3_credentials;
+struct s3_bucket;
+
+/* source: as the operator names it. ERR_CONFIG: no such source, or a variable or file that it needs is missing. */
+enum err s3_credentials_open(const char *source, struct s3_credentials **out, struct fault *why) MUST_CHECK;
+void     s3_credentials_close(struct s3_credentials *c); /* accepts NULL */
+
+struct s3_bucket_config {
+    const char            *name, *region; /* copied */
+    const char            *endpoint;      /* copied; NULL or "": AWS */
+    struct s3_credentials *credentials;   /* borrowed; several buckets may share them */
+};
+
+/* ERR_CONFIG. */
+enum err s3_bucket_open(const struct s3_bucket_config *config, struct s3_bucket **out, struct fault *why) MUST_CHECK;
+void     s3_bucket_close(struct s3_bucket *b); /* accepts NULL */
+
+/* ---- objects ---- */
+
+enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *key, struct object_version *out,
+                 struct fault *why) MUST_CHECK;
+
+/* Appends the first `len` bytes of the object, or all of a shorter or empty one. out->size is that of the whole. */
+enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const char *key, size_t len, struct buf *bytes,
+                       struct object_version *out, struct fault *why) MUST_CHECK;
+
+/* ERR_OK also if there is no such object. */
+enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why) MUST_CHECK;
+
+struct s3_entry {
+    char   *key; /* owned; decoded, with the prefix */
+    char    etag[OBJECT_ETAG_BYTES];
+    int64_t size, modified_ms;
+};
+
+struct s3_page {
+    struct s3_entry *entries; /* owned */
+    size_t           count;   /* may be 0 although more pages follow */
+    char             next[S3_TOKEN_BYTES]; /* "": this is the last page */
+};
+
+/* Lists at most `limit` (1 to S3_PAGE_MAX) keys that begin with prefix. token: "" or `next` of the page before. */
+enum err s3_list(struct s3_bucket *b, const struct s3_call *call, const char *prefix, const char *token, size_t limit,
+                 struct s3_page *out, struct fault *why) MUST_CHECK;
+void     s3_page_free(struct s3_page *page);
+
+/* ---- multipart uploads: the object changes only at s3_upload_complete ---- */
+
+enum err s3_upload_begin(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *content_type,
+                         char upload[S3_UPLOAD_ID_BYTES], struct fault *why) MUST_CHECK;
+
+/* etags: of the parts 1 to count. Fills out->etag and out->id. ERR_NO_OBJECT: the upload was aborted, or was completed
+ * by a request whose answer got lost. */
+enum err s3_upload_complete(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
+                            const char *const *etags, size_t count, struct object_version *out,
+                            struct fault *why) MUST_CHECK;
+
+/* ERR_OK also if there is no such upload. */
+enum err s3_upload_abort(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
+                         struct fault *why) MUST_CHECK;
+
+/* ---- signed URLs, valid for some minutes. Signing blocks only while credentials are fetched ---- */
+
+/* Appends the URL and a NUL. version_id: "" for the current version. */
+enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *version_id,
+                     struct buf *url, struct fault *why) MUST_CHECK;
+
+/* number: from 1. */
+enum err s3_sign_part(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload, int number,
+                      struct buf *url, struct fault *why) MUST_CHECK;
+
+#endif

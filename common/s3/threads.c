@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* threads.c - a thread pool that grows on demand. */
+#include "common/s3/threads.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+
+#include "common/buf.h"
+
+struct queue {
+    struct s3_task *first, *last;
+    int             count;
+};
+
+struct thread {
+    struct s3_threads *all;
+    uv_thread_t        id;
+    struct s3_task    *task; /* NULL while it is idle */
+};
+
+struct s3_threads {
+    uv_async_t     has_ended;
+    int            limit, count;
+    struct thread *threads;
+    uv_mutex_t     lock; /* guards the fields below, and each thread's task */
+    uv_cond_t      has_work;
+    struct queue   waiting, ended;
+    int            busy;
+    bool           is_stopped;
+};
+
+static void push(struct queue *q, struct s3_task *task)
+{
+    task->next = NULL;
+    *(q->count++ ? &q->last->next : &q->first) = task;
+    q->last = task;
+}
+
+static struct s3_task *pop(struct queue *q)
+{
+    struct s3_task *task = q->first;
+
+    q->first = task->next;
+    q->count--;
+    return task;
+}
+
+static void serve(void *arg)
+{
+    struct thread     *self = arg;
+    struct s3_threads *t = self->all;
+
+    uv_mutex_lock(&t->lock);
+    while (t->waiting.count || !t->is_stopped) {
+        if (!t->waiting.count) {
+            uv_cond_wait(&t->has_work, &t->lock);
+            continue;
+        }
+        self->task = pop(&t->waiting);
+        t->busy++;
+        uv_mutex_unlock(&t->lock);
+        self->task->run(self->task);
+        uv_mutex_lock(&t->lock);
+        t->busy--;
+        push(&t->ended, self->task);
+        self->task = NULL;
+        uv_async_send(&t->has_ended);
+    }
+    uv_mutex_unlock(&t->lock);
+}
+
+static void end_tasks(uv_async_t *handle)
+{
+    struct s3_threads *t = (struct s3_threads *)handle;
+    struct queue       ended;
+
+    uv_mutex_lock(&t->lock);
+    ended = t->ended;
+    t->ended = (struct queue){0};
+    uv_mutex_unlock(&t->lock);
+    while (ended.count) {
+        struct s3_task *task = pop(&ended);
+
+        task->end(task);
+    }
+}
+
+struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit)
+{
+    struct s3_threads *t = xcalloc(1, sizeof *t);
+
+    t->limit = limit;
+    t->threads = xcalloc((size_t)limit, sizeof *t->threads);
+    if (uv_mutex_init(&t->lock) || uv_cond_init(&t->has_work) || uv_async_init(loop, &t->has_ended, end_tasks))
+        abort(); /* out of memory */
+    uv_unref((uv_handle_t *)&t->has_ended);
+    return t;
+}
+
+/* If the system refuses another thread, those that exist do the work. */
+static void add_thread(struct s3_threads *t)
+{
+    struct thread *thread = &t->threads[t->count];
+
+    thread->all = t;
+    if (uv_thread_create(&thread->id, serve, thread) == 0)
+        t->count++;
+    else if (!t->count)
+        abort();
+}
+
+void s3_threads_start(struct s3_threads *t, struct s3_task *task)
+{
+    atomic_init(&task->is_cancelled, t->is_stopped);
+    if (t->is_stopped) {
+        task->run(task);
+        task->end(task);
+        return;
+    }
+    uv_mutex_lock(&t->lock);
+    push(&t->waiting, task);
+    if (t->busy + t->waiting.count > t->count && t->count < t->limit)
+        add_thread(t);
+    uv_cond_signal(&t->has_work);
+    uv_mutex_unlock(&t->lock);
+}
+
+void s3_threads_stop(struct s3_threads *t)
+{
+    if (!t || t->is_stopped)
+        return;
+    uv_mutex_lock(&t->lock);
+    t->is_stopped = true;
+    for (struct s3_task *task = t->waiting.first; task; task = task->next)
+        atomic_store(&task->is_cancelled, true);
+    for (int i = 0; i < t->count; i++)
+        if (t->threads[i].task)
+            atomic_store(&t->threads[i].task->is_cancelled, true);
+    uv_cond_broadcast(&t->has_work);
+    uv_mutex_unlock(&t->lock);
+    for (int i = 0; i < t->count; i++)
+        uv_thread_join(&t->threads[i].id);
+    end_tasks(&t->has_ended);
+}
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct s3_threads *t = (struct s3_threads *)handle;
+
+    uv_cond_destroy(&t->has_work);
+    uv_mutex_destroy(&t->lock);
+    free(t->threads);
+    free(t);
+}
+
+void s3_threads_free(struct s3_threads *t)
+{
+    if (!t)
+        return;
+    s3_threads_stop(t);
+    uv_close((uv_handle_t *)&t->has_ended, on_closed);
+}
