@@ -5,6 +5,7 @@
     supervisor  keeps the programs of one fleet alive, and takes them down
     scaler      how many workers there should be
     keys        the gateway's copy of the user's key file, kept up to date
+    buckets     the workers' environment, if the fleet uses buckets
     builder     the entry that lets the fleet build packages with the user's uv
     servers     how a private RabbitMQ and Redis are started
     folder      the data folder: lock, ports and names that survive a restart

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the gateway's copy of the user's key file up to date.
 
-The scaler needs a key for /stats, and the user's file is not ours to change. So the gateway reads a copy with one more
-line. That line comes last, so the line numbers in the gateway's messages are those of the user's file.
+The scaler needs a key for /stats, workers may need one for /blobs, and the user's file is not ours to change. So the
+gateway reads a copy with more lines. They come last, so the line numbers in its messages are those of the user's file.
 """
 
 import codecs
@@ -17,11 +17,12 @@ from fleet.program_access import write_private
 
 
 class KeyMirror:
-    """The copy at `path` of the key file `source`, with a line for `scaler_key`."""
+    """The copy at `path` of the key file `source`, with lines for `scaler_key` and `worker_key`, if any."""
 
-    def __init__(self, source: str, path: str) -> None:
+    def __init__(self, source: str, path: str, has_worker_key: bool = False) -> None:
         self.path = path
         self.scaler_key = secrets.token_hex(32)
+        self.worker_key = secrets.token_hex(32) if has_worker_key else None
         self._source = source.strip()  # as the daemons read their settings
         self._copied: bytes | None = None
         if os.path.realpath(self._source) == os.path.realpath(path):
@@ -48,8 +49,9 @@ class KeyMirror:
         with open(self._source, "rb") as file:
             saved = file.read()
         if saved != self._copied:
-            digest = hashlib.sha256(self.scaler_key.encode()).hexdigest()
-            write_private(self.path, f"{_decode(saved)}\nlocal-scaler:{digest}:read\n")
+            own = [("local-scaler", self.scaler_key, "read"), ("local-worker", self.worker_key, "worker")]
+            lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}:{role}\n" for name, key, role in own if key]
+            write_private(self.path, f"{_decode(saved)}\n{''.join(lines)}")
             self._copied = saved
 
 

@@ -20,7 +20,7 @@ import ssl
 import subprocess
 import time
 
-from fleet import logs, process, program_access
+from fleet import buckets, logs, process, program_access
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
@@ -125,6 +125,7 @@ class Supervisor:
     def _start_daemons(self):
         options, env = self._options, self._daemon_environment()
         gateway = Program("gateway", [self._binary("millrace-api")], env, self._folder.file("log", "gateway.log"))
+        env = buckets.worker_environment(env, self.url, self._folder, self._keys.worker_key if self._keys else None)
         worker = Program("worker", [self._binary("millrace-worker")], env, "")
         self._keepers.append(Keeper(gateway))
         self._pool = Pool(self._folder, worker, options.workers[0], options.workers[1], options.slots,
@@ -153,7 +154,8 @@ class Supervisor:
         self._offered = program_access.settings(self._folder, self._options.port, os.environ)
         env.update(self._offered)
         if env.get("MILLRACE_API_KEY_FILE"):
-            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"))
+            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"),
+                                   has_worker_key=buckets.is_blob_store(env))
             env["MILLRACE_API_KEY_FILE"] = self._keys.path
         return env
 
