@@ -15,6 +15,8 @@
     start_fleet      makes one more beside it, with a gateway: for other settings,
                      and for programs that a test stops
     small_disk       a folder that is full soon
+    s3               an S3 server (s3.py): the test runs once on Garage and once on SeaweedFS
+    garage           Garage alone
 """
 
 import os
@@ -175,3 +177,33 @@ def small_disk(tmp_path):
         pytest.skip(f"no tmpfs can be mounted here: {mounted.stderr.strip()}")
     yield str(folder)
     subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def _s3_server(name):
+    import s3  # botocore is slow to import, and most test processes do not need it
+    kind = getattr(s3, name)
+    if reason := kind.why_not_here():
+        pytest.skip(reason)
+    server = kind()
+    yield server
+    server.close()
+
+
+@pytest.fixture(scope="session")
+def _shared_garage():
+    yield from _s3_server("Garage")
+
+
+@pytest.fixture(scope="session")
+def _shared_seaweedfs():
+    yield from _s3_server("SeaweedFS")
+
+
+@pytest.fixture
+def garage(_shared_garage):
+    return _shared_garage.reset()
+
+
+@pytest.fixture(params=["garage", "seaweedfs"])
+def s3(request):
+    return request.getfixturevalue(f"_shared_{request.param}").reset()

@@ -11,7 +11,8 @@ from suite.download import Unavailable, call
 
 HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
 # Programs that tests need and Debian 12 lacks or has in too old a version, and their packages.
-PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv"}
+PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv",
+            "garage": "garage", "weed": "seaweedfs", "rclone": "rclone"}
 
 
 def is_available() -> bool:
