@@ -48,7 +48,7 @@ include(GNUInstallDirs)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 foreach(library IN ITEMS librabbitmq hiredis libmicrohttpd gnutls jansson openblas libuv libssl libcrypto libseccomp libxxhash
-    libcurl vips libturbojpeg zlib glib-2.0)
+    libcurl expat vips libturbojpeg zlib glib-2.0)
     pkg_check_modules(${library} REQUIRED IMPORTED_TARGET ${library})
 endforeach()
 # Debian 13 deprecates the old path of librabbitmq's headers with a warning, but Debian 12 has only that path.

@@ -25,6 +25,8 @@ static const struct library_function functions[] = {
     FUNCTION(multi_add_handle),
     FUNCTION(multi_remove_handle),
     FUNCTION(multi_socket_action),
+    FUNCTION(multi_perform),
+    FUNCTION(multi_poll),
     FUNCTION(multi_assign),
     FUNCTION(multi_info_read),
     FUNCTION(multi_cleanup),
@@ -32,6 +34,7 @@ static const struct library_function functions[] = {
     FUNCTION(url_set),
     FUNCTION(url_get),
     FUNCTION(url_cleanup),
+    FUNCTION(getdate),
     FUNCTION(free),
 };
 #undef FUNCTION

@@ -28,6 +28,8 @@ extern struct curl_api {
     CURLMcode (*multi_add_handle)(CURLM *multi, CURL *easy);
     CURLMcode (*multi_remove_handle)(CURLM *multi, CURL *easy);
     CURLMcode (*multi_socket_action)(CURLM *multi, curl_socket_t fd, int events, int *running);
+    CURLMcode (*multi_perform)(CURLM *multi, int *running);
+    CURLMcode (*multi_poll)(CURLM *multi, struct curl_waitfd *more, unsigned more_count, int timeout_ms, int *ready);
     CURLMcode (*multi_assign)(CURLM *multi, curl_socket_t fd, void *ctx);
     CURLMsg *(*multi_info_read)(CURLM *multi, int *left);
     CURLMcode (*multi_cleanup)(CURLM *multi);
@@ -35,6 +37,7 @@ extern struct curl_api {
     CURLUcode (*url_set)(CURLU *url, CURLUPart part, const char *text, unsigned flags);
     CURLUcode (*url_get)(const CURLU *url, CURLUPart part, char **text, unsigned flags);
     void (*url_cleanup)(CURLU *url);
+    time_t (*getdate)(const char *text, const time_t *unused);
     void (*free)(void *text);
 } curl;
 

@@ -2,7 +2,8 @@
 /* transfer.h - downloads and uploads an object through signed URLs, so the caller needs no credentials.
  *
  * The calls block and fail like those of s3.h. A large object moves in several parts at a time, a failed part is
- * repeated alone, and memory does not grow with the object.
+ * repeated alone, and memory does not grow with the object. The parts have threads of their own, which call `sign` and
+ * `read` one at a time.
  */
 #ifndef MILLRACE_S3_TRANSFER_H
 #define MILLRACE_S3_TRANSFER_H
@@ -42,7 +43,8 @@ struct s3_source s3_file_source(const int *fd, int64_t size);
 /* Into how many parts an upload of this size is divided: 1 to S3_PARTS_MAX. */
 size_t s3_part_count(int64_t size);
 
-/* Uploads all parts of a multipart upload, each with its Content-MD5. etags: s3_part_count(source->size) of them. */
+/* Uploads all parts of a multipart upload, and sends a part again if its ETag shows that it arrived damaged. etags:
+ * s3_part_count(source->size) of them. */
 enum err s3_upload_parts(const struct s3_transfer *t, const struct s3_source *source, char (*etags)[OBJECT_ETAG_BYTES],
                          struct fault *why) MUST_CHECK;
 

@@ -42,3 +42,6 @@ set_target_properties(sample-worker PROPERTIES OUTPUT_NAME millrace-worker)
 # Runs the kind image on one file, inside or outside the sandbox.
 add_executable(image_driver image_driver.c)
 target_link_libraries(image_driver executor kind_image)
+
+add_executable(s3_driver s3_driver.c)
+target_link_libraries(s3_driver s3 Threads::Threads)

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* bucket.h - the signed requests to one bucket. Each operation of s3.h is one s3_request. */
+#ifndef MILLRACE_S3_BUCKET_H
+#define MILLRACE_S3_BUCKET_H
+
+#include "common/s3/http.h"
+
+struct s3_request {
+    const char             *method;
+    const char             *key; /* "": the bucket itself */
+    const struct s3_pair   *query;
+    const struct s3_pair   *headers; /* names in lower case; all are signed */
+    const struct s3_source *body;    /* optional; for a PUT, add content-md5 from s3_source_md5 to the headers */
+    s3_receive_fn          *receive; /* optional: takes a successful answer's body */
+    /* Optional: reads a successful answer. If it returns false, the answer is incomplete and the request is repeated.
+     */
+    bool (*read)(void *ctx, const struct s3_answer *a);
+    void *ctx; /* for receive and read */
+};
+
+/* Signs and sends the request, and repeats it as s3.h describes. An <Error> in a 200 answer is a failure, and 412 is
+ * ERR_OBJECT_CHANGED. status (optional): that of the last answer, or 0. */
+enum err s3_request(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, long *status,
+                    struct fault *why) MUST_CHECK;
+
+/* Appends the request's signed URL and a NUL. */
+enum err s3_sign(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, struct buf *url,
+                 struct fault *why) MUST_CHECK;
+
+const char *s3_bucket_name(const struct s3_bucket *b);
+
+/* The domain of AWS's services in a region: it depends on the partition. */
+const char *s3_aws_domain(const char *region);
+
+#endif

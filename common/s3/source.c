@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* source.c - see the header. */
+#include "common/s3/source.h"
+
+#include <errno.h>
+#include <openssl/evp.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/s3/http.h"
+
+#define CHUNK_BYTES (64 << 10)
+
+static enum err read_file(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t n = pread(*(const int *)ctx, (char *)out + done, len - done, offset + (int64_t)done);
+
+        if (n > 0)
+            done += (size_t)n;
+        else if (!n)
+            return fault_set(why, ERR_IO, "the file to upload is shorter than expected");
+        else if (errno != EINTR)
+            return fault_set(why, ERR_IO, "cannot read the file to upload: %s", strerror(errno));
+    }
+    return ERR_OK;
+}
+
+struct s3_source s3_file_source(const int *fd, int64_t size) { return (struct s3_source){size, read_file, (void *)fd}; }
+
+static enum err read_buf(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
+{
+    (void)why;
+    memcpy(out, ((const struct buf *)ctx)->data + offset, len);
+    return ERR_OK;
+}
+
+struct s3_source s3_buf_source(const struct buf *b) { return (struct s3_source){(int64_t)b->len, read_buf, (void *)b}; }
+
+void s3_md5_start(struct s3_md5 *m)
+{
+    s3_md5_end(m, NULL);
+    m->state = EVP_MD_CTX_new();
+    if (m->state && !EVP_DigestInit(m->state, EVP_md5()))
+        s3_md5_end(m, NULL);
+}
+
+void s3_md5_add(struct s3_md5 *m, const void *bytes, size_t len)
+{
+    if (m->state)
+        EVP_DigestUpdate(m->state, bytes, len);
+}
+
+bool s3_md5_end(struct s3_md5 *m, unsigned char *out)
+{
+    bool has_digest = m->state && out && EVP_DigestFinal(m->state, out, NULL);
+
+    EVP_MD_CTX_free(m->state);
+    m->state = NULL;
+    return has_digest;
+}
+
+enum err s3_source_md5(const struct s3_source *source, const struct s3_call *call, char out[S3_MD5_TEXT_BYTES],
+                       struct fault *why)
+{
+    struct s3_md5 md5 = {0};
+    unsigned char chunk[CHUNK_BYTES], digest[S3_MD5_BYTES];
+    enum err      e = ERR_OK;
+
+    s3_md5_start(&md5);
+    for (int64_t at = 0; !e && at < source->size; at += CHUNK_BYTES) {
+        size_t len = source->size - at < CHUNK_BYTES ? (size_t)(source->size - at) : CHUNK_BYTES;
+
+        if (s3_is_set(call->is_cancelled))
+            e = fault_set(why, ERR_BUCKET_DOWN, "the upload was cancelled");
+        else
+            e = source->read(source->ctx, at, chunk, len, why);
+        if (!e)
+            s3_md5_add(&md5, chunk, len);
+    }
+    *out = '\0';
+    if (s3_md5_end(&md5, digest))
+        EVP_EncodeBlock((unsigned char *)out, digest, sizeof digest);
+    return e;
+}
