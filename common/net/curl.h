@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* curl.h - libcurl, loaded when the first server is to be reached: a gateway with blobs, the
+/* curl.h - libcurl, loaded when the first server is to be reached: a gateway with blobs, a bucket, the
  * cluster's API.
  *
  * It brings some thirty libraries and 4 MB along, which most processes of a

@@ -18,19 +18,14 @@
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 #define HOST_CHARACTERS LOWER_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ-._"
 
-/* What a signature assumes about the server. */
-struct server {
-    char    region[S3_REGION_BYTES];
-    int64_t skew_ms; /* how far its clock is ahead */
-};
-
 struct s3_bucket {
     char                  *name;
     const char            *scheme;
     char                  *host; /* of the endpoint; NULL: AWS */
     struct s3_credentials *credentials;
-    pthread_mutex_t        lock; /* guards server */
-    struct server          server;
+    atomic_bool            keeps_dots; /* the endpoint has shown that ".." is a name like any other */
+    pthread_mutex_t        lock;       /* guards server */
+    struct s3_server       server;
 };
 
 /* ---- opening ---- */
@@ -128,7 +123,7 @@ static void locate(const struct s3_bucket *b, const char *region, const char *ke
 
 /* assumed: what the signature relies on. Fails like s3_credentials_get. */
 static enum err sign_once(struct s3_bucket *b, const struct s3_retry *retry, const struct s3_request *r,
-                          struct server *assumed, struct buf *url, struct fault *why)
+                          struct s3_server *assumed, struct buf *url, struct fault *why)
 {
     struct s3_key key = {0};
     struct buf    host = {0}, path = {0};
@@ -158,25 +153,9 @@ static enum err sign_once(struct s3_bucket *b, const struct s3_retry *retry, con
     return ERR_OK;
 }
 
-enum err s3_sign(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, struct buf *url,
-                 struct fault *why)
-{
-    struct s3_retry retry = s3_retry_start(call);
-    struct server   assumed;
-    struct fault    last;
-
-    while (sign_once(b, &retry, r, &assumed, url, &last))
-        if (!s3_retry_again(&retry, s3_verdict_of(last.err), 0, &last))
-            return fault_set(why, last.err, "%s", last.detail);
-    url->len++; /* the NUL */
-    return ERR_OK;
-}
-
 /* ---- requests ---- */
 
-/* Returns true if the answer corrects what the signature assumed. The region of an endpoint is the operator's choice,
- * and a redirect's Location is never used. */
-static bool learn(struct s3_bucket *b, const struct s3_answer *a, const struct server *assumed)
+bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struct s3_server *assumed)
 {
     char    region[S3_REGION_BYTES];
     int64_t skew_ms = 0;
@@ -193,14 +172,14 @@ static bool learn(struct s3_bucket *b, const struct s3_answer *a, const struct s
 }
 
 static enum s3_verdict judge(struct s3_bucket *b, const struct s3_request *r, const char *url,
-                             const struct server *assumed, const struct s3_answer *a, struct fault *why)
+                             const struct s3_server *assumed, const struct s3_answer *a, struct fault *why)
 {
     char            address[OBJECT_ADDRESS_BYTES];
     enum s3_verdict verdict;
 
     snprintf(address, sizeof address, OBJECT_SCHEME "%s/%s", b->name, r->key);
     verdict = s3_judge(a, url, address, why);
-    if (learn(b, a, assumed))
+    if (s3_bucket_learn(b, a, assumed))
         return S3_STALE;
     if (verdict == S3_STALE)
         s3_credentials_doubt(b->credentials);
@@ -214,15 +193,15 @@ static enum s3_verdict judge(struct s3_bucket *b, const struct s3_request *r, co
 static enum s3_verdict attempt(struct s3_bucket *b, const struct s3_retry *retry, const struct s3_request *r,
                                struct s3_answer *a, struct fault *why)
 {
-    struct server   assumed;
-    struct buf      url = {0};
-    struct s3_http  http = {.method = r->method,
-                            .headers = r->headers,
-                            .body = r->body,
-                            .receive = r->receive,
-                            .ctx = r->ctx,
-                            .is_cancelled = retry->call.is_cancelled};
-    enum s3_verdict verdict;
+    struct s3_server assumed;
+    struct buf       url = {0};
+    struct s3_http   http = {.method = r->method,
+                             .headers = r->headers,
+                             .body = r->body,
+                             .receive = r->receive,
+                             .ctx = r->ctx,
+                             .is_cancelled = retry->call.is_cancelled};
+    enum s3_verdict  verdict;
 
     s3_answer_free(a);
     if (sign_once(b, retry, r, &assumed, &url, why))
@@ -235,8 +214,8 @@ static enum s3_verdict attempt(struct s3_bucket *b, const struct s3_retry *retry
     return verdict;
 }
 
-enum err s3_request(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, long *status,
-                    struct fault *why)
+static enum err perform(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, long *status,
+                        struct fault *why)
 {
     struct s3_retry  retry = s3_retry_start(call);
     struct s3_answer answer = {0};
@@ -250,4 +229,58 @@ enum err s3_request(struct s3_bucket *b, const struct s3_call *call, const struc
         *status = answer.status;
     s3_answer_free(&answer);
     return verdict == S3_SUCCEEDED ? ERR_OK : fault_set(why, last.err, "%s", last.detail);
+}
+
+static bool has_parent_segment(const char *key)
+{
+    for (const char *dots = strstr(key, ".."); dots; dots = strstr(dots + 1, ".."))
+        if ((dots == key || strchr("/\\", dots[-1])) && strchr("/\\", dots[2])) /* also matches the NUL */
+            return true;
+    return false;
+}
+
+/* SeaweedFS 4.18 resolves "..", also with backslashes and into other buckets, which would defeat access by prefix. Such
+ * a server finds the bucket's own folder under the probe's key. One that keeps keys as they are finds nothing. */
+enum err s3_check_key(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why)
+{
+    enum err e;
+
+    if (!b->host || !has_parent_segment(key) || atomic_load(&b->keeps_dots))
+        return ERR_OK;
+    e = perform(b, call, &(struct s3_request){.method = "HEAD", .key = "millrace-probe/../"}, NULL, why);
+    if (e == ERR_BUCKET_DOWN)
+        return e;
+    if (e != ERR_NO_OBJECT)
+        return fault_set(why, ERR_BUCKET_DENIED,
+                         OBJECT_SCHEME "%s/%s: this server may take '..' for the parent folder; use a key without it",
+                         b->name, key);
+    atomic_store(&b->keeps_dots, true);
+    return ERR_OK;
+}
+
+enum err s3_request(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, long *status,
+                    struct fault *why)
+{
+    enum err e = s3_check_key(b, call, r->key, why);
+
+    if (status)
+        *status = 0;
+    return e ? e : perform(b, call, r, status, why);
+}
+
+enum err s3_sign(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, struct buf *url,
+                 struct fault *why)
+{
+    struct s3_retry  retry = s3_retry_start(call);
+    struct s3_server assumed;
+    struct fault     last;
+    enum err         e = s3_check_key(b, call, r->key, why);
+
+    if (e)
+        return e;
+    while (sign_once(b, &retry, r, &assumed, url, &last))
+        if (!s3_retry_again(&retry, s3_verdict_of(last.err), 0, &last))
+            return fault_set(why, last.err, "%s", last.detail);
+    url->len++; /* the NUL */
+    return ERR_OK;
 }

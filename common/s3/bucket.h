@@ -3,7 +3,7 @@
 #ifndef MILLRACE_S3_BUCKET_H
 #define MILLRACE_S3_BUCKET_H
 
-#include "common/s3/http.h"
+#include "common/s3/retry.h"
 
 struct s3_request {
     const char             *method;
@@ -26,6 +26,20 @@ enum err s3_request(struct s3_bucket *b, const struct s3_call *call, const struc
 /* Appends the request's signed URL and a NUL. */
 enum err s3_sign(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, struct buf *url,
                  struct fault *why) MUST_CHECK;
+
+/* ERR_BUCKET_DENIED if the key or prefix has a segment ".." and the endpoint might resolve it. The first such key costs
+ * a request. s3_request and s3_sign check their key. */
+enum err s3_check_key(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why) MUST_CHECK;
+
+/* What a signature assumes about the server. */
+struct s3_server {
+    char    region[S3_REGION_BYTES];
+    int64_t skew_ms; /* how far its clock is ahead */
+};
+
+/* Adopts an answer's clock and, on AWS, its region; a redirect's Location is never used. Returns true if the request
+ * failed for what it assumed, and should be signed anew. s3_request calls it for each answer. */
+bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struct s3_server *assumed);
 
 const char *s3_bucket_name(const struct s3_bucket *b);
 

@@ -79,8 +79,10 @@ static size_t on_header(const char *line, size_t size, size_t count, void *arg)
     size_t            len = strnlen(line, size * count);
 
     a->moved_ms = mono_ms();
-    if (len >= 5 && !memcmp(line, "HTTP/", 5))
+    if (len >= 5 && !memcmp(line, "HTTP/", 5)) {
         a->headers.len = 0; /* those before belong to a 100 Continue or to a proxy */
+        a->begun_ms = wall_ms();
+    }
     while (len && strchr(" \t\r\n", line[len - 1]))
         len--;
     buf_append(&a->headers, line, len);
@@ -277,7 +279,7 @@ bool s3_answer_skew(const struct s3_answer *a, int64_t *skew_ms)
 
     if (seconds <= 0 || seconds > WALL_MAX_MS / 1000)
         return false;
-    *skew_ms = (int64_t)seconds * 1000 - wall_ms();
+    *skew_ms = (int64_t)seconds * 1000 - a->begun_ms;
     return true;
 }
 

@@ -12,6 +12,7 @@ struct s3_answer {
     struct buf headers;      /* for s3_answer_header */
     struct buf body;         /* followed by a NUL; empty if `receive` took it */
     int64_t    moved_ms;     /* monotonic: when the last byte was sent or received */
+    int64_t    begun_ms;     /* on the wall clock: when the status arrived */
     char       failure[320]; /* with status 0: what happened */
     bool       is_lasting;   /* with status 0: a repeat would fail in the same way */
 };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* objects.c - the operations of s3.h on objects and listings. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/s3/bucket.h"
@@ -116,19 +115,6 @@ enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char
 
 static bool read_page(void *out, const struct s3_answer *a) { return s3_xml_page(&a->body, out); }
 
-/* A server that treats keys as paths may list other keys for a prefix with "..", and access is granted by prefix. */
-static void keep_prefix(struct s3_page *page, const char *prefix)
-{
-    size_t kept = 0, len = strlen(prefix);
-
-    for (size_t i = 0; i < page->count; i++)
-        if (!strncmp(page->entries[i].key, prefix, len))
-            page->entries[kept++] = page->entries[i];
-        else
-            free(page->entries[i].key);
-    page->count = kept;
-}
-
 enum err s3_list(struct s3_bucket *b, const struct s3_call *call, const char *prefix, const char *token, size_t limit,
                  struct s3_page *out, struct fault *why)
 {
@@ -143,10 +129,11 @@ enum err s3_list(struct s3_bucket *b, const struct s3_call *call, const char *pr
     enum err             e;
 
     snprintf(most, sizeof most, "%zu", limit);
-    e = s3_request(b, call, &(struct s3_request){"GET", "", query, .read = read_page, .ctx = &page}, NULL, why);
+    e = s3_check_key(b, call, prefix, why);
+    if (!e)
+        e = s3_request(b, call, &(struct s3_request){"GET", "", query, .read = read_page, .ctx = &page}, NULL, why);
     if (e)
         return e;
-    keep_prefix(&page, prefix);
     *out = page;
     return ERR_OK;
 }

@@ -94,7 +94,7 @@ enum err s3_upload_complete(struct s3_bucket *b, const struct s3_call *call, con
 enum err s3_upload_abort(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                          struct fault *why) MUST_CHECK;
 
-/* ---- signed URLs, valid for some minutes. Signing blocks only while credentials are fetched ---- */
+/* ---- signed URLs, valid for some minutes. Signing blocks only to fetch credentials, or for a key with ".." ---- */
 
 /* Appends the URL and a NUL. version_id: "" for the current version. */
 enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *version_id,

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/log.h"
 #include "common/s3/transfer.h"
 
 static struct s3_bucket *bucket;
@@ -226,6 +227,7 @@ int main(int argc, char **argv)
 
     if (argc != 6)
         return 2;
+    log_open("s3_driver", LOG_INFO);
     signal(SIGPIPE, SIG_IGN);
     sigaction(SIGUSR1, &(struct sigaction){.sa_handler = cancel, .sa_flags = SA_RESTART}, NULL);
     call.patience_ms = strtoll(argv[5], NULL, 10);

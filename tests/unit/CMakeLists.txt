@@ -23,6 +23,7 @@ foreach(source IN LISTS sources)
     set_tests_properties(${name} PROPERTIES TIMEOUT 600)
 endforeach()
 target_link_libraries(test_image PRIVATE kind_image)
+target_link_libraries(test_s3 PRIVATE s3)
 target_link_libraries(test_ticker PRIVATE ticker)
 target_sources(test_keyfile PRIVATE ${CMAKE_SOURCE_DIR}/api/auth/auth.c)
 

@@ -32,6 +32,7 @@ client_key: "{{ lookup('ansible.builtin.password', secrets ~ '/client.key', leng
 # Debian 12's, of what the programs are linked with.
 libraries:
   - libcurl4
+  - libexpat1
   - libglib2.0-0
   - libgnutls30
   - libhiredis0.14
