@@ -13,7 +13,7 @@ target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 
 # The tests' variants of the gateway link these too.
 add_library(gateway_libraries INTERFACE)
-target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob kind_specs
+target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob s3 kind_specs
     ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
 
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
@@ -24,7 +24,7 @@ install(TARGETS millrace-api RUNTIME)
 install_manual(millrace-api 8 --man)
 
 # For the unit tests: the modules that need neither an event loop nor servers.
-add_library(gateway_core STATIC auth/keyfile.c http/form.c http/origin.c http/proxies.c jobs/forecast.c
+add_library(gateway_core STATIC auth/keyfile.c http/form.c http/origin.c http/proxies.c jobs/forecast.c objects/rules.c
     queue/linger.c repair/findings.c results/output_text.c schedules/cron.c schedules/zone.c
     submit/batch_parser.c)
 target_link_libraries(gateway_core PUBLIC glib_loaded ground PkgConfig::zlib)

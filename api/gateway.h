@@ -39,6 +39,8 @@ struct gateway {
     struct history     *history;     /* fleet/history.c */
     struct depths      *depths;      /* fleet/stats.c */
     struct spill       *spills;      /* input/spill.c: a list */
+    struct buckets     *buckets;     /* objects/buckets.c; NULL without MILLRACE_BUCKETS_FILE */
+    struct broken_uploads *broken_uploads; /* objects/broken.c; likewise */
     struct bundler     *bundler;     /* queue/bundler.c */
     struct capacity    *capacity;    /* queue/capacity.c */
     struct delayed     *delayed;     /* queue/delayed.c */

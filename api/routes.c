@@ -31,6 +31,8 @@
 #include "api/jobs/list.h"
 #include "api/jobs/pause.h"
 #include "api/jobs/why.h"
+#include "api/objects/list.h"
+#include "api/objects/signing.h"
 #include "api/openapi/openapi.h"
 #include "api/page/page.h"
 #include "api/repair/audit.h"
@@ -359,6 +361,21 @@ const struct route gateway_routes[] = {
      .headers = PARAMS(CONDITIONS),
      .answers = ANSWERS({204, NULL}),
      .errors = ERRORS(ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_PRECONDITION, ERR_NO_BLOBS, ERR_STORE_DOWN)},
+
+    {"GET", "/objects", &object_list_handler, NULL, NULL, ACCESS_SUBMIT,
+     .help = "Lists the objects below a prefix of a bucket. A page may be empty; the last one has no `next`.",
+     .params = PARAMS({"prefix", "text", .help = "s3://BUCKET/PREFIX", .is_required = true},
+                      {"limit", "integer", 1, 1000, 1000, .help = "How many at most."},
+                      {"after", "text", .help = "`next` of the page before."}),
+     .answers = ANSWERS({200, "ObjectPage"}),
+     .errors = ERRORS(ERR_PARAM, ERR_NOT_ALLOWED, ERR_NO_OBJECT, ERR_BUCKET_DENIED, ERR_BUCKET_DOWN)},
+    {"POST", "/jobs/*/objects", &signing_handler, NULL, NULL, ACCESS_OPEN,
+     .help = "Signs URLs for a job's objects. For the worker that has claimed the job, which needs no key.",
+     .segment = JOB,
+     .body = "any{}",
+     .answers = ANSWERS({200, "any{}"}),
+     .errors = ERRORS(ERR_JSON, ERR_PARAM, ERR_WRONG_STATE, ERR_TOO_LARGE, ERR_NOT_ALLOWED, ERR_NO_OBJECT,
+                      ERR_BUCKET_DENIED, ERR_BUCKET_DOWN, ERR_STORE_DOWN)},
 
     {"PUT", "/programs", &program_put_handler, NULL, NULL, ACCESS_SUBMIT, SPACE_UPLOAD,
      .help = "Sends a program for jobs of the kind `run`: a tar, or one file.",

@@ -21,6 +21,8 @@
 #include "api/http/origin.h"
 #include "api/input/space.h"
 #include "api/input/spill.h"
+#include "api/objects/broken.h"
+#include "api/objects/buckets.h"
 #include "api/queue/bundler.h"
 #include "api/queue/capacity.h"
 #include "api/queue/delayed.h"
@@ -73,6 +75,7 @@ static const struct service {
 
     /* Responses use these until the HTTP servers have closed. */
     {.open = open_blobs, .stop = close_blobs},
+    {.open = buckets_open, .stop = buckets_close},
     {.start = followers_start, .stop = followers_stop},
     {.stop = close_http}, /* every request has its answer by now */
     {.stop = stop_blobs}, /* fails the pending blob operations */
@@ -107,6 +110,8 @@ static const struct service {
     {.start = lane_router_start, .stop = lane_router_stop},
     {.start = bundler_start, .stop = bundler_stop},
     {.start = relay_start, .stop = relay_stop},
+    {.start = broken_uploads_start, .stop = broken_uploads_stop},
+    {.stop = buckets_stop}, /* a submit goes on when its lookup ends */
     {.open = open_http, .drain = stop_listening, .stop = refuse_requests},
 };
 

@@ -9,7 +9,7 @@ endfunction()
 
 files_of(matrix_spec matrix/spec
     spec picture intake format npy_stream npz npy_type cell lookalike preamble table reader key literal exact
-    origin gather notation
+    origin gather stored notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
 files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables build)
@@ -19,7 +19,7 @@ file(READ command/run/warm.py warm_python HEX)
 string(REGEX REPLACE "(..)" "0x\\1," warm_python "${warm_python}")
 file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c CONTENT
     "extern const char warm_python[];\nconst char warm_python[] = {@warm_python@ 0};\n" @ONLY)
-add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c decode.c render.c hash/spec.c spin/spec.c
+add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c render.c hash/spec.c spin/spec.c
     ${matrix_spec} ${image_spec} ${command_spec})
 target_link_libraries(kind_specs PUBLIC ground PRIVATE PkgConfig::zlib)
 

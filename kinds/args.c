@@ -402,7 +402,7 @@ enum err args_from_json(const struct kind_spec *kind, const char *json, struct a
     }
     json_object_foreach(doc, name, value)
     {
-        e = set_from_json(kind, args, name, value, why);
+        e = strcmp(name, PARAMS_OUTPUT_MARK) == 0 ? ERR_OK : set_from_json(kind, args, name, value, why);
         if (e)
             goto out;
     }

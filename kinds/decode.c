@@ -20,7 +20,7 @@ static enum err read_blobs(const char *refs, struct decoded *out, struct fault *
         return fault_set(why, ERR_UNDECODABLE, "the header input is no JSON that names up to %d blobs",
                          INPUT_BLOBS_MAX);
     for (int i = 0; i < count; i++) {
-        if (!e && !blob_name_is_valid(names[i]))
+        if (!e && !blob_name_is_valid(names[i]) && input_object_index(names[i]) < 0)
             e = fault_set(why, ERR_UNDECODABLE, "'%.64s' in the header input is no name of a blob", names[i]);
         if (!e)
             snprintf(out->blobs[i], sizeof out->blobs[i], "%s", names[i]);

@@ -64,6 +64,15 @@ int kind_param_find(const struct kind_spec *kind, const char *name)
     return -1;
 }
 
+void taken_free(struct taken *t)
+{
+    buf_free(&t->body);
+    buf_free(&t->refs);
+    for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
+        free(t->objects[i]);
+    *t = (struct taken){0};
+}
+
 int input_blobs(const char *refs, char *names[INPUT_BLOBS_MAX])
 {
     json_t *doc = *refs ? json_loads(refs, JSON_REJECT_DUPLICATES, NULL) : NULL;
@@ -102,7 +111,7 @@ enum err input_check_raw(const struct kind_spec *kind, const struct input *in, c
 
     if (!read_raw_size(in, &bytes))
         return fault_set(why, ERR_BODY, "the input's references do not name one blob and its size");
-    if (!bytes && (is_blob || !kind->takes_empty))
+    if (!bytes && !kind->takes_empty)
         return fault_set(why, ERR_BODY, "the body is empty; %s needs a file as its input", kind->name);
     if (bytes > here)
         return fault_set(why, ERR_TOO_LARGE, "the body has %llu bytes; the limit is %llu bytes",

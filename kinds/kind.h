@@ -14,6 +14,7 @@
 
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/job/input_objects.h"
 #include "common/job/job.h"
 #include "common/job/msg.h"
 #include "common/schema.h"
@@ -113,6 +114,7 @@ struct blobs_face {
 struct taken {
     struct buf body;
     struct buf refs; /* JSON text without a NUL; empty: none */
+    char      *objects[INPUT_OBJECTS_MAX]; /* owned: addresses of the objects that refs stand for; NULL after the last */
 };
 
 /* Reads an input while it arrives, so that the gateway never holds its text.
@@ -204,13 +206,19 @@ struct kind_spec {
     /* Blobs that the parameters name are put into what the input refers to. The gateway calls it with complete args
      * when the input is read; of the face it has peek alone. ERR_NO_BLOB, ERR_PARAM. NULL: they name none. */
     enum err (*refer)(const struct args *args, const struct blobs_face *blobs, struct taken *input, struct fault *why);
+    /* For input_bind (bind.h), with the first bind_bytes of each object. NULL: an object is raw bytes. */
+    enum err (*bind)(const struct input_objects *objects, const struct buf *starts, struct args *args, json_t *refs,
+                     struct fault *why);
+    size_t bind_bytes;
 };
+
+void taken_free(struct taken *t);
 
 /* Reads "blobs" out of refs: count of names, or -1 when refs are no such JSON. names: owned by the caller. */
 int input_blobs(const char *refs, char *names[INPUT_BLOBS_MAX]);
 
 /* Checks an input of raw bytes: a body within inline_max, or beyond that one blob, {"blobs":["ID"],"size":N} without a
- * body. Either has one byte at least, or the body none where the kind takes_empty, and as many as the kind takes
+ * body. Either has one byte at least, or none where the kind takes_empty, and as many as the kind takes
  * (raw_max) at most. ERR_BODY, ERR_TOO_LARGE. */
 enum err input_check_raw(const struct kind_spec *kind, const struct input *in, const struct limits *limits,
                          struct fault *why) MUST_CHECK;

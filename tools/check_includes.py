@@ -34,6 +34,7 @@ LAYERS = {
         "slot/",
         "inbox/",
         "*",
+        "objects/",
         "process/",
         "frame",
     ],
@@ -54,7 +55,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build)\.h)"
 S3 = r"common/s3/(s3|transfer|threads)\.h"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
@@ -72,7 +73,7 @@ RULES = [
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
     (r"common/ticker\.[ch]", GROUND, r"uv\.h"),
-    (r"common/(job/msg|verbatim)\.[ch]", GROUND, r"jansson\.h"),
+    (r"common/(job/msg|job/input_objects|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/inflate\.c", GROUND, r"zlib\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).

@@ -5,10 +5,11 @@ add_library(worker_core STATIC ${core})
 target_link_libraries(worker_core PUBLIC kind_specs blob ground PRIVATE curl_loaded)
 target_include_directories(worker_core PRIVATE ${libmicrohttpd_INCLUDE_DIRS})
 
-file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c inbox/*.c process/*.c report/*.c slot/*.c)
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c inbox/*.c objects/*.c process/*.c report/*.c slot/*.c)
 list(REMOVE_ITEM sources ${core})
 add_executable(millrace-worker ${sources})
-target_link_libraries(millrace-worker PRIVATE worker_core reclaim unbundle broker store blob kind_specs ground PkgConfig::libuv m)
+target_link_libraries(millrace-worker PRIVATE worker_core reclaim unbundle broker store blob s3 curl_loaded kind_specs ground
+    PkgConfig::libuv m)
 install(TARGETS millrace-worker RUNTIME)
 install_manual(millrace-worker 8 --man)
 

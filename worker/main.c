@@ -27,6 +27,7 @@
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
+#include "worker/slot/staging.h"
 #include "worker/slot/successor.h"
 
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
@@ -139,6 +140,7 @@ static void on_tick(uv_timer_t *timer)
     consumers_tick(w, now_ms);
     prefetch_tick(w);
     successor_tick(w);
+    staging_tick(w, now_ms);
     beat_tick(w, now_ms);
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
@@ -242,6 +244,7 @@ static void stop(struct worker *w)
     broker_stop(w->broker);
     store_close(w->store);
     parts_close_slots(w);
+    objects_close(w->objects);
     blob_store_close(w->blobs);
     successor_free_all(w);
     beat_close(w);

@@ -23,6 +23,7 @@
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/simd.h"
+#include "worker/slot/staging.h"
 
 /* The queues of the kinds, then those of the bundles of kinds that have small jobs. */
 static void name_queues(struct worker *w)
@@ -231,6 +232,7 @@ void parts_close_slots(struct worker *w)
             if (s->children[program].config && !simd_is_virtual(s))
                 child_close(&s->children[program]);
         goods_drop(&s->goods);
+        staging_drop(s);
         checkpoints_end(s);
         order_free(&s->order);
         delivery_free(s->delivery);

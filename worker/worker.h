@@ -18,6 +18,7 @@
 #include "common/store/store_worker.h"
 #include "kinds/command/spec/list.h"
 #include "worker/counters.h"
+#include "worker/objects/objects.h"
 #include "worker/process/child.h"
 #include "worker/process/goods.h"
 #include "worker/process/kernel.h"
@@ -66,10 +67,14 @@ enum step {
     STEP_AWAIT,      /* has a message; waits for a ready executor, and for all slots that the job needs */
     STEP_CLAIM,      /* claims the job in the store */
     STEP_ASK,        /* the owner may have lost the message: claims again in a moment */
+    STEP_BEGIN,      /* starts the attempt; pins the input objects of a job that has waited */
     STEP_FETCH,      /* fetches the input blobs */
+    STEP_DOWNLOAD,   /* fetches the input objects */
     STEP_RUN,        /* the executor computes */
     STEP_CHECKPOINT, /* the program has ended; its state is made durable */
     STEP_SEAL,       /* the result blob is made durable */
+    STEP_UPLOAD,     /* writes the result to the output object */
+    STEP_JOIN,       /* the same for a product, from the results of its tiles */
     STEP_RECLAIM,    /* deletes fetched results to free disk space */
     STEP_LIST,       /* lists the results of tiles that exist already */
     STEP_SPLIT,      /* the store creates the tiles of a product */
@@ -135,6 +140,16 @@ struct meter {
     char                sender[KEY_NAME_BYTES]; /* who is charged; "": nobody */
 };
 
+/* staging.c: the attempt's s3:// objects. Pointers are owned, or NULL. */
+struct staging {
+    struct object_work *work; /* under way */
+    int64_t             input_bytes[INPUT_OBJECTS_MAX];
+    char               *written;        /* JSON of the output object, once that is complete */
+    int64_t            *fences, *ends;  /* JOIN: of each tile's result; where it ends in the scratch file */
+    size_t              tile_count, joined;
+    char               *layout;
+};
+
 #define KEPT_ARCHIVES 2
 
 /* kept.c: what a slot remembers while it keeps a process. */
@@ -179,6 +194,7 @@ struct slot {
     struct fault       fault;       /* FAIL: why */
     struct order       order;       /* FETCH to FINISH, COPY_TILED: the decoded job */
     struct goods       goods;       /* FETCH to FINISH: the attempt's blobs */
+    struct staging     staging;     /* BEGIN to FINISH */
     enum space         space;       /* FETCH to FAIL */
     struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
     int64_t            claimed_ms;  /* mono; 0: not claimed */
@@ -215,6 +231,7 @@ struct worker {
     struct broker         *broker;
     struct store          *store;
     struct blob_store     *blobs; /* NULL: not configured */
+    struct objects        *objects; /* NULL until a job has s3:// objects */
     char                   host[HOST_BYTES];
     char                   id[OWNER_BYTES]; /* "host-pid-start" */
     char                   started[32];

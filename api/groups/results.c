@@ -202,6 +202,10 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     e->finished_ms = record->finished_ms;
     if (record->state != JOB_COMPLETED)
         return;
+    if (*record->written) { /* the result is in the client's bucket */
+        buf_printf(&e->head, ",\"written\":%s", record->written);
+        return;
+    }
     e->detail = record->removed_ms ? NULL : UNREADABLE;
     if (kind < 0) /* a kind of a newer version */
         return;

@@ -27,6 +27,7 @@ struct body {
     struct buf              input;      /* raw, while it may travel in the message */
     struct spilled         *blob;       /* raw, beyond that; belongs to spill */
     char                    named[JOB_ID_BYTES]; /* the blob that is the input, and came before it; "": none */
+    const char             *object; /* the address of the object that is the input, or NULL */
     uint64_t                raw_bytes;
     bool                    expects_results; /* of other jobs, as its input */
 };
@@ -227,11 +228,33 @@ static enum err take_document(struct body *b, const char *bytes, size_t len, str
 
 void body_expect_results(struct body *b) { b->expects_results = true; }
 
+static enum err refuse_two_inputs(struct fault *why)
+{
+    return fault_set(why, ERR_BODY, "with an input object the job has its input, so there can be no body or blob");
+}
+
+enum err body_refer_object(struct body *b, const char *address, struct fault *why)
+{
+    if (b->kind->bind)
+        return fault_set(why, ERR_BODY, "jobs of kind %s name their objects in the body: {\"A\":{\"object\":\"s3://..\"},..}",
+                         b->kind->name);
+    if (!b->kind->raw_max)
+        return fault_set(why, ERR_BODY, "jobs of kind %s take no input object", b->kind->name);
+    if (b->intake || b->form || b->head.length > 0)
+        return refuse_two_inputs(why);
+    b->object = address;
+    b->raw_bytes = 1;
+    memcpy(b->named, input_object_name(0), strlen(input_object_name(0)) + 1);
+    return ERR_OK;
+}
+
 enum err body_refer(struct body *b, const char *blob, struct fault *why)
 {
     char   nothing;
     size_t got;
 
+    if (b->object)
+        return refuse_two_inputs(why);
     if (b->intake || !b->kind->raw_max)
         return fault_set(why, ERR_BODY, "jobs of kind %s take no blob as their input", b->kind->name);
     if (!query_id(blob, b->named))
@@ -241,6 +264,8 @@ enum err body_refer(struct body *b, const char *blob, struct fault *why)
 
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why)
 {
+    if (b->object)
+        return refuse_two_inputs(why);
     b->arrived += len;
     if (b->arrived > b->limits->upload_max)
         return too_large(0, b->limits->upload_max, why);
@@ -277,7 +302,7 @@ static enum err check_presence(const struct body *b, struct fault *why)
 {
     const char *type = b->head.type;
 
-    if (b->arrived || b->intake || !b->kind->takes_empty || !media_is(type, "application/x-www-form-urlencoded"))
+    if (b->arrived || b->object || b->intake || !b->kind->takes_empty || !media_is(type, "application/x-www-form-urlencoded"))
         return ERR_OK;
     return fault_set(why, ERR_BODY,
                      "the body is empty; if an empty file is meant, send it as Content-Type: application/octet-stream");
@@ -312,6 +337,7 @@ enum err body_end(struct body *b, struct args *args, struct taken *out, struct f
     } else {
         taken.body = b->input;
         b->input = (struct buf){0};
+        taken.objects[0] = b->object ? xstrdup(b->object) : NULL;
         if (b->blob || *b->named)
             buf_printf(&taken.refs, "{\"blobs\":[\"%s\"],\"size\":%llu}", b->blob ? spilled_name(b->blob) : b->named,
                        (unsigned long long)b->raw_bytes);
@@ -320,12 +346,10 @@ enum err body_end(struct body *b, struct args *args, struct taken *out, struct f
         e = fault_set(why, ERR_BODY, "with result_of the job has its input, so there can be no body");
     if (!e && b->kind->refer)
         e = refer(b, args, &taken, why);
-    if (e) {
-        buf_free(&taken.body);
-        buf_free(&taken.refs);
-    } else {
+    if (e)
+        taken_free(&taken);
+    else
         *out = taken;
-    }
     return e;
 }
 

@@ -35,6 +35,10 @@ enum err body_new(const struct body_head *head, struct gateway *gw, const struct
 /* In place of a body: a blob that there is already. ERR_BODY: the kind takes no file. ERR_NO_BLOB. */
 enum err body_refer(struct body *b, const char *blob, struct fault *why) MUST_CHECK;
 
+/* In place of a body: an object, whose size is bound later (kinds/bind.h). address: borrowed until body_free.
+ * ERR_BODY: the kind takes no file, or there is a body. */
+enum err body_refer_object(struct body *b, const char *address, struct fault *why) MUST_CHECK;
+
 /* May hold the request until what has come is read. */
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 

@@ -16,6 +16,9 @@ enum err lent_check(const char *job, const struct store_reply *reply, struct fau
     if (record->state != JOB_COMPLETED)
         return fault_set(why, ERR_NO_RESULT, "result names the job %s, which has ended as %s", job,
                          job_state_name(record->state));
+    if (*record->written)
+        return fault_set(why, ERR_PARAM, "the result of the job %s is the object %s; name that as input", job,
+                         record->options[JOB_OPTION_output_object]);
     if (record->members_total)
         return fault_set(why, ERR_PARAM, "the result of the job %s is in tiles; download it and upload it as a blob",
                          job);

@@ -36,11 +36,13 @@ static const struct schema_field job_fields[] = {
     {"schedule_name?", "text", ""},
     {"result?", "ResultInfo", ""},
     {"verified?", "Verified", ""},
+    {"written?", "Written", "The output object of a completed job."},
     {"called?", "Called", "The callback's outcome."},
     {"attempts?", "Attempt[]", "The most recent attempts. Only in responses about one job."},
     {"params?", "any{}", "As the worker gets them. Absent for bundled small jobs."},
     {"blocked?", "Blocked", "Why it waits, if no worker can take it now."},
     {"links", "JobLinks", ""},
+#define INTERNAL_OBJECT(name, most, help) {#name "?", "any{}", help},
 #define TEXT(name, most, help) {#name "?", "text", help},
 #define NUMBER(name, least, most, help) {#name "?", "integer", help},
 #define TIME(name, help) {#name "?", "time", help},
@@ -56,6 +58,7 @@ static const struct schema_field job_fields[] = {
 #undef TIME
 #undef NUMBER
 #undef TEXT
+#undef INTERNAL_OBJECT
     {0},
 };
 
@@ -134,6 +137,15 @@ const struct schema gateway_schemas[] = {
      FIELDS({"size", "integer", "Bytes."}, {"content_type", "text", "As it is stored."},
             {"fetched?", "time", "When its client marked it as fetched."},
             {"removed?", "time", "When it was deleted, or dropped after it was marked as fetched."})},
+    {"Written", "The object that holds a job's result.",
+     FIELDS({"object", "text", "s3://BUCKET/KEY"}, {"size", "integer", "Bytes."}, {"etag", "text", "Without quotes."},
+            {"version?", "text", "In a bucket that keeps versions."})},
+    {"ObjectPage", "Objects, in the order of their keys.",
+     FIELDS({"objects", "ObjectEntry[]", ""}, {"next", "text?", "For `after`; null: this was the last page."},
+            {"access", "text", "read or write: what the caller may do below the prefix."})},
+    {"ObjectEntry", "An object in a bucket.",
+     FIELDS({"key", "text", "With the prefix."}, {"size", "integer", "Bytes."}, {"etag", "text", "Without quotes."},
+            {"modified?", "time", ""})},
     {"Verified", "The check that a product has passed.",
      FIELDS({"method", "text", ""}, {"probes", "integer", ""}, {"bound", "number", "The error bound."},
             {"unchecked?", "integer", "Rows that could not be checked."},
@@ -200,6 +212,7 @@ const struct schema gateway_schemas[] = {
      FIELDS({"id", "id", ""}, {"kind", "Kind", ""}, {"state", "State", ""}, {"label?", "text", ""},
             {"index?", "integer", ""}, {"values?", "any{}", ""},
             {"replaced_by?", "id", "Of a completed job: the job that repeats its calls that raised."},
+            {"written?", "Written", "In place of a result: the output object."},
             {"error?", "JobError", "Why it failed."}, {"raised?", "Raised", ""},
             {"result?", "any", "Of kinds whose results are JSON."}, {"base64?", "text", "Of other kinds: the bytes."},
             {"bytes?", "integer", "The size of a result that is left out because of `inline`."},

@@ -99,6 +99,8 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     }
     if (r->verified && *r->verified)
         buf_printf(out, ",\"verified\":%s", r->verified);
+    if (r->written && *r->written)
+        buf_printf(out, ",\"written\":%s", r->written);
     if (r->called && *r->called)
         buf_printf(out, ",\"called\":%s", r->called);
     buf_printf(out, ",\"links\":{\"self\":\"%s/jobs/%s\",\"result\":\"%s/jobs/%s/result\"}}\n", prefix, r->id, prefix,

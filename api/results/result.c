@@ -410,9 +410,21 @@ static void answer_not_completed(struct request *r, const struct record *record)
     request_fail_with(r, &why, "state", state);
 }
 
+/* The result is in the client's bucket, so the answer only says where. */
+static void answer_written(struct request *r, const struct record *record)
+{
+    struct buf body = {0};
+
+    buf_printf(&body, "%s\n", record->written);
+    request_add_header(r, "Millrace-Written", "1");
+    request_answer(r, 200, "application/json", &body);
+}
+
 static void answer_reply(struct request *r, const struct store_reply *reply)
 {
-    if (reply->record->state == JOB_COMPLETED)
+    if (reply->record->state == JOB_COMPLETED && *reply->record->written)
+        answer_written(r, reply->record);
+    else if (reply->record->state == JOB_COMPLETED)
         answer_result(r, reply);
     else
         answer_not_completed(r, reply->record);

@@ -9,6 +9,7 @@
 #include "api/auth/access.h"
 #include "api/auth/auth.h"
 #include "api/input/spill.h"
+#include "api/submit/objects.h"
 
 bool identity_may_reuse(const struct msg *m)
 {
@@ -16,11 +17,12 @@ bool identity_may_reuse(const struct msg *m)
 }
 
 /* The options in the digest for reuse=1: the sender, unless results are shared, what the job waits for,
- * and its process. */
+ * its process, and its objects. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
     static const int digested[] = {JOB_OPTION_result_of, JOB_OPTION_after,      JOB_OPTION_after_any,
-                                   JOB_OPTION_delay,     JOB_OPTION_not_before, JOB_OPTION_process};
+                                   JOB_OPTION_delay,     JOB_OPTION_not_before, JOB_OPTION_process,
+                                   JOB_OPTION_input_versions, JOB_OPTION_output_object};
     const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);
@@ -29,18 +31,29 @@ static void put_reuse_options(const struct submit *s, struct buf *out)
             buf_printf(out, "%s=%s\n", job_options[digested[i]].name, s->msg->options[digested[i]]);
 }
 
+/* A repeated request is the same one even if its objects have changed since, perhaps by the job itself. */
+static void put_request_options(const struct submit *s, struct buf *out)
+{
+    char *options[JOB_OPTION_COUNT];
+
+    memcpy(options, s->msg->options, sizeof options);
+    options[JOB_OPTION_input_versions] = s->objects.unpinned;
+    if (job_options_pack(out, options))
+        buf_append(out, "", 1);
+}
+
 /* Hashes what a repeat must agree in. Spilled blobs get new names each time, so their checksums replace the names. */
 static void set_digest(struct submit *s)
 {
     struct msg *m = s->msg;
-    char       *refs = xstrdup(m->refs), *at;
+    char       *refs = xstrdup(s->objects.unbound_refs ? s->objects.unbound_refs : m->refs), *at;
     const char *name;
     struct buf  options = {0};
 
     if (identity_may_reuse(m))
         put_reuse_options(s, &options);
-    else if (job_options_pack(&options, m->options))
-        buf_append(&options, "", 1);
+    else
+        put_request_options(s, &options);
     for (size_t i = 0; i < spill_count(s->spill); i++) {
         const struct blob_info *info = spill_info(s->spill, i, &name);
 
@@ -105,7 +118,7 @@ void identity_assign(struct submit *s)
     } else if (may_reuse) { /* by content */
         set_digest(s);
         snprintf(key, sizeof key, "reuse:%s", m->digest);
-        store_reuse(s->gw->store, key, on_reuse_key, s);
+        store_reuse(s->gw->store, key, objects_output_etag(s), on_reuse_key, s);
     } else if (*m->idempotency) {
         set_digest(s);
         if (s->fn)

@@ -70,7 +70,7 @@ static enum err set_query_param(void *ctx, const char *name, const char *value, 
 static enum err begin_body(struct submit *s, const struct body_head *head, struct fault *why)
 {
     enum err    e = ERR_OK;
-    const char *callback, *key_name;
+    const char *callback, *key_name, *object;
 
     if (s->kind_id == KIND_ID_run && s->request)
         e = program_auth_check(s->request, &key_name, why);
@@ -81,7 +81,10 @@ static enum err begin_body(struct submit *s, const struct body_head *head, struc
     callback = s->options.values[JOB_OPTION_callback];
     if (!e && callback)
         e = callback_check(s->gw, callback, why);
-    return e ? e : body_new(head, s->gw, s->kind, s->spill, &s->body, why);
+    if (!e)
+        e = body_new(head, s->gw, s->kind, s->spill, &s->body, why);
+    object = s->options.values[JOB_OPTION_input_object];
+    return e || !object ? e : body_refer_object(s->body, object, why);
 }
 
 enum err message_read_head(struct submit *s, struct fault *why)
@@ -125,14 +128,16 @@ enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct
 /* input->refs is empty or ends with a NUL. */
 static enum err check_limits(struct submit *s, const struct taken *input, struct fault *why)
 {
-    struct input in = {input->body.data, input->body.len, input->refs.len ? input->refs.data : ""};
-    int64_t      timeout = args_common(s->kind, s->args, "timeout");
+    struct input  in = {input->body.data, input->body.len, input->refs.len ? input->refs.data : ""};
+    struct limits limits = s->gw->limits;
+    int64_t       timeout = args_common(s->kind, s->args, "timeout");
 
     if (timeout > s->gw->settings.timeout_max_s)
         return fault_set(why, ERR_PARAM, "timeout is %lld seconds; at most %lld are allowed", (long long)timeout,
                          (long long)s->gw->settings.timeout_max_s);
     s->work_us = s->kind->work_us ? s->kind->work_us(s->args, &in) : 0;
-    return s->kind->check(s->args, &in, &s->gw->limits, &s->result_bytes, why);
+    limits.has_blobs = limits.has_blobs || s->options.values[JOB_OPTION_output_object]; /* holds a large result too */
+    return s->kind->check(s->args, &in, &limits, &s->result_bytes, why);
 }
 
 /* The message of a job with result_of names only the blobs of its parameters. tasks.lua adds the results later. */
@@ -148,27 +153,36 @@ static enum err check_with_results(struct submit *s, struct fault *why)
     return e;
 }
 
-static enum err finish_input(struct submit *s, struct taken *input, struct fault *why)
+static enum err end_input(struct submit *s, struct fault *why)
 {
     bool     has_results = s->options.values[JOB_OPTION_result_of];
     enum err e;
 
     if (has_results)
         body_expect_results(s->body);
-    e = body_end(s->body, s->args, input, why);
-    assert(input->refs.len < MSG_REFS_BYTES);
-    if (input->refs.len)
-        buf_append(&input->refs, "", 1);
+    e = body_end(s->body, s->args, &s->input, why);
+    assert(s->input.refs.len < MSG_REFS_BYTES);
+    if (s->input.refs.len)
+        buf_append(&s->input.refs, "", 1);
+    if (!has_results)
+        return e;
     if (!e)
         e = args_complete(s->kind, s->args, why);
-    if (has_results && !s->kind->raw_max) /* results may come in a blob. An earlier error keeps its released code */
+    if (!s->kind->raw_max) /* results may come in a blob. An earlier error keeps its released code */
         return fault_set(why, e ? e : ERR_BODY,
                          "jobs of kind %s cannot take results as their input; use after in place of result_of to "
                          "wait for other jobs",
                          s->kind->name);
-    if (e)
-        return e;
-    return has_results ? check_with_results(s, why) : check_limits(s, input, why);
+    return e ? e : check_with_results(s, why);
+}
+
+enum err message_read_input(struct submit *s, struct fault *why)
+{
+    enum err e = end_input(s, why);
+
+    body_free(s->body); /* now, so that the next request reuses this memory while it is in the CPU cache */
+    s->body = NULL;
+    return e;
 }
 
 /* Moves the input and the options into s->msg. */
@@ -194,6 +208,8 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     args_to_json(s->kind, s->args, &params);
     free(m->params);
     m->params = buf_detach(&params);
+    if (m->options[JOB_OPTION_output_object])
+        m->params = params_mark_output(m->params);
     m->body_len = input->body.len;
     m->body = m->body_len ? buf_detach(&input->body) : NULL;
     if (input->refs.len) {
@@ -205,18 +221,16 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     return delayed_check(m, why) ? why->err : lane_router_check(s->gw->lane_router, m, why);
 }
 
-enum err message_finish(struct submit *s, struct fault *why)
+enum err message_build(struct submit *s, struct fault *why)
 {
-    struct taken input = {0};
-    enum err     e = finish_input(s, &input, why);
+    enum err e = ERR_OK;
 
+    if (!s->options.values[JOB_OPTION_result_of]) /* end_input has checked such a job */
+        e = args_complete(s->kind, s->args, why) ? why->err : check_limits(s, &s->input, why);
     if (!e)
-        e = build(s, &input, why);
-    buf_free(&input.body);
-    buf_free(&input.refs);
-    body_free(s->body); /* now, so that the next request reuses this memory while it is in the CPU cache */
+        e = build(s, &s->input, why);
+    taken_free(&s->input);
     free(s->args);
-    s->body = NULL;
     s->args = NULL;
     return e;
 }
@@ -231,7 +245,7 @@ size_t message_named_blobs(const struct submit *s, char *names[INPUT_BLOBS_MAX])
 
         for (size_t k = 0; k < spill_count(s->spill) && strcmp(spilled, names[i]) != 0; k++)
             spill_info(s->spill, k, &spilled);
-        if (strcmp(spilled, names[i]) != 0)
+        if (strcmp(spilled, names[i]) != 0 && input_object_index(names[i]) < 0)
             names[count++] = names[i];
         else
             free(names[i]);

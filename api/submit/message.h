@@ -11,8 +11,11 @@ enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct
 
 enum err message_feed(struct submit *s, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
-/* Validates the job and fills s->msg, except traceparent and idempotency. Frees s->body and s->args. */
-enum err message_finish(struct submit *s, struct fault *why) MUST_CHECK;
+/* Ends the body: fills s->input, and frees s->body. */
+enum err message_read_input(struct submit *s, struct fault *why) MUST_CHECK;
+
+/* Validates the job and fills s->msg, except traceparent and idempotency. Frees s->input and s->args. */
+enum err message_build(struct submit *s, struct fault *why) MUST_CHECK;
 
 /* Lists the input blobs that did not arrive with the job; returns their count. The caller frees the names. */
 size_t message_named_blobs(const struct submit *s, char *names[INPUT_BLOBS_MAX]);

@@ -9,12 +9,27 @@
 
 #define PREFIX "job."
 
+/* input= and output= are short for the two options, if their value is an address: other values have other meanings. */
+static const char *const short_names[JOB_OPTION_COUNT] = {
+    [JOB_OPTION_input_object] = "input", [JOB_OPTION_output_object] = "output"};
+
+static enum job_option find_short(const char *name, const char *value)
+{
+    if (object_has_scheme(value) && strcmp(name, short_names[JOB_OPTION_input_object]) == 0)
+        return JOB_OPTION_input_object;
+    if (object_has_scheme(value) && strcmp(name, short_names[JOB_OPTION_output_object]) == 0)
+        return JOB_OPTION_output_object;
+    return JOB_OPTION_COUNT;
+}
+
 bool options_set(struct options *o, const char *name, const char *value, enum err *e, struct fault *why)
 {
     bool            has_prefix = strncmp(name, PREFIX, strlen(PREFIX)) == 0;
     enum job_option option = job_option_find(has_prefix ? name + strlen(PREFIX) : name);
     char          **place;
 
+    if (option == JOB_OPTION_COUNT && (option = find_short(name, value)) != JOB_OPTION_COUNT)
+        o->is_short[option] = true;
     if (option == JOB_OPTION_COUNT || job_options[option].is_internal)
         return false;
     place = has_prefix ? &o->values[option] : &o->bare[option];
@@ -41,12 +56,13 @@ enum err options_resolve(struct options *o, const struct kind_spec *kind, const 
     enum err e = ERR_OK;
 
     for (int i = 0; i < JOB_OPTION_COUNT && !e; i++) {
-        const char *name = job_options[i].name;
+        const char *name = o->is_short[i] ? short_names[i] : job_options[i].name;
 
         if (o->bare[i] && is_declared(kind, limits, args, name)) {
             e = args_set(kind, args, name, o->bare[i], why);
         } else if (o->bare[i] && o->values[i]) {
-            e = fault_set(why, ERR_PARAM, "the parameter %s is given twice, also as " PREFIX "%s", name, name);
+            e = fault_set(why, ERR_PARAM, "the parameter %s is given twice, also as " PREFIX "%s", name,
+                          job_options[i].name);
         } else if (o->bare[i]) {
             o->values[i] = o->bare[i];
             o->bare[i] = NULL;

@@ -3,6 +3,7 @@
  *
  *   label=TEXT       the option, unless the job's command declares a parameter of that name
  *   job.label=TEXT   always the option
+ *   input=s3://..    input_object, with the same exception; output likewise
  */
 #ifndef MILLRACE_OPTIONS_H
 #define MILLRACE_OPTIONS_H
@@ -13,6 +14,7 @@
 struct options {
     char *values[JOB_OPTION_COUNT]; /* given as job.NAME; after options_resolve, all options */
     char *bare[JOB_OPTION_COUNT];   /* given as NAME */
+    bool  is_short[JOB_OPTION_COUNT]; /* that name was input or output */
 };
 
 /* Stores the parameter and returns true if it is named like an option. *e is ERR_PARAM if it is given twice. */

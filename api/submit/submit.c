@@ -14,6 +14,7 @@
 #include "api/submit/group_names.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
+#include "api/submit/objects.h"
 #include "api/submit/result_files.h"
 
 static void go(struct submit *s, enum step step);
@@ -36,6 +37,8 @@ static struct submit *submit_new(struct gateway *gw, struct request *r, const st
 static void submit_free(struct submit *s)
 {
     body_free(s->body);
+    taken_free(&s->input);
+    objects_free(s);
     free(s->args);
     spill_free(s->spill);
     msg_free(s->msg);
@@ -46,23 +49,39 @@ static void submit_free(struct submit *s)
     free(s);
 }
 
-static void read_job(struct submit *s)
+void submit_refuse_input(struct submit *s, const struct fault *why)
+{
+    if (spill_unproven(s->spill)) { /* the error may reveal the shape of another sender's result */
+        s->withheld = xmemdup(why, sizeof *why);
+        go(s, ACCESS);
+    } else {
+        submit_fail(s, why->err, why->detail);
+    }
+}
+
+static void read_input(struct submit *s)
 {
     struct fault why;
-    enum err     e = message_finish(s, &why);
+
+    if (message_read_input(s, &why))
+        submit_refuse_input(s, &why);
+    else
+        go(s, OBJECTS);
+}
+
+static void build_job(struct submit *s)
+{
+    struct fault why;
+    enum err     e = message_build(s, &why);
 
     if (!e && s->request)
         e = request_copy_header(s->request, "traceparent", s->msg->traceparent, TRACEPARENT_BYTES, &why);
     if (!e && !s->fn)
         e = request_copy_header(s->request, "Idempotency-Key", s->msg->idempotency, IDEMPOTENCY_BYTES, &why);
-    if (!e) {
+    if (e)
+        submit_refuse_input(s, &why);
+    else
         go(s, CAPACITY);
-    } else if (spill_unproven(s->spill)) { /* the error may reveal the shape of another sender's result */
-        s->withheld = xmemdup(&why, sizeof why);
-        go(s, ACCESS);
-    } else {
-        submit_fail(s, e, why.detail);
-    }
 }
 
 static void on_capacity(void *ctx)
@@ -187,7 +206,9 @@ static void go(struct submit *s, enum step step)
     static void (*const steps[])(struct submit *) = {
         [NAMES] = group_names_find,    /* turns the names of groups into ids */
         [RESULTS] = result_files_find, /* finds the blobs for result= */
-        [READ] = read_job,             /* validates the job and builds its message */
+        [READ] = read_input,           /* ends the body */
+        [OBJECTS] = objects_find,      /* checks access to s3:// objects, and pins the versions of inputs */
+        [BUILD] = build_job,           /* validates the job and builds its message */
         [CAPACITY] = check_capacity,   /* 400 if no live worker has enough cores or memory */
         [SEAL] = seal_blobs,           /* makes a large input durable */
         [ACCESS] = check_access,       /* the role submit cannot use other senders' groups, jobs or blobs */

@@ -14,7 +14,23 @@
 #define NO_AFTER "after names a job or group that is not there, or ended and has expired"
 
 /* RECEIVE lasts while the body arrives; go() has the other steps. */
-enum step { RECEIVE, NAMES, RESULTS, READ, CAPACITY, SEAL, ACCESS, IDENTITY, QUOTA, RECORD, PUBLISH, ACCEPT, ANSWER };
+enum step {
+    RECEIVE,
+    NAMES,
+    RESULTS,
+    READ,
+    OBJECTS,
+    BUILD,
+    CAPACITY,
+    SEAL,
+    ACCESS,
+    IDENTITY,
+    QUOTA,
+    RECORD,
+    PUBLISH,
+    ACCEPT,
+    ANSWER,
+};
 
 /* The jobs that result= names, each once. */
 struct result_files {
@@ -22,11 +38,17 @@ struct result_files {
     size_t count, found;
 };
 
+/* All owned; NULL for a job without such objects. */
+struct submit_objects {
+    struct lookup *lookup;
+    char          *unbound_refs, *unpinned; /* refs and input_versions as the request alone defines them */
+};
+
 struct submit {
     enum step step;
     void (*go)(struct submit *s, enum step step); /* runs a step; s may be freed when it returns */
     struct gateway *gw;
-    struct request *request; /* NULL: none, or the client has left. With a spec, valid only until READ ends */
+    struct request *request; /* NULL: none, or the client has left. With a spec, valid only until BUILD ends */
     struct caller   caller;  /* owned: a submit can outlive its request */
     const char     *sender;  /* the caller's name, or "" */
     struct outcome  outcome;
@@ -43,11 +65,13 @@ struct submit {
     struct options          options;
     struct result_files     result_files;
     struct args            *args;         /* owned, until msg is built */
-    struct body            *body;         /* likewise */
+    struct body            *body;         /* owned, until it is read */
+    struct taken            input;        /* owned, from READ to BUILD */
+    struct submit_objects   objects;
     struct build_scan       build_scan;   /* of the body of a build */
     struct spill           *spill;        /* owned: the blobs that arrived with the job */
     struct msg             *msg;          /* owned */
-    struct fault           *withheld;     /* owned: an error of READ that waits for ACCESS */
+    struct fault           *withheld;     /* owned: an error in the input that waits for ACCESS */
     double                  work_us;      /* CPU time, as the kind estimates it */
     uint64_t                result_bytes; /* upper bound */
 
@@ -55,8 +79,11 @@ struct submit {
     bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;
 };
 
-/* Call before a step ahead of READ waits for the store: the request of a job spec may end meanwhile. */
+/* Call before a step ahead of BUILD waits for a server: the request of a job spec may end meanwhile. */
 enum err submit_leave_request(struct submit *s, struct fault *why) MUST_CHECK;
+
+/* Fails the submit for an error in its input. */
+void submit_refuse_input(struct submit *s, const struct fault *why);
 
 static inline void submit_fail(struct submit *s, enum err err, const char *detail)
 {

@@ -39,7 +39,7 @@
 #define BROWSE_CHANNEL 3
 #define FRAME_MAX 131072
 #define PARAMS_MAX 65536 /* of a message's params; with the room below they fit one frame again when republished */
-#define HEADER_ROOM 6144 /* all of a message's properties but params */
+#define HEADER_ROOM 6144 /* all of a message's properties but params and options */
 #define EDGE_BYTES 8     /* of a frame: head and end octet */
 #define FRAME_LEAST (PARAMS_MAX + HEADER_ROOM + EDGE_BYTES)
 #define BODY_MAX (8u << 20) /* bytes of a delivery that are kept */
@@ -462,6 +462,8 @@ void burial_read(const struct broker *b, amqp_bytes_t payload, amqp_pool_t *pool
 /* wire.c */
 /* The properties in a header frame, decoded into the pool; NULL when they cannot be. */
 const amqp_basic_properties_t *wire_properties(amqp_bytes_t payload, amqp_pool_t *pool);
+/* Bytes that are enough for wire_encode. */
+size_t wire_room(const struct msg *m);
 /* Appends class, size and properties: the payload of a header frame. False when it takes more than room. */
 bool wire_encode(const struct msg *m, amqp_bytes_t room, size_t *len);
 /* The message of a header frame; payload is as received. Never NULL; bad says what is wrong with it. kind: of its

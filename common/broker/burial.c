@@ -108,7 +108,7 @@ void burial_encode(const struct delivery *d, const char *reason, const char *que
 {
     char       plain[256];
     struct buf anew = {0};
-    size_t     room = strlen(d->msg->params) + HEADER_ROOM, len = 0;
+    size_t     room = wire_room(d->msg), len = 0;
 
     make_plain(reason, plain);
     if (d->raw_len && d->raw_len + BURIAL_BYTES <= FRAME_LEAST - EDGE_BYTES &&

@@ -94,7 +94,7 @@ bool frames_publish(struct conn *c, int channel, const char *exchange, const cha
     amqp_basic_publish_t publish = {.exchange = bytes_of(exchange), .routing_key = bytes_of(key), .mandatory = 1};
     size_t               start = c->out.len;
     size_t               payload_max = c->frame_max - EDGE_BYTES;
-    size_t               room = head ? head->len : strlen(m->params) + HEADER_ROOM;
+    size_t               room = head ? head->len : wire_room(m);
     size_t               len;
     char                *payload;
 

@@ -74,7 +74,7 @@ static void end_letter(struct broker *b)
 /* Without an id of its own: all that does not change from one delivery to the next. */
 static struct checksum *begin_sum(const struct dead_letter *l)
 {
-    size_t           room = strlen(l->msg->params) + HEADER_ROOM, len = 0;
+    size_t           room = wire_room(l->msg), len = 0;
     char            *head = xmalloc(room);
     struct checksum *sum = checksum_new();
 

@@ -75,6 +75,15 @@ static int fill_headers(const struct msg *m, amqp_table_entry_t entries[HEADER_C
     return count;
 }
 
+size_t wire_room(const struct msg *m)
+{
+    size_t room = HEADER_ROOM + strlen(m->params);
+
+    for (int i = 0; i < JOB_OPTION_COUNT; i++)
+        room += m->options[i] ? strlen(m->options[i]) : 0;
+    return room;
+}
+
 bool wire_encode(const struct msg *m, amqp_bytes_t room, size_t *len)
 {
     amqp_table_entry_t      entries[HEADER_COUNT + JOB_OPTION_COUNT];

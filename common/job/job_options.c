@@ -8,6 +8,7 @@
 #include "common/amount.h"
 #include "common/clock.h"
 #include "common/job/job.h"
+#include "common/job/object.h"
 #include "common/text.h"
 #include "common/verbatim.h"
 
@@ -24,9 +25,12 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
     {.name = #row, .is_number = true, .is_need = true, .least = at_least, .most = at_most, .help = text},
 #define WORD(row, list, text) {.name = #row, .words = (list), .help = text},
 #define INTERNAL(row, at_most, text) {.name = #row, .is_internal = true, .least = 1, .most = at_most, .help = text},
+#define INTERNAL_OBJECT(row, at_most, text) \
+    {.name = #row, .is_internal = true, .is_object = true, .least = 1, .most = at_most, .help = text},
 #define OBJECT(row, at_most, text) {.name = #row, .is_object = true, .least = 1, .most = at_most, .help = text},
 #include "common/job/job_options.def"
 #undef OBJECT
+#undef INTERNAL_OBJECT
 #undef INTERNAL
 #undef WORD
 #undef NEED
@@ -106,6 +110,9 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
         return fault_set(why, ERR_PARAM, "process may contain only letters, digits, _ and -");
     if (option == JOB_OPTION_replaces && !job_id_is_valid(value))
         return fault_set(why, ERR_PARAM, "replaces takes the id of a job, not '%.*s'", SHOWN_MAX, value);
+    if ((option == JOB_OPTION_input_object || option == JOB_OPTION_output_object) &&
+        object_read_address(value, &(struct object_address){0}, why))
+        return ERR_PARAM;
     if (row->is_object && len <= (size_t)row->most && !is_object(value, len))
         return fault_set(why, ERR_PARAM, "%s must be a JSON object, not '%.*s'", row->name, SHOWN_MAX, value);
     return text_check(row->name, value, (size_t)row->most, "", why);
@@ -160,7 +167,7 @@ bool job_options_pack(struct buf *out, char *const values[JOB_OPTION_COUNT])
     const char *before = "{";
 
     for (int i = 0; i < JOB_OPTION_COUNT; i++) {
-        if (!values[i] || job_options[i].is_internal)
+        if (!values[i] || i == JOB_OPTION_sender)
             continue;
         buf_printf(out, "%s\"%s\":", before, job_options[i].name);
         buf_json(out, values[i]);

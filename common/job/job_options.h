@@ -19,9 +19,11 @@ enum job_option {
 #define NEED(name, least, most, help) JOB_OPTION_##name,
 #define WORD(name, words, help) JOB_OPTION_##name,
 #define INTERNAL(name, most, help) JOB_OPTION_##name,
+#define INTERNAL_OBJECT(name, most, help) JOB_OPTION_##name,
 #define OBJECT(name, most, help) JOB_OPTION_##name,
 #include "common/job/job_options.def"
 #undef OBJECT
+#undef INTERNAL_OBJECT
 #undef INTERNAL
 #undef WORD
 #undef NEED
@@ -61,7 +63,7 @@ int64_t job_options_slots(const char *cores, const char *memory, int64_t slot_by
 /* Appends a value as JSON: a string, a number or an object. */
 void job_option_put(struct buf *out, enum job_option option, const char *value);
 
-/* Appends the options that the client set as a JSON object of strings. Returns false, and appends nothing, if there are
+/* Appends all options but the sender as a JSON object of strings. Returns false, and appends nothing, if there are
  * none. */
 bool job_options_pack(struct buf *out, char *const values[JOB_OPTION_COUNT]);
 

@@ -84,10 +84,34 @@ static void pack_integer(struct buf *out, const char *name, int64_t value)
     buf_int(out, value);
 }
 
+#define MARKED "{\"" PARAMS_OUTPUT_MARK "\":1"
+
+char *params_mark_output(char *params)
+{
+    struct buf marked = {0};
+
+    buf_printf(&marked, MARKED "%s%s", params[1] == '}' ? "" : ",", params + 1);
+    free(params);
+    return buf_detach(&marked);
+}
+
+bool params_have_output_mark(const char *params) { return strncmp(params, MARKED, strlen(MARKED)) == 0; }
+
+static char *without_mark(const char *params)
+{
+    struct buf plain = {0};
+
+    if (!params_have_output_mark(params))
+        return xstrdup(params);
+    params += strlen(MARKED);
+    buf_printf(&plain, "{%s", params + (*params == ','));
+    return buf_detach(&plain);
+}
+
 /* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */
 char *msg_shown_params(const struct msg *m)
 {
-    char *shown = xstrdup(m->params), *variables = strstr(shown, ",\"set\":[");
+    char *shown = without_mark(m->params), *variables = strstr(shown, ",\"set\":[");
 
     if (variables)
         memcpy(variables, "}", sizeof "}");

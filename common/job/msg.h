@@ -62,8 +62,16 @@ void        msg_free(struct msg *m);
 /* Before this time (wall) the job may not start; 0: it may at once. */
 int64_t msg_starts_ms(const struct msg *m);
 
-/* Returns params as a record may show them (owned): without the variables of a program, which may be secrets. The
- * message must be one that this gateway has built. */
+/* The params of a job with the option output_object begin with this member. A worker that does not know the option
+ * would ignore it and complete the job without its object, but it refuses an unknown parameter. */
+#define PARAMS_OUTPUT_MARK "job.output"
+
+/* Adds the mark to params (owned), and returns them. */
+char *params_mark_output(char *params);
+bool  params_have_output_mark(const char *params);
+
+/* Returns params as a record may show them (owned): without the mark, and without the variables of a program, which
+ * may be secrets. The message must be one that this gateway has built. */
 char *msg_shown_params(const struct msg *m);
 
 /* Appends the packed form. */

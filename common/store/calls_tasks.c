@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_tasks.c - store calls for bulk operations, pauses, callbacks, programs, schedules and joins.
+/* calls_tasks.c - store calls for bulk operations, pauses, callbacks, programs, schedules, joins and objects.
  * The comment at the top of each script lists its arguments. */
 #include "common/store/internal.h"
 
@@ -74,11 +74,12 @@ void store_environments(struct store *s, const struct store_versions *found, siz
     call_run(c);
 }
 
-void store_reuse(struct store *s, const char *key, store_fn *fn, void *ctx)
+void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_reuse, fn, ctx);
 
     call_text(c, key);
+    call_text(c, etag);
     call_run(c);
 }
 
@@ -94,6 +95,11 @@ static void call_words(struct store *s, enum script script, const char *const wo
 void store_schedule(struct store *s, const char *const words[], store_fn *fn, void *ctx)
 {
     call_words(s, SCRIPT_schedule, words, fn, ctx);
+}
+
+void store_objects(struct store *s, const char *const words[], store_fn *fn, void *ctx)
+{
+    call_words(s, SCRIPT_objects, words, fn, ctx);
 }
 
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx)

@@ -166,8 +166,8 @@ void store_finish(struct store *s, const struct lease *l, const struct store_res
     call_int(c, s->config.retention_ms);
     call_text(c, result->content_type);
     call_int(c, result->with_pull);
-    if (*result->blob) {
-        call_text(c, "");
+    if (*result->blob || result->written) {
+        call_text(c, result->written ? result->written : "");
         call_text(c, result->verified);
         call_text(c, result->blob);
         call_int(c, result->size);

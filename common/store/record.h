@@ -36,6 +36,7 @@ struct record {
     int64_t        result_bytes; /* -1: no result */
     const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */
     const char    *verified;    /* JSON of the check it stood; "" without */
+    const char    *written;     /* JSON of the output object, which has the result; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */

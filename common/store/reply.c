@@ -50,6 +50,7 @@ static const struct {
     {"type", TEXT, AT(content_type)},
     {"blob", TEXT, AT(result_blob)},
     {"verified", TEXT, AT(verified)},
+    {"written", TEXT, AT(written)},
     {"called", TEXT, AT(called)},
     {"said", TEXT, AT(said)},
     {"waits", TEXT, AT(waits)},
@@ -108,7 +109,7 @@ static void read_nothing(struct record *record)
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
-    record->schedule = record->schedule_name = "";
+    record->schedule = record->schedule_name = record->written = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }
@@ -451,6 +452,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_schedule:
     case SCRIPT_group_order:
     case SCRIPT_join:
+    case SCRIPT_objects:
         return read_items(r, 1, out);
     case SCRIPT_replay:
         if (reply->answer != STORE_OK)

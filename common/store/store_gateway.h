@@ -32,8 +32,9 @@ void store_outbox_done(struct store *s, const char *id, store_fn *fn, void *ctx)
 /* Checks a message that has left a delay queue. OK: its job is live. TERMINAL, GONE: the message is not needed. */
 void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
 
-/* OK with data: the Idempotency-Key, starting with key, for a job that may reuse an earlier one. */
-void store_reuse(struct store *s, const char *key, store_fn *fn, void *ctx);
+/* OK with data: the Idempotency-Key, starting with key, for a job that may reuse an earlier one. etag: of its
+ * output object as it is now, or "". */
+void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx);
 
 /* OK with now_ms, and in data one of these codes for each kind; FULL. */
 enum store_bundling { STORE_BUNDLES_READ = 'y', STORE_BUNDLES_UNREAD = 'n', STORE_BUNDLES_PAUSED = 'p' };
@@ -183,6 +184,9 @@ void store_group_states(struct store *s, const char *id, enum store_members part
 
 /* words: a verb of join.lua and its arguments, ended by NULL. Answers OK with items. */
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
+
+/* The same for objects.lua. Also STALE. */
+void store_objects(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
 /* ---- callbacks and schedules ---- */
 

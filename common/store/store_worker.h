@@ -33,7 +33,8 @@ void store_renew(struct store *s, const struct lease *l, double progress, bool d
 struct store_result {
     const void *bytes; /* NULL if the result is a blob */
     const char *blob;  /* name of a sealed blob, or "" */
-    int64_t     size;  /* of either */
+    const char *written; /* JSON of the output object, which is then the result; or NULL */
+    int64_t     size;  /* of any of the three */
     const char *content_type;
     const char *verified;  /* JSON for the record, or "" */
     bool        with_pull; /* store_pull returns the results of this kind */
@@ -44,7 +45,8 @@ void store_finish(struct store *s, const struct lease *l, const struct store_res
  * end. The parent stays in-progress without an owner, and each later claim of it leads to this call again.
  * member_params: the parameters of every tile, with "@MEMBER@" for its number. sealed: results that exist as blobs;
  * used only if the store has lost the tiling. l->msg holds the tiling and is kept for a retry, unless is_other_tiling.
- * RETRYING: delay the parent's message by wait_ms. OK: this call completed the job. */
+ * RETRYING: delay the parent's message by wait_ms. OK: this call completed the job. OK with record and fences: all
+ * tiles have results, and the caller, which keeps the claim, is to join them in the output object. */
 struct store_sealed {
     int64_t member, fence;
 };

@@ -85,19 +85,28 @@ static void on_state(void *ctx, enum err e, const struct fault *why, int fd, con
     come_back(r, e == ERR_NO_BLOB ? ERR_OK : e, why);
 }
 
-void goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
+bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx)
 {
-    struct errand *r = send_out(g, count + (*state != '\0'), done, ctx);
+    int            awaited = *state != '\0';
+    struct errand *r;
 
     g->input_count = count;
     for (int i = 0; i < count; i++) {
         g->inputs[i] = -1;
+        awaited += input_object_index(names[i]) < 0;
+    }
+    if (!awaited)
+        return false;
+    r = send_out(g, awaited, done, ctx);
+    for (int i = 0; i < count; i++) {
         r->inputs[i] = (struct input_errand){r, i};
-        blob_fetch(b, names[i], on_opened, &r->inputs[i]);
+        if (input_object_index(names[i]) < 0)
+            blob_fetch(b, names[i], on_opened, &r->inputs[i]);
     }
     if (*state)
         blob_fetch(b, state, on_state, r);
+    return true;
 }
 
 bool goods_reuse(struct goods *g, const int *fds, const uint64_t *bytes, int count)
@@ -142,13 +151,16 @@ enum err goods_put(struct goods *g, struct blob_store *b, const char *name, cons
     return e;
 }
 
-int goods_output(const struct goods *g) { return g->writer ? blob_writer_fd(g->writer) : -1; }
+int goods_output(const struct goods *g) 
+{
+    return g->has_scratch ? g->scratch : g->writer ? blob_writer_fd(g->writer) : -1;
+}
 
 int64_t goods_output_bytes(const struct goods *g)
 {
     struct stat st;
 
-    return g->writer && fstat(blob_writer_fd(g->writer), &st) == 0 ? st.st_size : -1;
+    return goods_output(g) >= 0 && fstat(goods_output(g), &st) == 0 ? st.st_size : -1;
 }
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
@@ -226,6 +238,8 @@ void goods_drop(struct goods *g)
             close(g->inputs[i]);
     if (g->has_state)
         close(g->state);
+    if (g->has_scratch)
+        close(g->scratch);
     blob_abort(g->writer);
     free(g->sealed);
     *g = (struct goods){0};

@@ -31,15 +31,18 @@ struct goods {
     struct blob_info     state_info;
     struct blob_writer  *writer;                  /* owned; the result while it is written */
     char                 result[BLOB_NAME_BYTES]; /* its name from goods_create on, "": the result is none */
+    bool                 has_scratch;             /* in place of the writer, for an output object: */
+    int                  scratch;                 /* owned descriptor */
     struct store_sealed *sealed;                  /* owned: results of members that were found */
     size_t               sealed_count;
 };
 
 typedef void goods_fn(void *ctx, enum err e, const struct fault *why);
 
-/* Opens the inputs, and state, the blob that an earlier attempt has left; "" without, but one blob at least. The first
- * input that fails is told: ERR_NO_BLOB, ERR_IO, ERR_DISK_FULL. A state that is not there any more is none. */
-void goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
+/* Opens the inputs, and state, the blob that an earlier attempt has left; "" without. Names of objects are skipped.
+ * Returns false, and does not call done, if that leaves nothing to open. The first input that fails is told:
+ * ERR_NO_BLOB, ERR_IO, ERR_DISK_FULL. A state that is not there any more is none. */
+bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx);
 
 /* Instead of goods_fetch, for inputs that are open already; fds are borrowed. False: no descriptor is left. */

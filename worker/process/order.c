@@ -39,6 +39,22 @@ static enum err refuse_blobs(const struct settings *settings, struct fault *why)
                                            "MILLRACE_BLOB_DIR");
 }
 
+/* Returns how many of the job's inputs are blobs. */
+static int count_inputs(struct order *out)
+{
+    int blobs = 0;
+
+    out->object_count = 0;
+    for (int i = 0; i < out->job.blob_count; i++) {
+        int index = input_object_index(out->job.blobs[i]);
+
+        blobs += index < 0;
+        if (index >= out->object_count)
+            out->object_count = index + 1;
+    }
+    return blobs;
+}
+
 /* Whether, and into what, the job falls. A member is computed as it is. */
 static void cut(const struct share *share, const struct kind_spec *kind, const struct delivery *d,
                 const struct input *in, struct order *out)
@@ -57,10 +73,11 @@ static void cut(const struct share *share, const struct kind_spec *kind, const s
 enum err order_check(const struct settings *settings, struct commands *const *lists, const struct share *share,
                      const struct kind_spec *kind, const struct delivery *d, struct order *out, struct fault *why)
 {
+    const char         *output = d->msg->options[JOB_OPTION_output_object];
     const struct limits limits = {.inline_max = (size_t)settings->inline_max,
                                   .side_max = settings->side_max,
                                   .result_max = (uint64_t)settings->result_max,
-                                  .has_blobs = has_blobs(settings),
+                                  .has_blobs = has_blobs(settings) || output,
                                   .commands = lists[LIST_OF_COMMANDS],
                                   .environments = lists[LIST_OF_ENVIRONMENTS]};
     const struct input  in = {d->msg->body, d->msg->body_len, d->msg->refs};
@@ -70,7 +87,11 @@ enum err order_check(const struct settings *settings, struct commands *const *li
     if (in.body_len > limits.inline_max)
         return fault_set(why, ERR_BODY, "the input has %zu bytes; this worker takes %zu", in.body_len,
                          limits.inline_max);
-    if (out->job.blob_count > 0 || is_member)
+    if (!output && params_have_output_mark(d->msg->params))
+        return fault_set(why, ERR_UNDECODABLE,
+                         "the job's output object was dropped from its message; upgrade all gateways, and submit it again");
+    out->has_output = output && !is_member;
+    if (count_inputs(out) > 0 || is_member)
         e = refuse_blobs(settings, why);
     if (!e)
         e = kind->check(&out->job.args, &in, &limits, &out->result_max, why);
@@ -86,7 +107,7 @@ enum err order_check(const struct settings *settings, struct commands *const *li
         out->result_max = limits.result_max;
     out->is_blob = !kind->is_open_ended && (is_member || out->result_max > frame_output_max(limits.inline_max));
     cut(share, kind, d, &in, out);
-    return out->is_blob || out->member_count > 1 ? refuse_blobs(settings, why) : ERR_OK;
+    return (out->is_blob && !out->has_output) || out->member_count > 1 ? refuse_blobs(settings, why) : ERR_OK;
 }
 
 enum err order_read(const struct settings *settings, struct commands *const *lists, const struct share *share,
@@ -104,15 +125,27 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
     return order_check(settings, lists, share, kind, d, out, why);
 }
 
+/* Tiles have the mark too: the worker of the last one would otherwise complete the product without its object. */
+static void put_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
+{
+    struct buf plain = {0};
+    char      *params;
+
+    args_to_json(kind, &o->job.args, &plain);
+    params = o->has_output ? params_mark_output(buf_detach(&plain)) : buf_detach(&plain);
+    buf_text(out, params);
+    free(params);
+}
+
 void order_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
 {
-    args_to_json(kind, &o->job.args, out);
+    put_params(o, kind, out);
     buf_append(out, "", 1);
 }
 
 void order_member_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
 {
-    args_to_json(kind, &o->job.args, out);
+    put_params(o, kind, out);
     out->len--; /* the brace; what fixes the cut stands before it */
     buf_printf(out, ",\"%s\":@MEMBER@}", kind_param(kind, kind->member_param)->name);
     buf_append(out, "", 1);

@@ -17,6 +17,8 @@ struct order {
     struct decoded job;            /* its args: those that fix the cut too, when there are members */
     uint64_t       result_max;     /* upper bound of the result's bytes; of a blob: its size, unless it is open-ended */
     bool           is_blob;        /* the result goes into a blob; of an open-ended kind its executor says that */
+    int            object_count;   /* input objects that the names of its blobs stand for */
+    bool           has_output;     /* the result goes to an object; is_blob then means a scratch file */
     bool           has_packages;   /* fetching and unpacking them is not within the time limit */
     int64_t        limit_s;        /* the attempt's time limit */
     int            cores;          /* that its program may use; 0: the job does not say */

@@ -118,7 +118,7 @@ static void write_slots(const struct worker *w, struct buf *out)
     for (const struct slot *s = w->slots; s; s = s->next) {
         char since[WALL_TEXT_BYTES];
 
-        if (s->step < STEP_FETCH || s->step > STEP_FAIL)
+        if (s->step < STEP_BEGIN || s->step > STEP_FAIL)
             continue;
         wall_format(s->lease.started_ms, since);
         buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"", out->len > 1 ? "," : "",

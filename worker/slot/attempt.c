@@ -9,7 +9,7 @@
  * All the while the lease is renewed, and the time limit, a cancel and a
  * takeover are obeyed: fetching and sealing may take longer than computing.
  * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods. Where the disk is
- * short, RECLAIM comes before RUN or FAIL (space.c).
+ * short, RECLAIM comes before RUN or FAIL (space.c). staging.c has the further steps of jobs with objects.
  */
 #include "worker/slot/attempt.h"
 
@@ -26,6 +26,7 @@
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/space.h"
+#include "worker/slot/staging.h"
 #include "worker/slot/usage.h"
 
 #define RENEW_MS 1000
@@ -35,7 +36,7 @@
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
 
-bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_FETCH && s->step <= STEP_LIST; }
+bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_BEGIN && s->step <= STEP_LIST; }
 
 /* The time limit of a job with packages starts when they are unpacked. */
 static void check_prepared(struct slot *s)
@@ -48,8 +49,7 @@ static void check_prepared(struct slot *s)
     s->limit_ms = ready_ms + s->order.limit_s * 1000;
 }
 
-/* The attempt ends without a result. */
-static enum step fail(struct slot *s, const struct fault *why)
+enum step attempt_fail(struct slot *s, const struct fault *why)
 {
     const struct settings *settings = s->worker->settings;
 
@@ -91,7 +91,7 @@ void attempt_give_up(struct slot *s, const struct fault *why)
 {
     attempt_renew(s, mono_ms());
     attempt_stop(s, KILL_JOB);
-    slot_go(s, fail(s, why));
+    slot_go(s, attempt_fail(s, why));
 }
 
 /* ---- the lease -------------------------------------------------------------- */
@@ -123,7 +123,7 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
 
 void attempt_renew(struct slot *s, int64_t now_ms)
 {
-    bool   has_run = s->step >= STEP_RUN && s->step <= STEP_SEAL; /* else it is the progress of another job */
+    bool   has_run = s->step >= STEP_RUN && s->step <= STEP_UPLOAD; /* else it is the progress of another job */
     double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
 
     usage_sample(s);
@@ -145,7 +145,7 @@ void attempt_tick(struct slot *s, int64_t now_ms)
         child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
     } else if (now_ms >= s->limit_ms) {
         outcome_of_end(0, KILL_TIMEOUT, s->order.limit_s, &why);
-        slot_go(s, fail(s, &why));
+        slot_go(s, attempt_fail(s, &why));
         return;
     }
     if (now_ms - s->renewed_ms >= RENEW_MS && !s->is_renewing)
@@ -173,9 +173,9 @@ static void on_goods(void *ctx, enum err e, const struct fault *why)
         s->order.is_blob = false; /* the record takes it as well */
         slot_go(s, STEP_FINISH);
     } else if (e) {
-        slot_go(s, fail(s, why));
+        slot_go(s, attempt_fail(s, why));
     } else {
-        slot_go(s, s->step == STEP_FETCH ? STEP_RUN : STEP_FINISH);
+        slot_go(s, s->step == STEP_FETCH ? STEP_DOWNLOAD : STEP_FINISH);
     }
 }
 
@@ -192,14 +192,12 @@ static void log_start(const struct slot *s)
                   LOG_INT("wait_ms", s->wait_ms), LOG_TEXT("parent", m->parent), LOG_TEXT("group", m->group));
 }
 
-enum step attempt_fetch(struct slot *s)
+enum step attempt_begin(struct slot *s)
 {
-    struct worker    *w = s->worker;
     const struct msg *m = s->delivery->msg;
-    int64_t           now_ms = mono_ms();
-    struct fault      why = {0};
 
-    s->claimed_ms = s->renewed_ms = now_ms;
+    s->claimed_ms = s->renewed_ms = mono_ms();
+    s->limit_ms = INT64_MAX; /* until the job is read */
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
     s->others_ms = 0;
@@ -210,12 +208,21 @@ enum step attempt_fetch(struct slot *s)
     if (s->wait_ms < 0)
         s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */
     log_start(s);
-    if (w->phase != PHASE_SERVING)
+    if (s->worker->phase != PHASE_SERVING)
         return STEP_DRAIN; /* the claim was under way when the end was asked for */
+    return staging_pin(s);
+}
+
+enum step attempt_fetch(struct slot *s)
+{
+    struct worker *w = s->worker;
+    int64_t        now_ms = mono_ms();
+    struct fault   why = {0};
+
     order_free(&s->order);
     if (order_read(w->settings, w->lists, &w->share, attempt_kind(s), s->delivery, &s->order, &why)) {
         s->is_dead = s->order.is_undecodable;
-        return fail(s, &why);
+        return attempt_fail(s, &why);
     }
     s->is_preparing = s->order.has_packages;
     s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
@@ -224,9 +231,9 @@ enum step attempt_fetch(struct slot *s)
     if (s->order.member_count > 1)
         return STEP_LIST;
     counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
-    if ((s->order.job.blob_count == 0 && !*checkpoints_blob(s)) || kept_reuse_archives(s))
-        return STEP_RUN;
-    goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s);
+    if (kept_reuse_archives(s) ||
+        !goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s))
+        return STEP_DOWNLOAD;
     return STEP_FETCH;
 }
 
@@ -241,11 +248,13 @@ static void name_result(const struct slot *s, char name[BLOB_NAME_BYTES])
 /* Room for the result is taken before the work, not missed after it: as far as one knows how much it will be. */
 static enum err create_result(struct slot *s, struct fault *why)
 {
-    bool may_be_blob = attempt_kind(s)->is_open_ended && s->worker->blobs;
+    bool may_be_blob = attempt_kind(s)->is_open_ended && (s->worker->blobs || s->order.has_output);
     char name[BLOB_NAME_BYTES];
 
     if (!s->order.is_blob && !may_be_blob)
         return ERR_OK;
+    if (s->order.has_output)
+        return staging_create_output(s, s->order.is_blob ? (int64_t)s->order.result_max : 0, why);
     name_result(s, name);
     return goods_create(&s->goods, s->worker->blobs, name, s->order.is_blob ? (int64_t)s->order.result_max : -1, why);
 }
@@ -272,11 +281,11 @@ enum step attempt_run(struct slot *s)
     bool              has_state = attempt_kind(s)->runs_programs; /* then the checkpoint is the name of that */
 
     if (c->state != CHILD_READY) /* ended since the claim */
-        return fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
+        return attempt_fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
     if (space_is_short(s))
         return STEP_RECLAIM;
     if (!s->order.is_kept && create_result(s, &why)) /* a kept process asks for it when its result is large */
-        return fail(s, &why);
+        return attempt_fail(s, &why);
     kept_begin(s);
     usage_begin(s, c);
     checkpoints_begin(s);
@@ -371,15 +380,17 @@ static enum step conclude(struct slot *s)
     if (s->done.is_continued && checkpoints_is_sealed(s))
         return STEP_PAUSE;
     if (s->done.is_continued)
-        return fail(s, &(struct fault){ERR_IO, "the state that the program left could not be kept"});
+        return attempt_fail(s, &(struct fault){ERR_IO, "the state that the program left could not be kept"});
     bounds.room_max = bounds.is_open_ended ? c->config->inline_max : child_output_max(c);
     if (bounds.room_max > s->order.result_max)
         bounds.room_max = s->order.result_max;
     if (outcome_of_done(&s->done, &bounds, &why))
-        return fail(s, &why);
+        return attempt_fail(s, &why);
     usage_report_raised(s, &s->done.report);
     if (bounds.is_open_ended)
         s->order.is_blob = s->done.is_file;
+    if (s->order.has_output)
+        return STEP_UPLOAD;
     if (!s->order.is_blob) {
         s->done.sum[0] = '\0';
         move_to_blob(s, c);
@@ -454,7 +465,7 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         output_end(s);
         s->ended_by = c->status;
         attempt_renew(s, mono_ms()); /* the memory with the checkpoint outlives the process */
-        slot_go(s, fail(s, why));
+        slot_go(s, attempt_fail(s, why));
     } else if (s->step == STEP_AWAIT && is_concerned(s, c)) {
         slot_go(s, restart_ms > 0 ? STEP_RETURN : STEP_AWAIT);
     } else if (s->step == STEP_AWAIT) { /* the job may have waited for a kept process to end */

@@ -13,11 +13,15 @@ extern const struct child_events attempt_child_events;
 const struct kind_spec *attempt_kind(const struct slot *s);
 
 /* Steps: each returns the next step, or its own to wait. */
+enum step attempt_begin(struct slot *s);
 enum step attempt_fetch(struct slot *s);
 enum step attempt_run(struct slot *s);
 enum step attempt_checkpoint(struct slot *s);
 enum step attempt_seal(struct slot *s);
 enum step attempt_list(struct slot *s);
+
+/* Ends the attempt without a result. Returns the next step. */
+enum step attempt_fail(struct slot *s, const struct fault *why);
 
 /* True while the lease is renewed and the time limit and a cancel apply. */
 bool attempt_is_at_work(const struct slot *s);

@@ -52,7 +52,8 @@ static bool read_small(const struct bundle *b, struct msg *job, struct decoded_j
         e = order_check(w->settings, w->lists, &w->share, w->kinds[b->kind], &single, o, &why);
     else
         e = order_read(w->settings, w->lists, &w->share, w->kinds[b->kind], &single, o, &why);
-    is_small = !e && o->result_max <= BUNDLE_RESULT_MAX && !o->is_blob && o->member_count == 1 && !o->job.blob_count;
+    is_small = !e && o->result_max <= BUNDLE_RESULT_MAX && !o->is_blob && o->member_count == 1 && !o->job.blob_count &&
+               !o->has_output;
     order_free(o);
     last->params = is_small && !o->is_recut ? job->params : NULL;
     return is_small;

@@ -31,6 +31,7 @@
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/space.h"
+#include "worker/slot/staging.h"
 #include "worker/slot/successor.h"
 #include "worker/slot/usage.h"
 
@@ -56,8 +57,8 @@ static const struct move {
     enum step         next;
     enum log_event    event; /* EVENT_COUNT: not worth a line, or has one of its own */
 } moves[] = {
-    {STEP_CLAIM, STORE_RUN, STEP_FETCH, EVENT_COUNT},
-    {STEP_CLAIM, STORE_MINE, STEP_FETCH, EVENT_COUNT}, /* the first answer was lost */
+    {STEP_CLAIM, STORE_RUN, STEP_BEGIN, EVENT_COUNT},
+    {STEP_CLAIM, STORE_MINE, STEP_BEGIN, EVENT_COUNT}, /* the first answer was lost */
     {STEP_CLAIM, STORE_ASK, STEP_ASK, EVENT_COUNT},
     {STEP_CLAIM, STORE_LATER, STEP_COPY, EVENT_JOB_NOT_DUE},
     {STEP_CLAIM, STORE_HELD, STEP_COPY, EVENT_JOB_HELD},
@@ -154,6 +155,11 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     }
     if (reply->is_limited) {
         slot_go(s, after_limit(s, reply->epoch));
+        return;
+    }
+    if (s->step == STEP_SPLIT && reply->fence_count) {
+        staging_take_tiles(s, reply);
+        slot_go(s, STEP_JOIN);
         return;
     }
     while (move < moves + MOVE_COUNT && (move->at != s->step || move->answer != reply->answer))
@@ -301,16 +307,17 @@ static enum step enter_finish(struct slot *s)
 {
     const struct kind_spec *kind = attempt_kind(s);
     const struct child     *c = slot_child(s, s->delivery->kind);
-    bool                    is_blob = s->order.is_blob;
+    bool                    is_blob = s->order.is_blob && !s->order.has_output;
 
     s->is_asked = true;
     store_finish(s->worker->store, &s->lease,
-                 &(struct store_result){.bytes = is_blob ? NULL : child_output(c),
+                 &(struct store_result){.bytes = is_blob || s->order.has_output ? NULL : child_output(c),
                                         .blob = is_blob ? s->goods.result : "",
+                                        .written = s->staging.written,
                                         .size = (int64_t)s->done.output_len,
                                         .content_type = s->done.media[0] ? s->done.media : kind->result_type,
                                         .verified = s->done.verified,
-                                        .with_pull = kind->is_pulled},
+                                        .with_pull = kind->is_pulled && !s->order.has_output},
                  on_answer, s);
     return STEP_FINISH;
 }
@@ -422,17 +429,21 @@ static enum step enter_return(struct slot *s)
 static const struct {
     enum step (*enter)(struct slot *s); /* returns its own step to wait, else the next */
     enum step again;                    /* where again_ms leads */
-    bool      has_goods;                /* keeps the attempt's blobs */
+    bool      has_goods;                /* keeps the attempt's blobs and objects */
 } steps[STEP_COUNT] = {
     [STEP_FREE] = {enter_free, STEP_FREE, false},
     [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
     [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},
     [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
+    [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, true},
     [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},
+    [STEP_DOWNLOAD] = {staging_download, STEP_DOWNLOAD, true},
     [STEP_RUN] = {attempt_run, STEP_RUN, true},
     [STEP_CHECKPOINT] = {attempt_checkpoint, STEP_CHECKPOINT, true},
     [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
     [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},
+    [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, true},
+    [STEP_JOIN] = {staging_join, STEP_JOIN, true},
     [STEP_LIST] = {attempt_list, STEP_LIST, true},
     [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},
     [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
@@ -461,8 +472,10 @@ void slot_go(struct slot *s, enum step step)
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);
-        if (!steps[step].has_goods)
+        if (!steps[step].has_goods) {
             goods_drop(&s->goods);
+            staging_drop(s);
+        }
         next = steps[step].enter(s);
     } while (next != step);
 }

@@ -37,7 +37,7 @@ static int64_t known_bytes(const struct slot *s) { return s->order.is_blob ? (in
 
 bool space_is_short(const struct slot *s)
 {
-    return s->space == SPACE_UNCHECKED && shares_directory(s->worker) &&
+    return s->space == SPACE_UNCHECKED && shares_directory(s->worker) && !s->order.has_output &&
            (s->order.is_blob || attempt_kind(s)->is_open_ended) &&
            blob_lack(s->worker->blobs, known_bytes(s)).with_reserve;
 }
@@ -52,6 +52,8 @@ static bool lacks_space_for_packages(const struct slot *s)
 
 enum step space_after_failure(struct slot *s)
 {
+    if (s->step == STEP_DOWNLOAD) /* objects are in TMPDIR, where nothing can be reclaimed */
+        return STEP_FAIL;
     if (lacks_space_for_packages(s)) {
         log_event(EVENT_PACKAGES_NO_SPACE, SLOT_JOB(s), LOG_TEXT("reason", s->fault.detail));
         (void)kept_end_idle(s->worker); /* they keep their packages from being evicted */
@@ -59,7 +61,8 @@ enum step space_after_failure(struct slot *s)
         s->rung = AWAIT_RUNG;
         return STEP_PAUSE;
     }
-    if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker))
+    if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker) ||
+        s->order.has_output)
         return STEP_FAIL;
     s->space = SPACE_MISSED;
     return STEP_RECLAIM;

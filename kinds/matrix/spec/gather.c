@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/job/job.h"
+#include "kinds/matrix/spec/stored.h"
 
 #define FIRST_ROOM 512 /* bytes; doubles up to inline_max */
 #define ALIGNMENT 8    /* of B within a body */
@@ -25,6 +26,7 @@ void gather_fini(struct gather *g)
     for (int i = 0; i < OPERANDS; i++) {
         buf_free(&g->parts[i].numbers);
         buf_free(&g->parts[i].header);
+        free(g->parts[i].object);
     }
 }
 
@@ -214,6 +216,19 @@ enum err gather_blob(struct gather *g, int i, const char *name, struct fault *wh
     return ERR_OK;
 }
 
+enum err gather_object(struct gather *g, int i, const char *address, struct fault *why)
+{
+    struct gathered      *p = &g->parts[i];
+    struct object_address parsed;
+
+    if (object_read_address(address, &parsed, why))
+        return why->err;
+    p->object = xstrdup(address);
+    p->o = (struct operand){.at = OPERAND_BLOB, .dtype = DTYPE_F8};
+    p->is_given = p->is_closed = true;
+    return ERR_OK;
+}
+
 enum err gather_random(struct gather *g, int i, uint64_t rows, uint64_t cols, uint64_t seed, struct fault *why)
 {
     struct gathered *p = &g->parts[i];
@@ -228,33 +243,15 @@ static enum err look_into(struct gather *g, int i, struct fault *why)
 {
     struct gathered *p = &g->parts[i];
     char            *start = xmalloc(NPY_HEADER_MAX);
-    size_t           got = 0, need = 0;
-    uint64_t         size = 0;
-    struct npy       n = {0};
-    struct fault     inner = {0};
-    enum err         e = g->face.peek(g->face.ctx, p->named, start, NPY_HEADER_MAX, &got, &size, why);
+    struct stored    file = {.letter = letter(i), .what = "blob", .name = p->named, .start = start};
+    enum err         e = g->face.peek(g->face.ctx, p->named, start, NPY_HEADER_MAX, &file.len, &file.size, why);
 
     if (e == ERR_NO_BLOB)
         e = refuse_name(i, p->named, why);
-    if (e)
-        goto out;
-    e = npy_read_header(start, got, &n, &need, &inner);
-    if (e)
-        e = fault_set(why, e, "operand %c, blob %s: %s", letter(i), p->named, inner.detail);
-    else if (need > got)
-        e = fault_set(why, ERR_BODY, "operand %c, blob %s: the NumPy header is cut short", letter(i), p->named);
-    else if (size != n.data_at + npy_data_bytes(&n))
-        e = fault_set(why, ERR_BODY, "operand %c, blob %s has %llu bytes; %llu x %llu of %s take %llu", letter(i),
-                      p->named, (ull)size, (ull)n.rows, (ull)n.cols, dtype_name(n.dtype),
-                      (ull)(n.data_at + npy_data_bytes(&n)));
-    else
-        e = gather_shape(g, i, n.rows, n.cols, why);
-    p->o.dtype = n.dtype;
-    p->o.is_fortran = n.is_fortran;
-    p->o.offset = n.data_at;
-out:
+    if (!e)
+        e = stored_read(&file, &p->o, why);
     free(start);
-    return e;
+    return e ? e : gather_shape(g, i, p->o.rows, p->o.cols, why);
 }
 
 /* ---- the input --------------------------------------------------------------- */
@@ -272,18 +269,37 @@ static enum err set_side(struct args *args, int i, uint64_t side, struct fault *
     return ERR_OK;
 }
 
+/* The sides of an object follow when it is bound (stored.c). */
 static enum err set_sides(const struct gather *g, struct args *args, struct fault *why)
 {
     const struct operand *a = &g->parts[0].o, *b = &g->parts[1].o;
-    enum err              e;
+    bool                  has_a = !g->parts[0].object, has_b = !g->parts[1].object;
+    enum err              e = ERR_OK;
 
-    if (a->cols != b->rows)
+    if (has_a && has_b && a->cols != b->rows)
         return fault_set(why, ERR_SHAPE, "A is %llu x %llu and B is %llu x %llu: A must have as many columns as B rows",
                          (ull)a->rows, (ull)a->cols, (ull)b->rows, (ull)b->cols);
-    e = set_side(args, MATRIX_M, a->rows, why);
-    if (!e)
-        e = set_side(args, MATRIX_K, a->cols, why);
-    return e ? e : set_side(args, MATRIX_N, b->cols, why);
+    if (has_a)
+        e = set_side(args, MATRIX_M, a->rows, why);
+    if (!e && (has_a || has_b))
+        e = set_side(args, MATRIX_K, has_a ? a->cols : b->rows, why);
+    return e || !has_b ? e : set_side(args, MATRIX_N, b->cols, why);
+}
+
+/* Lists each object once, and gives its operand the name that stands for it. */
+static void name_objects(struct gather *g, struct taken *out)
+{
+    for (int i = 0; i < OPERANDS; i++) {
+        struct gathered *p = &g->parts[i];
+        int              index;
+
+        if (!p->object)
+            continue;
+        index = out->objects[0] && strcmp(out->objects[0], p->object) != 0;
+        if (!out->objects[index])
+            out->objects[index] = xstrdup(p->object);
+        p->name = input_object_name(index);
+    }
 }
 
 /* What the executor has to know so that whole numbers are not altered in silence. */
@@ -360,6 +376,7 @@ enum err gather_finish(struct gather *g, struct args *args, struct taken *out, s
         e = set_sides(g, args, why);
     if (e)
         return e;
+    name_objects(g, out);
     mark_whole(g);
     make_body(g, &out->body);
     if (!is_plain(g))

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* gather.h - the two operands of a job as they come in, until they are its input.
  *
- * An operand comes as numbers, as the name of a blob, or as the seed of one that is made where it is used. Numbers
+ * An operand comes as numbers, as the name of a blob or an object, or as the seed of one that is made where it is
+ * used. Numbers
  * stay in memory as long as those of both operands fit into inline_max; beyond that each operand that has numbers
  * moves into a blob of its own, a NumPy file, so that memory is bounded by inline_max and GATHER_CHUNK for each.
  *
  *   1. gather_init
  *   2. for each operand, once:   gather_open, then gather_room and r->numbers as they come, gather_shape, gather_close
  *                           or   gather_open_file, gather_append, gather_close
- *                           or   gather_blob     or   gather_random
+ *                           or   gather_blob     or   gather_object     or   gather_random
  *   3. gather_finish   4. gather_fini, also after an error
  *
  * Operands have the numbers 0 (A) and 1 (B). The faults name them. Limits of 0 are none.
@@ -42,6 +43,7 @@ struct gathered {
     void          *blob;    /* of the face; NULL while there is none */
     const char    *name;    /* of the blob: borrowed from the face, or named */
     char           named[BLOB_NAME_BYTES];
+    char          *object; /* owned: its address; NULL for any other operand */
     struct exact   exact; /* of numbers that came as text */
 };
 
@@ -74,6 +76,7 @@ enum err gather_close(struct gather *g, int i, struct fault *why) MUST_CHECK;
 
 /* The name need not be one that blobs can have. */
 enum err gather_blob(struct gather *g, int i, const char *name, struct fault *why) MUST_CHECK;
+enum err gather_object(struct gather *g, int i, const char *address, struct fault *why) MUST_CHECK;
 enum err gather_random(struct gather *g, int i, uint64_t rows, uint64_t cols, uint64_t seed,
                        struct fault *why) MUST_CHECK;
 

@@ -291,10 +291,12 @@ static enum err form_end(void *ctx, struct args *args, struct taken *out, struct
 static const struct schema json_schemas[] = {
     {"Operands", "Two matrices: as many columns in A as rows in B.",
      (const struct schema_field[]){
-         {"A", "number[][]|BlobOperand|RandomOperand", "A list of rows, or where the numbers are."},
-         {"B", "number[][]|BlobOperand|RandomOperand", "The same."},
+         {"A", "number[][]|BlobOperand|ObjectOperand|RandomOperand", "A list of rows, or where the numbers are."},
+         {"B", "number[][]|BlobOperand|ObjectOperand|RandomOperand", "The same."},
          {0}}},
     {"BlobOperand", "An uploaded NumPy file.", (const struct schema_field[]){{"blob", "text", "Its id."}, {0}}},
+    {"ObjectOperand", "A NumPy file in a bucket.",
+     (const struct schema_field[]){{"object", "text", "s3://BUCKET/KEY"}, {0}}},
     {"RandomOperand", "Random numbers, made where they are needed.",
      (const struct schema_field[]){{"random", "RandomMatrix", ""}, {0}}},
     {"RandomMatrix", "The same seed gives the same numbers.",

@@ -50,7 +50,7 @@ static enum err refuse(const struct place *p, const char *what, const char *name
 {
     return fault_set(p->why, ERR_JSON,
                      "byte %llu: operand %c %s \"%.*s\"; an operand is an array of rows, "
-                     "{\"blob\":ID} or {\"random\":{\"rows\":R,\"cols\":C,\"seed\":S}}",
+                     "{\"blob\":ID}, {\"object\":\"s3://..\"} or {\"random\":{\"rows\":R,\"cols\":C,\"seed\":S}}",
                      (ull)p->at, p->letter, what, SHOWN, name);
 }
 
@@ -102,14 +102,21 @@ static enum err read_random(const struct place *p, const json_t *doc, struct gat
 static enum err read_object(const struct place *p, const json_t *doc, struct gather *g, int i)
 {
     const json_t *blob = json_object_get(doc, "blob"), *random = json_object_get(doc, "random");
+    const json_t *object = json_object_get(doc, "object");
     const char   *name;
     json_t       *value;
 
     json_object_foreach((json_t *)doc, name, value)
     {
-        if (value != blob && value != random)
+        if (value != blob && value != random && value != object)
             return refuse(p, "has the unknown key", name);
     }
+    if (object && (blob || random))
+        return refuse(p, "has beside \"object\" also", blob ? "blob" : "random");
+    if (object && !json_is_string(object))
+        return refuse_value(p, "object", "s3://BUCKET/KEY, in quotes");
+    if (object)
+        return gather_object(g, i, json_string_value(object), p->why);
     if (!blob && !random)
         return refuse(p, "lacks", "blob");
     if (blob && random)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* origin.h - an operand that says where its numbers are instead of giving them:
  *
- *   {"blob":"ID"}     or     {"random":{"rows":R,"cols":C,"seed":S}}
+ *   {"blob":"ID"}     or     {"object":"s3://BUCKET/KEY"}     or     {"random":{"rows":R,"cols":C,"seed":S}}
  *
  * Such an object is short, so its text is collected, whatever the pieces, and read when its end is there.
  */
@@ -28,7 +28,7 @@ struct origin {
 size_t origin_take(struct origin *o, const char *bytes, size_t len, bool *is_whole);
 
 /* Reads the text and tells g. at: offset of the text, for the faults. ERR_JSON: not such an object; and what
- * gather_blob and gather_random refuse. */
+ * gather_blob, gather_object and gather_random refuse. */
 enum err origin_read(const struct buf *text, uint64_t at, struct gather *g, int i, struct fault *why) MUST_CHECK;
 
 #endif

@@ -13,6 +13,7 @@
 #include "kinds/matrix/spec/matrix.h"
 #include "kinds/matrix/spec/npy.h"
 #include "kinds/matrix/spec/plan.h"
+#include "kinds/matrix/spec/stored.h"
 
 static const struct param params[] = {
     [MATRIX_M] = {"m", PARAM_INT, 1, MATRIX_SIDE_MAX, true, NAN, "", "rows of A"},
@@ -196,4 +197,6 @@ const struct kind_spec matrix_spec = {
     .split = split,
     .grid = grid_of,
     .member_param = MATRIX_TILE,
+    .bind = stored_bind,
+    .bind_bytes = NPY_HEADER_MAX,
 };

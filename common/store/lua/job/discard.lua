@@ -7,14 +7,16 @@
 -- as its record.
 local id, fetched_max = ARGV[2], tonumber(ARGV[3] or nil)
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'parent', 'fetched', 'spare')
+local r = call('HMGET', key, 'state', 'parent', 'fetched', 'spare', 'written')
 if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
 if r[1] ~= 'completed' or r[2] then
     return {'refused', call('HGETALL', key)}
 end
-if not r[3] and not fetched_max then
+if r[5] then -- the result is an object in the client's bucket
+    return {'ok', call('HGETALL', key)}
+elseif not r[3] and not fetched_max then
     fetched().discard(id)
 elseif not r[3] and not r[4] then
     fetched().mark(id, fetched_max)

@@ -1,13 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: tiles transition
+-- uses: rare tiles transition
 -- split(epoch, id, fence, claimed, born, retention, kept_max, total, layout, bytes, type, packed, form
 -- [, number, fence, ..]): one visit to a parent of `total` tiles (tiles.lua). packed: its message, kept for a retry.
 -- form: the tiles' packed message: an empty id, no created or member, and @MEMBER@ for the number in its params.
 -- number, fence: results found as blobs. They count only in the first split; later only finish.lua counts results,
 -- because a blob's writer may still delete it, and anyone could create one of that name.
 -- The first split fixes the layout; a call with another layout does not replace `packed`.
--- Returns ok if the parent has ended. Otherwise: retrying, the ms until the next visit, and `other` if the layout
+-- Returns ok if the parent has ended. Returns ok, its record and the fences of its tiles if the caller keeps the claim,
+-- and is to join the tiles in the output object. Otherwise: retrying, the ms until the next visit, and `other` if the layout
 -- differs, in which case the republished message must not carry the caller's tile sizes.
 --
 -- A tile that is not running is republished if its message may be gone; a duplicate does no harm. lost.lua cannot do
@@ -48,6 +49,10 @@ if call('HEXISTS', group, 'total') == 0 then
             t.seal(id, ARGV[i], ARGV[i + 1])
         end
     end
+end
+if t.needs_upload(id) then -- errors and losses stay: they are those of the upload
+    call('HSET', key, 'done', call('HLEN', 'sealed:' .. id), 'verified', call('HGET', group, 'verified') or '')
+    return {'ok', call('HGETALL', key), rare().tile_fences(id)}
 end
 local is_same = call('HGET', key, 'layout') == ARGV[9]
 if is_same then

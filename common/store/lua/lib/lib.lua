@@ -28,6 +28,7 @@
 --     raised, raised-cause   of a completed job: calls that raised an exception, and one of the exceptions
 --     finished, type, bytes   time of the end; content type and size of the result; verified: JSON of its check
 --     out           the result, if it has at most 64 bytes; blob: its name, if it is a blob
+--     written       JSON of the output object, if the result is one; upload: its multipart upload (objects.lua)
 --     spare         when the result was marked as fetched; fetched: when it was removed (fetched.lua)
 --     ties          1: the job has blobs, parent, total, group, callback, delay, not_before, after or awaited, so
 --                   transitions must call links.lua. GROUP_ONLY: it has only a group, so a batch can move it

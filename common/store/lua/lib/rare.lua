@@ -240,8 +240,11 @@ rare = function()
 
     -- Returns a job's result as input for another job: {bytes, blob or text}; or nil and the reason.
     function t.result_of(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out', 'withheld')
-        if r[3] then
+        local r = call('HMGET', 'job:' .. id, 'state', 'fetched', 'total', 'blob', 'bytes', 'out', 'withheld',
+                       'output_object')
+        if r[8] then
+            return nil, 'writes its result to ' .. r[8] .. '; use after and input in place of result_of'
+        elseif r[3] then
             return nil, 'has its result in tiles'
         elseif r[2] and not r[7] then
             return nil, 'has no result any more: it was deleted, or marked as fetched and then dropped'

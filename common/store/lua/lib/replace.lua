@@ -24,15 +24,16 @@ replace = function(job, change, is_dry, retention)
     local function params_with_program(params)
         local member = '"program":"' .. change.program .. '"'
         local changed, count = string.gsub(params, '"program":"%x+"', member, 1)
-        return count == 1 and changed or '{' .. member .. ',' .. string.sub(params, 2)
+        local front = string.match(params, '^{"job%.output":1,') or '{' -- PARAMS_OUTPUT_MARK stays first
+        return count == 1 and changed or front .. member .. ',' .. string.sub(params, #front + 1)
     end
 
     -- As msg_shown_params, but a foreign producer may have written the members in any order.
     local function without_variables(params)
         local members = cjson.decode(params)
-        local has_variables = members.set ~= nil
-        members.set = nil
-        return has_variables and cjson.encode(members) or params
+        local hides_some = members.set ~= nil or members['job.output']
+        members.set, members['job.output'] = nil, nil
+        return hides_some and cjson.encode(members) or params
     end
 
     local function refs_with_program(text)

@@ -177,13 +177,30 @@ tiles = function()
         end
     end
 
+    -- Whether the parent has all results, and a worker must still join them in its output object.
+    function t.needs_upload(parent)
+        return call('HEXISTS', 'job:' .. parent, 'output_object') == 1 and
+            call('HLEN', 'sealed:' .. parent) >= tonumber(call('HGET', 'group:' .. parent, 'total'))
+    end
+
+    -- Sends the parent's message at once. The copy in the delay queue would do the same half a minute later.
+    local function request_upload(parent)
+        local packed = call('GET', 'in:' .. parent)
+        if packed then
+            rare().outbox_drop(parent)
+            call('SET', 'ob:' .. parent, packed)
+            rare().outbox_add(parent, (clock()))
+            publish('millrace:outbox', '')
+        end
+    end
+
     -- Writes the parent's progress, and completes an in-progress parent that has all results. Returns whether it did.
     function t.update_progress(parent, retention)
         local g = call('HMGET', 'group:' .. parent, 'total', 'type', 'bytes', 'verified')
         local job = transition.read(parent)
         local key, done, total = 'job:' .. parent, call('HLEN', 'sealed:' .. parent), tonumber(g[1])
         call('HSET', key, 'done', done, 'progress', string.format('%.4g', done / total))
-        if done < total or job.state ~= 'in-progress' then
+        if done < total or job.state ~= 'in-progress' or t.needs_upload(parent) then
             return false
         end
         call('HDEL', key, 'owner', 'lease')
@@ -209,7 +226,7 @@ tiles = function()
     function t.on_completed(id, fence, verified, retention)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'total', 'remade')
         local parent, number = m[1], m[2]
-        if m[3] then -- a parent that was computed in one piece after all
+        if m[3] then -- a parent that was computed in one piece after all, or was joined in its output object
             call('HDEL', 'job:' .. id, 'total', 'layout', 'done')
         end
         local total = parent and tonumber(call('HGET', 'group:' .. parent, 'total'))
@@ -226,6 +243,9 @@ tiles = function()
             call('PEXPIRE', 'sealed:' .. parent, retention)
         elseif is_new and not t.update_progress(parent, retention) and state == 'in-progress' then
             t.release(parent)
+            if t.needs_upload(parent) then
+                request_upload(parent)
+            end
         end
     end
 

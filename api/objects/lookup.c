@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lookup.c - one HEAD for each object, or a ranged GET if its first bytes are needed. */
+#include "api/objects/lookup.h"
+
+#include <stdlib.h>
+
+enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l, struct fault *why)
+{
+    enum err e = ERR_OK;
+
+    for (int i = 0; i < l->inputs.count && !e; i++)
+        e = buckets_find(gw, sender, l->inputs.addresses[i], BUCKET_READ, &l->located[i], why);
+    return e;
+}
+
+static enum err look_up(struct bucket_task *t, const struct s3_call *call)
+{
+    struct lookup *l = (struct lookup *)t;
+    enum err       e = ERR_OK;
+
+    for (int i = 0; i < l->inputs.count && !e; i++) {
+        const struct located  *at = &l->located[i];
+        struct object_version *version = &l->inputs.versions[i];
+
+        e = l->start_bytes ? s3_read_start(at->bucket, call, at->key, l->start_bytes, &l->starts[i], version, &t->why)
+                           : s3_head(at->bucket, call, at->key, version, &t->why);
+    }
+    if (e || !l->output.bucket)
+        return e;
+    e = s3_head(l->output.bucket, call, l->output.key, &l->output_version, &t->why);
+    return e == ERR_NO_OBJECT ? ERR_OK : e;
+}
+
+static void on_looked_up(struct bucket_task *t)
+{
+    struct lookup *l = (struct lookup *)t;
+
+    l->inputs.is_pinned = !t->why.err;
+    l->done(l->ctx, t->why.err, &t->why);
+}
+
+void lookup_start(struct gateway *gw, struct lookup *l, lookup_fn *done, void *ctx)
+{
+    l->task.work = look_up;
+    l->task.done = on_looked_up;
+    l->task.patience_ms = BUCKET_PATIENCE_MS;
+    l->done = done;
+    l->ctx = ctx;
+    buckets_run(gw, &l->task);
+}
+
+void lookup_free(struct lookup *l)
+{
+    for (int i = 0; l && i < INPUT_OBJECTS_MAX; i++)
+        buf_free(&l->starts[i]);
+    free(l);
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* objects.c - looks up the objects of a new job.
+ *
+ * A job that starts later may read what another job has yet to write, so its worker pins the versions at the first
+ * start. Its objects are looked up here only if the job needs parameters from them: the shape of a product.
+ */
+#include "api/submit/objects.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/objects/lookup.h"
+#include "kinds/bind.h"
+
+static bool starts_later(const struct submit *s)
+{
+    char *const *options = s->options.values;
+
+    return options[JOB_OPTION_after] || options[JOB_OPTION_result_of] || options[JOB_OPTION_not_before] ||
+           (options[JOB_OPTION_delay] && strcmp(options[JOB_OPTION_delay], "0") != 0);
+}
+
+static bool may_reuse(const struct submit *s)
+{
+    return s->options.values[JOB_OPTION_reuse] && strcmp(s->options.values[JOB_OPTION_reuse], "0") != 0;
+}
+
+static bool has_all_params(const struct submit *s)
+{
+    struct args copy = *s->args;
+
+    return !args_complete(s->kind, &copy, &(struct fault){0});
+}
+
+static enum err locate(struct submit *s, struct lookup *l, struct fault *why)
+{
+    const char    *output = s->options.values[JOB_OPTION_output_object];
+    struct located at;
+
+    for (int i = 0; i < INPUT_OBJECTS_MAX && s->input.objects[i]; i++)
+        memcpy(l->inputs.addresses[l->inputs.count++], s->input.objects[i], strlen(s->input.objects[i]) + 1);
+    l->start_bytes = s->kind->bind_bytes;
+    if (lookup_locate(s->gw, s->sender, l, why) ||
+        (output && buckets_find(s->gw, s->sender, output, BUCKET_WRITE, &at, why)))
+        return why->err;
+    if (output && may_reuse(s))
+        l->output = at;
+    if (l->inputs.count && may_reuse(s) && starts_later(s))
+        return fault_set(why, ERR_PARAM,
+                         "reuse does not go with input objects of a job that starts later: their versions are not "
+                         "known yet; leave out reuse");
+    return ERR_OK;
+}
+
+static enum err bind_inputs(struct submit *s, struct fault *why)
+{
+    struct lookup *l = s->objects.lookup;
+    char          *refs = xstrdup(s->objects.unbound_refs);
+    enum err       e = input_bind(s->kind, &l->inputs, l->starts, s->args, &refs, why);
+
+    s->input.refs.len = 0;
+    buf_append(&s->input.refs, refs, strlen(refs) + 1);
+    free(refs);
+    if (!starts_later(s)) {
+        free(s->options.values[JOB_OPTION_input_versions]);
+        s->options.values[JOB_OPTION_input_versions] = input_objects_write(&l->inputs);
+    }
+    return e;
+}
+
+static void on_looked_up(void *ctx, enum err e, const struct fault *found)
+{
+    struct submit *s = ctx;
+    struct fault   why = *found;
+
+    if (e == ERR_NO_OBJECT && starts_later(s))
+        fault_set(&why, e, "%s; if the object is yet to be written, give the shape in the query: m, k and n",
+                  found->detail);
+    if (!e && s->objects.lookup->inputs.count)
+        e = bind_inputs(s, &why);
+    if (e)
+        submit_refuse_input(s, &why);
+    else
+        s->go(s, BUILD);
+}
+
+void objects_find(struct submit *s)
+{
+    struct lookup *l;
+    struct fault   why;
+
+    if (!s->input.objects[0] && !s->options.values[JOB_OPTION_output_object]) {
+        s->go(s, BUILD);
+        return;
+    }
+    l = s->objects.lookup = xcalloc(1, sizeof *l);
+    if (submit_leave_request(s, &why) || locate(s, l, &why)) {
+        submit_fail(s, why.err, why.detail);
+        return;
+    }
+    if (l->inputs.count) {
+        s->objects.unbound_refs = xstrdup(s->input.refs.data);
+        s->objects.unpinned = input_objects_write(&l->inputs);
+        s->options.values[JOB_OPTION_input_versions] = xstrdup(s->objects.unpinned);
+    }
+    if (l->inputs.count ? (starts_later(s) || s->is_check) && has_all_params(s) : !l->output.bucket)
+        s->go(s, BUILD);
+    else
+        lookup_start(s->gw, l, on_looked_up, s);
+}
+
+const char *objects_output_etag(const struct submit *s)
+{
+    return s->objects.lookup ? s->objects.lookup->output_version.etag : "";
+}
+
+void objects_free(struct submit *s)
+{
+    lookup_free(s->objects.lookup);
+    free(s->objects.unbound_refs);
+    free(s->objects.unpinned);
+}

@@ -1,0 +1,74 @@
+#!lua flags=allow-oom
+-- SPDX-License-Identifier: Apache-2.0
+-- objects(epoch, verb, ..): what a gateway needs to sign URLs for a worker, and to track multipart uploads. Answers ok
+-- and pairs of texts. The first three verbs answer stale unless the claim (id, fence, copy) holds the job.
+--   read CLAIM                         kind, sender, input_versions, output_object and upload, as far as the job has
+--                                      them. A tile has its parent's objects, and writes none
+--   pin CLAIM UNPINNED PINNED          replaces input_versions unless an earlier attempt has; answers as read
+--   begun CLAIM OBJECT UPLOAD          makes UPLOAD the job's upload; stale unless its last one has ended
+--   ended ID OBJECT UPLOAD             the upload was completed or aborted
+--   broken                             entries of `uploads` that no attempt will complete, each with ''
+--
+--   job:ID    also upload: FENCE UPLOAD, the only multipart upload that a gateway may complete for the job
+--   uploads   zset of ID, OBJECT and UPLOAD, joined by newlines, by when they are checked next
+local CHECK_MS, ABORT_MS, BATCH = 5000, 30000, 64
+local verb, id = ARGV[2], ARGV[3]
+
+local function entry_of(object, upload)
+    return id .. '\n' .. object .. '\n' .. upload
+end
+
+-- Returns the job's last upload, and whether the attempt that began it still runs.
+local function upload_of(job)
+    local r = call('HMGET', 'job:' .. job, 'upload', 'state', 'fence')
+    local fence, upload = string.match(r[1] or '', '^(%d+) (.*)$')
+    return upload or '', r[2] == 'in-progress' and r[3] == fence
+end
+
+if verb == 'broken' then
+    local now, answer = clock(), {'ok'}
+    for _, entry in ipairs(call('ZRANGE', 'uploads', '-inf', now, 'BYSCORE', 'LIMIT', 0, BATCH)) do
+        local job, upload = string.match(entry, '^([^\n]*)\n[^\n]*\n(.*)$')
+        local last, is_running = upload_of(job)
+        local is_broken = last ~= upload or not is_running
+        call('ZADD', 'uploads', now + (is_broken and ABORT_MS or CHECK_MS), entry)
+        if is_broken then
+            answer[#answer + 1], answer[#answer + 2] = entry, ''
+        end
+    end
+    return answer
+end
+
+local key = 'job:' .. id
+if verb == 'ended' then
+    call('ZREM', 'uploads', entry_of(ARGV[4], ARGV[5]))
+    if upload_of(id) == ARGV[5] then
+        call('HDEL', key, 'upload')
+    end
+    return {'ok'}
+end
+
+if verb == 'begun' then -- also if the claim is stale: then the upload is broken
+    call('ZADD', 'uploads', clock() + CHECK_MS, entry_of(ARGV[6], ARGV[7]))
+end
+local claim = call('HMGET', key, 'state', 'fence', 'copy', 'parent')
+if claim[1] ~= 'in-progress' or claim[2] ~= ARGV[4] or claim[3] ~= ARGV[5] or ARGV[5] == '' then
+    return 'stale'
+end
+if verb == 'begun' then
+    local last = upload_of(id)
+    if last ~= '' and last ~= ARGV[7] then -- a repeated request was faster
+        return 'stale'
+    end
+    call('HSET', key, 'upload', ARGV[4] .. ' ' .. ARGV[7])
+    return {'ok'}
+end
+if verb == 'pin' and call('HGET', key, 'input_versions') == ARGV[6] then
+    call('HSET', key, 'input_versions', ARGV[7])
+end
+local r = call('HMGET', claim[4] and 'job:' .. claim[4] or key, 'kind', 'sender', 'input_versions', 'output_object')
+if not r[1] then -- Redis has lost the parent, and the tile's next renewal restores it
+    return 'stale'
+end
+return {'ok', 'kind', r[1], 'sender', r[2] or '', 'input_versions', r[3] or '', 'output_object',
+        not claim[4] and r[4] or '', 'upload', (upload_of(id))}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* objects.c - starts and ends the work on objects. */
+#include "worker/objects/objects.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "worker/objects/objects_impl.h"
+
+#define THREADS 512 /* only a bound: a slot has one piece of work at a time */
+
+enum err objects_open(uv_loop_t *loop, const struct settings *settings, struct objects **out, struct fault *why)
+{
+    const char     *gateway = *settings->gateway_url ? settings->gateway_url : settings->blob_url;
+    struct objects *o;
+
+    if (!*gateway)
+        return fault_set(why, ERR_IO,
+                         "the job has s3:// objects, and this worker knows no gateway that signs their URLs: set "
+                         "MILLRACE_GATEWAY_URL");
+    if (s3_load(why))
+        return why->err = ERR_IO;
+    o = *out = xcalloc(1, sizeof *o);
+    o->settings = settings;
+    o->gateway = gateway;
+    o->threads = s3_threads_new(loop, THREADS);
+    if (uv_mutex_init(&o->lock) || uv_cond_init(&o->has_arrived))
+        abort(); /* out of memory */
+    return ERR_OK;
+}
+
+void objects_close(struct objects *o)
+{
+    if (!o)
+        return;
+    s3_threads_free(o->threads);
+    objects_expire(o, INT64_MAX);
+    signer_close(o);
+    uv_cond_destroy(&o->has_arrived);
+    uv_mutex_destroy(&o->lock);
+    free(o);
+}
+
+static void run_work(struct s3_task *task)
+{
+    struct object_work *w = (struct object_work *)task;
+
+    w->outcome.why.err = w->run(w, &w->outcome.why);
+}
+
+static void end_work(struct s3_task *task)
+{
+    struct object_work *w = (struct object_work *)task;
+
+    if (w->done)
+        w->done(w->ctx, &w->outcome);
+    for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
+        if (w->outcome.fds[i] >= 0)
+            close(w->outcome.fds[i]);
+    json_decref(w->outcome.answer);
+    free(w);
+}
+
+struct object_work *work_start(struct object_work *w, struct objects *o, const struct claim *claim, objects_fn *done,
+                               void *ctx)
+{
+    w->task.run = run_work;
+    w->task.end = end_work;
+    w->objects = o;
+    w->claim = claim ? *claim : (struct claim){0};
+    w->call = (struct s3_call){&w->task.is_cancelled, o->settings->blob_patience_s * 1000};
+    for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
+        w->outcome.fds[i] = -1;
+    w->done = done;
+    w->ctx = ctx;
+    s3_threads_start(o->threads, &w->task);
+    return w;
+}
+
+void objects_cancel(struct object_work *work)
+{
+    if (!work)
+        return;
+    work->done = NULL;
+    atomic_store(&work->task.is_cancelled, true);
+}
+
+static enum err pin(struct object_work *w, struct fault *why)
+{
+    return signer_ask(w, json_pack("{s:s}", "action", "pin"), &w->outcome.answer, why);
+}
+
+struct object_work *objects_pin(struct objects *o, const struct claim *claim, objects_fn *done, void *ctx)
+{
+    struct object_work *w = xcalloc(1, sizeof *w);
+
+    w->run = pin;
+    return work_start(w, o, claim, done, ctx);
+}

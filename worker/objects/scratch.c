@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scratch.c - the files that hold objects while a job uses them. */
+#include "worker/objects/scratch.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const char *folder(void)
+{
+    const char *path = getenv("TMPDIR");
+
+    return path && *path ? path : "/tmp";
+}
+
+static enum err refuse(int code, struct fault *why)
+{
+    bool is_full = code == ENOSPC || code == EDQUOT || code == EFBIG;
+
+    return fault_set(why, is_full ? ERR_DISK_FULL : ERR_IO, "the worker cannot keep the job's objects in %.200s: %s; %s",
+                     folder(), strerror(code), is_full ? "give TMPDIR a larger disk" : "check TMPDIR");
+}
+
+enum err scratch_open(int64_t size, int *fd, int *reader, struct fault *why)
+{
+    char path[PATH_MAX];
+    int  writer, opened = -1, code = 0;
+
+    snprintf(path, sizeof path, "%s/millrace-object-XXXXXX", folder());
+    writer = mkostemp(path, O_CLOEXEC);
+    if (writer < 0)
+        return refuse(errno, why);
+    if (reader && (opened = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)) < 0)
+        code = errno;
+    unlink(path);
+    if (!code && size > 0 && fallocate(writer, 0, 0, size) && (errno != EOPNOTSUPP || ftruncate(writer, size)))
+        code = errno;
+    if (code) {
+        close(writer);
+        if (opened >= 0)
+            close(opened);
+        return refuse(code, why);
+    }
+    *fd = writer;
+    if (reader)
+        *reader = opened;
+    return ERR_OK;
+}
+
+enum err scratch_write(int fd, int64_t offset, const void *bytes, size_t len, struct fault *why)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t written = pwrite(fd, (const char *)bytes + done, len - done, offset + (off_t)done);
+
+        if (written < 0 && errno != EINTR)
+            return refuse(errno, why);
+        done += written > 0 ? (size_t)written : 0;
+    }
+    return ERR_OK;
+}
+
+enum err scratch_read(int fd, int64_t offset, void *out, size_t len, struct fault *why)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t got = pread(fd, (char *)out + done, len - done, offset + (off_t)done);
+
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return refuse(got ? errno : EIO, why);
+        done += got > 0 ? (size_t)got : 0;
+    }
+    return ERR_OK;
+}
