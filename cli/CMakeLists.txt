@@ -1,8 +1,10 @@
 # The command-line client. map/core needs no gateway, so it is a library that the unit tests link too.
-set(core target plan nameset names choice walk journal state batch record causes halt joblog html timeline)
+add_library(scratch STATIC scratch.c)
+target_link_libraries(scratch PUBLIC ground)
+set(core target pages plan nameset names choice walk journal state batch record causes halt joblog html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
 add_library(map_core STATIC progress.c query.c replace.c ${core})
-target_link_libraries(map_core PUBLIC ground PkgConfig::jansson)
+target_link_libraries(map_core PUBLIC scratch ground PkgConfig::jansson)
 # Likewise the parts of `millrace place` that need no kubectl.
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c
     place/explain.c table.c)
@@ -11,8 +13,8 @@ target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
-add_library(sweep_core STATIC scratch.c sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)
-target_link_libraries(sweep_core PUBLIC ground)
+add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)
+target_link_libraries(sweep_core PUBLIC scratch ground)
 # The packer of virtual environments is written in Python, and embedded as a zip file.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)

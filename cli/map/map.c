@@ -147,7 +147,7 @@ static enum err make_plan(struct map *m)
     enum err    e;
 
     m->known = m->plan.count;
-    plan_init(&now);
+    plan_init(&now, false);
     e = walk_dataset(m->dataset, m->state.choice, target_has_pictures(m->state.target), m->is_new ? &m->plan : &now,
                      &m->left_out, &m->why);
     if (!e && m->is_new && !m->plan.count && m->left_out.unwanted)
@@ -167,7 +167,7 @@ static void take_up(struct map *m)
         state_note_file(&m->state, &m->plan, i);
     batch_recover(&m->state, &m->plan, m->options.is_dry);
     for (size_t i = 0; (m->options.redoes_failed || m->has_new_program) && i < m->known; i++)
-        if (m->plan.files[i].state == PLAN_FAILED && !m->plan.files[i].is_gone) {
+        if (plan_at(&m->plan, i)->state == PLAN_FAILED && !plan_at(&m->plan, i)->is_gone) {
             state_note_again(&m->state, &m->plan, i);
             m->redone++;
         }
@@ -312,7 +312,7 @@ static void warn_of_mixed_outputs(const struct map *m)
     if (!is_sent && !target_is_of_kind(m->state.target, "command"))
         return;
     for (size_t i = 0; i < m->plan.count; i++)
-        if (m->plan.files[i].state == PLAN_DONE && !m->plan.files[i].is_gone && !is_tar(plan_name(&m->plan, i)) &&
+        if (plan_at(&m->plan, i)->state == PLAN_DONE && !plan_at(&m->plan, i)->is_gone && !is_tar(plan_name(&m->plan, i)) &&
             state_read_end(&m->state, &m->plan, i, &memory, &end))
             ++*(is_tar(end.output) ? &tars : &others);
     buf_free(&memory);
@@ -469,7 +469,7 @@ static enum outcome run(struct cli *cli)
     struct map   m = {.cli = cli, .state = {.lock_fd = -1, .journal_fd = -1}};
     enum outcome o;
 
-    plan_init(&m.plan);
+    plan_init(&m.plan, false);
     o = start(&m);
     if (m.joblog)
         close_joblog(&m);

@@ -15,7 +15,7 @@
 
 static void plan_of(struct plan *p, const char *const *names)
 {
-    plan_init(p);
+    plan_init(p, false);
     for (; *names; names++)
         plan_add(p, *names, 1, 1);
     plan_sort(p);
@@ -95,7 +95,7 @@ static void names__of_an_older_plan_stay(void **state)
     struct plan p;
 
     (void)state;
-    plan_init(&p);
+    plan_init(&p, false);
     plan_add(&p, "Report v1.2", 1, 1);
     plan_add(&p, "Report v1.3", 1, 1);
     names_assign(&p, 1);
@@ -183,7 +183,7 @@ static void names__of_files_that_come_later_spare_those_before(void **state)
     names_assign(&p, 4);
     assert_int_equal(p.count, 7);
     assert_int_equal(changed, 3);
-    assert_true(p.files[1].is_gone && p.files[3].is_gone);
+    assert_true(plan_at(&p, 1)->is_gone && plan_at(&p, 3)->is_gone);
     check_output(&p, "a.jpg", "image/png", "a.png"); /* as before */
     check_output(&p, "a.png", "image/png", "a.png~2.png");
     check_distinct(&p);
@@ -197,22 +197,22 @@ static void plan__a_changed_file_is_to_be_done_again(void **state)
     size_t      changed = 0;
 
     (void)state;
-    plan_init(&p);
-    plan_init(&found);
+    plan_init(&p, false);
+    plan_init(&found, false);
     for (int i = 0; i < 3; i++) {
         size_t index = plan_add(&p, (char[]){(char)('a' + i), 0}, 10, 20);
 
-        p.files[index].state = PLAN_DONE;
+        plan_at(&p, index)->state = PLAN_DONE;
     }
     plan_add(&found, "a", 11, 20);
     plan_add(&found, "b", 10, 21);
     plan_add(&found, "c", 10, 20);
     plan_merge(&p, &found, nothing, &changed);
     assert_int_equal(changed, 2);
-    assert_int_equal(p.files[0].state, PLAN_TO_DO);
-    assert_int_equal(p.files[1].state, PLAN_TO_DO);
-    assert_int_equal(p.files[1].again, 1);
-    assert_int_equal(p.files[2].state, PLAN_DONE);
+    assert_int_equal(plan_at(&p, 0)->state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 1)->state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 1)->again, 1);
+    assert_int_equal(plan_at(&p, 2)->state, PLAN_DONE);
     assert_int_equal(plan_count(&p).to_do, 2);
     plan_free(&p);
     plan_free(&found);
@@ -224,7 +224,7 @@ static void nameset__grows_and_finds(void **state)
     char        name[32];
 
     (void)state;
-    plan_init(&p);
+    plan_init(&p, false);
     for (int i = 0; i < 20000; i++) {
         snprintf(name, sizeof name, "%d.jpg", i / 2);
         if (i % 2)
@@ -235,6 +235,51 @@ static void nameset__grows_and_finds(void **state)
     for (size_t i = 0; i < p.count; i++)
         assert_string_equal(plan_base(&p, i), plan_name(&p, i));
     plan_free(&p);
+}
+
+static void count_change(void *count, size_t index)
+{
+    (void)index;
+    ++*(size_t *)count;
+}
+
+/* Every third pair of names shares a stem. The second half arrives later, with every tenth old file changed. */
+static size_t plan_twice(struct plan *p, bool is_bounded)
+{
+    struct plan found;
+    char        name[400];
+    size_t      changes = 0;
+
+    plan_init(p, is_bounded);
+    plan_init(&found, is_bounded);
+    for (int i = 0; i < 20000; i++) {
+        snprintf(name, sizeof name, "%0*d.%s", 1 + i / 2 % 300, i / 2 % 3 ? i : i / 2, i % 2 ? "png" : "jpg");
+        if (i < 10000)
+            plan_add(p, name, 1, 1);
+        plan_add(&found, name, i % 10 ? 1 : 2, 1);
+    }
+    names_assign(p, 0);
+    plan_merge(p, &found, count_change, &changes);
+    names_assign(p, 10000);
+    plan_free(&found);
+    return changes;
+}
+
+static void plan__is_the_same_in_temporary_files_as_in_memory(void **state)
+{
+    struct plan bounded, whole;
+
+    (void)state;
+    assert_int_equal(plan_twice(&bounded, true), plan_twice(&whole, false));
+    assert_int_equal(bounded.count, whole.count);
+    assert_true(whole.count * sizeof(struct plan_file) > (size_t)4 * PAGES_RESIDENT * PAGE_BYTES);
+    for (size_t i = 0; i < whole.count; i++) {
+        assert_string_equal(plan_name(&bounded, i), plan_name(&whole, i));
+        assert_int_equal(plan_at(&bounded, i)->again, plan_at(&whole, i)->again);
+        assert_int_equal(plan_at(&bounded, i)->base_at, plan_at(&whole, i)->base_at);
+    }
+    plan_free(&bounded);
+    plan_free(&whole);
 }
 
 static void walk__takes_files_and_links_to_files_in_order(void **state)
@@ -257,7 +302,7 @@ static void walk__takes_files_and_links_to_files_in_order(void **state)
     assert_int_equal(symlink("b", "y"), 0);
     assert_int_equal(symlink("nowhere", "x"), 0);
     assert_int_equal(mkfifo("fifo", 0600), 0);
-    plan_init(&p);
+    plan_init(&p, false);
     assert_int_equal(walk_dataset(root, "", false, &p, &left_out, NULL), ERR_OK);
     assert_int_equal(p.count, 5);
     assert_string_equal(plan_name(&p, 0), "a");
@@ -454,6 +499,7 @@ int main(void)
         cmocka_unit_test(target__tells_the_type_of_the_results),
         cmocka_unit_test(plan__a_changed_file_is_to_be_done_again),
         cmocka_unit_test(nameset__grows_and_finds),
+        cmocka_unit_test(plan__is_the_same_in_temporary_files_as_in_memory),
         cmocka_unit_test(walk__takes_files_and_links_to_files_in_order),
         cmocka_unit_test(choice__goes_by_patterns_in_any_case),
         cmocka_unit_test(choice__of_a_run_that_goes_on_is_what_was_said_last),

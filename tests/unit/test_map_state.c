@@ -47,7 +47,7 @@ static void open_state(struct state *st, struct plan *p)
 {
     struct fault why = {0};
 
-    plan_init(p);
+    plan_init(p, false);
     if (state_open(xstrdup(root), false, st, p, &why))
         fail_msg("%s", why.detail);
 }
@@ -140,12 +140,12 @@ static void state__names_a_failed_job_only_while_its_group_is_the_current_one(vo
     assert_false(state_failed_job(&st, &p, 0, job));
     assert_true(state_failed_job(&st, &p, 1, job));
     assert_string_equal(job, JOB);
-    assert_int_equal(p.files[1].place, 2);
+    assert_int_equal(plan_at(&p, 1)->place, 2);
     state_note_group(&st, &p, &(struct state_group){.id = "group-2", .size = state_count_places(&p)});
     assert_int_equal(state_save(&st, false, NULL), ERR_OK);
     for (int pass = 0; pass < 2; pass++) { /* as written, and as read */
         assert_false(state_failed_job(&st, &p, 1, job));
-        assert_true(st.group.size == 1 && !p.files[0].place && p.files[1].place == 1 && !p.files[2].place);
+        assert_true(st.group.size == 1 && !plan_at(&p, 0)->place && plan_at(&p, 1)->place == 1 && !plan_at(&p, 2)->place);
         close_state(&st, &p);
         open_state(&st, &p);
     }
@@ -193,10 +193,10 @@ static void state__comes_back_as_it_was(void **state)
     assert_string_equal(plan_name(&p, 1), "tab\tnewline\nbackslash\\n\xff");
     assert_null(plan_base(&p, 0));
     assert_string_equal(plan_base(&p, 2), "base of c");
-    assert_int_equal(p.files[0].state, PLAN_DONE);
-    assert_int_equal(p.files[1].state, PLAN_TO_DO);
-    assert_int_equal(p.files[1].again, 1);
-    assert_int_equal(p.files[2].state, PLAN_FAILED);
+    assert_int_equal(plan_at(&p, 0)->state, PLAN_DONE);
+    assert_int_equal(plan_at(&p, 1)->state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 1)->again, 1);
+    assert_int_equal(plan_at(&p, 2)->state, PLAN_FAILED);
     assert_true(state_read_end(&st, &p, 0, &memory, &end));
     assert_true(end.is_done && end.bytes == 77 && end.run_us == 1500 && end.started_ms == 1700000000000);
     assert_string_equal(end.output, "out\nname");
@@ -204,7 +204,7 @@ static void state__comes_back_as_it_was(void **state)
     assert_true(state_read_end(&st, &p, 2, &memory, &end));
     assert_string_equal(end.code, "timeout");
     assert_string_equal(end.detail, "too \\ long");
-    assert_false(state_is_of_session(&st, &p.files[2]));
+    assert_false(state_is_of_session(&st, plan_at(&p, 2)));
     buf_free(&memory);
     close_state(&st, &p);
 }
@@ -237,7 +237,7 @@ static void check_torn(const char *text, size_t len)
         assert_int_equal(state_save(&st, true, NULL), ERR_OK);
         close_state(&st, &p);
         open_state(&st, &p);
-        assert_int_equal(p.files[2].state, PLAN_DONE);
+        assert_int_equal(plan_at(&p, 2)->state, PLAN_DONE);
         assert_int_equal(p.count, FILES);
     }
     close_state(&st, &p);
@@ -287,7 +287,7 @@ static void state__what_is_no_journal_is_refused(void **state)
     (void)state;
     write_run();
     spill("millrace-map\t2\n", 15);
-    plan_init(&p);
+    plan_init(&p, false);
     assert_int_equal(state_open(xstrdup(root), false, &st, &p, &why), ERR_IO);
     assert_non_null(strstr(why.detail, "no journal of this version"));
     close_state(&st, &p);
@@ -301,7 +301,7 @@ static void state__is_locked_while_it_is_open(void **state)
 
     (void)state;
     open_state(&st, &p);
-    plan_init(&q);
+    plan_init(&q, false);
     assert_int_equal(state_open(xstrdup(root), false, &other, &q, &why), ERR_BUSY);
     close_state(&other, &q);
     close_state(&st, &p);
@@ -346,9 +346,9 @@ static void batch__recovers_renames_and_begins_lost_outputs_anew(void **state)
     put_file(".millrace/tmp/1", "5678"); /* killed between journal and rename */
     put_file("lost", "123");             /* another size */
     batch_recover(&st, &p, false);
-    assert_int_equal(p.files[0].state, PLAN_DONE);
-    assert_int_equal(p.files[1].state, PLAN_DONE);
-    assert_int_equal(p.files[2].state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 0)->state, PLAN_DONE);
+    assert_int_equal(plan_at(&p, 1)->state, PLAN_DONE);
+    assert_int_equal(plan_at(&p, 2)->state, PLAN_TO_DO);
     snprintf(path, sizeof path, "%s/waiting", root);
     assert_true(!stat(path, &found) && found.st_size == 4);
     close_state(&st, &p);
@@ -381,8 +381,8 @@ static void batch__takes_no_folder_for_an_output(void **state)
     snprintf(path, sizeof path, "%s/.millrace/tmp/0", root);
     assert_int_equal(truncate(path, found.st_size), 0);
     batch_recover(&st, &p, false);
-    assert_int_equal(p.files[0].state, PLAN_TO_DO);
-    assert_int_equal(p.files[1].state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 0)->state, PLAN_TO_DO);
+    assert_int_equal(plan_at(&p, 1)->state, PLAN_TO_DO);
     close_state(&st, &p);
 }
 

@@ -131,7 +131,7 @@ static int put_one(struct batch *b, const struct batch_item *item)
     batch_temporary(b->state, item->index, &temporary);
     name_of(b, item, &name);
     end = ending_of(item, name.data);
-    fault = put_in_place(b->state, &b->plan->files[item->index], temporary.data, name.data);
+    fault = put_in_place(b->state, plan_at(b->plan, item->index), temporary.data, name.data);
     if (fault && !is_of_all(fault)) {
         unlink(temporary.data);
         snprintf(detail, sizeof detail, "its output %.160s cannot be written: %s", name.data, strerror(fault));
@@ -173,7 +173,7 @@ enum err batch_commit(struct batch *b, struct fault *why)
     if (!e)
         e = put_all(b, &put, why);
     for (int i = put; i < b->count; i++)
-        b->plan->files[b->items[i].index].state = PLAN_TO_DO;
+        plan_at(b->plan, b->items[i].index)->state = PLAN_TO_DO;
     b->count = 0;
     return e ? e : state_save(b->state, false, why); /* of those that cannot have their names; nothing, as a rule */
 }
@@ -196,7 +196,7 @@ static bool is_in_place(const struct state *st, const struct plan *p, size_t ind
     state_path_output(st, end->output, &path);
     batch_temporary(st, index, &temporary);
     if (is_file_of(temporary.data, end->bytes))
-        is_there = is_dry || !put_in_place(st, &p->files[index], temporary.data, end->output);
+        is_there = is_dry || !put_in_place(st, plan_at(p, index), temporary.data, end->output);
     else
         is_there = is_file_of(path.data, end->bytes);
     buf_free(&path);
@@ -210,7 +210,7 @@ void batch_recover(struct state *st, struct plan *p, bool is_dry)
     struct ending end;
 
     for (size_t i = 0; i < p->count; i++) {
-        if (p->files[i].state != PLAN_DONE || p->files[i].is_gone)
+        if (plan_at(p, i)->state != PLAN_DONE || plan_at(p, i)->is_gone)
             continue;
         if (!state_read_end(st, p, i, &memory, &end) || !is_in_place(st, p, i, &end, is_dry))
             state_note_again(st, p, i);

@@ -38,7 +38,7 @@ void joblog_put(FILE *log, const struct plan *p, size_t index, const struct endi
     else
         fputc('-', log);
     fprintf(log, "\t%.3f\t%.3f\t%" PRIu64 "\t%" PRIu64 "\t%d\t0\t", (double)end->started_ms / 1e3,
-            (double)end->run_us / 1e6, p->files[index].size, end->bytes, !end->is_done);
+            (double)end->run_us / 1e6, plan_at(p, index)->size, end->bytes, !end->is_done);
     put_field(log, plan_name(p, index), "./"); /* still the same file */
     fputc('\n', log);
 }

@@ -7,7 +7,6 @@
  */
 #include "cli/map/core/names.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -138,37 +137,35 @@ static void assign_other(struct plan *p, size_t index, struct nameset *taken, bo
             buf_text(&text, plan_name(p, index));
         else
             buf_printf(&text, "%s~%u", plan_name(p, index), n);
-        if (nameset_find(taken, p->texts.data, text.data, text.len) == NAMESET_NONE)
+        if (nameset_find(taken, text.data, text.len) == NAMESET_NONE)
             break;
     }
     buf_append(&text, "", 1);
     plan_set_base(p, index, text.data);
-    nameset_add(taken, p->texts.data, p->files[index].base_at, text.len - 1, index);
+    nameset_add(taken, plan_at(p, index)->base_at, text.len - 1, index);
     buf_free(&text);
 }
 
 void names_assign(struct plan *p, size_t from)
 {
     struct nameset taken;
-    bool          *is_shared = xcalloc(p->count + 1, sizeof *is_shared);
 
-    nameset_init(&taken, p->count);
+    nameset_init(&taken, p->texts, p->count);
     for (size_t i = 0; i < from; i++)
         if (plan_base(p, i))
-            nameset_add(&taken, p->texts.data, p->files[i].base_at, strlen(plan_base(p, i)), i);
+            nameset_add(&taken, plan_at(p, i)->base_at, strlen(plan_base(p, i)), i);
     for (size_t i = 0; i < p->count; i++) {
         bool   is_old = i < from && !plan_base(p, i);
         size_t len = is_old ? stem_length(plan_name(p, i)) : base_length(plan_name(p, i));
-        size_t other = nameset_add(&taken, p->texts.data, p->files[i].name_at, len, i);
+        size_t other = nameset_add(&taken, plan_at(p, i)->name_at, len, i);
 
         if (other != NAMESET_NONE)
-            is_shared[i] = is_shared[other] = true;
+            plan_at(p, i)->is_shared = plan_at(p, other)->is_shared = true;
     }
     for (size_t i = from; i < p->count; i++)
-        if (is_shared[i])
+        if (plan_at(p, i)->is_shared)
             assign_other(p, i, &taken, from > 0);
         else if (base_length(plan_name(p, i)) != stem_length(plan_name(p, i)))
-            p->files[i].base_at = p->files[i].name_at;
+            plan_at(p, i)->base_at = plan_at(p, i)->name_at;
     nameset_free(&taken);
-    free(is_shared);
 }

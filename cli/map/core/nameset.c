@@ -2,16 +2,13 @@
 /* nameset.c - see the header: open addressing, never more than half full. */
 #include "cli/map/core/nameset.h"
 
-#include <stdlib.h>
 #include <string.h>
-
-#include "common/buf.h"
 
 struct nameset_entry {
     uint64_t at;
     uint32_t len;
     uint32_t hash;
-    size_t   index; /* NAMESET_NONE: the entry is free */
+    size_t   number; /* the index plus 1; 0: the entry is free */
 };
 
 uint32_t nameset_hash(const char *text, size_t len)
@@ -23,72 +20,68 @@ uint32_t nameset_hash(const char *text, size_t len)
     return (uint32_t)(hash ^ hash >> 32);
 }
 
-static void make_room(struct nameset *s, size_t room)
+void nameset_init(struct nameset *s, struct pages *texts, size_t expected)
 {
-    s->entries = xcalloc(room, sizeof *s->entries);
-    s->room = room;
-    for (size_t i = 0; i < room; i++)
-        s->entries[i].index = NAMESET_NONE;
-}
-
-void nameset_init(struct nameset *s, size_t expected)
-{
-    size_t room = 64;
-
-    while (room < expected * 2)
-        room *= 2;
-    s->count = 0;
-    make_room(s, room);
+    *s = (struct nameset){.texts = texts, .entries = pages_new(pages_are_bounded(texts)), .room = 64};
+    while (s->room < expected * 2)
+        s->room *= 2;
 }
 
 void nameset_free(struct nameset *s)
 {
-    free(s->entries);
+    pages_free(s->entries);
     s->entries = NULL;
 }
 
-/* The entry of this text, or the free one where it belongs. */
-static struct nameset_entry *seek(const struct nameset *s, const char *texts, const char *text, size_t len,
-                                  uint32_t hash)
+static struct nameset_entry *entry_at(const struct nameset *s, size_t place)
 {
-    size_t i = hash & (s->room - 1);
+    return pages_item(s->entries, place & (s->room - 1), sizeof(struct nameset_entry));
+}
 
-    while (s->entries[i].index != NAMESET_NONE) {
-        struct nameset_entry *entry = &s->entries[i];
+/* The entry of this text, or the free one where it belongs. With a text of NULL, always a free one. */
+static struct nameset_entry *seek(const struct nameset *s, const char *text, size_t len, uint32_t hash)
+{
+    for (size_t place = hash;; place++) {
+        struct nameset_entry *entry = entry_at(s, place);
 
-        if (entry->hash == hash && entry->len == len && !memcmp(texts + entry->at, text, len))
+        if (!entry->number ||
+            (text && entry->hash == hash && entry->len == len && !memcmp(pages_at(s->texts, entry->at), text, len)))
             return entry;
-        i = (i + 1) & (s->room - 1);
     }
-    return &s->entries[i];
 }
 
-static void grow(struct nameset *s, const char *texts)
+static void grow(struct nameset *s)
 {
-    struct nameset_entry *old = s->entries;
-    size_t                room = s->room;
+    struct nameset old = *s;
 
-    make_room(s, room * 2);
-    for (size_t i = 0; i < room; i++)
-        if (old[i].index != NAMESET_NONE)
-            *seek(s, texts, texts + old[i].at, old[i].len, old[i].hash) = old[i];
-    free(old);
+    nameset_init(s, old.texts, old.room);
+    s->count = old.count;
+    for (size_t i = 0; i < old.room; i++) {
+        struct nameset_entry entry = *entry_at(&old, i);
+
+        if (entry.number)
+            *seek(s, NULL, 0, entry.hash) = entry;
+    }
+    nameset_free(&old);
 }
 
-size_t nameset_add(struct nameset *s, const char *texts, uint64_t at, size_t len, size_t index)
+size_t nameset_add(struct nameset *s, uint64_t at, size_t len, size_t index)
 {
-    uint32_t              hash = nameset_hash(texts + at, len);
-    struct nameset_entry *entry = seek(s, texts, texts + at, len, hash);
+    const char           *text = pages_at(s->texts, at);
+    uint32_t              hash = nameset_hash(text, len);
+    struct nameset_entry *entry = seek(s, text, len, hash);
 
-    if (entry->index != NAMESET_NONE)
-        return entry->index;
-    *entry = (struct nameset_entry){.at = at, .len = (uint32_t)len, .hash = hash, .index = index};
+    if (entry->number)
+        return entry->number - 1;
+    *entry = (struct nameset_entry){.at = at, .len = (uint32_t)len, .hash = hash, .number = index + 1};
     if (++s->count * 2 > s->room)
-        grow(s, texts);
+        grow(s);
     return NAMESET_NONE;
 }
 
-size_t nameset_find(const struct nameset *s, const char *texts, const char *text, size_t len)
+size_t nameset_find(const struct nameset *s, const char *text, size_t len)
 {
-    return seek(s, texts, text, len, nameset_hash(text, len))->index;
+    size_t number = seek(s, text, len, nameset_hash(text, len))->number;
+
+    return number ? number - 1 : NAMESET_NONE;
 }

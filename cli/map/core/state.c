@@ -108,7 +108,7 @@ static void enter_group(struct state *st, struct plan *p, const struct state_gro
     st->group.at = at;
     st->position = 0;
     for (size_t i = 0; i < p->count; i++)
-        p->files[i].place = p->files[i].state == PLAN_TO_DO ? ++places : 0;
+        plan_at(p, i)->place = plan_at(p, i)->state == PLAN_TO_DO ? ++places : 0;
 }
 
 int64_t state_count_places(const struct plan *p)
@@ -116,7 +116,7 @@ int64_t state_count_places(const struct plan *p)
     int64_t places = 0;
 
     for (size_t i = 0; i < p->count; i++)
-        places += p->files[i].state == PLAN_TO_DO;
+        places += plan_at(p, i)->state == PLAN_TO_DO;
     return places;
 }
 
@@ -153,12 +153,13 @@ static bool take_file(struct reader *r, const struct journal_line *line)
     int64_t index, size, mtime;
 
     if (!journal_number(line->fields[1], &index) || !journal_number(line->fields[2], &size) ||
-        !journal_number(line->fields[3], &mtime) || index < 0 || (size_t)index > r->plan->count)
+        !journal_number(line->fields[3], &mtime) || index < 0 || (size_t)index > r->plan->count ||
+        strlen(line->fields[4]) > PLAN_TEXT_MAX || strlen(line->fields[5]) > PLAN_TEXT_MAX)
         return false;
     if ((size_t)index == r->plan->count) {
         plan_add(r->plan, line->fields[4], (uint64_t)size, mtime);
     } else {
-        struct plan_file *file = &r->plan->files[index];
+        struct plan_file *file = plan_at(r->plan, index);
 
         file->size = (uint64_t)size;
         file->mtime_ns = mtime;
@@ -176,8 +177,8 @@ static bool take_again(struct reader *r, const struct journal_line *line)
 
     if (!take_index(r, line, &index))
         return false;
-    r->plan->files[index].state = PLAN_TO_DO;
-    r->plan->files[index].again++;
+    plan_at(r->plan, index)->state = PLAN_TO_DO;
+    plan_at(r->plan, index)->again++;
     return true;
 }
 
@@ -187,9 +188,9 @@ static bool take_end(struct reader *r, const struct journal_line *line, enum pla
 
     if (!take_index(r, line, &index) || line->count < 7)
         return false;
-    r->plan->files[index].state = (uint8_t)state;
-    r->plan->files[index].is_changed = false;
-    r->plan->files[index].end_at = line->at;
+    plan_at(r->plan, index)->state = (uint8_t)state;
+    plan_at(r->plan, index)->is_changed = false;
+    plan_at(r->plan, index)->end_at = line->at;
     return true;
 }
 
@@ -500,7 +501,7 @@ void state_note_limits(struct state *st, const struct try_limits *limits)
 
 void state_note_file(struct state *st, const struct plan *p, size_t index)
 {
-    const struct plan_file *file = &p->files[index];
+    const struct plan_file *file = plan_at(p, index);
     const char             *base = plan_base(p, index);
     char                    texts[3][NUMBER_BYTES];
     size_t                  from = st->gathered.len;
@@ -512,8 +513,8 @@ void state_note_file(struct state *st, const struct plan *p, size_t index)
 
 void state_note_again(struct state *st, struct plan *p, size_t index)
 {
-    p->files[index].state = PLAN_TO_DO;
-    p->files[index].again++;
+    plan_at(p, index)->state = PLAN_TO_DO;
+    plan_at(p, index)->again++;
     note_number(st, "again", (int64_t)index);
 }
 
@@ -540,9 +541,9 @@ void state_note_end(struct state *st, struct plan *p, size_t index, const struct
     char   texts[4][NUMBER_BYTES];
     size_t from = st->gathered.len;
 
-    p->files[index].state = end->is_done ? PLAN_DONE : PLAN_FAILED;
-    p->files[index].is_changed = false;
-    p->files[index].end_at = st->size;
+    plan_at(p, index)->state = end->is_done ? PLAN_DONE : PLAN_FAILED;
+    plan_at(p, index)->is_changed = false;
+    plan_at(p, index)->end_at = st->size;
     number(texts[0], (int64_t)index);
     number(texts[1], end->started_ms);
     number(texts[2], end->run_us);
@@ -571,7 +572,7 @@ bool state_read_end(const struct state *st, const struct plan *p, size_t index, 
     struct journal_line line;
     int64_t             bytes = 0;
 
-    if (!journal_read_at(st->journal_fd, p->files[index].end_at, memory, &line))
+    if (!journal_read_at(st->journal_fd, plan_at(p, index)->end_at, memory, &line))
         return false;
     *out = (struct ending){.is_done = !strcmp(line.fields[0], "done"), .worker = line.fields[4]};
     if (out->is_done) {
@@ -595,7 +596,7 @@ bool state_failed_job(const struct state *st, const struct plan *p, size_t index
 {
     struct buf    memory = {0};
     struct ending end;
-    bool          is_found = *st->group.id && p->files[index].end_at > st->group.at &&
+    bool          is_found = *st->group.id && plan_at(p, index)->end_at > st->group.at &&
                     state_read_end(st, p, index, &memory, &end) && !end.is_done && job_id_is_valid(end.job);
 
     snprintf(job, RECORD_ID_BYTES, "%s", is_found ? end.job : "");

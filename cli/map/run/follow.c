@@ -155,7 +155,7 @@ static bool has_only_replacements(const struct run_config *c)
     bool is_so = c->state->group.size > 0;
 
     for (size_t i = 0; is_so && i < c->plan->count; i++)
-        if (c->plan->files[i].state == PLAN_TO_DO && !c->plan->files[i].is_gone)
+        if (plan_at(c->plan, i)->state == PLAN_TO_DO && !plan_at(c->plan, i)->is_gone)
             is_so = state_failed_job(c->state, c->plan, i, job);
     return is_so;
 }

@@ -70,12 +70,12 @@ static void survey(struct report *r)
     size_t             next_sample = 0;
 
     for (size_t i = 0; i < p->count; i++) {
-        if (p->files[i].state == PLAN_TO_DO || !ending_of(r, i, &end))
+        if (plan_at(p, i)->state == PLAN_TO_DO || !ending_of(r, i, &end))
             continue;
         r->is_name_taken |= end.is_done && is_or_lies_in(end.output, NAME);
-        if (p->files[i].is_gone)
+        if (plan_at(p, i)->is_gone)
             continue;
-        if (state_is_of_session(r->config->state, &p->files[i]) && end.started_ms) {
+        if (state_is_of_session(r->config->state, plan_at(p, i)) && end.started_ms) {
             int64_t ended = end.started_ms + end.run_us / 1000;
 
             r->from_ms = !r->from_ms || end.started_ms < r->from_ms ? end.started_ms : r->from_ms;
@@ -148,7 +148,7 @@ static void put_failures(struct report *r)
         return;
     buf_text(&r->out, "<h2>Failures</h2>\n<table>\n");
     for (size_t i = 0; i < p->count && shown < FAILURES_MAX; i++) {
-        if (p->files[i].state != PLAN_FAILED || p->files[i].is_gone || !ending_of(r, i, &end))
+        if (plan_at(p, i)->state != PLAN_FAILED || plan_at(p, i)->is_gone || !ending_of(r, i, &end))
             continue;
         buf_text(&r->out, "<tr><td>");
         html_text(&r->out, plan_name(p, i));
@@ -178,7 +178,7 @@ static void put_timeline(struct report *r)
         return;
     timeline_init(&timeline, r->from_ms, r->to_ms);
     for (size_t i = 0; i < p->count; i++)
-        if (state_is_of_session(r->config->state, &p->files[i]) && ending_of(r, i, &end) && end.started_ms)
+        if (state_is_of_session(r->config->state, plan_at(p, i)) && ending_of(r, i, &end) && end.started_ms)
             timeline_add(&timeline, *end.worker ? end.worker : "unknown", end.started_ms, end.run_us);
     buf_text(&r->out, "<h2>Workers</h2>\n<p class=\"small\">jobs that each ran, over time</p>\n");
     timeline_draw(&timeline, &r->out);

@@ -62,7 +62,7 @@ static size_t find_next(struct run *run)
     const struct plan *p = run->config->plan;
 
     while (run->next_index < p->count &&
-           (p->files[run->next_index].state != PLAN_TO_DO || p->files[run->next_index].is_gone))
+           (plan_at(p, run->next_index)->state != PLAN_TO_DO || plan_at(p, run->next_index)->is_gone))
         run->next_index++;
     return run->next_index;
 }

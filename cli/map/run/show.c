@@ -33,7 +33,7 @@ void map_show_plan(const struct plan *p, const struct map_options *o, const stru
     struct buf         name = {0}, line = {0};
 
     for (size_t i = 0; i < p->count; i++) {
-        const struct plan_file *file = &p->files[i];
+        const struct plan_file *file = plan_at(p, i);
 
         if (file->state != PLAN_TO_DO || file->is_gone)
             continue;

@@ -110,7 +110,7 @@ void slot_begin(struct run *run, size_t index)
     slot->is_inherited = false;
     slot->request = 0;
     if (state_failed_job(run->config->state, run->config->plan, index, slot->replaces) &&
-        !run->config->plan->files[index].is_changed)
+        !plan_at(run->config->plan, index)->is_changed)
         inherit(slot, slot->replaces);
     else
         submit(slot);
@@ -330,7 +330,7 @@ static void put_path(const struct slot *slot, struct buf *out)
 
     target_put_file(request, st->group.id, name, out);
     if (!slot->is_plain)
-        target_put_identity(request, name, plan->files[slot->index].place, out);
+        target_put_identity(request, name, plan_at(plan, slot->index)->place, out);
     if (!slot->is_plain && *slot->replaces)
         query_put(out, "job.replaces", slot->replaces);
     free(request);
@@ -340,7 +340,7 @@ static void submit(struct slot *slot)
 {
     struct run             *run = slot->run;
     const struct state     *st = run->config->state;
-    const struct plan_file *file = &run->config->plan->files[slot->index];
+    const struct plan_file *file = plan_at(run->config->plan, slot->index);
     const char             *name = plan_name(run->config->plan, slot->index);
     struct buf              target = {0};
 

@@ -16,11 +16,11 @@ void summary_make(const struct state *st, const struct plan *p, double wall_s, s
 
     *out = (struct summary){.files = plan_count(p), .wall_s = wall_s};
     for (size_t i = 0; i < p->count; i++) {
-        if (!state_is_of_session(st, &p->files[i]) || !state_read_end(st, p, i, &memory, &end))
+        if (!state_is_of_session(st, plan_at(p, i)) || !state_read_end(st, p, i, &memory, &end))
             continue;
         out->ended++;
         out->cpu_s += (double)end.run_us / 1e6;
-        out->bytes_in += p->files[i].size;
+        out->bytes_in += plan_at(p, i)->size;
         out->bytes_out += end.bytes;
     }
     out->speed_up = wall_s > 0 ? out->cpu_s / wall_s : 0;
@@ -36,7 +36,7 @@ static void each_failure(const struct state *st, const struct plan *p, failure_f
     bool          is_first = true;
 
     for (size_t i = 0; i < p->count; i++) {
-        if (p->files[i].state != PLAN_FAILED || p->files[i].is_gone || !state_read_end(st, p, i, &memory, &end))
+        if (plan_at(p, i)->state != PLAN_FAILED || plan_at(p, i)->is_gone || !state_read_end(st, p, i, &memory, &end))
             continue;
         each(ctx, plan_name(p, i), &end, is_first);
         is_first = false;
