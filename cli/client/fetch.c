@@ -13,6 +13,7 @@
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "cli/replace.h"
+#include "common/job/object.h"
 
 #define SHOWN_FROM_BYTES (8u << 20)
 #define SHOWN_EACH_MS 200
@@ -103,6 +104,12 @@ enum outcome fetch_into(struct http *h, struct transfer *t, const char *file)
 {
     struct stat st;
 
+    if (file && object_has_scheme(file)) {
+        snprintf(t->reason, sizeof t->reason,
+                 "%s: the client writes only local files; a job writes an object if its submit has --out s3://...",
+                 file);
+        return t->outcome = EXIT_USAGE;
+    }
     if (file) {
         if (!stat(file, &st) && !S_ISREG(st.st_mode))
             return into_open(h, t, file);

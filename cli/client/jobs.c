@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "cli/client/fetch.h"
+#include "cli/client/job_objects.h"
 #include "cli/query.h"
 #include "common/job/job.h"
 #include "common/text.h"
@@ -188,6 +189,13 @@ enum outcome job_result(struct cli *cli, const char *id, const char *accept, con
         complain("%s", t.reason);
     transfer_free(&t);
     return o;
+}
+
+enum outcome job_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file)
+{
+    if (job_written(record))
+        return job_show_written(cli, record, file);
+    return job_result(cli, text_of(record, "id"), accept, file);
 }
 
 enum outcome for_each_operand(struct cli *cli, int first, job_fn *each)
@@ -390,8 +398,13 @@ void print_record(const json_t *record)
     if (tiles)
         printf("%-10s %lld of %lld\n", "tiles", (long long)count_of(tiles, "done"),
                (long long)count_of(tiles, "total"));
+    print_row("input", text_of(record, "input_object"));
+    print_row("output", job_written(record) ? "" : text_of(record, "output_object"));
     print_runs(record);
-    if (result) {
+    if (job_written(record)) {
+        printf("%-10s %lld bytes, ", "result", (long long)count_of(json_object_get(record, "written"), "size"));
+        print_line(job_written(record));
+    } else if (result) {
         printf("%-10s %lld bytes, ", "result", (long long)count_of(result, "size"));
         print_line(text_of(result, "content_type"));
     }

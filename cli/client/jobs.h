@@ -40,6 +40,9 @@ const char *accept_of(const char *file);
  */
 enum outcome job_result(struct cli *cli, const char *id, const char *accept, const char *file);
 
+/* job_result for a job whose record is known. If the job wrote an object, shows that instead (job_objects.h). */
+enum outcome job_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file);
+
 typedef enum outcome job_fn(struct cli *cli, const char *id);
 
 /* For verbs that do one thing to each job: calls each for every operand, goes on after one that fails, and returns

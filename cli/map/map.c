@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
@@ -20,18 +19,22 @@
 #include "cli/interrupt.h"
 #include "cli/map/core/joblog.h"
 #include "cli/map/core/names.h"
+#include "cli/map/core/prefix.h"
+#include "cli/map/run/objects.h"
 #include "cli/map/run/options.h"
 #include "cli/map/run/program.h"
 #include "cli/map/run/report.h"
 #include "cli/map/run/run.h"
 #include "cli/map/run/show.h"
 #include "cli/map/run/summary.h"
+#include "cli/map/run/types.h"
 #include "cli/map/core/walk.h"
 #include "common/clock.h"
+#include "common/job/object.h"
 #include "common/sys/quote.h"
 #include "common/text.h"
 
-#define ANEW "To do all files again, choose another output folder or remove %.300s/" STATE_FOLDER
+#define ANEW "To do all files again, choose another output folder or remove %.300s"
 
 struct map {
     struct cli          *cli;
@@ -39,7 +42,9 @@ struct map {
     struct state         state;
     struct plan          plan;
     struct walk_left_out left_out;
-    char                *dataset; /* owned: its absolute path */
+    char                *dataset; /* owned: its absolute path, or a prefix */
+    struct buf           home;    /* the folder of the journal, for messages */
+    struct plan         *found;   /* while the dataset is listed: where its objects go */
     struct sources       sources; /* what the command line changes of them */
     FILE                *joblog;
     size_t               known;     /* files in the plan of the earlier run */
@@ -51,6 +56,11 @@ struct map {
 };
 
 /* ---- what there is to do ---------------------------------------------------------------- */
+
+static enum outcome refuse(const struct map *m)
+{
+    return give_up(m->why.err == ERR_PARAM ? EXIT_USAGE : EXIT_LOCAL, "%s", m->why.detail);
+}
 
 /* Another command or parameter may be meant for all files, so only --resume-failed accepts it. */
 static enum err check_target(struct map *m)
@@ -69,7 +79,7 @@ static enum err check_target(struct map *m)
               "the run in the output folder has other options:%.*s. Leave yours out to continue it%s. " ANEW,
               words.len < 500 ? (int)words.len : 500, words.data,
               are_programs ? ", or give --resume-failed to use them for the files that have not completed" : "",
-              o->output);
+              m->home.data);
     buf_free(&words);
     return ERR_PARAM;
 }
@@ -78,6 +88,7 @@ static enum err check_target(struct map *m)
 static enum err check_state(struct map *m)
 {
     const struct map_options *o = &m->options;
+    char                      before[CHOICE_EXTENSION_BYTES], now[CHOICE_EXTENSION_BYTES];
 
     m->is_new = !m->state.dataset;
     if (m->is_new)
@@ -86,11 +97,15 @@ static enum err check_state(struct map *m)
         return fault_set(&m->why, ERR_PARAM,
                          "the output folder has an earlier run. Add --resume to continue it, or --resume-failed to run "
                          "its failed files again too; both use a changed program. " ANEW,
-                         o->output);
+                         m->home.data);
     if (strcmp(m->state.dataset, m->dataset) != 0)
         return fault_set(&m->why, ERR_PARAM,
                          "the run in the output folder has another dataset, %.400s. Give that to continue it. " ANEW,
-                         m->state.dataset, o->output);
+                         m->state.dataset, m->home.data);
+    if (o->choice && choice_extension(o->choice, now) &&
+        (!choice_extension(m->state.choice, before) || strcmp(now, before) != 0))
+        return fault_set(&m->why, ERR_PARAM, "--extension cannot change when a run continues; leave it out. " ANEW,
+                         m->home.data);
     return ERR_OK;
 }
 
@@ -140,37 +155,84 @@ static void note_changed(void *ctx, size_t index)
         state_note_file(&m->state, &m->plan, index);
 }
 
-/* The dataset as it is now becomes the plan, or goes into that of an earlier run. */
-static enum err make_plan(struct map *m)
+static void add_input(void *ctx, const struct listed *object)
 {
-    struct plan now;
-    enum err    e;
+    struct map *m = ctx;
+
+    prefix_add(&m->state, object, m->found, &m->left_out);
+}
+
+static enum outcome read_dataset(struct map *m, struct plan *found)
+{
+    const struct walk_left_out *n = &m->left_out;
+    enum outcome                o = EXIT_OK;
+
+    m->found = found;
+    if (object_has_scheme(m->dataset))
+        o = objects_list(m->cli->http, m->dataset, add_input, m);
+    else if (walk_dataset(m->dataset, m->state.choice, target_has_pictures(m->state.target), found, &m->left_out,
+                          &m->why))
+        o = refuse(m);
+    m->found = NULL;
+    if (o || !m->is_new || found->count)
+        return o;
+    if (n->unwanted)
+        return give_up(EXIT_USAGE, "no file of the dataset is left by --include and --exclude");
+    if (object_has_scheme(m->dataset) && !(n->hidden + n->litter + n->outputs)) /* as a folder that does not exist */
+        return give_up(EXIT_USAGE, "there is no object below %s/; DATASET is a prefix, not one object", m->dataset);
+    return EXIT_OK;
+}
+
+/* The dataset as it is now becomes the plan, or goes into that of an earlier run. */
+static enum outcome make_plan(struct map *m)
+{
+    struct plan  now;
+    enum outcome o;
 
     m->known = m->plan.count;
-    plan_init(&now, false);
-    e = walk_dataset(m->dataset, m->state.choice, target_has_pictures(m->state.target), m->is_new ? &m->plan : &now,
-                     &m->left_out, &m->why);
-    if (!e && m->is_new && !m->plan.count && m->left_out.unwanted)
-        e = fault_set(&m->why, ERR_PARAM, "no file of the dataset is left by --include and --exclude");
-    if (!e && !m->is_new)
+    plan_init(&now, object_has_scheme(m->dataset));
+    o = read_dataset(m, m->is_new ? &m->plan : &now);
+    if (!o && !m->is_new)
         plan_merge(&m->plan, &now, note_changed, m);
-    if (!e)
-        names_assign(&m->plan, m->known);
     plan_free(&now);
-    return e;
+    if (!o)
+        names_assign(&m->plan, m->known);
+    return o;
+}
+
+static void add_output(void *outputs, const struct listed *object) { plan_add(outputs, object->name, object->size, 0); }
+
+static enum outcome recover_objects(struct map *m)
+{
+    struct plan  outputs;
+    enum outcome o = EXIT_OK;
+
+    plan_init(&outputs, true);
+    if (plan_count(&m->plan).done)
+        o = objects_list(m->cli->http, m->state.output, add_output, &outputs);
+    if (!o)
+        prefix_recover(&m->state, &m->plan, &outputs);
+    plan_free(&outputs);
+    return o;
 }
 
 /* What the plan of an earlier run says of files that have ended, against what there is. */
-static void take_up(struct map *m)
+static enum outcome take_up(struct map *m)
 {
+    enum outcome o = EXIT_OK;
+
     for (size_t i = m->known; i < m->plan.count; i++)
         state_note_file(&m->state, &m->plan, i);
-    batch_recover(&m->state, &m->plan, m->options.is_dry);
     for (size_t i = 0; (m->options.redoes_failed || m->has_new_program) && i < m->known; i++)
         if (plan_at(&m->plan, i)->state == PLAN_FAILED && !plan_at(&m->plan, i)->is_gone) {
             state_note_again(&m->state, &m->plan, i);
             m->redone++;
         }
+    if (object_has_scheme(m->state.output))
+        o = recover_objects(m);
+    else
+        batch_recover(&m->state, &m->plan, m->options.is_dry);
+    return o;
 }
 
 /* Before the state: what cannot be written to is found while nothing has happened yet. */
@@ -197,33 +259,63 @@ static enum err begin_session(struct map *m)
     return e ? e : state_save(&m->state, true, &m->why);
 }
 
-static enum err open_state(struct map *m)
+/* The journal of a bucket is in the user's state directory. *home is owned. */
+static enum err find_home(struct map *m, const char *output, char **home)
 {
-    const struct map_options *o = &m->options;
-    char                     *output = NULL;
-    enum err                  e = walk_folders(o->dataset, o->output, &m->dataset, &output, &m->why);
+    char    *real = NULL;
+    enum err e = prefix_home(output, home, &m->why);
 
     if (!e)
-        e = state_open(output, o->is_dry, &m->state, &m->plan, &m->why);
-    return e ? e : check_state(m);
+        e = walk_find_output(*home, &real, &m->why);
+    if (!e && walk_check_apart(m->dataset, real, &m->why) && !strstr(real + strnlen(real, strlen(m->dataset)), "/."))
+        e = fault_set(&m->why, ERR_PARAM,
+                      "the journal %.160s would lie in the dataset; set XDG_STATE_HOME to another folder", *home);
+    free(real);
+    return e;
 }
 
-static enum err prepare(struct map *m)
+/* Before anything is created or sent. */
+static enum outcome check_access(struct map *m, const char *output)
+{
+    enum outcome o = object_has_scheme(m->dataset) ? objects_check(m->cli->http, m->dataset, false) : EXIT_OK;
+
+    return !o && object_has_scheme(output) ? objects_check(m->cli->http, output, true) : o;
+}
+
+static enum outcome open_state(struct map *m)
 {
     const struct map_options *o = &m->options;
-    enum err                  e = set_target(m);
+    char                     *output = NULL, *home = NULL;
+    enum outcome              outcome;
 
-    if (!e)
-        heed_options(m);
-    if (!e)
-        e = make_plan(m);
-    if (!e && !m->is_new)
-        take_up(m);
-    if (!e && !o->is_dry)
-        e = open_joblog(m);
-    if (!e && !o->is_dry)
-        e = begin_session(m);
-    return e;
+    if (prefix_resolve(o->dataset, o->output, &m->dataset, &output, &m->why))
+        return refuse(m);
+    outcome = object_has_scheme(output) && find_home(m, output, &home) ? refuse(m) : check_access(m, output);
+    if (outcome) {
+        free(output);
+        free(home);
+        return outcome;
+    }
+    buf_printf(&m->home, "%s%s", home ? home : o->output, home ? "" : "/" STATE_FOLDER);
+    if (home)
+        m->options.program.skipped[1] = m->home.data;
+    return state_open(output, home, o->is_dry, &m->state, &m->plan, &m->why) || check_state(m) ? refuse(m) : EXIT_OK;
+}
+
+static enum outcome prepare(struct map *m)
+{
+    enum outcome o;
+
+    if (set_target(m))
+        return refuse(m);
+    heed_options(m);
+    http_set_patience(m->cli->http, m->options.patience_ms, notice_retry, NULL);
+    o = make_plan(m);
+    if (!o && !m->is_new)
+        o = take_up(m);
+    if (!o && !m->options.is_dry && (open_joblog(m) || begin_session(m)))
+        o = refuse(m);
+    return o;
 }
 
 /* ---- doing it ----------------------------------------------------------------------------- */
@@ -236,7 +328,11 @@ static void tell_left_out(const struct map *m)
         complain("left out by --include and --exclude: %zu", n->unwanted);
     if (n->litter)
         complain("left out: %zu files named Thumbs.db or desktop.ini; --include '*' would take them", n->litter);
-    if (n->hidden + n->links + n->others)
+    if (n->outputs)
+        complain("left out: %zu objects below the output prefix", n->outputs);
+    if (n->hidden && object_has_scheme(m->dataset))
+        complain("left out of the dataset: %zu hidden", n->hidden);
+    else if (n->hidden + n->links + n->others)
         complain("left out of the dataset: %zu hidden, %zu links that lead to no file, %zu that are neither file nor "
                  "folder",
                  n->hidden, n->links, n->others);
@@ -251,7 +347,7 @@ static void tell_of_program(const struct map *m)
                  "outputs stay (%zu)",
                  n.to_do, n.done);
     else if (m->has_new_program)
-        complain("the program has changed, but all files are done. " ANEW, m->options.output);
+        complain("the program has changed, but all files are done. " ANEW, m->home.data);
     else if (m->redone && m->options.target && target_has_program(m->options.target))
         complain("the files of --with have not changed since the last run");
 }
@@ -294,36 +390,6 @@ static enum run_end go(struct map *m, double *wall_s)
     return end;
 }
 
-static bool is_tar(const char *name)
-{
-    const char *dot = strrchr(name, '.');
-
-    return dot && strcasecmp(dot, ".tar") == 0;
-}
-
-/* A result is a tar only if the program wrote several files, so the form can differ from one input to the next. */
-static void warn_of_mixed_outputs(const struct map *m)
-{
-    bool          is_sent = target_is_of_kind(m->state.target, "run");
-    size_t        tars = 0, others = 0;
-    struct buf    memory = {0};
-    struct ending end;
-
-    if (!is_sent && !target_is_of_kind(m->state.target, "command"))
-        return;
-    for (size_t i = 0; i < m->plan.count; i++)
-        if (plan_at(&m->plan, i)->state == PLAN_DONE && !plan_at(&m->plan, i)->is_gone && !is_tar(plan_name(&m->plan, i)) &&
-            state_read_end(&m->state, &m->plan, i, &memory, &end))
-            ++*(is_tar(end.output) ? &tars : &others);
-    buf_free(&memory);
-    if (tars && others)
-        complain("the outputs have two forms: %zu as a tar, where the program wrote several files into {out}, and %zu "
-                 "as the only file that it wrote; %s",
-                 tars, others,
-                 is_sent ? "a new run with --param output=tar makes a tar of each"
-                         : "a command that writes the tar itself gives one form");
-}
-
 static void finish(struct map *m, enum run_end end, double wall_s)
 {
     bool                 may_ask = end == RUN_ALL || end == RUN_HALTED;
@@ -332,7 +398,7 @@ static void finish(struct map *m, enum run_end end, double wall_s)
     struct fault         why;
     char                *report = NULL;
 
-    warn_of_mixed_outputs(m);
+    types_warn(&m->state, &m->plan);
     summary_make(&m->state, &m->plan, wall_s, &summary);
     if (report_write(&config, &report, &why))
         complain("%s", why.detail);
@@ -434,11 +500,6 @@ static void close_joblog(const struct map *m)
         complain("%s: lines are missing, it could not be written at a time", m->options.joblog);
 }
 
-static enum outcome refuse(const struct map *m)
-{
-    return give_up(m->why.err == ERR_PARAM ? EXIT_USAGE : EXIT_LOCAL, "%s", m->why.detail);
-}
-
 static enum outcome start(struct map *m)
 {
     enum outcome o;
@@ -449,15 +510,17 @@ static enum outcome start(struct map *m)
         return EXIT_USAGE;
     if (map_options_read_program(&m->cli->line, &m->options))
         return EXIT_USAGE;
-    if (open_state(m))
-        return refuse(m);
-    o = map_send_program(m->cli, &m->options, &m->state, m->dataset, &m->sources);
+    o = open_state(m);
+    if (!o)
+        o = map_send_program(m->cli, &m->options, &m->state, m->dataset, &m->sources);
+    if (!o)
+        o = prepare(m);
     if (o)
         return o;
-    if (prepare(m))
-        return refuse(m);
     tell_left_out(m);
     tell_of_program(m);
+    if (object_has_scheme(m->state.output) && !m->options.is_dry)
+        complain("the journal and the report are in %s", m->state.home);
     if (!m->options.is_dry)
         return run_it(m);
     map_show_plan(&m->plan, &m->options, &m->state, m->cli->is_json);
@@ -469,7 +532,7 @@ static enum outcome run(struct cli *cli)
     struct map   m = {.cli = cli, .state = {.lock_fd = -1, .journal_fd = -1}};
     enum outcome o;
 
-    plan_init(&m.plan, false);
+    plan_init(&m.plan, object_has_scheme(cli->line.operands[0]));
     o = start(&m);
     if (m.joblog)
         close_joblog(&m);
@@ -477,6 +540,7 @@ static enum outcome run(struct cli *cli)
     plan_free(&m.plan);
     map_options_free(&m.options);
     free(m.dataset);
+    buf_free(&m.home);
     sources_fini(&m.sources);
     return o;
 }
@@ -484,7 +548,7 @@ static enum outcome run(struct cli *cli)
 const struct verb verb_map = {
     .name = "map",
     .operands = "DATASET OUTPUT [-- PROGRAM ARGUMENT...]",
-    .summary = "Do the same with every file of a folder",
+    .summary = "Do the same with every file of a folder or bucket",
     .text = "Each file below DATASET becomes one job; its result is written into OUTPUT under the same relative\n"
             "name, with the extension of the result's type, when it is whole. Hidden files, and links to\n"
             "folders, are left out, and with --ops Thumbs.db and desktop.ini. What is done is said by --ops (images),\n"
@@ -499,6 +563,10 @@ const struct verb verb_map = {
             "files that have not completed, and finished outputs stay. The jobs are a group, which `millrace status`,\n"
             "`ls --group` and `cancel` find by --name. Changed packages or variables count as a changed program.\n"
             "The values of --set are not stored, so give these options again with --resume.\n"
+            "\n"
+            "DATASET and OUTPUT may each be s3://BUCKET/PREFIX. Workers then read and write the objects; the\n"
+            "client needs no credentials. For a bucket as OUTPUT, journal and report are below XDG_STATE_HOME\n"
+            "(~/.local/state), and outputs are named before their jobs run: see --extension.\n"
             "\n"
             "OUTPUT/report.html tells what happened. The exit status is 0 only if every file succeeded.\n",
     .options = map_option_rows,

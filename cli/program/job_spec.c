@@ -10,6 +10,7 @@
 
 #include "cli/client/fetch.h"
 #include "cli/client/job_batch.h"
+#include "cli/client/job_objects.h"
 #include "common/base64.h"
 #include "common/textfile.h"
 #include "common/verbatim.h"
@@ -29,6 +30,34 @@ static void add_pair(struct job_spec *spec, const char *name, const char *value)
     buf_printf(&pair, "%s%s%s", name ? name : "", name ? "=" : "", value);
     spec->pairs = xrealloc(spec->pairs, (size_t)(spec->count + 1) * sizeof *spec->pairs);
     spec->pairs[spec->count++] = buf_detach(&pair);
+}
+
+/* A line of a batch has only the long names of the options for objects. */
+static void add_given(struct job_spec *spec, const char *pair)
+{
+    const char *equals = strchr(pair, '=');
+
+    if (equals && is_object(equals + 1) && strncmp(pair, "input=", strlen("input=")) == 0)
+        add_pair(spec, INPUT_OBJECT, equals + 1);
+    else if (equals && is_object(equals + 1) && strncmp(pair, "output=", strlen("output=")) == 0)
+        add_pair(spec, OUTPUT_OBJECT, equals + 1);
+    else
+        add_pair(spec, NULL, pair);
+}
+
+static enum outcome add_objects(const struct line *line, struct job_spec *spec)
+{
+    const char *input = line_text(line, SPEC_FILE, NULL);
+    const char *output = line_text(line, SPEC_OUT, NULL);
+
+    if (output && !is_object(output))
+        return give_up(EXIT_USAGE,
+                       "--out takes s3://BUCKET/KEY; for a local file, use `millrace result ID -o FILE` later");
+    if (is_object(input))
+        add_pair(spec, INPUT_OBJECT, input);
+    if (output)
+        add_pair(spec, OUTPUT_OBJECT, output);
+    return EXIT_OK;
 }
 
 /* "--" may also just end the options: after a KIND, or before what reads as KIND NAME=VALUE... */
@@ -82,10 +111,12 @@ enum outcome job_spec_read(struct cli *cli, struct job_spec *spec)
                        line->verb->name, line->verb->name);
     if (line_has(line, SPEC_FILE) && line_has(line, SPEC_BLOB))
         return give_up(EXIT_USAGE, "a job has one input: give --file or --blob, not both");
+    if (add_objects(line, spec))
+        return EXIT_USAGE;
     for (int i = !is_program; line->operands[i] && (!is_program || i < line->operand_count); i++)
-        add_pair(spec, NULL, line->operands[i]);
+        add_given(spec, line->operands[i]);
     for (int at = 0; (pair = line_next(line, PARAM, &at));)
-        add_pair(spec, NULL, pair);
+        add_given(spec, pair);
     if (line_has(line, ENVIRONMENT))
         add_pair(spec, "env", line_text(line, ENVIRONMENT, NULL));
     return is_program ? add_program(cli, spec) : EXIT_OK;
@@ -159,6 +190,13 @@ static enum outcome put_bytes(const char *file, struct buf *bytes, json_t *job)
     return EXIT_OK;
 }
 
+const char *job_spec_file(const struct line *line)
+{
+    const char *file = line_text(line, SPEC_FILE, NULL);
+
+    return is_object(file) ? NULL : file;
+}
+
 const char *job_spec_type(const struct line *line, const char *file)
 {
     return line_text(line, SPEC_TYPE, file_is_called(file, ".json") ? "application/json" : "application/octet-stream");
@@ -167,7 +205,7 @@ const char *job_spec_type(const struct line *line, const char *file)
 /* Other kinds than matrix get the bytes of a JSON file unchanged, as they do without --array. */
 static enum outcome put_input(const struct line *line, const char *kind, json_t *job)
 {
-    const char  *file = line_text(line, SPEC_FILE, NULL);
+    const char  *file = job_spec_file(line);
     struct buf   bytes = {0};
     enum outcome o;
 

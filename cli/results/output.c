@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/client/job_objects.h"
 #include "cli/replace.h"
 #include "common/base64.h"
 #include "common/text.h"
@@ -22,6 +23,9 @@ enum outcome output_read_options(struct cli *cli, struct output_options *out)
     *out = (struct output_options){line_text(&cli->line, OUTPUT_FOLDER, NULL), line_has(&cli->line, OUTPUT_CSV)};
     if (out->is_csv && cli->is_json)
         return give_up(EXIT_USAGE, "give --csv or --json, not both");
+    if (is_object(out->folder))
+        return give_up(EXIT_USAGE, "--out takes a local folder; jobs write into a bucket with `millrace map`, or with "
+                                   "`millrace submit --out s3://BUCKET/{index}`");
     if (!out->folder || mkdir(out->folder, 0777) == 0)
         return EXIT_OK;
     if (errno != EEXIST || stat(out->folder, &st))
@@ -47,7 +51,7 @@ const char *output_problem(const json_t *line)
 {
     const json_t *error = json_object_get(line, "error");
 
-    if (json_object_get(line, "base64") || json_object_get(line, "bytes"))
+    if (json_object_get(line, "base64") || json_object_get(line, "bytes") || job_written(line))
         return NULL;
     if (error)
         return error_cause(error);
@@ -239,10 +243,28 @@ void output_warn_of_others(const struct output *out)
                  (long long)others, out->options.folder);
 }
 
+static enum outcome write_address(struct output *out, const json_t *line)
+{
+    if (out->options.folder)
+        return job_show_written(out->cli, line, out->options.folder);
+    if (!out->objects++ && !out->cli->is_json)
+        complain("results that are in a bucket are shown as their addresses");
+    out->bytes += count_of(json_object_get(line, "written"), "size");
+    if (out->cli->is_json)
+        print_json(line);
+    else if (out->options.is_csv)
+        print_row(out, line, job_written(line));
+    else
+        print_line(job_written(line));
+    return ferror(stdout) ? give_up(EXIT_LOCAL, "output: %s", strerror(errno)) : EXIT_OK;
+}
+
 enum outcome output_write(struct output *out, int64_t number, const json_t *line)
 {
     enum outcome o = EXIT_OK;
 
+    if (job_written(line))
+        return write_address(out, line);
     out->result.len = 0;
     if (!base64_read(text_of(line, "base64"), &out->result))
         return give_up(EXIT_AWAY, "the gateway sent a damaged result (job %s)", text_of(line, "id"));

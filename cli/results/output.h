@@ -28,6 +28,7 @@ struct output {
     int64_t               bytes;   /* of all results so far */
     int64_t               files;   /* that were written */
     int64_t               binary;  /* results that the CSV could not hold */
+    int64_t               objects; /* results that are in a bucket */
     struct buf            result, row;
 };
 
@@ -38,7 +39,8 @@ enum outcome output_read_options(struct cli *cli, struct output_options *out);
 void output_init(struct output *out, struct cli *cli, const struct output_options *options, int64_t count);
 void output_fini(struct output *out);
 
-/* Writes the job of one line of the group's results. Downloads a result that the line leaves out. Reports any error. */
+/* Writes the job of one line of the group's results. Downloads a result that the line leaves out. A result
+ * in a bucket is written as its address, but never into a file. Reports any error. */
 enum outcome output_write(struct output *out, int64_t number, const json_t *line);
 
 /* Complains if the folder has numbered files that were not written now, because they look like results. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* hash.c - millrace hash FILE -n N: SHA-512 of a file, applied N times. */
-#include <string.h>
-
+#include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 
 enum { TIMES_OPTION };
@@ -42,9 +41,9 @@ static enum outcome run(struct cli *cli)
     json_t         *job;
     enum outcome    o;
 
-    transfer_init(&t, "PUT", "/enqueue?iterations=%lld", (long long)line_count(&cli->line, TIMES_OPTION, 1));
-    t.body_file = strcmp(file, "-") ? file : "/dev/stdin";
-    t.content_type = "application/octet-stream";
+    transfer_init(&t, is_object(file) ? "POST" : "PUT", "%s?iterations=%lld",
+                  is_object(file) ? "/jobs/hash" : "/enqueue", (long long)line_count(&cli->line, TIMES_OPTION, 1));
+    job_set_input(&t, file);
     o = job_submit(cli, &t, 0, &job);
     if (o)
         return o;
@@ -57,8 +56,8 @@ const struct verb verb_hash = {
     .name = "hash",
     .operands = "FILE",
     .summary = "Apply SHA-512 to a file, many times over",
-    .text = "Prints the last digest in hex. FILE may be - for stdin. It may have 16 MiB, or MILLRACE_INLINE_MAX\n"
-            "(256 KiB) if the fleet has no MILLRACE_BLOB_DIR.\n",
+    .text = "Prints the last digest in hex. FILE may be - for stdin, or s3://BUCKET/KEY. It may have 16 MiB, or\n"
+            "MILLRACE_INLINE_MAX (256 KiB) if the fleet has no MILLRACE_BLOB_DIR.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

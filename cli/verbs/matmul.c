@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* matmul.c - millrace matmul A.npy B.csv -o C.npy: the product of two files, as a third. */
 #include "cli/client/fetch.h"
+#include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 
 enum { OUTPUT_OPTION };
@@ -11,15 +12,71 @@ static const struct option options[] = {
     {0},
 };
 
-static enum outcome submit(struct cli *cli, json_t **job)
+static enum outcome submit_files(struct cli *cli, struct transfer *t, json_t **job)
 {
     const char *const     *files = cli->line.operands;
     const struct form_part form[] = {{"A", files[0]}, {"B", files[1]}, {0}};
-    struct transfer        t;
 
+    t->form = form;
+    return job_submit(cli, t, file_bytes(files[0]) + file_bytes(files[1]), job);
+}
+
+/* A form cannot name an object, so a file beside an object is uploaded as a blob. */
+static enum outcome put_operand(struct cli *cli, const char *file, struct buf *body)
+{
+    struct transfer t;
+    json_t         *blob = NULL;
+    enum outcome    o = EXIT_OK;
+
+    if (!is_object(file)) {
+        transfer_init(&t, "PUT", "/blobs");
+        job_set_input(&t, file);
+        o = job_submit(cli, &t, file_bytes(file), &blob);
+    }
+    buf_text(body, blob ? "{\"blob\":" : "{\"object\":");
+    buf_json(body, blob ? text_of(blob, "id") : file);
+    buf_text(body, "}");
+    json_decref(blob);
+    return o;
+}
+
+static enum outcome submit_objects(struct cli *cli, struct transfer *t, json_t **job)
+{
+    struct buf   body = {0};
+    enum outcome o = EXIT_OK;
+
+    for (int i = 0; i < 2 && !o; i++) {
+        buf_text(&body, i ? ",\"B\":" : "{\"A\":");
+        o = put_operand(cli, cli->line.operands[i], &body);
+    }
+    buf_text(&body, "}");
+    t->content_type = "application/json";
+    t->body = body.data;
+    t->body_len = body.len;
+    if (o)
+        transfer_free(t);
+    else
+        o = job_submit(cli, t, 0, job);
+    buf_free(&body);
+    return o;
+}
+
+static bool is_table(const char *file) { return file_is_called(file, ".csv") || file_is_called(file, ".tsv"); }
+
+static enum outcome submit(struct cli *cli, const char *product, json_t **job)
+{
+    const char *const *files = cli->line.operands;
+    bool               has_object = is_object(files[0]) || is_object(files[1]);
+    struct transfer    t;
+
+    if (is_object(product) && is_table(product))
+        return give_up(EXIT_USAGE,
+                       "a product in a bucket is a .npy file; name it so, or give a local file for a table");
+    if (has_object && (is_table(files[0]) || is_table(files[1])))
+        return give_up(EXIT_USAGE, "if an operand is an object, both must be .npy files");
     transfer_init(&t, "POST", "/matrix_multiplication");
-    t.form = form;
-    return job_submit(cli, &t, file_bytes(files[0]) + file_bytes(files[1]), job);
+    job_set_output(&t, product);
+    return has_object ? submit_objects(cli, &t, job) : submit_files(cli, &t, job);
 }
 
 static enum outcome finish(struct cli *cli, const char *id, const char *file)
@@ -28,7 +85,7 @@ static enum outcome finish(struct cli *cli, const char *id, const char *file)
     json_t      *record;
     enum outcome o = job_complete(cli, id, &record);
 
-    if (o == EXIT_OK)
+    if (o == EXIT_OK && !job_written(record))
         o = job_result(cli, id, accept ? accept : "application/x-npy", file);
     if (o == EXIT_OK && cli->is_json)
         print_json(record);
@@ -44,7 +101,7 @@ static enum outcome run(struct cli *cli)
 
     if (!file)
         return give_up(EXIT_USAGE, "matmul needs -o FILE, where the product goes");
-    o = submit(cli, &job);
+    o = submit(cli, file, &job);
     if (o)
         return o;
     o = finish(cli, text_of(job, "id"), file);
@@ -59,7 +116,7 @@ const struct verb verb_matmul = {
     .text =
         "Each is a .npy file, or a table as CSV, TSV or text with a row in each line. Both are sent as they lie; the\n"
         "product is waited for and written to the file of -o, which appears when it is whole. With --json the job's\n"
-        "record is printed.\n",
+        "record is printed. A, B and -o may each be s3://BUCKET/KEY, an object in the format .npy.\n",
     .options = options,
     .operands_min = 2,
     .operands_max = 2,

@@ -24,13 +24,16 @@ static enum outcome fetch(struct cli *cli, const char *id)
     const struct line *line = &cli->line;
     const char        *file = line_text(line, OUTPUT_OPTION, NULL);
     const char        *form = file ? accept_of(file) : NULL;
-    json_t            *record = NULL;
-    enum outcome       o = line_has(line, WAIT_OPTION) ? job_complete(cli, id, &record) : EXIT_OK;
+    json_t            *record;
+    enum outcome       o =
+        line_has(line, WAIT_OPTION) ? job_complete(cli, id, &record) : job_call(cli, "GET", id, "", &record);
 
-    json_decref(record);
     if (cli->is_json)
         form = "application/json";
-    return o ? o : job_result(cli, id, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL);
+    if (!o)
+        o = job_deliver(cli, record, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL);
+    json_decref(record);
+    return o;
 }
 
 static enum outcome fetch_group(struct cli *cli, const json_t *group)
@@ -51,6 +54,7 @@ const struct verb verb_result = {
     .text =
         "It goes to stdout, or with -o into a file, which appears under its name when it is whole. A download that\n"
         "breaks off goes on where it was. A job that has not completed is refused (3), or with -w waited for.\n"
+        "If the job wrote an object in a bucket, only its address is printed, and -o is refused.\n"
         "For the name or id of a group, it prints what `millrace results` does.\n",
     .options = options,
     .operands_min = 1,

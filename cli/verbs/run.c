@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 #include "cli/program/job_spec.h"
 #include "cli/program/send.h"
@@ -13,8 +14,9 @@ enum { FILE_OPTION = PROGRAM_COUNT, OUT };
 
 static const struct option options[] = {
     PROGRAM_ROWS(0),
-    [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the input, in place of stdin", 0, 0, NULL},
-    [OUT] = {"out", 'o', OPTION_FILE, "FILE", "where the result goes (stdout)", 0, 0, NULL},
+    [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the input, in place of stdin; may be s3://BUCKET/KEY", 0, 0,
+                     NULL},
+    [OUT] = {"out", 'o', OPTION_FILE, "FILE", "where the result goes (stdout); may be s3://BUCKET/KEY", 0, 0, NULL},
     {0},
 };
 
@@ -51,8 +53,8 @@ static enum outcome submit_sent(struct cli *cli, const struct sent_program *prog
         query_put_pair(path, *param);
     strings_free(params);
     transfer_init(&t, "POST", "%s", query_text(path));
-    t.body_file = input_of(&cli->line, program);
-    t.content_type = t.body_file ? "application/octet-stream" : NULL;
+    job_set_input(&t, input_of(&cli->line, program));
+    job_set_output(&t, line_text(&cli->line, OUT, NULL));
     return job_submit(cli, &t, 0, job);
 }
 
@@ -90,8 +92,8 @@ static enum outcome run(struct cli *cli)
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
-        o = job_result(cli, text_of(job, "id"), NULL, out && strcmp(out, "-") != 0 ? out : NULL);
-    if (!o && !count_of(json_object_get(record, "result"), "size"))
+        o = job_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL);
+    if (!o && !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
                  "writes to {out} if an argument has that; other files are not kept");
     json_decref(record);

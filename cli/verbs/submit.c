@@ -274,7 +274,7 @@ static enum outcome run_one(struct cli *cli, const struct job_spec *spec)
 {
     const struct line *line = &cli->line;
     struct transfer    t;
-    const char        *file = line_text(line, SPEC_FILE, NULL);
+    const char        *file = job_spec_file(line);
     json_t            *job;
     enum outcome       o;
 

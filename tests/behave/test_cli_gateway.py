@@ -30,6 +30,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def answer(self):
+        if self.server.record and self.path == f"/jobs/{ID}":
+            self.send(200, json.dumps(self.server.record))
+            return
         self.server.calls.append(Call(self.command, self.path, self.headers, self.client_address))
         self.server.answers.pop(0)(self)
 
@@ -70,7 +73,7 @@ class Server(http.server.ThreadingHTTPServer):
 @pytest.fixture
 def gateway():
     server = Server(("127.0.0.1", 0), Handler)
-    server.calls, server.answers = [], []
+    server.calls, server.answers, server.record = [], [], None
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     yield server
     server.shutdown()
@@ -80,6 +83,12 @@ def gateway():
 @pytest.fixture
 def client(gateway):
     return Client(f"http://127.0.0.1:{gateway.server_address[1]}")
+
+
+@pytest.fixture
+def completed(gateway):
+    """`result` reads the record first. That request takes none of the answers, and is not among the calls."""
+    gateway.record = {"id": ID, "state": "completed"}
 
 
 def says(status, doc, **headers):
@@ -171,6 +180,7 @@ def rest(call):
               Content_Range=f"bytes {start}-{len(WHOLE) - 1}/{len(WHOLE)}")
 
 
+@pytest.mark.usefixtures("completed")
 def test_a_download_goes_on_where_it_broke_off(gateway, client, tmp_path):
     gateway.answers = [part(WHOLE, 200000, ETag='"one"'), rest]
     client.run("result", ID, "-o", tmp_path / "r")
@@ -180,6 +190,7 @@ def test_a_download_goes_on_where_it_broke_off(gateway, client, tmp_path):
     assert client.run("result", ID, text=False).stdout == WHOLE
 
 
+@pytest.mark.usefixtures("completed")
 def test_a_download_that_changed_meanwhile_is_made_from_its_start(gateway, client, tmp_path):
     other = WHOLE[::-1][:250000]
     for first, second in ((b'"one"', b'"two"'), (None, None)):
@@ -190,6 +201,7 @@ def test_a_download_that_changed_meanwhile_is_made_from_its_start(gateway, clien
         assert (tmp_path / "r").read_bytes() == other
 
 
+@pytest.mark.usefixtures("completed")
 def test_what_is_written_to_stdout_is_not_taken_back(gateway, client):
     gateway.answers = [part(WHOLE, 200000), lambda call: call.send(200, WHOLE)]
     assert client.run("result", ID, text=False, status=AWAY).stdout == WHOLE[:200000]
@@ -198,6 +210,7 @@ def test_what_is_written_to_stdout_is_not_taken_back(gateway, client):
     assert changed.stdout == WHOLE[:200000] and b"broke off after 200000 bytes" in changed.stderr
 
 
+@pytest.mark.usefixtures("completed")
 def test_a_download_that_fails_leaves_no_file_and_the_old_one(gateway, client, tmp_path):
     (tmp_path / "r").write_text("old")
     gateway.answers = [part(WHOLE, 200000)] * 50
@@ -205,12 +218,14 @@ def test_a_download_that_fails_leaves_no_file_and_the_old_one(gateway, client, t
     assert os.listdir(tmp_path) == ["r"] and (tmp_path / "r").read_text() == "old"
 
 
+@pytest.mark.usefixtures("completed")
 def test_an_empty_result_is_an_empty_file(gateway, client, tmp_path):
     gateway.answers = [lambda call: call.send(200, b"")]
     client.run("result", ID, "-o", tmp_path / "r")
     assert (tmp_path / "r").read_bytes() == b""
 
 
+@pytest.mark.usefixtures("completed")
 def test_the_name_of_a_file_asks_for_its_form(gateway, client, tmp_path):
     gateway.answers = [lambda call: call.send(200, b"x")] * 3
     for name in "C.npy", "C.NPY", "C.txt":
@@ -239,6 +254,7 @@ def test_a_refusal_is_shown_although_the_connection_breaks_during_the_upload(gat
         assert refused.stderr == "millrace: 413 too-large: no more than that\n"
 
 
+@pytest.mark.usefixtures("completed")
 def test_uploads_and_downloads_take_little_memory_and_tell_their_length(gateway, client, tmp_path):
     size = 256 << 20
     with open(tmp_path / "large", "wb") as file:

@@ -48,7 +48,7 @@ static void open_state(struct state *st, struct plan *p)
     struct fault why = {0};
 
     plan_init(p, false);
-    if (state_open(xstrdup(root), false, st, p, &why))
+    if (state_open(xstrdup(root), NULL, false, st, p, &why))
         fail_msg("%s", why.detail);
 }
 
@@ -288,7 +288,7 @@ static void state__what_is_no_journal_is_refused(void **state)
     write_run();
     spill("millrace-map\t2\n", 15);
     plan_init(&p, false);
-    assert_int_equal(state_open(xstrdup(root), false, &st, &p, &why), ERR_IO);
+    assert_int_equal(state_open(xstrdup(root), NULL, false, &st, &p, &why), ERR_IO);
     assert_non_null(strstr(why.detail, "no journal of this version"));
     close_state(&st, &p);
 }
@@ -302,7 +302,7 @@ static void state__is_locked_while_it_is_open(void **state)
     (void)state;
     open_state(&st, &p);
     plan_init(&q, false);
-    assert_int_equal(state_open(xstrdup(root), false, &other, &q, &why), ERR_BUSY);
+    assert_int_equal(state_open(xstrdup(root), NULL, false, &other, &q, &why), ERR_BUSY);
     close_state(&other, &q);
     close_state(&st, &p);
     open_state(&st, &p);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "cli/map/core/choice.h"
-#include "cli/map/core/names.h"
+#include "cli/map/core/outputs.h"
 #include "cli/replace.h"
 #include "common/clock.h"
 
@@ -90,7 +90,7 @@ static int put_in_place(const struct state *st, const struct plan_file *file, co
 
 static void name_of(const struct batch *b, const struct batch_item *item, struct buf *out)
 {
-    names_output(plan_name(b->plan, item->index), plan_base(b->plan, item->index), item->type, out);
+    outputs_name(b->state, b->plan, item->index, item->type, out);
 }
 
 static struct ending ending_of(const struct batch_item *item, const char *output)

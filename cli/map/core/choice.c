@@ -3,6 +3,7 @@
 #include "cli/map/core/choice.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -60,17 +61,45 @@ static bool any_matches(const char *choice, const char *word, const char *name, 
     return answer;
 }
 
-static bool has_patterns(const char *choice) { return *choice && strcmp(choice, "times\n") != 0; }
+/* Appends the lines that begin with word. */
+static void copy_lines(const char *choice, const char *word, struct buf *out)
+{
+    char pattern[PATTERN_BYTES];
+
+    while (*choice)
+        if (read_line(&choice, word, pattern))
+            buf_printf(out, "%s %s\n", word, pattern);
+}
+
+static bool has_patterns(const char *choice)
+{
+    char pattern[PATTERN_BYTES];
+
+    for (const char *same = choice; *choice; same = choice)
+        if (read_line(&choice, "include", pattern) || read_line(&same, "exclude", pattern))
+            return true;
+    return false;
+}
 
 void choice_renew(const char *before, const char *now, struct buf *out)
 {
-    bool keeps_times = choice_keeps_times(before) || choice_keeps_times(now);
+    const char *patterns = has_patterns(now) ? now : before;
 
-    for (const char *line = has_patterns(now) ? now : before; *line; line += strcspn(line, "\n") + 1)
-        if (strncmp(line, "times\n", 6) != 0)
-            buf_append(out, line, strcspn(line, "\n") + 1);
-    buf_text(out, keeps_times ? "times\n" : "");
+    copy_lines(patterns, "include", out);
+    copy_lines(patterns, "exclude", out);
+    copy_lines(before, "extension", out);
+    buf_text(out, choice_keeps_times(before) || choice_keeps_times(now) ? "times\n" : "");
     buf_append(out, "", 1);
+}
+
+bool choice_extension(const char *choice, char out[CHOICE_EXTENSION_BYTES])
+{
+    char text[PATTERN_BYTES];
+
+    while (*choice)
+        if (read_line(&choice, "extension", text))
+            return snprintf(out, CHOICE_EXTENSION_BYTES, "%s", text) < CHOICE_EXTENSION_BYTES;
+    return false;
 }
 
 static bool is_litter(const char *name)

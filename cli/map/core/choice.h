@@ -2,7 +2,8 @@
 /* choice.h - selects the files of a dataset that a run processes.
  *
  * A choice is one string, so that the journal can store it for --resume. It has a line "include PATTERN" or "exclude
- * PATTERN" per pattern, and a line "times" if outputs get the timestamps of their inputs. "" selects all files.
+ * PATTERN" per pattern, and a line "times" if outputs get the timestamps of their inputs. A line "extension EXT"
+ * has the value of --extension. "" selects all files.
  *
  * Patterns are case-insensitive shell globs. A pattern without a slash is matched against the base name, any other
  * against the path relative to the dataset. */
@@ -18,7 +19,13 @@ bool choice_put(struct buf *out, const char *word, const char *pattern) __attrib
 
 bool choice_keeps_times(const char *choice);
 
-/* Appends the choice of a resumed run: the patterns of now (else of before), and "times" if either has it. */
+#define CHOICE_EXTENSION_BYTES 32
+
+/* Copies the value of --extension. Returns false if there is none. */
+bool choice_extension(const char *choice, char out[CHOICE_EXTENSION_BYTES]);
+
+/* Appends the choice of a resumed run: the patterns of now (else of before), "times" if either has it, and the
+ * extension of before. */
 void choice_renew(const char *before, const char *now, struct buf *out);
 
 enum chosen {

@@ -108,21 +108,43 @@ bool names_is_image(const char *name)
     return false;
 }
 
+const char *names_type_of_file(const char *name)
+{
+    const char *dot = name + stem_length(name);
+
+    return *dot ? names_type_of(dot + 1, strlen(dot + 1)) : "";
+}
+
+const char *names_missing_extension(const char *name, const char *type)
+{
+    size_t row = find_type(type);
+
+    return row == TYPES || has_extension(name, row) ? NULL : types[row].extensions[0];
+}
+
+void names_output_as(const char *name, const char *base, const char *extension, struct buf *out)
+{
+    const char *own = name + stem_length(name);
+
+    if (base && !strcmp(base, name) && *own && !strcmp(own + 1, extension))
+        buf_printf(out, "%s", name);
+    else if (base)
+        buf_printf(out, "%s.%s", base, extension);
+    else
+        buf_printf(out, "%.*s.%s", (int)stem_length(name), name, extension);
+}
+
 void names_output(const char *name, const char *base, const char *type, struct buf *out)
 {
     size_t row = find_type(type);
     bool   may_keep = !base || !strcmp(base, name);
 
     if (may_keep && (row == TYPES || has_extension(name, row)))
-        buf_text(out, name);
+        buf_printf(out, "%s", name);
     else if (row == TYPES) /* another base has to do, with what extension there is */
         buf_printf(out, "%s%s", base, name + stem_length(name));
-    else if (base)
-        buf_printf(out, "%s.%s", base, types[row].extensions[0]);
     else
-        buf_printf(out, "%.*s.%s", (int)stem_length(name), name, types[row].extensions[0]);
-    buf_append(out, "", 1);
-    out->len--;
+        names_output_as(name, base, types[row].extensions[0], out);
 }
 
 /* The first of NAME, NAME~2, NAME~3 .. that is free. A file that came later cannot have NAME: another one may be

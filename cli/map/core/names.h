@@ -27,6 +27,15 @@ void names_assign(struct plan *p, size_t from);
  * type, parameters and all; one that is not known, or is application/octet-stream, leaves the name as it is. */
 void names_output(const char *name, const char *base, const char *type, struct buf *out);
 
+/* The same for an extension, which has no dot, in place of a type. */
+void names_output_as(const char *name, const char *base, const char *extension, struct buf *out);
+
+/* The extension of this type if the name lacks it, else NULL; NULL too for a type that is not known. */
+const char *names_missing_extension(const char *name, const char *type);
+
+/* The content type that the extension of a name stands for; "": it is not known. */
+const char *names_type_of_file(const char *name);
+
 /* The content type of files with this extension, of len bytes without its dot; "": it is not known. */
 const char *names_type_of(const char *extension, size_t len);
 

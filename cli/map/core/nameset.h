@@ -28,7 +28,8 @@ struct nameset {
 void nameset_init(struct nameset *s, struct pages *texts, size_t expected);
 void nameset_free(struct nameset *s);
 
-/* Adds the len bytes at this offset of the texts. Returns NAMESET_NONE, or the index of the one that was there already and stays. */
+/* Adds the len bytes at this offset of the texts. Returns NAMESET_NONE, or the index of the one that was there already
+ * and stays. */
 size_t nameset_add(struct nameset *s, uint64_t at, size_t len, size_t index);
 
 size_t nameset_find(const struct nameset *s, const char *text, size_t len);

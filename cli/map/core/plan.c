@@ -92,13 +92,14 @@ void plan_sort(struct plan *p)
 /* A file that was planned before, as it is now. */
 static bool update(struct plan_file *old, const struct plan_file *now)
 {
-    bool is_same = old->size == now->size && old->mtime_ns == now->mtime_ns;
+    bool is_same = old->size == now->size && old->mtime_ns == now->mtime_ns && old->etag_hash == now->etag_hash;
 
     old->is_gone = false;
     if (is_same)
         return false;
     old->size = now->size;
     old->mtime_ns = now->mtime_ns;
+    old->etag_hash = now->etag_hash;
     old->state = PLAN_TO_DO;
     old->is_changed = true;
     old->again++;
@@ -119,10 +120,13 @@ void plan_merge(struct plan *p, const struct plan *found, void (*changed)(void *
         const char             *name = plan_name(found, i);
         size_t                  index = nameset_find(&known, name, strlen(name));
 
-        if (index == NAMESET_NONE)
-            changed(ctx, plan_add(p, name, now->size, now->mtime_ns));
-        else if (update(plan_at(p, index), now))
+        if (index == NAMESET_NONE) {
+            index = plan_add(p, name, now->size, now->mtime_ns);
+            plan_at(p, index)->etag_hash = now->etag_hash;
             changed(ctx, index);
+        } else if (update(plan_at(p, index), now)) {
+            changed(ctx, index);
+        }
     }
     nameset_free(&known);
 }

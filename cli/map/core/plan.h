@@ -27,9 +27,10 @@ struct plan_file {
     uint64_t end_at;  /* of a file that ended: where the journal says how */
     uint32_t again;   /* how often it was begun anew: part of its job's key */
     uint32_t place;   /* in the current group, from 1; 0: the file was not to be done when the group was made */
+    uint32_t etag_hash; /* of an object, whose time has only whole seconds; 0 for a file */
     uint8_t  state;   /* enum plan_state */
     bool     is_changed; /* since its last end */
-    bool     is_shared; /* another file has the same stem; for names_assign */
+    bool     is_shared;  /* another file has the same stem; for names_assign */
     bool     is_gone; /* no longer in the dataset: neither done again nor counted */
 };
 

@@ -32,7 +32,7 @@ int64_t record_time_ms(const char *text)
 
 void record_read(const json_t *doc, struct record *out)
 {
-    const json_t *error = json_object_get(doc, "error");
+    const json_t *error = json_object_get(doc, "error"), *written = json_object_get(doc, "written");
     char          state[16];
 
     *out = (struct record){.state = RECORD_NONE};
@@ -46,6 +46,8 @@ void record_read(const json_t *doc, struct record *out)
     copy_text(error, "detail", out->detail, sizeof out->detail);
     copy_text(error, "cause", out->cause, sizeof out->cause);
     copy_text(doc, "replaced_by", out->replaced_by, sizeof out->replaced_by);
+    copy_text(written, "content_type", out->written_type, sizeof out->written_type);
+    out->written_bytes = (uint64_t)json_integer_value(json_object_get(written, "size"));
     out->started_ms = record_time_ms(json_string_value(json_object_get(doc, "started")));
     out->run_us = (int64_t)(json_number_value(json_object_get(doc, "run_seconds")) * 1e6);
 }

@@ -28,6 +28,8 @@ struct record {
     char              code[32], detail[FAULT_DETAIL_BYTES]; /* of a failure */
     char              cause[512];                           /* "" from an older gateway */
     char              replaced_by[RECORD_ID_BYTES];
+    uint64_t          written_bytes; /* of its output object */
+    char              written_type[64];
 };
 
 /* doc: as GET /jobs/ID gives it, or an answer of 202. */

@@ -4,17 +4,17 @@
  *   millrace-map 1                                      the first line
  *   dataset   PATH
  *   target    KIND?QUERY CHOICE FILES PACKAGES VALUES   the last line counts; no CHOICE: all files
- *   file      INDEX SIZE MTIME_NS NAME BASE             to be done; once more: it changed
+ *   file      INDEX SIZE MTIME_NS NAME BASE ETAG_HASH   to be done; once more: it changed
  *   limits    ATTEMPTS TIMEOUT_S                        of the jobs from here on; the last line counts
  *   session   WALL_MS                                   a client began to work
  *   group     ID SIZE NAME RETAIN                       jobs from here on are of this group
  *   again     INDEX                                     failed or lost: to be done under another key
- *   done      INDEX STARTED_MS RUN_US WORKER BYTES OUTPUT
+ *   done      INDEX STARTED_MS RUN_US WORKER BYTES OUTPUT TYPE
  *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL JOB CAUSE
  *   position  N                                         in the group's ends
  *
- * Older clients wrote nothing after CHOICE or FILES, a group's ID, and DETAIL. They ignore such fields, but
- * cut the journal off at an unknown word: add fields, never words.
+ * Older clients wrote nothing after CHOICE or FILES, a group's ID, BASE, OUTPUT and DETAIL. They ignore such
+ * fields, but cut the journal off at an unknown word: add fields, never words.
  *
  * Losing the last lines costs work, never a result: a file that is not called
  * done is submitted under the same key, which gives the job that there is.
@@ -37,6 +37,7 @@
 
 #define MAGIC "millrace-map"
 #define VERSION "1"
+#define GATHERED_MAX 65536 /* bytes */
 
 /* ---- paths -------------------------------------------------------------------- */
 
@@ -44,14 +45,14 @@ static char *path_in(const struct state *st, const char *name)
 {
     struct buf path = {0};
 
-    buf_printf(&path, "%s/" STATE_FOLDER "/%s", st->output, name);
+    buf_printf(&path, "%s/%s", st->home, name);
     buf_append(&path, "", 1);
     return buf_detach(&path);
 }
 
 void state_path_temporary(const struct state *st, const char *name, struct buf *out)
 {
-    buf_printf(out, "%s/" STATE_FOLDER "/tmp/%s", st->output, name);
+    buf_printf(out, "%s/tmp/%s", st->home, name);
     buf_append(out, "", 1);
 }
 
@@ -62,7 +63,7 @@ void state_path_output(const struct state *st, const char *name, struct buf *out
 }
 
 /* mkdir -p. */
-static enum err make_folders(const char *path, struct fault *why)
+static enum err make_folders(const char *path, mode_t mode, struct fault *why)
 {
     char    *copy = xstrdup(path);
     enum err e = ERR_OK;
@@ -71,7 +72,7 @@ static enum err make_folders(const char *path, struct fault *why)
         slash = strchr(slash + 1, '/');
         if (slash)
             *slash = '\0';
-        if (mkdir(copy, 0777) && errno != EEXIST)
+        if (mkdir(copy, mode) && errno != EEXIST)
             e = fault_set(why, ERR_IO, "the folder %.160s cannot be made: %s", copy, strerror(errno));
         if (slash)
             *slash = '/';
@@ -150,7 +151,7 @@ static bool take_index(const struct reader *r, const struct journal_line *line, 
 
 static bool take_file(struct reader *r, const struct journal_line *line)
 {
-    int64_t index, size, mtime;
+    int64_t index, size, mtime, etag_hash;
 
     if (!journal_number(line->fields[1], &index) || !journal_number(line->fields[2], &size) ||
         !journal_number(line->fields[3], &mtime) || index < 0 || (size_t)index > r->plan->count ||
@@ -167,6 +168,8 @@ static bool take_file(struct reader *r, const struct journal_line *line)
         file->is_changed = true;
         file->again++;
     }
+    if (journal_number(line->fields[6], &etag_hash))
+        plan_at(r->plan, (size_t)index)->etag_hash = (uint32_t)etag_hash;
     plan_set_base(r->plan, (size_t)index, line->fields[5]);
     return true;
 }
@@ -330,15 +333,19 @@ void state_empty_temporaries(const struct state *st)
     free(path);
 }
 
-enum err state_open(char *output, bool is_dry, struct state *st, struct plan *p, struct fault *why)
+enum err state_open(char *output, char *home, bool is_dry, struct state *st, struct plan *p, struct fault *why)
 {
-    char    *tmp;
-    enum err e = ERR_OK;
+    struct buf inside = {0};
+    char      *tmp;
+    enum err   e = ERR_OK;
 
-    *st = (struct state){.output = output, .lock_fd = -1, .journal_fd = -1};
+    if (!home)
+        buf_printf(&inside, "%s/" STATE_FOLDER, output);
+    *st = (struct state){
+        .output = output, .home = home ? home : buf_detach(&inside), .is_dry = is_dry, .lock_fd = -1, .journal_fd = -1};
     tmp = path_in(st, "tmp");
     if (!is_dry)
-        e = make_folders(tmp, why);
+        e = make_folders(tmp, home ? 0700 : 0777, why); /* the state directory is private */
     if (!e && !is_dry)
         e = lock(st, why);
     if (!e)
@@ -354,6 +361,7 @@ void state_close(struct state *st)
     if (st->lock_fd >= 0)
         close(st->lock_fd); /* and with it the lock */
     free(st->output);
+    free(st->home);
     free(st->dataset);
     free(st->target);
     free(st->choice);
@@ -398,11 +406,8 @@ enum err state_begin(struct state *st, const struct plan *p, struct fault *why)
     journal_put(&st->gathered, "dataset", st->dataset, NULL);
     put_target(st);
     st->size = st->gathered.len;
-    for (size_t i = 0; !e && i < p->count; i++) {
+    for (size_t i = 0; !e && i < p->count; i++)
         state_note_file(st, p, i);
-        if (st->gathered.len > 65536)
-            e = state_save(st, false, why);
-    }
     if (!e)
         e = state_save(st, false, why);
     if (!e)
@@ -431,8 +436,15 @@ static const char *number(char text[NUMBER_BYTES], int64_t value)
     return text;
 }
 
-/* The line that was gathered at `from` counts. */
-static void gathered_from(struct state *st, size_t from) { st->size += st->gathered.len - from; }
+/* The line that was gathered at `from` counts. What cannot be written now stays, and state_save reports the error. */
+static void gathered_from(struct state *st, size_t from)
+{
+    st->size += st->gathered.len - from;
+    if (st->is_dry)
+        st->gathered.len = 0;
+    else if (st->gathered.len > GATHERED_MAX)
+        (void)!state_save(st, false, &(struct fault){0});
+}
 
 static void note_number(struct state *st, const char *word, int64_t value)
 {
@@ -503,11 +515,12 @@ void state_note_file(struct state *st, const struct plan *p, size_t index)
 {
     const struct plan_file *file = plan_at(p, index);
     const char             *base = plan_base(p, index);
-    char                    texts[3][NUMBER_BYTES];
+    char                    texts[4][NUMBER_BYTES];
     size_t                  from = st->gathered.len;
 
     journal_put(&st->gathered, "file", number(texts[0], (int64_t)index), number(texts[1], (int64_t)file->size),
-                number(texts[2], file->mtime_ns), plan_name(p, index), base ? base : "", NULL);
+                number(texts[2], file->mtime_ns), plan_name(p, index), base ? base : "",
+                file->etag_hash ? number(texts[3], file->etag_hash) : NULL, NULL);
     gathered_from(st, from);
 }
 
@@ -549,7 +562,7 @@ void state_note_end(struct state *st, struct plan *p, size_t index, const struct
     number(texts[2], end->run_us);
     if (end->is_done)
         journal_put(&st->gathered, "done", texts[0], texts[1], texts[2], end->worker,
-                    number(texts[3], (int64_t)end->bytes), end->output, NULL);
+                    number(texts[3], (int64_t)end->bytes), end->output, end->type, NULL);
     else
         journal_put(&st->gathered, "failed", texts[0], texts[1], texts[2], end->worker, end->code, end->detail,
                     end->job ? end->job : "", end->cause ? end->cause : "", NULL);
@@ -577,6 +590,7 @@ bool state_read_end(const struct state *st, const struct plan *p, size_t index, 
     *out = (struct ending){.is_done = !strcmp(line.fields[0], "done"), .worker = line.fields[4]};
     if (out->is_done) {
         out->output = line.fields[6];
+        out->type = line.fields[7];
     } else {
         out->code = line.fields[5];
         out->detail = line.fields[6];

@@ -5,8 +5,11 @@
  *   journal   the dataset, what is computed, the plan, each end; see map/core/state.c
  *   tmp/      results that are not whole yet; emptied when a run begins
  *
+ * For a bucket as the output, the folder is in the user's state directory (prefix.h).
+ *
  * The journal is there when the whole plan is. A file that it calls done has its
- * output under its final name. Lines are gathered and written by state_save.
+ * output under its final name. Lines are gathered and written by state_save, or earlier
+ * if there are many.
  */
 #ifndef MILLRACE_CLI_MAP_STATE_H
 #define MILLRACE_CLI_MAP_STATE_H
@@ -41,8 +44,9 @@ struct sources {
 };
 
 struct state {
-    char             *output;  /* owned: absolute path */
-    char             *dataset; /* owned: absolute path; NULL: there is no run yet */
+    char             *output;  /* owned: absolute path, or a prefix (prefix.h) */
+    char             *home;    /* owned: the folder of the journal */
+    char             *dataset; /* owned: as output; NULL: there is no run yet */
     char             *target;  /* owned: what is computed: "image?ops=rotate%3A45" */
     char             *choice;  /* owned: with which files, choice.h; NULL as long as there is no run */
     struct sources    sources;
@@ -51,6 +55,7 @@ struct state {
     struct state_group group;
     uint64_t          position;           /* in the group's ends: all before it are in the journal */
     int               lock_fd, journal_fd;
+    bool               is_dry;
     uint64_t          size;       /* bytes of the journal, the gathered ones too */
     uint64_t          session_at; /* where in it this client's own lines begin */
     struct buf        gathered;
@@ -64,14 +69,17 @@ struct ending {
     const char *worker;        /* "" unless it ran */
     uint64_t    bytes;         /* done: of the output */
     const char *output;        /* done: its name, relative to the output folder */
+    const char *type;          /* done: the content type of an output object; NULL or "": none */
     const char *job;           /* of a failure, or a result of this run; NULL or "": none */
     const char *code, *detail; /* failed: why */
     const char *cause;         /* failed: the same in short; NULL or "": the gateway gave none */
 };
 
-/* Opens the folder of `output` (taken), made where it is missing, and locks it; p gets the plan of an earlier run, if
- * there is one. is_dry: nothing is made, locked or changed. ERR_BUSY: another client works there. */
-enum err state_open(char *output, bool is_dry, struct state *st, struct plan *p, struct fault *why) MUST_CHECK;
+/* Opens the folder `home`, made where it is missing, and locks it; p gets the plan of an earlier run, if there is one.
+ * output and home are taken; a home of NULL is OUTPUT/.millrace. is_dry: nothing is made, locked or changed. ERR_BUSY:
+ * another client works there. */
+enum err state_open(char *output, char *home, bool is_dry, struct state *st, struct plan *p,
+                    struct fault *why) MUST_CHECK;
 void     state_close(struct state *st);
 
 /* Removes what a killed client had not finished to write. */

@@ -3,6 +3,7 @@
 #include "cli/map/core/target.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,16 +62,29 @@ void target_put_clean(const char *text, struct buf *out)
     buf_append(out, "", 1);
 }
 
-/* The last part of a name, and "_" for what a terminal or an option parser would take amiss. */
+/* Shortens a text to `most` bytes in place. Its end stays, because that tells files apart. */
+static const char *keep_end(char *text, size_t most)
+{
+    size_t len = strlen(text), from;
+
+    if (len <= most)
+        return text;
+    for (from = len - most + 3; !text_character(text + from, TEXT_ENDED);)
+        from++;
+    return memset(text + from - 3, '.', 3);
+}
+
+/* The last part of a name, and "_" for what a terminal or an option parser would take amiss. That of a key may also be
+ * too long for a file, "." or "..". */
 static void put_input_name(struct buf *out, const char *name)
 {
     const char *slash = strrchr(name, '/');
     struct buf  fit = {0};
 
     target_put_clean(slash ? slash + 1 : name, &fit);
-    if (*fit.data == '-')
+    if (*fit.data == '-' || !strcmp(fit.data, ".") || !strcmp(fit.data, ".."))
         *fit.data = '_';
-    query_put(out, "name", fit.data);
+    query_put(out, "name", keep_end(fit.data, NAME_MAX));
     buf_free(&fit);
 }
 
@@ -87,18 +101,6 @@ static void put_option(const char *target, const char *option, const char *value
 {
     if (!find_param(target, option) && !find_param(target, strchr(option, '.') + 1))
         query_put(out, option, value);
-}
-
-/* Shortens a text to `most` bytes in place. Its end stays, because that tells files apart. */
-static const char *keep_end(char *text, size_t most)
-{
-    size_t len = strlen(text), from;
-
-    if (len <= most)
-        return text;
-    for (from = len - most + 3; !text_character(text + from, TEXT_ENDED);)
-        from++;
-    return memset(text + from - 3, '.', 3);
 }
 
 void target_put_identity(const char *target, const char *name, uint32_t place, struct buf *out)
@@ -240,7 +242,7 @@ const char *target_result_type(const char *target)
 {
     const char *ops = find_param(target, "ops"), *format = ops ? strstr(ops, "convert:") : NULL;
 
-    if (target_is_of_kind(target, "hash"))
+    if (target_is_of_kind(target, "hash") || target_is_of_kind(target, "spin"))
         return "application/json";
     if (!format || !target_is_of_kind(target, "image"))
         return "";

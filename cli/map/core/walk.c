@@ -168,26 +168,25 @@ static bool lies_in(const char *inner, const char *outer)
     return !strcmp(outer, "/") || (!strncmp(inner, outer, len) && (!inner[len] || inner[len] == '/'));
 }
 
-enum err walk_folders(const char *dataset, const char *output, char **dataset_path, char **output_path,
-                      struct fault *why)
+enum err walk_find_dataset(const char *dataset, char **path, struct fault *why)
 {
-    char    *in = realpath(dataset, NULL), *out = NULL;
-    enum err e = ERR_OK;
+    *path = realpath(dataset, NULL);
+    return *path ? ERR_OK : fault_set(why, ERR_IO, "the dataset %.160s cannot be read: %s", dataset, strerror(errno));
+}
 
-    if (!in)
-        return fault_set(why, ERR_IO, "the dataset %.160s cannot be read: %s", dataset, strerror(errno));
-    if (!(out = path_to_be(output)))
-        e = fault_set(why, ERR_IO, "the output folder %.160s cannot be reached: %s", output, strerror(errno));
-    else if (lies_in(out, in))
-        e = fault_set(why, ERR_PARAM, "the output folder lies in the dataset: the run would take results for inputs");
-    else if (lies_in(in, out))
-        e = fault_set(why, ERR_PARAM, "the dataset lies in the output folder: results could overwrite inputs");
-    if (e) {
-        free(in);
-        free(out);
-        return e;
-    }
-    *dataset_path = in;
-    *output_path = out;
+enum err walk_find_output(const char *output, char **path, struct fault *why)
+{
+    *path = path_to_be(output);
+    return *path ? ERR_OK
+                 : fault_set(why, ERR_IO, "the output folder %.160s cannot be reached: %s", output, strerror(errno));
+}
+
+enum err walk_check_apart(const char *dataset, const char *output, struct fault *why)
+{
+    if (lies_in(output, dataset))
+        return fault_set(why, ERR_PARAM,
+                         "the output folder lies in the dataset: the run would take results for inputs");
+    if (lies_in(dataset, output))
+        return fault_set(why, ERR_PARAM, "the dataset lies in the output folder: results could overwrite inputs");
     return ERR_OK;
 }

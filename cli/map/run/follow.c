@@ -10,6 +10,7 @@
 
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
+#include "common/job/object.h"
 
 #define PAGE 100
 #define WAIT_S 25
@@ -160,6 +161,30 @@ static bool has_only_replacements(const struct run_config *c)
     return is_so;
 }
 
+/* A job of an earlier client writes its output object by itself, perhaps after the job that succeeds it. No repeated
+ * submit finds that job if its input or the values of its variables have changed. */
+static bool may_have_stale_writers(const struct run_config *c)
+{
+    bool is_so = c->has_new_program && *c->variables;
+
+    for (size_t i = 0; !is_so && i < c->plan->count; i++)
+        is_so = plan_at(c->plan, i)->is_changed;
+    return is_so && object_has_scheme(c->state->output);
+}
+
+/* Afterwards the group is still in doubt, and is found closed. */
+static void cancel_earlier(struct run *run)
+{
+    struct transfer t;
+
+    progress_say(run->config->progress, "inputs or variables have changed, so the earlier jobs are cancelled");
+    transfer_init(&t, "DELETE", "/groups/%s", run->config->state->group.id);
+    t.idempotency = run->config->state->group.id; /* makes the request retryable */
+    if (http_do(run->config->http, &t) && t.outcome != EXIT_INTERRUPTED && t.status != 404 && t.status != 409)
+        run_stop(run, t.outcome == EXIT_AWAY ? RUN_AWAY : RUN_REFUSED, true, "%s", t.reason);
+    transfer_free(&t);
+}
+
 void follow_resolve(struct run *run)
 {
     const struct run_config *c = run->config;
@@ -179,7 +204,9 @@ void follow_resolve(struct run *run)
     http_do(c->http, &t);
     if (t.outcome == EXIT_OK && is_first)
         run->is_closed = !is_open(&t) && has_only_replacements(c);
-    if (t.outcome == EXIT_OK && (run->is_closed || is_open(&t))) {
+    if (t.outcome == EXIT_OK && is_first && is_open(&t) && may_have_stale_writers(c)) {
+        cancel_earlier(run);
+    } else if (t.outcome == EXIT_OK && (run->is_closed || is_open(&t))) {
         if (is_first)
             group_report_kept(run);
         /* Not for the group's sake, unless a worker brought it back meanwhile; why has the reason. */

@@ -10,6 +10,7 @@
 #include "cli/map/core/state.h"
 #include "cli/query.h"
 #include "common/buf.h"
+#include "common/job/object.h"
 #include "common/text.h"
 #include "common/textfile.h"
 
@@ -34,7 +35,8 @@ enum {
     EXCLUDE,
     TIMES,
     NAME,
-    RETAIN
+    RETAIN,
+    EXTENSION
 };
 
 const struct option map_option_rows[] = {
@@ -67,6 +69,8 @@ const struct option map_option_rows[] = {
     [NAME] = {"name", 0, OPTION_TEXT, "NAME", "by which status, ls and cancel find the jobs (the name of OUTPUT)", 0, 0,
               NULL},
     [RETAIN] = GROUP_RETAIN_ROW,
+    [EXTENSION] = {"extension", 0, OPTION_TEXT, "EXT", "of the outputs in a bucket, as png (that of each input)", 0, 0,
+                   NULL},
     {0},
 };
 
@@ -84,12 +88,28 @@ static void put_ops(const char *ops, struct buf *target)
     free(copy);
 }
 
+/* With such a parameter, all jobs would read or write the same object. */
+static bool names_object(const char *param)
+{
+    static const char *const starts[] = {"input_object=", "output_object=", "input=" OBJECT_SCHEME,
+                                         "output=" OBJECT_SCHEME};
+
+    param += strncmp(param, "job.", 4) ? 0 : 4;
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
+        if (!strncmp(param, starts[i], strlen(starts[i])))
+            return true;
+    return false;
+}
+
 static enum err put_params(const struct line *line, struct buf *target, struct fault *why)
 {
     const char *param;
 
     for (int at = 0; (param = line_next(line, PARAM, &at));)
-        if (!query_put_pair(target, param))
+        if (names_object(param))
+            return fault_set(why, ERR_PARAM,
+                             "--param cannot name an object; give s3://BUCKET/PREFIX as DATASET or OUTPUT");
+        else if (!query_put_pair(target, param))
             return fault_set(why, ERR_PARAM, "--param takes NAME=VALUE, not '%.80s'", param);
     return ERR_OK;
 }
@@ -143,6 +163,29 @@ static enum err check_program(const struct line *line, const struct map_options 
     return ERR_OK;
 }
 
+static enum err put_extension(const char *given, struct buf *choice, struct fault *why)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+";
+    const char       *text = given + (*given == '.');
+
+    if (text[strspn(text, plain)] || strlen(text) >= CHOICE_EXTENSION_BYTES || !choice_put(choice, "extension", text))
+        return fault_set(why, ERR_PARAM, "--extension is '%.40s'; it takes up to %d letters and digits, as png or tgz",
+                         given, CHOICE_EXTENSION_BYTES - 1);
+    return ERR_OK;
+}
+
+static enum err check_output(const struct line *line, const struct map_options *o, struct fault *why)
+{
+    if (object_has_scheme(o->output) && line_has(line, TIMES))
+        return fault_set(why, ERR_PARAM, "--times needs a folder as OUTPUT: the time of an object cannot be set");
+    if (!object_has_scheme(o->output) && line_has(line, EXTENSION))
+        return fault_set(why, ERR_PARAM,
+                         "--extension needs a bucket as OUTPUT: in a folder, the type of a result gives its extension");
+    if (o->joblog && object_has_scheme(o->joblog))
+        return fault_set(why, ERR_PARAM, "--joblog takes a local file, not an object");
+    return ERR_OK;
+}
+
 /* What was said of the files, as choice.h has it; NULL: nothing. */
 static enum err make_choice(const struct line *line, char **out, struct fault *why)
 {
@@ -159,6 +202,8 @@ static enum err make_choice(const struct line *line, char **out, struct fault *w
             if (!choice_put(&choice, rows[i].word, pattern))
                 e = fault_set(why, ERR_PARAM, "--%s takes the pattern of a name, as *.jpg, not '%.80s'", rows[i].word,
                               pattern);
+    if (!e && line_has(line, EXTENSION))
+        e = put_extension(line_text(line, EXTENSION, NULL), &choice, why);
     if (line_has(line, TIMES))
         buf_text(&choice, "times\n");
     if (!e && choice.len) {
@@ -193,7 +238,7 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
                          halt);
     if (out->name && text_check("--name", out->name, GROUP_NAME_BYTES - 1, "", why))
         return ERR_PARAM;
-    if (make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
+    if (check_output(line, out, why) || make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
         return ERR_PARAM;
     return check_program(line, out, why);
 }

@@ -14,10 +14,10 @@
 #include "cli/map/core/timeline.h"
 #include "cli/replace.h"
 #include "common/clock.h"
+#include "common/job/object.h"
 
 #define FAILURES_MAX 1000
 #define NAME "report.html"
-#define OTHER_NAME STATE_FOLDER "/report.html" /* where an output is called so already: no output is ever there */
 
 struct report {
     const struct report_config *config;
@@ -131,9 +131,10 @@ static void put_summary(struct report *r)
     html_seconds(out, s->wall_s);
     buf_text(out, " (");
     html_bytes(out, (double)s->bytes_in);
-    buf_text(out, " up, ");
+    buf_text(out, object_has_scheme(r->config->state->dataset) ? " read, " : " up, ");
     html_bytes(out, (double)s->bytes_out);
-    buf_text(out, " down)</td></tr>\n<tr><th>CPU time</th><td>");
+    buf_text(out, object_has_scheme(r->config->state->output) ? " written" : " down");
+    buf_text(out, ")</td></tr>\n<tr><th>CPU time</th><td>");
     html_seconds(out, s->cpu_s);
     buf_printf(out, ": %.2f times as fast as one file after the other</td></tr>\n</table>\n", s->speed_up);
 }
@@ -249,7 +250,7 @@ static enum err save(struct report *r, char **path, struct fault *why)
 {
     const struct state *st = r->config->state;
     struct buf          draft = {0};
-    char               *whole = path_of(st->output, r->is_name_taken ? OTHER_NAME : NAME);
+    char *whole = path_of(r->is_name_taken || object_has_scheme(st->output) ? st->home : st->output, NAME);
     enum err            e = ERR_OK;
     FILE               *file;
 

@@ -6,6 +6,8 @@
  *   submit -> in the fleet -> ended -> fetch -> batch -> done
  *                   \-> lost: submit again   \-> failed
  *
+ * With a bucket as the output, a file is done when its job has completed.
+ *
  * A file may have a job from an earlier client: one that failed, or one that was
  * in flight with another program or other limits. The slot inherits that job. If it
  * has completed, its result is taken; otherwise a new job replaces it. So the group

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "cli/map/core/html.h"
-#include "cli/map/core/names.h"
+#include "cli/map/core/outputs.h"
 #include "common/text.h"
 
 static void put_json(struct buf *out, const char *name, uint64_t size, const char *output)
@@ -38,7 +38,7 @@ void map_show_plan(const struct plan *p, const struct map_options *o, const stru
         if (file->state != PLAN_TO_DO || file->is_gone)
             continue;
         name.len = line.len = 0;
-        names_output(plan_name(p, i), plan_base(p, i), target_result_type(st->target), &name);
+        outputs_name(st, p, i, NULL, &name);
         (is_json ? put_json : put_text)(&line, plan_name(p, i), file->size, name.data);
         text_write_json(stdout, line.data, line.len); /* the text for people has nothing left to escape */
     }

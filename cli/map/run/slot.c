@@ -5,11 +5,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/client/job_objects.h"
 #include "cli/map/core/nameset.h"
+#include "cli/map/core/outputs.h"
+#include "cli/map/core/prefix.h"
 #include "cli/map/run/run_impl.h"
 #include "cli/query.h"
 #include "common/clock.h"
 #include "common/job/job.h"
+#include "common/job/object.h"
 
 #define ASK_FIRST_MS 60000 /* a job that was not heard of for so long is asked for, in case its end was lost */
 #define ASK_MAX_MS 60000
@@ -20,6 +24,7 @@
 static void submit(struct slot *slot);
 static void ask(struct slot *slot);
 static void fetch(struct slot *slot);
+static void fail(struct slot *slot, const char *code, const char *detail);
 
 /* ---- slots ---------------------------------------------------------------------- */
 
@@ -100,6 +105,7 @@ static void inherit(struct slot *slot, const char *id)
 void slot_begin(struct run *run, size_t index)
 {
     struct slot *slot = run->free;
+    struct fault why;
 
     run->free = slot->next;
     run->busy++;
@@ -109,8 +115,10 @@ void slot_begin(struct run *run, size_t index)
     slot->record = (struct record){0};
     slot->is_inherited = false;
     slot->request = 0;
-    if (state_failed_job(run->config->state, run->config->plan, index, slot->replaces) &&
-        !plan_at(run->config->plan, index)->is_changed)
+    if (prefix_check_file(run->config->state, run->config->plan, index, &why))
+        fail(slot, "bad-name", why.detail);
+    else if (state_failed_job(run->config->state, run->config->plan, index, slot->replaces) &&
+             !plan_at(run->config->plan, index)->is_changed)
         inherit(slot, slot->replaces);
     else
         submit(slot);
@@ -140,13 +148,14 @@ static void fail(struct slot *slot, const char *code, const char *detail)
 }
 
 /* The gateway does not take it, or has nothing for it: "422 bad-body: why". A key that it does not know is no fault of
- * the file. */
+ * the file, but an object that is denied is. */
 static void fail_refused(struct slot *slot)
 {
     const struct transfer *t = &slot->transfer;
     const char            *detail = *t->code ? strstr(t->reason, ": ") : NULL;
+    bool                   is_denied = !strcmp(t->code, "bucket-denied") || strstr(t->reason, "MILLRACE_BUCKETS_FILE");
 
-    if (t->status == 401 || t->status == 403)
+    if (t->status == 401 || (t->status == 403 && !is_denied))
         run_stop(slot->run, RUN_REFUSED, true, "%s", t->reason);
     else
         fail(slot, *t->code ? t->code : "refused", detail ? detail + 2 : t->reason);
@@ -321,6 +330,15 @@ static void start(struct slot *slot, enum slot_step step, void (*done)(struct tr
     http_start(slot->run->config->http, &slot->transfer);
 }
 
+static void set_output(struct slot *slot)
+{
+    struct buf address = {0};
+
+    outputs_address(slot->run->config->state, slot->run->config->plan, slot->index, &address);
+    job_set_output(&slot->transfer, address.data);
+    buf_free(&address);
+}
+
 static void put_path(const struct slot *slot, struct buf *out)
 {
     const struct state *st = slot->run->config->state;
@@ -357,8 +375,9 @@ static void submit(struct slot *slot)
     transfer_init(&slot->transfer, "POST", "/jobs/%.*s", (int)target.len, target.data);
     buf_free(&target);
     slot->transfer.idempotency = slot->key;
-    slot->transfer.content_type = "application/octet-stream";
-    slot->transfer.body_file = slot->path.data;
+    job_set_input(&slot->transfer, slot->path.data);
+    if (object_has_scheme(st->output))
+        set_output(slot);
     start(slot, SLOT_SUBMITTING, on_submitted);
 }
 
@@ -383,6 +402,27 @@ static void end_without_result(struct slot *slot)
     }
 }
 
+/* The worker has written the output, so there is nothing to fetch. */
+static void end_in_bucket(struct slot *slot)
+{
+    const struct run_config *c = slot->run->config;
+    const struct record     *r = &slot->record;
+    struct buf               name = {0};
+    struct ending            end = {.is_done = true,
+                                    .started_ms = r->started_ms,
+                                    .run_us = r->run_us,
+                                    .worker = r->worker,
+                                    .bytes = r->written_bytes,
+                                    .type = r->written_type};
+
+    outputs_name(c->state, c->plan, slot->index, NULL, &name);
+    end.output = name.data;
+    state_note_end(c->state, c->plan, slot->index, &end);
+    run_ended(slot->run, slot->index, &end);
+    free_slot(slot);
+    buf_free(&name);
+}
+
 void slot_end(struct slot *slot, const struct record *record, uint64_t position)
 {
     if ((slot->step != SLOT_IN_FLEET && slot->step != SLOT_ASKING) || strcmp(record->id, slot->record.id) != 0)
@@ -399,7 +439,10 @@ void slot_end(struct slot *slot, const struct record *record, uint64_t position)
     switch (record->state) {
     case RECORD_COMPLETED:
         slot->tries = 0;
-        fetch(slot);
+        if (object_has_scheme(slot->run->config->state->output))
+            end_in_bucket(slot);
+        else
+            fetch(slot);
         break;
     case RECORD_FAILED:
     case RECORD_CANCELLED:

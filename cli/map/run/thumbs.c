@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "cli/client/job_objects.h"
 #include "cli/interrupt.h"
 #include "cli/map/core/html.h"
 #include "cli/map/core/record.h"
@@ -62,8 +63,7 @@ static void ask_fleet(struct http *http, struct thumb *thumbs, size_t count)
         all[i].http = http;
         all[i].thumb = &thumbs[i];
         transfer_init(&all[i].transfer, "POST", TARGET);
-        all[i].transfer.content_type = "application/octet-stream";
-        all[i].transfer.body_file = thumbs[i].file;
+        job_set_input(&all[i].transfer, thumbs[i].file);
         all[i].transfer.ctx = &all[i];
         all[i].transfer.done = on_submitted;
         http_start(http, &all[i].transfer);
@@ -110,6 +110,6 @@ void thumbs_make(struct http *http, struct thumb *thumbs, size_t count)
     if (http)
         ask_fleet(http, thumbs, count);
     for (size_t i = 0; i < count; i++)
-        if (!thumbs[i].image.len)
+        if (!thumbs[i].image.len && !is_object(thumbs[i].file))
             take_whole(&thumbs[i]);
 }

@@ -12,7 +12,7 @@
 #define THUMBS_MAX 12 /* pairs */
 
 struct thumb {
-    char      *file;  /* owned: its path */
+    char      *file;  /* owned: its path, or the address of an object */
     struct buf image; /* owned: a data URI with its NUL; empty: there is none */
 };
 
