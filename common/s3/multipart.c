@@ -48,10 +48,7 @@ static bool read_completed(void *ctx, const struct s3_answer *a)
     return true;
 }
 
-static bool read_put(void *ctx, const struct s3_answer *a)
-{
-    return s3_answer_version(a, ctx);
-}
+static bool read_put(void *ctx, const struct s3_answer *a) { return s3_answer_version(a, ctx); }
 
 /* Garage accepts no empty part, so an upload that is still open is replaced with a PutObject. */
 static enum err complete_empty(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,

@@ -85,7 +85,7 @@ enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const ch
 enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *key, struct object_version *out,
                  struct fault *why)
 {
-    struct object_version version;
+    struct object_version version = {0};
     long                  status;
     enum err              e =
         s3_request(b, call, &(struct s3_request){"HEAD", key, .read = read_version, .ctx = &version}, &status, why);

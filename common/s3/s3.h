@@ -69,8 +69,8 @@ struct s3_entry {
 };
 
 struct s3_page {
-    struct s3_entry *entries; /* owned */
-    size_t           count;   /* may be 0 although more pages follow */
+    struct s3_entry *entries;              /* owned */
+    size_t           count;                /* may be 0 although more pages follow */
     char             next[S3_TOKEN_BYTES]; /* "": this is the last page */
 };
 

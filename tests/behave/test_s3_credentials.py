@@ -9,13 +9,14 @@ import urllib.parse
 
 import pytest
 
-from harness import eventually
+from harness import IS_SANITIZED, eventually
 from s3_client import Client
 from s3_stand_in import Answer, StandIn, error
 
 OTHER_KEY = {"AWS_ACCESS_KEY_ID": "ENVIRONMENT", "AWS_SECRET_ACCESS_KEY": "secret"}
 ROLES = "/latest/meta-data/iam/security-credentials/"
 HOUR = 3600
+sets_clocks = pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 
 
 class Issuer(StandIn):
@@ -23,7 +24,6 @@ class Issuer(StandIn):
 
     def __init__(self, folder):
         super().__init__(self.issue)
-        self.life_s = HOUR
         self._numbers = itertools.count(1)
         self.token_file, self._clock_file = folder / "token", folder / "clock"
         self.token_file.write_text("first+token\n")
@@ -43,7 +43,7 @@ class Issuer(StandIn):
     def client(self, source, bucket=None, patience_ms=60000, **more):
         clock = {"LD_PRELOAD": "/usr/$LIB/faketime/libfaketime.so.1", "FAKETIME_TIMESTAMP_FILE": str(self._clock_file),
                  "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
-        environment = {**self.environment, **clock, **more}
+        environment = {**self.environment, **({} if IS_SANITIZED else clock), **more}
         with Client("b", (bucket or self).url, environment, source, patience_ms=patience_ms) as client:
             yield client
 
@@ -57,7 +57,7 @@ class Issuer(StandIn):
             return Answer(200, b"role\n")
         number = next(self._numbers)
         key = {"AccessKeyId": f"KEY{number}", "SecretAccessKey": "secret",
-               "Expiration": time.strftime("%FT%TZ", time.gmtime(time.time() + self.ahead_s + self.life_s))}
+               "Expiration": time.strftime("%FT%TZ", time.gmtime(time.time() + self.ahead_s + HOUR))}
         if request.method == "GET":
             return Answer(200, json.dumps({**key, "Token": f"TOKEN/{number}"}).encode())
         xml = "".join(f"<{name}>{text}</{name}>" for name, text in {**key, "SessionToken": f"TOKEN/{number}"}.items())
@@ -86,6 +86,7 @@ def test_the_environment_contacts_nobody(issuer):
     assert not issuer.requests
 
 
+@sets_clocks
 def test_a_file_is_read_again_and_a_broken_one_is_ignored(issuer, tmp_path, capfd):
     path = tmp_path / "credentials"
     text = ("[default]\naws_access_key_id=DEFAULT\naws_secret_access_key=s\n\n[ mill ] ; ours\r\n"
@@ -122,6 +123,7 @@ def test_an_incomplete_source_is_refused_although_others_would_work(issuer, sour
 
 
 @pytest.mark.parametrize("source", ["web-identity", "container", "instance"])
+@sets_clocks
 def test_a_key_is_fetched_once_and_renewed_before_it_expires(issuer, source):
     with issuer.client(source) as client:
         assert not issuer.requests
@@ -157,6 +159,7 @@ def test_metadata_never_goes_through_a_proxy(issuer, source):
         assert key_of(signed(client))[0] == "KEY1" and not proxy.requests
 
 
+@sets_clocks
 def test_a_key_is_kept_while_renewals_fail_but_not_to_its_end(issuer):
     with issuer.client("container", patience_ms=1500) as client:
         eventually(lambda: "url" in client("sign", key="k"))
