@@ -18,12 +18,14 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import harness  # noqa: E402, F401 - puts the package `fleet` on the path
+import bucket_server  # noqa: E402
 from burst import Burst  # noqa: E402
 from faults import FAULTS  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
 from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
+from object_loads import OBJECT_LOADS  # noqa: E402
 from plan import Seed  # noqa: E402
 from report import Report  # noqa: E402
 from testbed import Testbed  # noqa: E402
@@ -34,7 +36,10 @@ CLUSTER_MINUTES = 20  # a run of this length or longer has three brokers
 def main():
     options = read_options()
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
-    faults = [fault for fault in FAULTS if matches(fault.name, options.faults)
+    if options.buckets and (reason := bucket_server.why_not_here()):
+        sys.exit(f"chaos: {reason}; --buckets needs root, and micromamba to install Garage")
+    faults = [fault for fault in FAULTS if fault.buckets in (None, options.buckets)
+              and matches(fault.name, options.faults)
               and not (options.without and matches(fault.name, options.without))]
     has_previous_release = any(fault.name.endswith("release-before") for fault in faults)
     if has_previous_release:
@@ -42,7 +47,7 @@ def main():
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    testbed = Testbed(folder, brokers, has_previous_release)
+    testbed = Testbed(folder, brokers, has_previous_release, options.buckets)
     try:
         problems = run(testbed, options, [fault for fault in faults if testbed.allows(fault)])
     finally:
@@ -71,19 +76,27 @@ def read_options():
                         help="no faults whose names contain one of these")
     parser.add_argument("--loads", default="", metavar="WORD[,WORD]",
                         help="only loads whose names contain one of these")
+    parser.add_argument("--buckets", action="store_true",
+                        help="an S3 server holds the blobs and many inputs and outputs, and has faults too")
     options = parser.parse_args()
     if not loads_of(options):
-        parser.error(f"--loads {options.loads} matches none of: {', '.join(load.__name__ for load, _ in LOADS)}")
+        names = ", ".join(load.__name__ for load, _ in all_loads(options))
+        parser.error(f"--loads {options.loads} matches none of: {names}")
     return options
 
 
+def all_loads(options):
+    return LOADS + OBJECT_LOADS if options.buckets else LOADS
+
+
 def loads_of(options):
-    return [(load, weight) for load, weight in LOADS if matches(load.__name__, options.loads)]
+    return [(load, weight) for load, weight in all_loads(options) if matches(load.__name__, options.loads)]
 
 
 def command_for(options, burst):
     """The command line that starts a run at this burst."""
     more = "".join(f" --{name} {words}" for name in ("faults", "without", "loads") if (words := getattr(options, name)))
+    more += " --buckets" if options.buckets else ""
     return f"./run chaos --minutes {options.minutes:g} --seed {options.seed.number}:{burst}{more}"
 
 

@@ -34,6 +34,8 @@ EXCUSES = (
     ("handed out twice", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("completed twice", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
     ("completed twice", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
+    ("object of another attempt", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
+    ("object of another attempt", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
     ("failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job)),
     ("failed: message-lost", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("failed: message-lost", "store-failed-over", lambda loss, job, lost: job.ran and "worker" in loss.dead),
@@ -160,7 +162,7 @@ class Check:
 
     def _verdict(self, job):
         """Returns what is wrong with the job (empty if nothing), and its record."""
-        if job.id in self.ledger.pulled:
+        if job.id in self.ledger.pulled and not job.output:
             return "" if self.ledger.pulled[job.id] == job.value else "wrong result", None
         answer = self._request("GET", f"/jobs/{job.id}")
         if answer.status != 200:
@@ -169,10 +171,13 @@ class Check:
         state = record["state"]
         if state in LIVE:
             return f"stuck: {state}", record
-        if state not in job.ends:
-            return f"{state}: {record.get('error', {}).get('code')}", record
+        end = f"{state}: {record.get('error', {}).get('code')}"
+        if state not in job.ends and end not in job.ends:
+            return end, record
         if state != "completed" or job.value is None:
             return "", record
+        if job.output:
+            return self.testbed.buckets.verdict(job, record), record
         if job.kind == "hash":
             self._pull()  # the job may have completed since the last pull
             return self._verdict(job) if job.id in self.ledger.pulled else ("not handed out", record)

@@ -19,6 +19,7 @@ class Fault:
     inject: Callable
     brokers: int = 1  # the number of brokers that the fault needs
     needs_disk: bool = False  # needs the run's own tmpfs, which only root can mount
+    buckets: bool | None = None  # True: only with --buckets; False: only without
 
 
 FAULTS = (
@@ -28,7 +29,7 @@ FAULTS = (
     Fault("worker-frozen", 2, 0.5, 9, program_faults.frozen("worker")),
     Fault("worker-ended", 3, 0, 1, program_faults.ended("worker")),
     Fault("worker-clock-jumped", 1, 2, 5, program_faults.clock_jumps("worker")),
-    Fault("worker-of-release-before", 1, 3, 8, program_faults.previous_release_runs("worker")),
+    Fault("worker-of-release-before", 1, 3, 8, program_faults.previous_release_runs("worker"), buckets=False),
     Fault("executor-killed", 4, 0, 0, program_faults.executor(SIGKILL)),
     Fault("executor-frozen", 1, 1, 5, program_faults.executor(SIGSTOP)),
     Fault("kept-process-killed", 3, 0, 0, program_faults.kept_process_killed),
@@ -38,7 +39,7 @@ FAULTS = (
     Fault("gateway-frozen", 2, 0.5, 5, program_faults.frozen("gateway")),
     Fault("gateway-ended", 2, 0, 1, program_faults.ended("gateway")),
     Fault("gateway-clock-jumped", 1, 2, 5, program_faults.clock_jumps("gateway")),
-    Fault("gateway-of-release-before", 1, 3, 8, program_faults.previous_release_runs("gateway")),
+    Fault("gateway-of-release-before", 1, 3, 8, program_faults.previous_release_runs("gateway"), buckets=False),
     Fault("link-cut", 6, 0, 0.5, link_faults.cut),
     Fault("link-frozen", 3, 0.5, 8, link_faults.degraded("frozen", True)),
     Fault("link-half-open", 3, 0.5, 8, link_faults.degraded("black_hole", True)),
@@ -54,5 +55,8 @@ FAULTS = (
     Fault("store-full", 1, 0.5, 3, server_faults.store_full),
     Fault("store-failed-over", 1, 0.2, 2, server_faults.store_failed_over),
     Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, needs_disk=True),
-    Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated),
+    Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, buckets=False),
+    Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, buckets=True),
+    Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, buckets=True),
+    Fault("s3-slow", 3, 1, 6, server_faults.s3_slow, buckets=True),
 )

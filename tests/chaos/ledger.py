@@ -15,10 +15,11 @@ class Job:
     id: str
     kind: str
     value: object = None  # a hash's expected value; for other kinds, a function that checks the result
-    ends: tuple = ("completed",)  # the allowed final states
+    ends: tuple = ("completed",)  # the allowed final states, each alone or as "STATE: ERROR CODE"
     sent: float = 0.0  # time.time() before its first request
     done: float = 0.0  # when a client learned that the job had ended
     ran: bool = False  # a worker's log shows that the job had ended
+    output: str = ""  # the key of its output object, whose bytes `value` checks
 
 
 class Ledger:

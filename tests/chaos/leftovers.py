@@ -40,11 +40,16 @@ class Leftovers:
         keys = self._testbed.store.client().info("keyspace")["db0"]
         memory = sum(psutil.Process(member.running.pid).memory_info().rss for member in self._testbed.members)
         self._series.append((keys["keys"] - keys["expires"], memory))
-        return [Finding("left over", text) for text in left]
+        findings = [Finding("left over", text) for text in left]
+        if self._testbed.buckets:
+            findings += self._testbed.buckets.leftovers(self._testbed.store_lost_data())
+        return findings
 
     def _orphans(self):
         """This process adopts orphans, so they are among its children."""
         known = {self._testbed.proxies.pid, *(running.pid for running in self._testbed.running)}
+        if buckets := self._testbed.buckets:
+            known |= {buckets.server.pid, buckets.server.machine.holder.pid}
         for pid in set(children_of(os.getpid())) - known:
             try:
                 process = psutil.Process(pid)
@@ -61,7 +66,7 @@ class Leftovers:
                  if not os.path.basename(path).startswith(("millrace-programs-", "millrace-packages-"))]
         if len(paths) > (kept := len(kept_processes(self._testbed))):
             yield f"{len(paths)} folders of commands for {kept} kept processes: {' '.join(paths)}"
-        for path in glob.glob(os.path.join(self._testbed.blobs, "tmp", "*")):
+        for path in glob.glob(os.path.join(self._testbed.blobs, "**", "tmp", "*"), recursive=True):
             if os.path.getmtime(path) < time.time() - DRAFT_SECONDS:
                 yield f"a half-written blob is left: {path}"
 

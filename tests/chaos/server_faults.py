@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Faults of RabbitMQ, Redis and the disk for blobs."""
+"""Faults of RabbitMQ, Redis, the S3 server and the disk for blobs."""
 
 import contextlib
 import glob
@@ -130,6 +130,30 @@ def store_failed_over(testbed, _):
         if time.time() - since > REPLAYED_SECONDS:  # a slow machine has stretched the lag
             loss.dead = {"gateway", "worker"}
         testbed.store.fail_over()
+
+
+# ---- the S3 server ------------------------------------------------------------------------
+
+
+@on("s3")
+def s3_killed(testbed, _):
+    testbed.buckets.server.kill9()
+    yield
+    testbed.buckets.server.restart()
+
+
+@on("s3")
+def s3_frozen(testbed, _):
+    testbed.buckets.server.process.signal(signal.SIGSTOP)
+    yield
+    testbed.buckets.server.sigcont()
+
+
+@on("s3")
+def s3_slow(testbed, rng):
+    testbed.buckets.server.relay.lag_s = rng.choice((0.05, 0.3, 1))
+    yield
+    testbed.buckets.server.relay.lag_s = 0
 
 
 # ---- the disk -----------------------------------------------------------------------------

@@ -3,6 +3,9 @@
 
     client - link - gateway - link - broker, store     worker - link - broker, store
 
+With --buckets each program has its own directory for blobs, and each worker a link to one of the gateways. Each gateway
+has a link to the S3 server, which the URLs that it signs for workers also lead through.
+
 A fault locks a program, a link or a server (`busy`) and restores it afterwards. `lost` lists the data that faults have
 destroyed, which may excuse a job's outcome.
 """
@@ -18,11 +21,13 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import requests
 
 import links
 from brokers import Brokers
+from bucket_server import Buckets
 from client import SENDERS
 from harness import BUILD, Fleet, eventually, patience
 from plan import FAULTS_PER_BURST
@@ -36,6 +41,7 @@ SETTINGS = {
     "MILLRACE_LOSSES_MAX": 100, "MILLRACE_ATTEMPTS_MAX": 12, "MILLRACE_BACKOFF_BASE_SECONDS": 1,
     "MILLRACE_BACKOFF_CAP_SECONDS": 2, "MILLRACE_RETENTION_SECONDS": 900, "MILLRACE_BLOB_TTL_SECONDS": 60,
     "MILLRACE_TIMEOUT_SECONDS": 60}
+WORKER_KEY = "worker"
 GRACES = (0, 5, 30)  # each worker's grace period, in seconds
 REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
 
@@ -48,6 +54,11 @@ class Member:
         self.usual = running.program
         self.busy = threading.Lock()
         self.deaths = []  # time.time()
+
+    @property
+    def port(self):
+        """Of a gateway."""
+        return int(self.usual.env["MILLRACE_PORT"])
 
     def kill(self):
         self.deaths.append(time.time())
@@ -79,7 +90,7 @@ class Loss:
 
 
 class Testbed:
-    def __init__(self, folder, brokers=1, has_previous_release=False):
+    def __init__(self, folder, brokers=1, has_previous_release=False, has_buckets=False):
         self.folder = folder
         self.has_previous_release = has_previous_release  # its programs may run at any time
         # Long-lived threads, because the kernel ends a program when the thread that started it exits
@@ -88,7 +99,8 @@ class Testbed:
         self.proxies = links.Links()
         self.store = Stores(folder, self.proxies)
         self.broker = Brokers(folder, brokers)
-        self.busy = {"store": threading.Lock(), "broker": threading.Lock(), "disk": threading.Lock()}
+        self.buckets = Buckets() if has_buckets else None
+        self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
         self.lost = []
         self._read = {}  # log path -> offset read so far
         self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
@@ -102,14 +114,15 @@ class Testbed:
         keys = os.path.join(folder, "keys")
         with open(keys, "w", encoding="utf-8") as file:
             file.writelines(f"{sender}:{hashlib.sha256(sender.encode()).hexdigest()}{rights}\n"
-                            for sender, rights in zip(SENDERS, ("", ":admin:weight=2", ":admin:slots=3")))
+                            for sender, rights in zip((*SENDERS, WORKER_KEY),
+                                                      ("", ":admin:weight=2", ":admin:slots=3", ":worker")))
         self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys) for number in range(2)]
         self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2,
                                      MILLRACE_PASS_JOBS=8)
                         for number, grace in enumerate(GRACES)]
         for member in self.members:
             member.running.wait_ready(60)
-        self.client_links = [self.proxies.open(int(member.running.url.rsplit(":", 1)[1])) for member in self.gateways]
+        self.client_links = [self.proxies.open(member.port) for member in self.gateways]
         for member, link in zip(self.gateways, self.client_links):
             member.links["client"] = link
 
@@ -121,11 +134,26 @@ class Testbed:
         own = {"broker": self.proxies.open(self.broker.port), "store": self.proxies.open(self.store.port)}
         self.broker.links.append(own["broker"])
         self.store.links.append(own["store"])
+        if self.buckets:
+            env |= self._bucket_settings(role, number, own)
         point = os.path.join(self.folder, f"{role}-{number}.point")
         start = self.fleet.start_gateway if role == "gateway" else self.fleet.start_worker
         running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
                         MILLRACE_REDIS_URL=f"redis://127.0.0.1:{own['store'].port}/0", FAULT_POINT_FILE=point, **env)
         return Member(running, own, point)
+
+    def _bucket_settings(self, role, number, own):
+        """Also adds the program's link to the S3 server or to a gateway to `own`."""
+        cache = {"MILLRACE_BLOB_DIR": os.path.join(self.blobs, f"{role}-{number}")}
+        if role == "gateway":
+            own["s3"] = self.proxies.open(self.buckets.server.relay.port)
+            endpoint = f"http://127.0.0.1:{own['s3'].port}"
+            entries = self._write(f"buckets-{number}.json", self.buckets.entries(endpoint))
+            return {**cache, **self.buckets.gateway_settings(endpoint), "MILLRACE_BUCKETS_FILE": entries}
+        own["gateway"] = self.proxies.open(self.gateways[number % len(self.gateways)].port)
+        key = Path(self.folder, f"worker-{number}.key")
+        key.write_text(WORKER_KEY, encoding="ascii")
+        return {**cache, "MILLRACE_BLOB_URL": f"http://127.0.0.1:{own['gateway'].port}", "MILLRACE_BLOB_KEY_FILE": key}
 
     def _write(self, name, document):
         """Returns the path of the new JSON file."""
@@ -206,6 +234,8 @@ class Testbed:
         self.proxies.close()
         self.broker.close()
         self.store.close()
+        if self.buckets:
+            self.buckets.server.close()
         if self.has_disk:
             subprocess.run(["umount", "--lazy", self.blobs], check=False)
 
