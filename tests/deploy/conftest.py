@@ -48,11 +48,11 @@ def stand_ins(tmp_path_factory):
 
 @pytest.fixture(scope="session")
 def secrets_of(stand_ins, tmp_path_factory):
-    """Tells what deploy/secrets --keys makes in a namespace: secret -> key -> content."""
+    """Tells what deploy/secrets --worker-key makes in a namespace: secret -> key -> content."""
     @functools.lru_cache(None)
     def make(namespace):
         state = tmp_path_factory.mktemp("cluster")
-        subprocess.run([ROOT / "deploy" / "secrets", "--keys", namespace], check=True, timeout=60, capture_output=True,
+        subprocess.run([ROOT / "deploy" / "secrets", "--worker-key", namespace], check=True, timeout=60, capture_output=True,
                        env={"PATH": f"{stand_ins}:{os.environ['PATH']}", "STAND_IN_STATE": str(state)})
         return {folder.name: {file.name: file.read_text() for file in folder.iterdir()}
                 for folder in (state / "secrets" / namespace).iterdir()}

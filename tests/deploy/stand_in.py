@@ -39,7 +39,11 @@ def kubectl(arguments):
         return create_secret(STATE / "secrets" / namespace / arguments[3], options(arguments)["from-file"])
     if arguments[:2] == ["get", "secret"] and "jsonpath={.data." in line:
         key = STATE / "secrets" / namespace / arguments[2] / re.search(r"\.data\.(\w+)", line)[1]
-        return print(base64.b64encode(key.read_bytes()).decode(), end="")
+        return print(base64.b64encode(key.read_bytes() if key.exists() else b"").decode(), end="")
+    if arguments[:2] == ["patch", "secret"]:
+        for key, value in json.loads(pathlib.Path(options(arguments)["patch-file"]).read_text())["data"].items():
+            (STATE / "secrets" / namespace / arguments[2] / key).write_bytes(base64.b64decode(value))
+        return None
     if arguments[:2] == ["get", "secret"]:
         return print(f"secret/{arguments[2]}" if (STATE / "secrets" / namespace / arguments[2]).exists() else "")
     if line.startswith("create --save-config -f"):

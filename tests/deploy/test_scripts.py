@@ -68,6 +68,18 @@ def test_secrets_are_made_once_and_kept(script):
     assert secrets(script).items() > first.items()
 
 
+def test_the_workers_key_is_added_once_and_other_keys_stay(script):
+    assert not script("secrets", "--keys").returncode
+    folder = script.state / "secrets/millrace/millrace-api-keys"
+    before = (folder / "keys").read_text() + "ann:" + "0" * 64  # as an editor leaves it, without a line end
+    (folder / "keys").write_text(before)
+    for _ in range(2):
+        assert not script("secrets", "--worker-key").returncode
+    key = (folder / "worker").read_text()
+    assert (folder / "keys").read_text() == f"{before}\nmillrace-worker:{hashlib.sha256(key.encode()).hexdigest()}:worker\n"
+    assert key not in "".join(calls(script))
+
+
 def test_each_namespace_has_secrets_of_its_own(script):
     assert not script("secrets", "default").returncode
     assert {path.parts[1] for path in secrets(script)} == {"default"}

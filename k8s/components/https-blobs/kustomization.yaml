@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The component https for fleets whose workers fetch blobs from the gateways, as on overlays/ec2.
+# The component https for fleets whose workers fetch blobs from the gateways, as on overlays/ec2 or with blob-bucket.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components: [../https]

@@ -10,11 +10,3 @@ spec:
         - name: worker
           env:
             - {name: MILLRACE_BLOB_URL, value: "https://millrace-api.millrace.svc:8080"}
-            - {name: MILLRACE_TLS_GATEWAY_CA_FILE, value: /etc/millrace/tls/ca.crt}
-          volumeMounts:
-            - {name: authority, mountPath: /etc/millrace/tls, readOnly: true}
-      volumes:
-        - name: authority
-          secret:
-            secretName: millrace-api-tls
-            items: [{key: ca.crt, path: ca.crt}] # without the private key

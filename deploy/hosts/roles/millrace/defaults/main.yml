@@ -8,6 +8,10 @@ gateway_port: 8080
 
 # Lines for the environment of the daemons, as in docs/reference/settings.md; millrace_settings may stand at a host or a group.
 millrace_settings: {}
+# Variables that only gateways get, such as MILLRACE_BLOB_BUCKET and AWS_SECRET_ACCESS_KEY.
+gateway_settings: {}
+# The gateways' MILLRACE_BUCKETS_FILE, a file of this machine.
+buckets_file: ""
 grace_seconds: 30
 # The list of docs/guide/commands.md, a file of this machine. Its programs must be on the worker hosts.
 commands_file: ""

@@ -5,8 +5,16 @@
   ansible.builtin.template:
     src: api.env.j2
     dest: /etc/millrace/api.env
-    mode: "0644"
+    mode: "0600" # systemd reads it; a worker on this host must not
   register: settings
+  no_log: true
+- name: The prefixes that jobs may use # the gateway reads a changed file without a restart
+  ansible.builtin.copy:
+    src: "{{ buckets_file }}"
+    dest: /etc/millrace/buckets.json
+    mode: "0640"
+    group: millrace
+  when: buckets_file != ""
 - name: Keys, of which it knows the checksums
   ansible.builtin.template:
     src: keys.j2

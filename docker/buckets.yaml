@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+# Buckets for compose.yaml (docs/start/containers.md#buckets):
+#   BUCKETS_FILE=./buckets.json docker compose -f compose.yaml -f docker/buckets.yaml up --build
+# Paths are relative to compose.yaml. A variable without a value is passed on from the shell, if it is set there.
+services:
+  api:
+    environment:
+      MILLRACE_BUCKETS_FILE: ${BUCKETS_FILE:+/etc/millrace/buckets.json}
+      AWS_ACCESS_KEY_ID:
+      AWS_SECRET_ACCESS_KEY:
+      AWS_SESSION_TOKEN:
+    volumes: ["${BUCKETS_FILE:-/dev/null}:/etc/millrace/buckets.json:ro"]
+
+  worker:
+    environment:
+      MILLRACE_GATEWAY_URL: http://door:8080
+      TMPDIR: /var/tmp # objects are staged there, and /tmp is in memory
+    volumes: ["objects:/var/tmp"]
+
+  worker-python:
+    environment:
+      MILLRACE_GATEWAY_URL: http://door:8080
+
+volumes:
+  objects:

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+# MILLRACE_BLOB_DIR becomes the pod's cache. deploy/secrets --worker-key makes the key.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: every-worker
+spec:
+  template:
+    spec:
+      containers:
+        - name: worker
+          env:
+            - {name: MILLRACE_BLOB_URL, value: "http://millrace-api:8080"}
+            - {name: MILLRACE_BLOB_KEY_FILE, value: /etc/millrace/key/worker}
+          volumeMounts:
+            - {name: key, mountPath: /etc/millrace/key, readOnly: true}
+      volumes:
+        - name: blobs
+          persistentVolumeClaim: null
+          emptyDir: {}
+        - name: key
+          secret:
+            secretName: millrace-api-keys
+            items: [{key: worker, path: worker}]
