@@ -3,7 +3,7 @@
 # deploy/up records the versions that it found, so they change only on request.
 
 locals {
-  addons = {
+  all_addons = {
     vpc-cni                = { enableNetworkPolicy = "true" } # enforces the network policies
     kube-proxy             = null
     eks-pod-identity-agent = null
@@ -13,6 +13,7 @@ locals {
     aws-ebs-csi-driver = { controller = { extraVolumeTags = { "millrace:cluster" = var.name } } }
     aws-efs-csi-driver = null
   }
+  addons       = { for name, values in local.all_addons : name => values if name != "aws-efs-csi-driver" || local.has_efs }
   before_nodes = ["vpc-cni", "kube-proxy", "eks-pod-identity-agent"] # nodes need these to become ready
   # EKS does not always have a default version of these, which would fail the plan. Use the newest compatible one.
   without_default = ["aws-efs-csi-driver", "metrics-server"]

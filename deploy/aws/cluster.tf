@@ -14,6 +14,12 @@ resource "aws_iam_role" "cluster" {
     Version   = "2012-10-17"
     Statement = [{ Effect = "Allow", Action = "sts:AssumeRole", Principal = { Service = "eks.amazonaws.com" } }]
   })
+
+  tags = { "millrace:blobs" = "bucket" }
+
+  lifecycle {
+    ignore_changes = [tags] # on an older cluster, the tag would delete the file system (efs.tf)
+  }
 }
 
 resource "aws_iam_role_policy_attachment" "cluster" {

@@ -3,12 +3,14 @@
 # assume. The roles name no token issuer, so they do not have to wait for the cluster's issuer URL.
 
 locals {
-  pods = {
+  all_pods = {
     autoscaler = { namespace = "kube-system", service_account = "cluster-autoscaler" }
     ebs        = { namespace = "kube-system", service_account = "ebs-csi-controller-sa" }
     efs        = { namespace = "kube-system", service_account = "efs-csi-controller-sa" }
     logs       = { namespace = local.charts["loki"], service_account = "loki" }
+    gateway    = { namespace = "millrace", service_account = "millrace-api" }
   }
+  pods = { for name, pod in local.all_pods : name => pod if name != "efs" || local.has_efs }
   # chart -> namespace, from the list that deploy/up installs from
   charts = {
     for line in split("\n", file("${path.module}/../charts/versions")) :
@@ -49,6 +51,7 @@ locals {
         Condition = {}
       },
     ]
+    gateway = local.gateway_statements
   }
   managed_policies = { # both allow changes only to resources that the driver has tagged
     ebs = "${local.policies}/AmazonEBSCSIDriverPolicyV2"
@@ -86,7 +89,7 @@ resource "aws_iam_role_policy" "pod" {
 }
 
 resource "aws_iam_role_policy_attachment" "pod" {
-  for_each = local.managed_policies
+  for_each = { for name, arn in local.managed_policies : name => arn if contains(keys(local.pods), name) }
 
   role       = aws_iam_role.pod[each.key].name
   policy_arn = each.value

@@ -4,7 +4,7 @@
 resource "aws_vpc" "this" {
   cidr_block           = var.network
   enable_dns_support   = true
-  enable_dns_hostnames = true # EFS is mounted by name
+  enable_dns_hostnames = true # for the cluster's private endpoint, and EFS
 
   tags = { Name = var.name }
 }
@@ -115,7 +115,7 @@ resource "aws_route_table_association" "private" {
   subnet_id      = each.value.id
 }
 
-# Image layers and logs reach S3 without NAT charges.
+# Blobs, the jobs' objects, image layers and logs reach S3 without NAT charges.
 resource "aws_vpc_endpoint" "s3" {
   vpc_id            = aws_vpc.this.id
   service_name      = "${data.aws_partition.here.reverse_dns_prefix}.${var.region}.s3"

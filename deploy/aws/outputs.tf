@@ -14,7 +14,28 @@ output "kubernetes_version" {
 }
 
 output "file_system" {
-  value = aws_efs_file_system.blobs.id
+  description = "empty if the cluster has none"
+  value       = join("", aws_efs_file_system.blobs[*].id)
+}
+
+output "efs_stage" {
+  description = "var.efs, or none for a cluster that was created without EFS"
+  value       = local.efs
+}
+
+output "blob_bucket" {
+  description = "for MILLRACE_BLOB_BUCKET"
+  value       = "s3://${aws_s3_bucket.blobs.bucket}/${local.blob_prefix}"
+}
+
+output "buckets_file" {
+  description = "the content of MILLRACE_BUCKETS_FILE"
+  value       = jsonencode(local.buckets_file)
+}
+
+output "gateway_role" {
+  description = "ARN for the policy of a KMS key, or of a bucket in another account"
+  value       = aws_iam_role.pod["gateway"].arn
 }
 
 output "source_ranges" {

@@ -1,41 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Storage: blobs on a file system that all nodes share, images in ECR, logs in S3. The cluster itself creates the disks
+# Storage: images in ECR, logs in S3; buckets.tf and efs.tf have the blobs. The cluster itself creates the disks
 # of the brokers and the store (k8s/overlays/eks/storage.yaml).
-
-resource "aws_efs_file_system" "blobs" {
-  creation_token  = "${var.name}-blobs"
-  encrypted       = true
-  throughput_mode = "elastic" # billed by transfer; bursting mode would throttle a small, busy file system
-
-  tags = { Name = "${var.name}-blobs" }
-}
-
-resource "aws_security_group" "blobs" {
-  name_prefix = "${var.name}-blobs-"
-  description = "the file system of blobs, for the nodes of ${var.name}"
-  vpc_id      = aws_vpc.this.id
-
-  lifecycle {
-    create_before_destroy = true
-  }
-}
-
-resource "aws_vpc_security_group_ingress_rule" "blobs" {
-  security_group_id            = aws_security_group.blobs.id
-  description                  = "NFS"
-  referenced_security_group_id = aws_eks_cluster.this.vpc_config[0].cluster_security_group_id
-  ip_protocol                  = "tcp"
-  from_port                    = 2049
-  to_port                      = 2049
-}
-
-resource "aws_efs_mount_target" "blobs" {
-  for_each = aws_subnet.private
-
-  file_system_id  = aws_efs_file_system.blobs.id
-  subnet_id       = each.value.id
-  security_groups = [aws_security_group.blobs.id]
-}
 
 resource "aws_ecr_repository" "this" {
   for_each = toset(["millrace-api", "millrace-worker", "millrace-worker-image"])

@@ -106,6 +106,32 @@ variable "nat_per_zone" {
   default     = false
 }
 
+variable "data_prefixes" {
+  description = "the prefixes in S3 that jobs may read or write; keys: only these API keys may; region: if it is not the cluster's"
+  type        = list(object({ prefix = string, access = string, keys = optional(list(string)), region = optional(string) }))
+  default     = []
+
+  validation {
+    condition     = alltrue([for one in var.data_prefixes : can(regex("^s3://[a-z0-9][a-z0-9.-]+/([^*?$]*/)?$", one.prefix))])
+    error_message = "data_prefixes: a prefix is s3://BUCKET/ or s3://BUCKET/FOLDER/, without *, ? and $, which IAM would expand."
+  }
+  validation {
+    condition     = alltrue([for one in var.data_prefixes : contains(["read", "write"], one.access)])
+    error_message = "data_prefixes: access is read or write."
+  }
+}
+
+variable "efs" {
+  description = "only for a cluster that was created with EFS. store: it has the blobs; fallback: new blobs go to the bucket; unmounted: no pod uses it; none: DELETES it"
+  type        = string
+  default     = "store"
+
+  validation {
+    condition     = contains(["store", "fallback", "unmounted", "none"], var.efs)
+    error_message = "efs: store, fallback, unmounted or none."
+  }
+}
+
 variable "log_days" {
   description = "the number of days for which the logs of jobs and of the control plane are kept"
   type        = number

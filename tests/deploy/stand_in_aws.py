@@ -4,10 +4,12 @@ that remember what they were told, as far as the scripts ask. Every call is a li
 
 What a test puts there changes the answers: `nobody` (no credentials), `push-fails`, `cluster-lost`, `no-answer`, `volumes`
 and `disks` (what stays behind), `interface` (what a node leaves), `status` and `version` (of the cluster),
-`unfinished-RELEASE` (a killed Helm was at it).
+`unfinished-RELEASE` (a killed Helm was at it), `efs` and `efs-before` (the stage in the plan and in the state; `old`: a state
+from before there were stages).
 REAL_KUBECTL is what `kubectl kustomize` is passed on to, REAL_TERRAFORM, where it is set, all of terraform.
 """
 import base64
+import json
 import os
 import pathlib
 import shutil
@@ -21,7 +23,8 @@ from stand_in import STATE, said  # noqa: E402
 
 OUTPUTS = {"file_system": "fs-0123456789abcdef0", "source_ranges": "203.0.113.0/24", "kubernetes_version": "1.35",
            "nodes_max": "9", "spot": "false", "registry": "111122223333.dkr.ecr.eu-central-1.amazonaws.com/mill",
-           "log_bucket": "mill-logs-1", "log_days": "14"}
+           "log_bucket": "mill-logs-1", "log_days": "14", "blob_bucket": "s3://mill-blobs-1/blobs/",
+           "efs_stage": said("efs", "none"), "buckets_file": said("buckets", "[]")}
 PRICED = "system=m7i.xlarge systems=3 worker=on-demand type=m7i.xlarge nats=1 workers=6"
 BUCKET = ["aws_s3_bucket.logs", "aws_s3_bucket_policy.logs"]
 
@@ -47,10 +50,13 @@ def terraform(arguments):
         return "DependencyViolation: The subnet has dependencies and cannot be deleted"
     if verb == "destroy":
         return (STATE / "made").unlink()
+    if verb == "output" and rest == ["-json"]:
+        return print(json.dumps({} if said("efs-before") in ("", "old") else {"efs_stage": {"value": said("efs-before")}}, indent=2))
     if verb == "output":
         return print('{"coredns":"v1"}') if rest[0] == "-json" else print(OUTPUTS[rest[1]], end="")
     if verb == "state" and rest[0] == "list":
-        return print("\n".join(["aws_vpc.this", *(() if (STATE / "bucket-let-go").exists() else BUCKET)]))
+        return print("\n".join(["aws_vpc.this", "aws_s3_bucket.blobs", *["aws_efs_file_system.blobs"] * (said("efs-before") == "old"),
+                                *(() if (STATE / "bucket-let-go").exists() else BUCKET)]))
     if verb == "state" and rest[0] == "rm":
         return (STATE / "bucket-let-go").write_text(" ".join(rest[1:])) and None
     return None if verb == "init" else f"the scripts' terraform {verb} is not foreseen"

@@ -57,7 +57,7 @@ class Root:
     """A copy of a root of deploy/, with the files beside it that it reads."""
 
     def __init__(self, folder, name):
-        for one in ("deploy", "hpa"):
+        for one in ("deploy", "hpa", "k8s"):
             shutil.copytree(ROOT / one, folder / one, ignore=shutil.ignore_patterns("state", ".terraform*", "*_override.tf"))
         self.path = folder / "deploy" / name
 

@@ -51,6 +51,21 @@ def test_a_wrong_taint_would_be_noticed(tmp_path):
     assert failed.returncode and "nothing but workers may be put on them" in failed.stderr
 
 
+def test_a_cluster_whose_role_has_no_tag_keeps_efs_with_its_driver(tmp_path):
+    older = terraform.Root(tmp_path, "aws").init()
+    cluster, plan = older.path / "cluster.tf", older.path / "tests" / "plan.tftest.hcl"
+    cluster.write_text(cluster.read_text().replace('tags = { "millrace:blobs" = "bucket" }', ""))
+    conditions = ["aws_efs_file_system.blobs[0].encrypted", "length(aws_efs_mount_target.blobs) == 3",
+                  "aws_vpc_security_group_ingress_rule.blobs[0].cidr_ipv4 == null", 'output.efs_stage == "store"',
+                  'can(aws_eks_addon.on_nodes["aws-efs-csi-driver"].addon_name)',
+                  'data.aws_eks_addon_version.this["aws-efs-csi-driver"].most_recent',
+                  'can(aws_iam_role_policy_attachment.pod["efs"].policy_arn)']
+    plan.write_text(plan.read_text().replace("command = plan", "command = plan" + "".join(
+        f'\nassert {{\ncondition = {one}\nerror_message = "EFS must stay"\n}}' for one in conditions)))
+    older.must("test", "-no-color", "-filter=tests/plan.tftest.hcl", "-var=region=eu-central-1", "-var=name=mill",
+               '-var=source_ranges=["203.0.113.0/24"]')
+
+
 def test_a_dry_run_needs_no_account(tmp_path):
     init = " ".join(terraform.options_of_init())
     cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, REAL_TERRAFORM=terraform.program(),

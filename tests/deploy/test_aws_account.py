@@ -12,6 +12,7 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import time
 
 import pytest
@@ -19,6 +20,11 @@ import requests
 
 import terraform
 from cloud import Cloud
+from manifests import ROOT
+
+sys.path.insert(0, str(ROOT / "tests" / "compat"))
+
+import versions  # noqa: E402
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.usefixtures("loopback_only")]
 
@@ -27,6 +33,7 @@ LACKING = ("aws_eks_addon", "aws_eks_pod_identity_association", "aws_eks_access_
 SERVICES = ("autoscaling", "ec2", "ecr", "efs", "eks", "iam", "logs", "s3", "s3control", "sts")
 ADDONS = ("vpc-cni", "kube-proxy", "eks-pod-identity-agent", "coredns", "metrics-server", "aws-ebs-csi-driver",
           "aws-efs-csi-driver")
+VARIABLES = ("-var=region=eu-central-1", "-var=name=mill", '-var=source_ranges=["203.0.113.0/24"]', "-var-file=eu-central-1-mill.tfvars")
 
 
 @pytest.fixture
@@ -55,10 +62,14 @@ def moto(tmp_path):
         server.wait(20)
 
 
+def signed(service):
+    return {"Authorization": f"AWS4-HMAC-SHA256 Credential=nobody/20260101/eu-central-1/{service}/aws4_request, "
+                             "SignedHeaders=host, Signature=0"}
+
+
 def asked(url, service, query=""):
     """The account's own answer, to somebody whose signature nobody checks."""
-    signed = f"AWS4-HMAC-SHA256 Credential=nobody/20260101/eu-central-1/{service}/aws4_request, SignedHeaders=host, Signature=0"
-    return requests.get(f"{url}/{query}", headers={"Authorization": signed}, timeout=60).text
+    return requests.get(f"{url}/{query}", headers=signed(service), timeout=60).text
 
 
 def networks(url):
@@ -94,7 +105,8 @@ provider "aws" {{
         'github_repository = "someone/mill"\nmax_workers = 6\naddon_versions = ' + json.dumps(dict.fromkeys(ADDONS, "v1")))
 
 
-def test_up_makes_an_account_and_down_unmakes_it_but_for_the_logs(tmp_path, moto):
+@pytest.fixture
+def cloud(tmp_path, moto):
     init = " ".join(terraform.options_of_init())
     cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, TF_CLI_ARGS_destroy="-refresh=false",
                                                    REAL_TERRAFORM=terraform.program(), PATH=f"{tmp_path}/bin:{os.environ['PATH']}"))
@@ -102,12 +114,61 @@ def test_up_makes_an_account_and_down_unmakes_it_but_for_the_logs(tmp_path, moto
     without_what_is_lacking(root)
     towards(root, moto)
     (cloud.state / "made").touch()
+    return cloud
+
+
+def run_terraform(cloud, *arguments):
+    """Terraform alone, on the state that deploy/up keeps."""
+    ended = subprocess.run([terraform.program(), f"-chdir={cloud.tree}/deploy/aws", *arguments], capture_output=True, text=True,
+                           check=False, timeout=500, env={**cloud.env, "TF_DATA_DIR": str(cloud.own / "data")})
+    assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
+    return ended.stdout
+
+
+def plan(cloud, *arguments):
+    """Resource -> its planned actions."""
+    run_terraform(cloud, "plan", "-input=false", "-refresh=false", "-out=plan", *VARIABLES, *arguments)
+    changes = json.loads(run_terraform(cloud, "show", "-json", "plan"))["resource_changes"]
+    return {one["address"]: one["change"]["actions"] for one in changes}
+
+
+def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_stage(cloud, moto, tmp_path):
+    root, earlier = cloud.tree / "deploy" / "aws", tmp_path / "earlier"
+    earlier.mkdir()
+    archive = versions.git("archive", next(one.commit for one in versions.versions() if one.name == "2"), "deploy/aws")
+    assert not archive.returncode, archive.stderr
+    subprocess.run(["tar", "-x", "-C", earlier], input=archive.stdout, check=True)
+    current = {file: file.read_text() for file in root.glob("*.tf")}
+    for file in current:
+        file.unlink()
+    without_what_is_lacking(earlier / "deploy" / "aws")
+    for file in (earlier / "deploy" / "aws").glob("*.tf"):
+        shutil.copy(file, root)
+    towards(root, moto)
+    run_terraform(cloud, "init", "-input=false")
+    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-target=aws_efs_mount_target.blobs", "-target=aws_iam_role.cluster")
+    for file, text in current.items():
+        file.write_text(text)
+
+    file_system = "aws_efs_file_system.blobs[0]"
+    for arguments in [], ["-var=efs=fallback"], ["-var=efs=unmounted"]:
+        actions = plan(cloud, *arguments)
+        assert actions[file_system] == ["no-op"] and not [name for name in actions if "delete" in actions[name]]
+        assert actions['aws_iam_role.pod["efs"]'] == actions["aws_s3_bucket.blobs"] == ["create"]
+    assert plan(cloud, "-destroy")[file_system] == ["delete"]  # deploy/down works without an apply in between
+    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-target=aws_efs_file_system.blobs", "-target=aws_iam_role.cluster",
+                  "-target=aws_security_group.blobs")  # must not add the tag
+    assert plan(cloud)[file_system] == ["no-op"]
+    assert plan(cloud, "-var=efs=none")[file_system] == ["delete"]
+
+
+def test_up_makes_an_account_and_down_unmakes_it_but_for_the_logs(cloud, moto):
     before = networks(moto)
 
     ended = cloud.up("--allow", "203.0.113.0/24", "--yes", timeout=500)
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     facts = dict(line.split("=", 1) for line in (cloud.own / "facts").read_text().splitlines())
-    assert re.fullmatch(r"fs-[0-9a-f]+", facts["FILE_SYSTEM"]) and facts["NODES_MAX"] == "9" and facts["CLUSTER"] == "mill"
+    assert (facts["FILE_SYSTEM"], facts["EFS"]) == ("", "none") and facts["NODES_MAX"] == "9" and facts["CLUSTER"] == "mill"
     state = json.loads((cloud.own / "terraform.tfstate").read_text())["resources"]
     of = {(one["type"], one["name"]): [instance["attributes"] for instance in one["instances"]] for one in state}
     assert len(of["aws_eks_node_group", "worker"]) == 3
@@ -115,8 +176,11 @@ def test_up_makes_an_account_and_down_unmakes_it_but_for_the_logs(tmp_path, moto
     assert not default["ingress"] and not default["egress"]
     assert not any(subnet["map_public_ip_on_launch"] for name in ("private", "public") for subnet in of["aws_subnet", name])
     assert networks(moto) == before | {of["aws_vpc", "this"][0]["id"]}
-    applied = {one["metadata"]["name"]: one for one in cloud.applied("classes.yaml")}
-    assert applied["millrace-files"]["parameters"]["fileSystemId"] == facts["FILE_SYSTEM"]
+    assert facts["BLOB_BUCKET"] in (cloud.state / "applied-millrace.yaml").read_text()
+    blobs = f"{moto}/{facts['BLOB_BUCKET'].split('/')[2]}"
+    requests.delete(f"{blobs}?policy", headers=signed("s3"), timeout=60).raise_for_status()  # it requires TLS, which moto lacks
+    requests.put(f"{blobs}/blobs/one", data=b"a blob", headers=signed("s3"), timeout=60).raise_for_status()
+    assert plan(cloud).get("aws_efs_file_system.blobs[0]") is None  # nor does the next run add one
 
     ended = cloud.run("down", "--yes", timeout=500)
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]

@@ -5,6 +5,7 @@ import shutil
 import subprocess
 
 import pytest
+import yaml
 
 from cloud import Cloud, in_order, place
 from manifests import ROOT
@@ -77,12 +78,54 @@ def test_manifests_are_of_this_cluster(made):
     autoscaler = container("Deployment", "cluster-autoscaler")
     assert "--max-nodes-total=9" in autoscaler["command"] and autoscaler["image"].endswith(":v1.35.0")
     assert {one["name"]: one["value"] for one in autoscaler["env"]} == {"CLUSTER": "mill", "AWS_REGION": "eu-central-1"}
-    assert objects["StorageClass", "millrace-files"]["parameters"]["fileSystemId"] == "fs-0123456789abcdef0"
+    blobs, = (one["data"] for (_, name), one in objects.items() if name.startswith("millrace-blob-bucket"))
+    assert blobs == {"MILLRACE_BLOB_BUCKET": "s3://mill-blobs-1/blobs/", "MILLRACE_BLOB_BUCKET_REGION": "eu-central-1",
+                     "MILLRACE_BLOB_BUCKET_CREDENTIALS": "container"}
+    assert ("PersistentVolumeClaim", "millrace-blobs") not in objects
+    assert (made.state / "secrets/millrace/millrace-api-keys/worker").exists()
     ranges = "service.beta.kubernetes.io/load-balancer-source-ranges"
     assert objects["Service", "millrace-api"]["metadata"]["annotations"][ranges] == "203.0.113.0/24"
     scaler = objects["ScaledObject", "millrace-worker-hash"]["spec"]["advanced"]["horizontalPodAutoscalerConfig"]
     assert float(scaler["behavior"]["scaleUp"]["tolerance"]) == 0  # known from 1.35 on
-    assert {one["metadata"]["name"] for one in made.applied("classes.yaml")} == {"millrace-disk", "millrace-files"}
+    assert {one["metadata"]["name"] for one in made.applied("classes.yaml")} == {"millrace-disk"}
+
+
+def render(cloud, **facts):
+    """The manifests for the facts of release 0.3, and these."""
+    folder = cloud.own / "dry"
+    folder.mkdir(parents=True)
+    (folder / "images").write_text("millrace-api registry.test/millrace-api@sha256:" + "0" * 64 + "\n")
+    facts = {"CLUSTER": "mill", "REGION": "eu-central-1", "FILE_SYSTEM": "fs-1", "SOURCE_RANGES": "203.0.113.0/24",
+             "KUBERNETES": "1.34", "NODES_MAX": "9", "SPOT": "false", **facts}
+    (folder / "facts").write_text("".join(f"{key}={value}\n" for key, value in facts.items()))
+    subprocess.run([cloud.tree / "deploy" / "aws" / "render", folder], check=True, env=cloud.env)
+    return (folder / "millrace.yaml").read_text()
+
+
+def test_the_facts_of_an_older_cluster_keep_its_file_system_and_add_no_setting(cloud):
+    text = render(cloud)
+    assert "fileSystemId: fs-1" in text and text.count("claimName: millrace-blobs") == 6
+    assert "BUCKET" not in text and "MILLRACE_GATEWAY_URL" not in text
+
+
+@pytest.mark.parametrize(("stage", "mounts"), [("store", 6), ("fallback", 1), ("unmounted", 0)])
+def test_each_stage_of_efs_has_its_mounts_and_the_data_prefixes(cloud, stage, mounts):
+    listed = r'[{"prefix":"s3://photos/a \u0026 b\\n/","access":"read"}]'
+    text = render(cloud, EFS=stage, BLOB_BUCKET="s3://mill-blobs-1/blobs/", BUCKETS=listed)
+    assert "fileSystemId: fs-1" in text and text.count("claimName: millrace-blobs") == mounts
+    assert ("s3://mill-blobs-1/blobs/" in text) == (stage != "store")
+    assert {"buckets.json": listed + "\n"} in [one.get("data") for one in yaml.safe_load_all(text)]
+
+
+@pytest.mark.parametrize(("before", "planned", "remedy"), [
+    ("old", "store", None), ("old", "fallback", None), ("fallback", "unmounted", None), ("unmounted", "none", None),
+    ("old", "none", "fallback"), ("store", "unmounted", "fallback"), ("fallback", "none", "unmounted"),
+    ("fallback", "store", "fallback"), ("none", "store", "none")])
+def test_a_change_of_stage_that_would_lose_blobs_is_refused(cloud, before, planned, remedy):
+    (cloud.state / "efs-before").write_text(before)
+    (cloud.state / "efs").write_text(planned)
+    ended = cloud.up("--allow", "203.0.113.0/24")
+    assert ended.returncode == 1 and (f'efs = "{remedy}"' if remedy else "nobody is there to ask") in ended.stderr
 
 
 def test_charts_get_their_values_and_loki_its_bucket(made):
@@ -181,22 +224,15 @@ def test_a_dry_run_changes_nothing(cloud):
 
 
 def test_workers_on_spot_hand_their_jobs_back_within_the_notice(cloud):
-    dry = cloud.own / "dry"
-    dry.mkdir(parents=True)
-    (dry / "images").write_text("millrace-api registry.test/millrace-api@sha256:" + "0" * 64 + "\n")
-    facts = {"CLUSTER": "mill", "REGION": "eu-central-1", "FILE_SYSTEM": "fs-1", "SOURCE_RANGES": "203.0.113.0/24",
-             "KUBERNETES": "1.34", "NODES_MAX": "9", "SPOT": "true"}
-    (dry / "facts").write_text("".join(f"{key}={value}\n" for key, value in facts.items()))
-    subprocess.run([cloud.tree / "deploy" / "aws" / "render", dry], check=True, env=cloud.env)
-    (cloud.state / "applied-millrace.yaml").write_text((dry / "millrace.yaml").read_text())
-    workers = [one["spec"]["template"]["spec"] for one in cloud.applied()
+    text = render(cloud, SPOT="true")
+    workers = [one["spec"]["template"]["spec"] for one in yaml.safe_load_all(text)
                if one["kind"] == "Deployment" and one["metadata"]["name"].startswith("millrace-worker-")]
     assert len(workers) == 5
     for pod in workers:
         env = {one["name"]: one.get("value") for one in pod["containers"][0]["env"]}
         assert int(env["MILLRACE_GRACE_SECONDS"]) + 30 <= pod["terminationGracePeriodSeconds"] < 120
         assert int(env["MILLRACE_LOSSES_MAX"]) > 5
-    assert "tolerance" not in (dry / "millrace.yaml").read_text()  # 1.34 does not know it
+    assert "tolerance" not in text  # 1.34 does not know it
 
 
 # ---- down -------------------------------------------------------------------------------------------------------------
@@ -214,6 +250,7 @@ def test_down_removes_what_the_cluster_made_before_the_cluster(cloud):
              "ec2 describe-volumes", ("terraform", " state rm aws_s3_bucket.logs"), ("terraform", " destroy "),
              "aws logs delete-log-group")  # which EKS may have made anew
     assert "mill-logs-1" in ended.stdout  # is said to stay
+    assert "blobs" not in (cloud.state / "bucket-let-go").read_text()
     assert not (cloud.own / "kubeconfig").exists() and not (cloud.own / "images").exists()
 
 

@@ -136,10 +136,6 @@ run "only_named_networks_have_access" {
     error_message = "the cluster's API must be open only to the named networks and the VPC"
   }
   assert {
-    condition     = aws_vpc_security_group_ingress_rule.blobs.cidr_ipv4 == null && aws_vpc_security_group_ingress_rule.blobs.from_port == 2049
-    error_message = "the file system must admit the nodes' security group, not an address range"
-  }
-  assert {
     condition     = alltrue([for subnet in concat(values(aws_subnet.private), values(aws_subnet.public)) : subnet.map_public_ip_on_launch != true])
     error_message = "no subnet may assign public addresses"
   }
@@ -252,6 +248,11 @@ run "each_pod_has_a_role_that_no_other_can_assume" {
     values          = { arn = "arn:aws:s3:::mill-logs-1" }
     override_during = plan
   }
+  override_resource {
+    target          = aws_s3_bucket.blobs
+    values          = { arn = "arn:aws:s3:::mill-blobs-1" }
+    override_during = plan
+  }
 
   assert {
     condition = alltrue([
@@ -290,6 +291,58 @@ run "each_pod_has_a_role_that_no_other_can_assume" {
   }
 }
 
+run "data_prefixes_give_the_policy_and_the_buckets_file" {
+  command = plan
+
+  variables {
+    data_prefixes = [
+      { prefix = "s3://photos/2026/", access = "read", region = "eu-west-1" },
+      { prefix = "s3://photos/thumbs/", access = "write", keys = ["ann"] },
+    ]
+  }
+  override_resource {
+    target          = aws_s3_bucket.blobs
+    values          = { arn = "arn:aws:s3:::mill-blobs-1" }
+    override_during = plan
+  }
+
+  assert {
+    condition = jsondecode(output.buckets_file) == [
+      { prefix = "s3://photos/2026/", access = "read", credentials = "container", region = "eu-west-1" },
+      { prefix = "s3://photos/thumbs/", access = "write", credentials = "container", region = "eu-central-1", keys = ["ann"] },
+    ]
+    error_message = "the buckets file must have an entry for each prefix"
+  }
+  assert {
+    condition = toset(flatten([
+      for one in jsondecode(aws_iam_role_policy.pod["gateway"].policy).Statement :
+      [for resource in one.Resource : "${trimprefix(resource, "arn:aws:s3:::")} ${replace(join(" ", one.Action), "s3:", "")}"]
+      ])) == toset([
+      "mill-blobs-1 ListBucket ListBucketMultipartUploads",
+      "mill-blobs-1/blobs/* GetObject GetObjectVersion PutObject AbortMultipartUpload DeleteObject",
+      "photos ListBucket",
+      "photos/2026/* GetObject GetObjectVersion",
+      "photos/thumbs/* GetObject GetObjectVersion",
+      "photos/thumbs/* PutObject AbortMultipartUpload",
+    ])
+    error_message = "the gateways may write only where the prefix allows it, and delete only blobs"
+  }
+  assert {
+    condition     = aws_eks_pod_identity_association.this["gateway"].service_account == yamldecode(file("../../k8s/components/buckets/account.yaml")).metadata.name
+    error_message = "the service account must match k8s/components/buckets"
+  }
+}
+
+run "a_prefix_with_a_wildcard_is_refused" {
+  command = plan
+
+  variables {
+    data_prefixes = [{ prefix = "s3://photos/*/", access = "read" }]
+  }
+
+  expect_failures = [var.data_prefixes]
+}
+
 run "logs_images_and_blobs_are_stored_safely" {
   command = plan
 
@@ -309,8 +362,22 @@ run "logs_images_and_blobs_are_stored_safely" {
     error_message = "image tags must be immutable, and images scanned"
   }
   assert {
-    condition     = aws_efs_file_system.blobs.encrypted && length(aws_efs_mount_target.blobs) == 3
-    error_message = "the file system must be encrypted and reachable from every zone"
+    condition     = length(aws_efs_file_system.blobs) + length(aws_efs_mount_target.blobs) == 0 && !contains(keys(aws_iam_role.pod), "efs")
+    error_message = "a new cluster must have no file system"
+  }
+  assert {
+    condition = alltrue([
+      aws_s3_bucket_public_access_block.blobs.block_public_acls, aws_s3_bucket_public_access_block.blobs.block_public_policy,
+      aws_s3_bucket_public_access_block.blobs.ignore_public_acls, aws_s3_bucket_public_access_block.blobs.restrict_public_buckets,
+    ])
+    error_message = "the blob bucket must block public access"
+  }
+  assert {
+    condition = alltrue([
+      for rule in aws_s3_bucket_lifecycle_configuration.blobs.rule :
+      length(rule.expiration) == 0 && length(rule.abort_incomplete_multipart_upload) == 1
+    ])
+    error_message = "incomplete uploads must be aborted, and no blob may expire"
   }
   assert {
     condition     = toset(aws_eks_cluster.this.enabled_cluster_log_types) == toset(["api", "audit", "authenticator", "controllerManager", "scheduler"])
@@ -327,9 +394,9 @@ run "the_required_addons_keep_their_recorded_versions" {
 
   assert {
     condition = toset(concat(keys(aws_eks_addon.before_nodes), keys(aws_eks_addon.on_nodes))) == toset([
-      "vpc-cni", "kube-proxy", "eks-pod-identity-agent", "coredns", "metrics-server", "aws-ebs-csi-driver", "aws-efs-csi-driver",
+      "vpc-cni", "kube-proxy", "eks-pod-identity-agent", "coredns", "metrics-server", "aws-ebs-csi-driver",
     ])
-    error_message = "exactly these seven add-ons must be installed"
+    error_message = "exactly these six add-ons must be installed"
   }
   assert {
     condition     = jsondecode(aws_eks_addon.before_nodes["vpc-cni"].configuration_values).enableNetworkPolicy == "true"
@@ -340,7 +407,7 @@ run "the_required_addons_keep_their_recorded_versions" {
     error_message = "an add-on must have its recorded version, or else the default"
   }
   assert {
-    condition     = [for name, one in data.aws_eks_addon_version.this : name if one.most_recent] == ["aws-efs-csi-driver", "metrics-server"]
+    condition     = [for name, one in data.aws_eks_addon_version.this : name if one.most_recent] == ["metrics-server"]
     error_message = "add-ons that may have no default version need most_recent, or the plan fails"
   }
 }
