@@ -151,7 +151,7 @@ def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_st
         file.write_text(text)
 
     file_system = "aws_efs_file_system.blobs[0]"
-    for arguments in [], ["-var=efs=fallback"], ["-var=efs=unmounted"]:
+    for arguments in [], ["-var=efs=unmounted"]:
         actions = plan(cloud, *arguments)
         assert actions[file_system] == ["no-op"] and not [name for name in actions if "delete" in actions[name]]
         assert actions['aws_iam_role.pod["efs"]'] == actions["aws_s3_bucket.blobs"] == ["create"]

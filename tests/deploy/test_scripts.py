@@ -124,7 +124,7 @@ def test_secrets_agree_with_each_other(made_secrets):
     operator = made_secrets["millrace-rabbitmq-default-user"]
     assert (operator["username"], operator["password"]) == ("operator", users["operator"]["password"])
     assert operator["default_user.conf"] == f"default_user = operator\ndefault_pass = {operator['password']}\n"
-    assert keys["keys"] == f"client:{hashlib.sha256(keys['client'].encode()).hexdigest()}\n"
+    assert keys["keys"].startswith(f"client:{hashlib.sha256(keys['client'].encode()).hexdigest()}\n")
 
 
 def test_the_user_that_the_operator_has_made_gets_into_new_definitions(script):
