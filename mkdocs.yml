@@ -19,6 +19,7 @@ nav:
           - guide/python.md
           - guide/python-libraries.md
           - guide/map.md
+          - guide/buckets.md
           - guide/uploads.md
           - guide/results.md
       - Your programs:

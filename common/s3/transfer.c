@@ -156,7 +156,8 @@ static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, co
 static enum s3_verdict get_range(struct part *p, const struct s3_retry *retry, struct fault *why)
 {
     char                 range[64], etag[OBJECT_ETAG_BYTES + 2];
-    const struct s3_pair headers[] = {{"If-Match", etag}, {"Range", is_whole(p) ? NULL : range}, {0}};
+    bool                 has_id = *p->transfer->version->id; /* SeaweedFS would compare with the newest version */
+    const struct s3_pair headers[] = {{"If-Match", has_id ? NULL : etag}, {"Range", is_whole(p) ? NULL : range}, {0}};
     int64_t              start = p->start;
     enum s3_verdict      verdict;
 

@@ -13,6 +13,7 @@ from PIL import Image
 
 from buckets import BucketFleet
 from harness import eventually, refused
+from openapi_contract import Contract
 
 MIB = 1 << 20
 
@@ -229,7 +230,7 @@ def test_a_batch_names_objects_by_the_long_names_and_its_group_lists_them(g):
 
 def test_the_longest_options_fit_a_message(g):
     g.start_worker()
-    key = "x" * 400  # Garage refuses much longer ones
+    key = '"' * 400  # doubled by JSON; Garage refuses much longer ones
     g.put(f"in/{key}", b"one")
     g.completed(g.submit("hash", iterations=1, input=f"in/{key}", output=f"out/{key}", label="z" * 128,
                          values=json.dumps({"v": "y" * 4080})))
@@ -281,3 +282,19 @@ def test_an_object_beyond_the_disk_of_tmpdir_fails_with_the_remedy(g, small_disk
     g.put("in/large", bytes(8 * MIB))
     g.failed(g.submit("hash", iterations=1, input="in/large", attempts=1), "disk-full", "TMPDIR")
     eventually(lambda: os.statvfs(small_disk).f_bavail * os.statvfs(small_disk).f_frsize > 3 * MIB)
+
+
+def test_answers_about_objects_fit_the_openapi_document(g):
+    contract = Contract(g.fleet.call("GET", "/openapi.json").json())
+
+    def call(method, path, job="", **more):
+        return contract.check(method, path, g.fleet.call(method, path.replace("{id}", job), **more))
+
+    g.start_worker()
+    g.put("in/a", b"one")
+    job = g.completed(g.submit("hash", iterations=1, input="in/a", output="out/a"))["id"]
+    assert "written" in call("GET", "/jobs/{id}", job).json()
+    assert call("GET", "/objects", params={"prefix": g.address("in/")}).json()["objects"]
+    assert call("GET", "/objects", params={"prefix": g.address("")}).status_code == 403
+    assert call("POST", "/jobs/{id}/objects", job, json={"action": "pin"}).status_code == 409
+    contract.check_body("POST", "/jobs/matrix", "application/json", {"A": {"object": g.address("in/a")}, "B": [[1]]})

@@ -27,6 +27,9 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process"}
+# These need an S3 server, and have a test of their own.
+OBJECT_PATHS = ("/objects", "/jobs/{id}/objects")
+OBJECT_FIELDS = re.compile(r"(Written|Object(Page|Entry|Operand))\.|.*\.(written|input_object|output_object|input_versions)$")
 
 # A job of each kind, with and without a named route: query, body, headers.
 PNG = io.BytesIO()
@@ -512,7 +515,7 @@ def call_all_with_status(client, status, **more):
                           **dict.fromkeys(BULK_PATHS.values(), "kind=spin&dry_run=1" * (method != "GET"))}.get(path, "")
         query *= (method, path) != ("POST", "/jobs")
         body = json.dumps(SCHEDULE) if (method, path) == ("POST", "/schedules") else body
-        if str(status) in operation["responses"]:
+        if str(status) in operation["responses"] and (path not in OBJECT_PATHS or status == 401):
             id = BLOB if path.startswith("/blobs") else "spin" if path.startswith("/kinds") else NO_ID
             client(method, path, status, id, query,
                    data=body or (b"x" if method == "PUT" else b""), **more)
@@ -623,9 +626,9 @@ def test_every_documented_status_occurs(contract):
     def route(method, path):
         return (method, "/jobs/KIND" if (method, path) in JOBS and path.startswith("/jobs/") else path)
     described = {(*route(method, path), status) for method, path, operation in contract.calls()
-                 for status in operation["responses"] if status != "default"}
+                 for status in operation["responses"] if status != "default" and path not in OBJECT_PATHS}
     assert described - {(*route(method, path), status) for method, path, status in contract.seen} == set()
 
 
 def test_every_documented_field_occurs(contract):
-    assert contract.all_fields() - contract.fields - RARE == set()
+    assert {name for name in contract.all_fields() - contract.fields - RARE if not OBJECT_FIELDS.match(name)} == set()

@@ -71,6 +71,8 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("PUT", "/packages"): (SUBMIT, None, "", archive({})),
     ("GET", "/packages/{id}"): (SEE, "packages"),
     ("GET", "/environments"): (FLEET, None),
+    ("GET", "/objects"): (SUBMIT, None),
+    ("POST", "/jobs/{id}/objects"): (EVERYBODY, "job"),
     ("GET", "/dead"): (WATCH, None),
     ("POST", "/dead/{id}/replay"): (OPERATE, "dead"),
     ("GET", "/audit"): (WATCH, None),
