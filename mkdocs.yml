@@ -45,6 +45,7 @@ nav:
   - Operate:
       - Deploy:
           - operate/machines.md
+          - operate/blob-bucket.md
           - operate/kubernetes.md
           - operate/scaling.md
           - operate/scaling-settings.md

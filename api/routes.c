@@ -12,6 +12,7 @@
 #include "api/blobs/blobs.h"
 #include "api/blobs/environments.h"
 #include "api/blobs/programs.h"
+#include "api/blobs/urls.h"
 #include "api/fleet/accounts.h"
 #include "api/fleet/events.h"
 #include "api/fleet/history.h"
@@ -355,6 +356,12 @@ const struct route gateway_routes[] = {
      .headers = PARAMS(IN_PART),
      .answers = ANSWERS({200, "application/octet-stream"}, {206, "application/octet-stream"}, {304, NULL}),
      .errors = ERRORS(ERR_NOT_FOUND, ERR_PRECONDITION, ERR_RANGE, ERR_NO_BLOBS)},
+    {"POST", "/blobs/*/urls", &blob_urls_handler, NULL, NULL, ACCESS_PUT_RESULT,
+     .help = "Signs a URL with which a worker reads or writes a blob in the fleet's bucket.",
+     .segment = BLOB,
+     .body = "BlobStep",
+     .answers = ANSWERS({200, "BlobUrl"}),
+     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_TOO_LARGE, ERR_NO_BLOBS, ERR_DISK_FULL, ERR_BUCKET_DOWN)},
     {"DELETE", "/blobs/*", &blob_delete_handler, NULL, NULL, ACCESS_CHANGE_BLOB,
      .help = "Deletes a blob that no job needs.",
      .segment = BLOB,

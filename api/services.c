@@ -289,8 +289,15 @@ static void free_metrics(struct gateway *gw) { metrics_free(gw->metrics); }
 
 static enum err open_blobs(struct gateway *gw, struct fault *why)
 {
-    const struct blob_config config = {.dir = gw->settings.blob_dir, .quota_bytes = gw->settings.blob_quota};
+    const struct settings   *s = &gw->settings;
+    const struct blob_config config = {
+        .dir = s->blob_dir,
+        .quota_bytes = s->blob_quota,
+        .bucket = {s->blob_bucket, s->blob_bucket_region, s->blob_bucket_endpoint, s->blob_bucket_credentials}};
 
+    if (*s->blob_bucket && !*s->blob_dir)
+        return fault_set(why, ERR_CONFIG,
+                         "MILLRACE_BLOB_BUCKET needs a local directory for uploads in progress: set MILLRACE_BLOB_DIR");
     return gw->limits.has_blobs ? blob_store_open(gw->loop, &config, &gw->blobs, why) : ERR_OK;
 }
 

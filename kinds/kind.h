@@ -131,6 +131,9 @@ struct intake {
     enum err (*end)(void *ctx, struct args *args, struct taken *out, struct fault *why);
     void (*abort)(void *ctx);
     const struct schema *schemas; /* of the document, and then those that it names; ends with name NULL */
+    /* Optional, between the last feed and end: calls fn for each blob that end will peek into, with the length. */
+    enum err (*each_blob)(void *ctx, void (*fn)(void *ctx, const char *name, size_t len), void *fn_ctx,
+                          struct fault *why);
 };
 
 /* What one member of a group may take, and how many should be had. */

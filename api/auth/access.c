@@ -10,7 +10,7 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/reply/errors.h"
-#include "common/blob/blob.h"
+#include "common/job/blobname.h"
 
 enum scope { NONE, OWN, ALL };
 enum resource { NOTHING, JOB, GROUP, BULK, SCHEDULE, BLOB }; /* what the path names */
@@ -77,10 +77,7 @@ bool access_has_id(const struct caller *c, const char *id)
     return !access_sole_sender(c) || owned_id_is_of(access_sole_sender(c), id);
 }
 
-bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name)
-{
-    return !access_sole_sender(c) || c->is_recalled || (gw->blobs && blob_may_be_of(gw->blobs, name, c->name));
-}
+const char *access_program_sender(const struct caller *c) { return c->is_recalled ? NULL : access_sole_sender(c); }
 
 /* Checks that jobs belong to a sender, one record at a time. */
 struct check {
@@ -151,7 +148,7 @@ void access_use_blobs(const struct gateway *gw, const struct caller *c, const ch
     bool          is_own = true;
 
     for (size_t i = 0; i < count && is_own && access_sole_sender(c); i++)
-        is_own = blob_name_is_program(names[i]) ? access_has_program(gw, c, names[i]) : is_own_blob(k, names[i]);
+        is_own = blob_name_is_program(names[i]) || is_own_blob(k, names[i]);
     check_next(k, is_own);
 }
 

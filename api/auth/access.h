@@ -60,14 +60,13 @@ void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES]);
 /* True if the caller may use an id of access_new_id. */
 bool access_has_id(const struct caller *c, const char *id);
 
-/* True if the caller may see and use the program in this blob. A key with the role submit must have sent it, unless
- * release 0.2.0 stored it, which recorded no senders. */
-bool access_has_program(const struct gateway *gw, const struct caller *c, const char *name);
+/* Who must have sent a program for the caller to see and use it; NULL: anybody. For struct blob_query. */
+const char *access_program_sender(const struct caller *c);
 
 /* Called once, perhaps at once: STORE_OK, STORE_GONE if one item is missing or another sender's, or STORE_DOWN. */
 typedef void access_fn(void *ctx, enum store_answer answer);
 
-/* Checks that the caller may use the blobs that its job names. */
+/* Checks that the caller may use the blobs that its job names. spill_peek has checked the programs. */
 void access_use_blobs(const struct gateway *gw, const struct caller *c, const char *const *names, size_t count,
                       access_fn *fn, void *ctx);
 

@@ -11,7 +11,6 @@
  */
 #include "api/blobs/blobs.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,13 +23,13 @@
 #include "api/http/form.h"
 #include "api/http/range.h"
 #include "api/input/spill.h"
+#include "api/reply/blob_stream.h"
 #include "api/reply/errors.h"
 #include "common/checksum.h"
 #include "common/job/job.h"
 #include "common/store/tally.h"
 
 #define SHA256_DIGITS 64
-#define RESULT_HEADER_MAX 4096 /* bytes that a result's form may put in front of MILLRACE_RESULT_MAX of it */
 
 /* The blob store, or NULL after the refusal was given. */
 static struct blob_store *store_of(struct request *r)
@@ -39,7 +38,17 @@ static struct blob_store *store_of(struct request *r)
 
     if (!gw->blobs)
         request_fail(r, ERR_NO_BLOBS, "it has no MILLRACE_BLOB_DIR: large inputs are refused");
+    else if (blob_has_bucket(gw->blobs))
+        request_add_header(r, BLOB_BUCKET_HEADER, "1");
     return gw->blobs;
+}
+
+static void fail_blob(struct request *r, const struct fault *why)
+{
+    if (why->err == ERR_NO_BLOB)
+        answer_no_blob(r, request_segment(r));
+    else
+        request_fail_why(r, why);
 }
 
 static void add_etag(struct request *r, const struct blob_info *info, char etag[static CHECKSUM_BYTES + 2])
@@ -180,32 +189,34 @@ static void answer_created(struct upload *u, const char *name, const struct blob
     request_answer(u->request, 201, "application/json", &body);
 }
 
-/* Whether the blob that has the name already is this very one: a worker that did not hear our answer asks again. */
-static bool is_there(struct upload *u, struct blob_info *info)
+/* The blob that has the name already may be this very one: a worker that did not hear our answer asks again. */
+static void on_existing(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
 {
-    char         sum[CHECKSUM_BYTES];
-    struct fault why;
-    int          fd;
+    struct upload *u = ctx;
+    char           sum[CHECKSUM_BYTES];
+    struct fault   taken;
 
-    if (!u->sum || blob_open(u->gw->blobs, u->name, &fd, info, &why))
-        return false;
-    close(fd);
+    u->gw->submits--;
     checksum_hex(u->sum, sum);
-    return info->size == u->size && !strcmp(info->sum, sum);
+    fault_set(&taken, ERR_WRONG_STATE, "there is a blob %s already", u->name);
+    if (!e && found->info.size == u->size && !strcmp(found->info.sum, sum))
+        answer_created(u, u->name, &found->info);
+    else
+        request_fail_why(u->request, e == ERR_BUCKET_DOWN ? why : &taken);
 }
 
 static void on_uploaded(void *ctx, enum err e, const struct fault *why)
 {
     struct upload          *u = ctx;
-    struct blob_info        there;
     const struct blob_info *info;
     const char             *name;
 
     u->gw->submits--;
     if (e)
         quota_release(u->gw, request_caller(u->request), u->id);
-    if (e == ERR_WRONG_STATE && is_there(u, &there)) {
-        answer_created(u, u->name, &there);
+    if (e == ERR_WRONG_STATE && u->sum) {
+        u->gw->submits++;
+        blob_look_up(u->gw->blobs, &(struct blob_query){.name = u->name}, on_existing, u);
     } else if (e) {
         request_fail_why(u->request, why);
     } else {
@@ -260,6 +271,75 @@ const struct handler blob_put_handler = {put_start, put_body, put_end, put_gone}
 
 /* ---- GET, HEAD ---------------------------------------------------------------------- */
 
+static bool choose_range(struct request *r, const struct blob_info *info, struct range *out)
+{
+    char text[CHECKSUM_BYTES + 2];
+
+    snprintf(text, sizeof text, "%lld", (long long)info->head);
+    if (info->head)
+        request_add_header(r, BLOB_HEAD_HEADER, text);
+    snprintf(text, sizeof text, "\"%s\"", info->sum);
+    return request_range(r, (uint64_t)info->size, text, out);
+}
+
+/* A blob on its way from the bucket to a client. */
+struct download {
+    struct request     *request;
+    struct blob_store  *blobs;
+    char                name[BLOB_NAME_BYTES + 1]; /* one spare byte, so that an overlong name stays invalid */
+    bool                is_whole;
+    struct blob_reader *reader;
+    struct range        range;
+};
+
+static enum err open_download(void *ctx, struct fault *why)
+{
+    struct download *d = ctx;
+
+    return blob_reader_open(d->blobs, d->name, d->is_whole, &d->reader, why);
+}
+
+static int64_t read_download(void *ctx, uint64_t offset, char *out, size_t len)
+{
+    struct download *d = ctx;
+    struct fault     why;
+
+    return blob_reader_read(d->reader, (int64_t)(d->range.from + offset), out, len, &why) ? -1 : (int64_t)len;
+}
+
+static void close_download(void *ctx)
+{
+    struct download *d = ctx;
+
+    blob_reader_free(d->reader);
+    free(d);
+}
+
+static void on_download(void *ctx, enum err e, const struct fault *why)
+{
+    struct download *d = ctx;
+
+    request_gateway(d->request)->submits--;
+    if (e)
+        fail_blob(d->request, why);
+    if (!e && choose_range(d->request, blob_reader_info(d->reader), &d->range))
+        answer_blob_stream(d->request, d->range.status, "application/octet-stream",
+                           (int64_t)(d->range.to - d->range.from),
+                           &(struct blob_source){d, read_download, close_download});
+    else
+        close_download(d);
+}
+
+static void get_from_bucket(struct request *r, struct blob_store *blobs)
+{
+    struct download *d = xmalloc(sizeof *d);
+
+    *d = (struct download){.request = r, .blobs = blobs, .is_whole = !request_is_head(r)};
+    snprintf(d->name, sizeof d->name, "%s", request_segment(r));
+    request_gateway(r)->submits++;
+    blob_run(blobs, open_download, on_download, d);
+}
+
 static void get_end(struct request *r)
 {
     struct blob_store *blobs = store_of(r);
@@ -267,23 +347,16 @@ static void get_end(struct request *r)
     struct range       range;
     struct fault       why;
     enum err           e;
-    char               text[CHECKSUM_BYTES + 2];
     int                fd;
 
     if (!blobs)
         return;
     e = blob_open(blobs, request_segment(r), &fd, &info, &why);
-    if (e == ERR_NO_BLOB)
-        answer_no_blob(r, request_segment(r));
+    if (e == ERR_NO_BLOB && blob_has_bucket(blobs))
+        get_from_bucket(r, blobs);
     else if (e)
-        request_fail_why(r, &why);
-    if (e)
-        return;
-    snprintf(text, sizeof text, "%lld", (long long)info.head);
-    if (info.head)
-        request_add_header(r, BLOB_HEAD_HEADER, text);
-    snprintf(text, sizeof text, "\"%s\"", info.sum);
-    if (request_range(r, (uint64_t)info.size, text, &range))
+        fail_blob(r, &why);
+    else if (choose_range(r, &info, &range))
         request_answer_file(r, range.status, "application/octet-stream", fd, (int64_t)range.from,
                             (int64_t)(range.to - range.from));
     else
@@ -294,83 +367,21 @@ const struct handler blob_get_handler = {NULL, NULL, get_end, NULL};
 
 /* ---- GET ?prefix= ------------------------------------------------------------------- */
 
-#define LIST_STEP_BYTES 16384 /* each row opens its blob: a long list must not keep the loop to itself */
-#define ROW_BYTES_MAX (BLOB_NAME_BYTES + 64)
-
-static_assert(ROW_BYTES_MAX < LIST_STEP_BYTES, "a step has at least one row");
-
-/* Made while it is sent: {"blobs":[{"id","size"},..]}. */
-struct list {
-    struct blob_store *blobs;
-    char             **names; /* owned, each */
-    size_t             count, next;
-    bool               has_begun, has_ended, has_rows;
-};
-
-static void list_free(void *ctx)
+static void on_listed(void *ctx, enum err e, const struct fault *why, const struct blob_row *rows, size_t count)
 {
-    struct list *l = ctx;
-
-    for (size_t i = 0; i < l->count; i++)
-        free(l->names[i]);
-    free(l->names);
-    free(l);
-}
-
-/* One row; 0 bytes for a blob that has gone meanwhile. */
-static int print_row(struct list *l, const char *name, char out[static ROW_BYTES_MAX])
-{
-    struct blob_info info;
-    struct fault     why;
-    int              fd;
-
-    if (blob_open(l->blobs, name, &fd, &info, &why))
-        return 0;
-    close(fd);
-    snprintf(out, ROW_BYTES_MAX, "%s\n{\"id\":\"%s\",\"size\":%lld}", l->has_rows ? "," : "", name,
-             (long long)info.size);
-    l->has_rows = true;
-    return (int)strlen(out);
-}
-
-static int64_t list_read(void *ctx, uint64_t offset, char *out, size_t len)
-{
-    struct list *l = ctx;
-    char        *at = out, *end = out + (len < LIST_STEP_BYTES ? len : LIST_STEP_BYTES);
-
-    (void)offset;
-    if (!l->has_begun)
-        at = stpcpy(at, "{\"blobs\":[");
-    l->has_begun = true;
-    while (l->next < l->count && end - at >= ROW_BYTES_MAX)
-        at += print_row(l, l->names[l->next++], at);
-    if (l->next == l->count && !l->has_ended && end - at >= 8) {
-        at = stpcpy(at, "]}\n");
-        l->has_ended = true;
-    }
-    return at - out;
-}
-
-static void on_listed(void *ctx, enum err e, const char *const *names, size_t count)
-{
-    struct request    *r = ctx;
-    struct list       *l;
-    struct http_source source = {NULL, list_read, list_free};
+    struct request *r = ctx;
+    struct buf      body = {0};
 
     request_gateway(r)->submits--;
     if (e) {
-        request_fail(r, e,
-                     e == ERR_PARAM ? "prefix is to be a UUID, or how the names of its results begin"
-                                    : "the directory of the blobs cannot be read");
+        request_fail_why(r, why);
         return;
     }
-    l = xcalloc(1, sizeof *l);
-    l->blobs = request_gateway(r)->blobs;
-    l->names = xcalloc(count + 1, sizeof *l->names);
-    for (; l->count < count; l->count++)
-        l->names[l->count] = xstrdup(names[l->count]);
-    source.ctx = l;
-    request_answer_stream(r, 200, "application/json", -1, &source);
+    buf_text(&body, "{\"blobs\":[");
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&body, "%s\n{\"id\":\"%s\",\"size\":%lld}", i ? "," : "", rows[i].name, (long long)rows[i].size);
+    buf_text(&body, "]}\n");
+    request_answer(r, 200, "application/json", &body);
 }
 
 static void list_end(struct request *r)
@@ -384,65 +395,70 @@ static void list_end(struct request *r)
     snprintf(prefix, sizeof prefix, "%s", given ? given : "");
     job_id_lower(prefix);
     request_gateway(r)->submits++;
-    blob_list(blobs, prefix, on_listed, r);
+    blob_list_sizes(blobs, prefix, on_listed, r);
 }
 
 const struct handler blob_list_handler = {NULL, NULL, list_end, NULL};
 
 /* ---- DELETE ------------------------------------------------------------------------- */
 
+static void on_removed(void *ctx, enum err e, const struct fault *why, struct blob_usage removed)
+{
+    struct request *r = ctx;
+
+    (void)removed;
+    request_gateway(r)->submits--;
+    if (e) {
+        fail_blob(r, why);
+        return;
+    }
+    quota_release_blob(request_gateway(r), request_segment(r));
+    request_answer_empty(r, 204);
+}
+
 static void on_needed(void *ctx, const struct store_reply *reply)
 {
     struct request *r = ctx;
     struct gateway *gw = request_gateway(r);
-    struct fault    why;
-    enum err        e;
 
+    if (reply->answer == STORE_OK && !reply->item_count) {
+        blob_remove(gw->blobs, request_segment(r), 0, on_removed, r);
+        return;
+    }
     gw->submits--;
-    if (reply->answer != STORE_OK) {
+    if (reply->answer != STORE_OK)
         answer_store_error(r, reply->answer);
-        return;
-    }
-    if (reply->item_count) {
-        request_fail(r, ERR_WRONG_STATE, "a job still needs this blob, or a schedule does");
-        return;
-    }
-    e = blob_delete(gw->blobs, request_segment(r), &why);
-    if (!e)
-        quota_release_blob(gw, request_segment(r));
-    if (e == ERR_NO_BLOB)
-        answer_no_blob(r, request_segment(r));
-    else if (e)
-        request_fail_why(r, &why);
     else
-        request_answer_empty(r, 204);
+        request_fail(r, ERR_WRONG_STATE, "a job still needs this blob, or a schedule does");
+}
+
+static void on_looked_up(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
+{
+    struct request *r = ctx;
+    const char     *name = request_segment(r);
+    char            etag[CHECKSUM_BYTES + 2];
+
+    request_gateway(r)->submits--;
+    if (e && e != ERR_IO) { /* one that is damaged can be removed, too */
+        fail_blob(r, why);
+        return;
+    }
+    if (!e)
+        snprintf(etag, sizeof etag, "\"%s\"", found->info.sum);
+    if (!request_conditions_of_change(r, e ? NULL : etag))
+        return;
+    request_gateway(r)->submits++;
+    store_blobs_needed(request_gateway(r)->store, &name, 1, 0, on_needed, r);
 }
 
 static void delete_end(struct request *r)
 {
     struct blob_store *blobs = store_of(r);
-    const char        *name = request_segment(r);
-    struct blob_info   info;
-    struct fault       why;
-    enum err           e;
-    char               etag[CHECKSUM_BYTES + 2];
-    int                fd;
 
     if (!blobs)
         return;
-    e = blob_open(blobs, name, &fd, &info, &why);
-    if (e == ERR_NO_BLOB) {
-        answer_no_blob(r, request_segment(r));
-        return;
-    }
-    if (!e) {
-        close(fd);
-        snprintf(etag, sizeof etag, "\"%s\"", info.sum);
-    }
-    if (!request_conditions_of_change(r, e ? NULL : etag)) /* one that is damaged can be removed, too */
-        return;
     request_gateway(r)->submits++;
-    store_blobs_needed(request_gateway(r)->store, &name, 1, 0, on_needed, r);
+    blob_look_up(blobs, &(struct blob_query){.name = request_segment(r)}, on_looked_up, r);
 }
 
 const struct handler blob_delete_handler = {NULL, NULL, delete_end, NULL};

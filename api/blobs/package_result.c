@@ -6,9 +6,9 @@
  * A result in a blob is copied on the thread pool. Its digest then stays with that blob, so a repeat reads neither. */
 #include "api/blobs/package_result.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
@@ -18,6 +18,7 @@
 #include "api/http/query.h"
 #include "api/input/lent.h"
 #include "api/input/spill.h"
+#include "common/blob/reading.h"
 #include "common/reclaim/reclaim.h"
 #include "kinds/command/spec/manifest.h"
 
@@ -103,46 +104,73 @@ static void on_discarded(void *ctx, const struct store_reply *reply)
     (void)reply;
 }
 
-static enum err take_blob(struct package_result *p, const char *name, struct manifest *manifest, struct fault *why)
+static void fail(struct package_result *p, const struct fault *why)
 {
-    int      fd;
-    enum err e = blob_open(p->gw->blobs, name, &fd, &p->info, why);
+    p->gw->submits--;
+    request_fail_why(p->request, why);
+}
+
+static void on_searched(void *ctx, enum err e, const struct fault *why, const struct blob_info *stored)
+{
+    struct package_result *p = ctx;
+
+    if (e == ERR_NO_BLOB) {
+        job_id_new(p->reservation);
+        quota_admit_upload(p->request, p->reservation, p->info.size, on_admitted, p);
+    } else if (e) {
+        fail(p, why);
+    } else {
+        p->gw->submits--;
+        program_answer(p->request, 200, stored);
+    }
+}
+
+static void check_manifest(struct package_result *p, const struct manifest *manifest)
+{
+    struct fault why;
+
+    if (manifest_check_limits(manifest, (uint64_t)p->info.size, &p->gw->limits.packages, &why))
+        fail(p, &why);
+    else
+        program_find(p->request, p->info.sha256, on_searched, p);
+}
+
+static void on_blob(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
+{
+    struct package_result *p = ctx;
+    struct manifest        manifest = {0};
+    struct fault           own;
 
     if (e == ERR_NO_BLOB) { /* otherwise reuse=1 would find this job again */
         store_discard(p->gw->store, p->job, on_discarded, NULL);
-        return lent_refuse_gone(p->job, why);
+        lent_refuse_gone(p->job, &own);
+        fail(p, &own);
+    } else if (e) {
+        fail(p, why);
+    } else if (manifest_parse(found->len ? found->bytes : "", found->len, &manifest, &own)) {
+        fail(p, &own);
+    } else {
+        p->info = found->info;
+        check_manifest(p, &manifest);
     }
-    if (e)
-        return e;
-    snprintf(p->blob, sizeof p->blob, "%s", name);
-    e = manifest_read(fd, manifest, why);
-    close(fd);
-    return e;
 }
 
 static void on_lent(void *ctx, const struct store_reply *reply)
 {
-    struct package_result *p = ctx;
-    struct manifest        manifest = {0};
-    struct blob_info       stored;
-    struct fault           why;
-    enum err               e = lent_check(p->job, reply, &why);
+    struct package_result  *p = ctx;
+    const struct blob_query query = {.name = p->blob, .wants_digest = true, .len = MANIFEST_HEAD_BYTES};
+    struct manifest         manifest = {0};
+    struct fault            why;
 
-    if (!e)
-        e = reply->data ? take_bytes(p, reply->data, reply->data_len, &manifest, &why)
-                        : take_blob(p, reply->record->result_blob, &manifest, &why);
-    if (!e)
-        e = manifest_check_limits(&manifest, (uint64_t)p->info.size, &p->gw->limits.packages, &why);
-    if (!e && !program_find(p->request, p->info.sha256, &stored)) {
-        job_id_new(p->reservation);
-        quota_admit_upload(p->request, p->reservation, p->info.size, on_admitted, p);
-        return;
+    if (lent_check(p->job, reply, &why) ||
+        (reply->data && take_bytes(p, reply->data, reply->data_len, &manifest, &why))) {
+        fail(p, &why);
+    } else if (reply->data) {
+        check_manifest(p, &manifest);
+    } else {
+        snprintf(p->blob, sizeof p->blob, "%s", reply->record->result_blob);
+        blob_look_up(p->gw->blobs, &query, on_blob, p);
     }
-    p->gw->submits--;
-    if (e)
-        request_fail_why(p->request, &why);
-    else
-        program_answer(p->request, 200, &stored);
 }
 
 enum err package_result_new(struct request *r, const char *job, struct package_result **out, struct fault *why)

@@ -10,9 +10,9 @@
 #include "api/blobs/programs.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
@@ -23,6 +23,7 @@
 #include "api/http/form.h"
 #include "api/http/query.h"
 #include "api/input/spill.h"
+#include "common/blob/reading.h"
 #include "common/store/tally.h"
 #include "common/sys/tar.h"
 #include "common/sys/untar.h"
@@ -207,30 +208,38 @@ void program_answer(struct request *r, int status, const struct blob_info *info)
     request_answer(r, status, "application/json", &body);
 }
 
-/* Records the sender. *is_new is from the sender's view: an equal upload by another key is not revealed. */
-static enum err note_sender(const struct request *r, const struct blob_info *info, bool *is_new, struct fault *why)
-{
-    const struct gateway *gw = request_gateway(r);
-    char                  name[BLOB_NAME_BYTES];
+struct stored {
+    struct request  *request;
+    const char      *route;
+    struct blob_info info;
+};
 
-    blob_name_digest(name, info->sha256);
-    *is_new = !info->was_there || !access_has_program(gw, request_caller(r), name);
-    return blob_add_sender(gw->blobs, name, request_caller(r)->name, why);
+/* 201 or 200 from the sender's view: an equal upload by another key is not revealed. */
+static void on_noted(void *ctx, enum err e, const struct fault *why, bool was_known)
+{
+    struct stored *s = ctx;
+    bool           is_new = !s->info.was_there || (!was_known && access_program_sender(request_caller(s->request)));
+    char           path[SHA256_DIGITS + 16];
+
+    request_gateway(s->request)->submits--;
+    if (e) {
+        request_fail_why(s->request, why);
+    } else {
+        snprintf(path, sizeof path, "%s/%s", s->route, s->info.sha256);
+        request_add_header(s->request, "Location", path);
+        program_answer(s->request, is_new ? 201 : 200, &s->info);
+    }
+    free(s);
 }
 
 void program_answer_stored(struct request *r, const char *route, const struct blob_info *info)
 {
-    struct fault why;
-    bool         is_new = false;
-    char         path[SHA256_DIGITS + 16];
+    const struct stored stored = {r, route, *info};
+    char                name[BLOB_NAME_BYTES];
 
-    if (note_sender(r, info, &is_new, &why)) {
-        request_fail_why(r, &why);
-        return;
-    }
-    snprintf(path, sizeof path, "%s/%s", route, info->sha256);
-    request_add_header(r, "Location", path);
-    program_answer(r, is_new ? 201 : 200, info);
+    blob_name_digest(name, info->sha256);
+    request_gateway(r)->submits++;
+    blob_add_sender(request_gateway(r)->blobs, name, request_caller(r)->name, on_noted, xmemdup(&stored, sizeof stored));
 }
 
 static void on_stored(void *ctx, enum err e, const struct fault *why)
@@ -297,42 +306,82 @@ static void put_gone(struct request *r)
 const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
 const struct handler packages_put_handler = {put_packages_start, put_body, put_end, put_gone};
 
-bool program_find(const struct request *r, const char *id, struct blob_info *info)
-{
-    const struct gateway *gw = request_gateway(r);
-    char                  name[BLOB_NAME_BYTES];
-    struct fault          why;
-    int                   fd;
+struct search {
+    struct gateway *gw;
+    char            id[SHA256_DIGITS + 1];
+    blob_done_fn   *done;
+    void           *ctx;
+};
 
-    if (!gw->blobs || strlen(id) != SHA256_DIGITS || id[strspn(id, "0123456789abcdef")])
-        return false;
-    blob_name_digest(name, id);
-    if (!access_has_program(gw, request_caller(r), name) || blob_open(gw->blobs, name, &fd, info, &why))
-        return false;
-    (void)futimens(fd, NULL);
-    close(fd);
-    return strcmp(info->sha256, id) == 0;
+static void report_missing(const char *id, blob_done_fn *done, void *ctx)
+{
+    struct fault why;
+
+    done(ctx, fault_set(&why, ERR_NO_BLOB, "the fleet has no program %.64s; PUT /programs sends it", id), &why, NULL);
 }
 
-static void answer_lookup(struct request *r, const char *what, const char *route)
+static void on_found(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
 {
-    struct blob_info info;
-    struct fault     why;
-    char             id[SHA256_DIGITS + 2]; /* one spare byte, so that an overlong id stays invalid */
+    struct search *s = ctx;
 
-    snprintf(id, sizeof id, "%s", request_segment(r));
-    for (char *c = id; *c; c++)
-        *c = (char)tolower((unsigned char)*c);
-    if (program_find(r, id, &info)) {
-        program_answer(r, 200, &info);
+    s->gw->submits--;
+    if (e == ERR_BUCKET_DOWN)
+        s->done(s->ctx, e, why, NULL);
+    else if (e || strcmp(found->info.sha256, s->id) != 0)
+        report_missing(s->id, s->done, s->ctx);
+    else
+        s->done(s->ctx, ERR_OK, NULL, &found->info);
+    free(s);
+}
+
+void program_find(struct request *r, const char *id, blob_done_fn *done, void *ctx)
+{
+    struct search           search = {.gw = request_gateway(r), .done = done, .ctx = ctx};
+    char                    name[BLOB_NAME_BYTES];
+    const struct blob_query query = {name, access_program_sender(request_caller(r)), .is_renewing = true};
+
+    if (!search.gw->blobs || strlen(id) != SHA256_DIGITS || id[strspn(id, "0123456789abcdef")]) {
+        report_missing(id, done, ctx);
         return;
     }
-    fault_set(&why, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s", what, id, route);
-    request_fail_why(r, &why);
+    blob_name_digest(name, id);
+    memcpy(search.id, id, sizeof search.id);
+    search.gw->submits++;
+    blob_look_up(search.gw->blobs, &query, on_found, xmemdup(&search, sizeof search));
 }
 
-static void get_end(struct request *r) { answer_lookup(r, "program", "/programs"); }
-static void get_packages_end(struct request *r) { answer_lookup(r, "archive of packages", "/packages"); }
+/* One spare byte, so that an overlong id stays invalid. */
+static void read_id(const struct request *r, char id[static SHA256_DIGITS + 2])
+{
+    snprintf(id, SHA256_DIGITS + 2, "%s", request_segment(r));
+    for (char *c = id; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+}
+
+static void answer_lookup(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct request *r = ctx;
+    bool            is_packages = request_route(r)->handler == &packages_get_handler;
+    struct fault    missing;
+    char            id[SHA256_DIGITS + 2];
+
+    if (!e) {
+        program_answer(r, 200, info);
+        return;
+    }
+    read_id(r, id);
+    fault_set(&missing, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s",
+              is_packages ? "archive of packages" : "program", id, is_packages ? "/packages" : "/programs");
+    request_fail_why(r, e == ERR_NO_BLOB ? &missing : why);
+}
+
+static void get_end(struct request *r)
+{
+    char id[SHA256_DIGITS + 2];
+
+    read_id(r, id);
+    program_find(r, id, answer_lookup, r);
+}
 
 const struct handler program_get_handler = {NULL, NULL, get_end, NULL};
-const struct handler packages_get_handler = {NULL, NULL, get_packages_end, NULL};
+const struct handler packages_get_handler = {NULL, NULL, get_end, NULL};

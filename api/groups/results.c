@@ -24,6 +24,7 @@
 #include "api/results/pieces.h"
 #include "api/results/result.h"
 #include "common/base64.h"
+#include "common/blob/reading.h"
 #include "common/clock.h"
 #include "common/ticker.h"
 
@@ -53,6 +54,8 @@ struct page_entry {
     struct buf              head;   /* the JSON line up to the result */
     struct pieces          *pieces; /* owned; NULL: there is no result */
     const struct rendering *form;
+    void                   *opened; /* the form's stream, if it was opened ahead, as with a bucket */
+    uint64_t                size;   /* of that */
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
     int64_t                 position; /* from which a client continues after this entry */
@@ -87,6 +90,9 @@ struct results {
     bool              is_broken;
     void             *seen;   /* tsearch tree: "ID END_TIME" of jobs that may have several ends */
     void             *stream; /* of the current entry; NULL before it begins */
+    struct blob_stream *ahead; /* reads that stream, and owns it, if it may wait for the bucket */
+    char              odd[2]; /* read, but not yet encoded: base64 needs multiples of 3 bytes */
+    size_t            odd_len;
     uint64_t          read, size;
     struct buf        out;
     size_t            sent;
@@ -96,18 +102,28 @@ static void free_page(struct results *s)
 {
     for (int i = 0; i < s->count; i++) {
         buf_free(&s->page[i].head);
+        if (s->page[i].opened)
+            s->page[i].form->close(s->page[i].opened);
         pieces_free(s->page[i].pieces);
     }
     memset(s->page, 0, sizeof s->page);
     s->count = s->current = 0;
 }
 
+static void close_stream(struct results *s)
+{
+    if (s->ahead)
+        blob_stream_free(s->ahead);
+    else if (s->stream)
+        s->page[s->current].form->close(s->stream);
+    s->stream = s->ahead = NULL;
+}
+
 static void unref(struct results *s)
 {
     if (--s->refs)
         return;
-    if (s->stream)
-        s->page[s->current].form->close(s->stream);
+    close_stream(s);
     free_page(s);
     longpoll_listener_free(s->listener);
     tdestroy(s->seen, free);
@@ -193,6 +209,30 @@ static void put_missing(struct page_entry *e, const char *state, const char *det
     e->finished_ms = wall_ms();
 }
 
+static enum err open_ahead(void *ctx, struct fault *why)
+{
+    struct page_entry *e = ctx;
+    enum err           opened = e->form->open(pieces_face(e->pieces), NULL, NULL, &e->opened, &e->size, why);
+
+    return pieces_fault(e->pieces, why) ? why->err : opened;
+}
+
+/* A result is not reported as unreadable because the bucket is down. The response breaks off instead. */
+static void on_opened_ahead(void *ctx, enum err err, const struct fault *why)
+{
+    struct page_entry *e = ctx;
+
+    (void)why;
+    if (err && e->opened)
+        e->form->close(e->opened);
+    if (err) {
+        pieces_free(e->pieces);
+        e->opened = e->pieces = NULL;
+    }
+    e->results->is_broken |= err == ERR_BUCKET_DOWN;
+    wait_end(e->results);
+}
+
 static void put_ended(struct page_entry *e, const struct store_reply *reply)
 {
     const struct record *record = reply->record;
@@ -218,6 +258,10 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     }
     e->form = choose_form(kinds[kind], e->results->is_tar);
     snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
+    if (e->pieces && pieces_may_block(e->pieces)) { /* the requests of a whole page run at the same time */
+        wait_begin(e->results);
+        blob_run(e->results->gw->blobs, open_ahead, on_opened_ahead, e);
+    }
 }
 
 static void fill_entry(struct page_entry *e, const struct store_reply *reply)
@@ -414,6 +458,49 @@ static void put_missing_file(struct buf *out, const struct page_entry *e)
     buf_free(&line);
 }
 
+/* What a thread reads. It may outlive the response. */
+struct opened {
+    struct pieces          *pieces;
+    const struct rendering *form;
+    void                   *stream;
+};
+
+static int64_t read_opened(void *ctx, uint64_t offset, char *out, size_t len)
+{
+    const struct opened *o = ctx;
+    struct fault         why;
+
+    return o->form->read(o->stream, offset, out, len, &why);
+}
+
+static void close_opened(void *ctx)
+{
+    struct opened *o = ctx;
+
+    o->form->close(o->stream);
+    pieces_free(o->pieces);
+    free(o);
+}
+
+static void on_bytes(void *ctx)
+{
+    struct results *s = ctx;
+
+    if (s->request)
+        request_go_on(s->request);
+}
+
+static void read_ahead(struct results *s, struct page_entry *e)
+{
+    const struct opened      opened = {e->pieces, e->form, e->opened};
+    const struct blob_source source = {xmemdup(&opened, sizeof opened), read_opened, close_opened};
+
+    s->stream = e->opened;
+    s->size = e->size;
+    s->ahead = blob_stream_new(s->gw->blobs, &source, -1, on_bytes, s);
+    e->opened = e->pieces = NULL;
+}
+
 static void begin_entry(struct results *s, struct page_entry *e)
 {
     struct fault why;
@@ -421,7 +508,9 @@ static void begin_entry(struct results *s, struct page_entry *e)
     s->read = 0;
     if (s->has_positions && e->head.len)
         buf_printf(&e->head, ",\"position\":%lld", (long long)e->position);
-    if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
+    if (e->opened)
+        read_ahead(s, e);
+    else if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
         s->stream = NULL;
     if (s->stream && s->is_tar) {
         tar_put_header(&s->out, e->id, s->size, e->finished_ms / 1000);
@@ -438,8 +527,7 @@ static void begin_entry(struct results *s, struct page_entry *e)
 static void end_entry(struct results *s, struct page_entry *e)
 {
     if (s->stream) {
-        e->form->close(s->stream);
-        s->stream = NULL;
+        close_stream(s);
         if (s->is_tar)
             tar_put_padding(&s->out, s->read);
         else
@@ -448,29 +536,34 @@ static void end_entry(struct results *s, struct page_entry *e)
     s->current++;
 }
 
-/* Appends the next bytes of the entry's result. Returns their count, 0 at the end, or -1 on an error. */
+/* Appends the next bytes of the entry's result. Returns their count, 0 at the end, -1 on an error, or
+ * BLOB_STREAM_IDLE. */
 static int64_t read_result(struct results *s, const struct page_entry *e)
 {
     char         bytes[BASE64_BYTES];
-    size_t       len = 0;
+    size_t       len = s->odd_len;
     int64_t      got = 1;
     struct fault why;
 
-    while (len < sizeof bytes && got > 0) { /* base64 needs multiples of 3 bytes */
-        got = e->form->read(s->stream, s->read, bytes + len, sizeof bytes - len, &why);
+    memcpy(bytes, s->odd, len);
+    while (len < sizeof bytes && got > 0) {
+        got = s->ahead ? blob_stream_read(s->ahead, bytes + len, sizeof bytes - len)
+                       : e->form->read(s->stream, s->read, bytes + len, sizeof bytes - len, &why);
         len += got > 0 ? (size_t)got : 0;
         s->read += got > 0 ? (uint64_t)got : 0;
     }
-    if (got < 0)
+    if (got == -1)
         return -1;
     if (!s->is_tar && !is_json(e)) {
-        base64_put(&s->out, bytes, len);
-        return (int64_t)len;
+        s->odd_len = got ? len % 3 : 0;
+        memcpy(s->odd, bytes + len - s->odd_len, s->odd_len);
+        base64_put(&s->out, bytes, len - s->odd_len);
+        return got < 0 ? got : (int64_t)len;
     }
     for (char *end = bytes; !s->is_tar && (end = memchr(end, '\n', len - (size_t)(end - bytes)));)
         *end = ' '; /* whitespace between JSON tokens */
     buf_append(&s->out, bytes, len);
-    return (int64_t)len;
+    return got < 0 ? got : (int64_t)len;
 }
 
 /* ---- the response ------------------------------------------------------------------------------ */
@@ -509,6 +602,8 @@ static bool produce(struct results *s)
         return true;
     }
     got = read_result(s, e);
+    if (got == BLOB_STREAM_IDLE)
+        return false;
     s->is_broken = got < 0 || (s->is_tar && !got && s->read != s->size);
     if (!got)
         end_entry(s, e);

@@ -293,15 +293,32 @@ bool ahead_is_busy(const struct ahead *a) { return a->is_reading; }
 
 bool ahead_is_full(const struct ahead *a) { return a->is_reading && a->arriving.len >= AHEAD_MOST; }
 
-enum err ahead_end(struct ahead *a, struct args *args, struct taken *out, struct fault *why)
+static enum err feed_rest(struct ahead *a, struct fault *why)
 {
-    void    *intake_ctx = a->intake_ctx;
     enum err e = tell(a, why);
 
     assert(!a->is_reading && (e || a->read == a->reading.len));
     if (!e && a->arriving.len)
-        e = a->intake->feed(intake_ctx, NULL, false, a->arriving.data, a->arriving.len, why);
+        e = a->intake->feed(a->intake_ctx, NULL, false, a->arriving.data, a->arriving.len, why);
     free_pieces(a);
+    a->read = 0;
+    return e;
+}
+
+static void want_blob(void *spill, const char *name, size_t len) { spill_want(spill, name, len); }
+
+enum err ahead_want_blobs(struct ahead *a, struct fault *why)
+{
+    enum err e = feed_rest(a, why);
+
+    return e || !a->intake->each_blob ? e : a->intake->each_blob(a->intake_ctx, want_blob, a->spill, why);
+}
+
+enum err ahead_end(struct ahead *a, struct args *args, struct taken *out, struct fault *why)
+{
+    void    *intake_ctx = a->intake_ctx;
+    enum err e = feed_rest(a, why);
+
     if (e)
         return e;
     a->intake_ctx = NULL;

@@ -40,6 +40,9 @@ bool ahead_is_busy(const struct ahead *a);
 /* The pool reads, and the next piece is there: ahead_feed should wait for on_read. */
 bool ahead_is_full(const struct ahead *a);
 
+/* Passes the blobs that the document names to spill_want; no longer busy. */
+enum err ahead_want_blobs(struct ahead *a, struct fault *why) MUST_CHECK;
+
 /* As the intake's end; no longer busy. */
 enum err ahead_end(struct ahead *a, struct args *args, struct taken *out, struct fault *why) MUST_CHECK;
 

@@ -250,16 +250,14 @@ enum err body_refer_object(struct body *b, const char *address, struct fault *wh
 
 enum err body_refer(struct body *b, const char *blob, struct fault *why)
 {
-    char   nothing;
-    size_t got;
-
     if (b->object)
         return refuse_two_inputs(why);
     if (b->intake || !b->kind->raw_max)
         return fault_set(why, ERR_BODY, "jobs of kind %s take no blob as their input", b->kind->name);
     if (!query_id(blob, b->named))
         return fault_set(why, ERR_NO_BLOB, "there is no blob '%.60s': an id is a UUID", blob);
-    return spill_peek(b->spill, b->named, &nothing, 0, &got, &b->raw_bytes, why);
+    spill_want(b->spill, b->named, 0);
+    return ERR_OK;
 }
 
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why)
@@ -325,11 +323,34 @@ static enum err refer(const struct body *b, struct args *args, struct taken *tak
     return e ? e : b->kind->refer(args, &face, taken, why);
 }
 
+static enum err want(void *spill, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
+                     struct fault *why)
+{
+    (void)bytes, (void)why;
+    spill_want(spill, name, len);
+    *size = *got = 0;
+    return ERR_OK;
+}
+
+enum err body_want_blobs(struct body *b, const struct args *args, struct fault *why)
+{
+    const struct blobs_face face = {.ctx = b->spill, .peek = want, .resolve = resolve};
+    struct taken            unused = {0};
+    enum err                e = b->form && b->intake ? end_form(b, why) : ERR_OK;
+
+    if (b->kind->refer) /* body_end meets the same error, in its turn */
+        (void)b->kind->refer(args, &face, &unused, &(struct fault){0});
+    buf_free(&unused.refs);
+    return e || !b->intake ? e : ahead_want_blobs(b->ahead, why);
+}
+
 enum err body_end(struct body *b, struct args *args, struct taken *out, struct fault *why)
 {
     struct taken taken = {0};
     enum err     e = b->form ? end_form(b, why) : check_presence(b, why);
 
+    if (!e && *b->named && !b->object)
+        e = spill_peek(b->spill, b->named, NULL, 0, &(size_t){0}, &b->raw_bytes, why);
     if (e)
         return e;
     if (b->intake) {

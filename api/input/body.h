@@ -32,12 +32,16 @@ struct body_head body_head_of(struct request *r);
 enum err body_new(const struct body_head *head, struct gateway *gw, const struct kind_spec *kind, struct spill *spill,
                   struct body **out, struct fault *why) MUST_CHECK;
 
-/* In place of a body: a blob that there is already. ERR_BODY: the kind takes no file. ERR_NO_BLOB. */
+/* In place of a body: a blob that there is already. ERR_BODY: the kind takes no file. ERR_NO_BLOB, here or
+ * from body_end. */
 enum err body_refer(struct body *b, const char *blob, struct fault *why) MUST_CHECK;
 
 /* In place of a body: an object, whose size is bound later (kinds/bind.h). address: borrowed until body_free.
  * ERR_BODY: the kind takes no file, or there is a body. */
 enum err body_refer_object(struct body *b, const char *address, struct fault *why) MUST_CHECK;
+
+/* Before body_end: passes each blob that it will look into to spill_want. Fails only as body_end would. */
+enum err body_want_blobs(struct body *b, const struct args *args, struct fault *why) MUST_CHECK;
 
 /* May hold the request until what has come is read. */
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why) MUST_CHECK;

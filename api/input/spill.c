@@ -5,13 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "api/auth/access.h"
 #include "api/auth/auth.h"
 #include "api/auth/caller.h"
 #include "api/gateway.h"
+#include "common/blob/reading.h"
 #include "common/job/job.h"
 #include "common/log.h"
 
@@ -31,17 +30,31 @@ struct alias {
     char job[JOB_ID_BYTES], name[BLOB_NAME_BYTES];
 };
 
+/* An existing blob that the request names. */
+struct named {
+    struct spill *spill;
+    struct named *next;
+    char          name[BLOB_NAME_BYTES + 1]; /* one spare byte, so that an overlong name stays invalid */
+    size_t        len;
+    bool          is_asked;
+    struct fault *why; /* owned; NULL: it was found */
+    struct buf    start;
+    int64_t       size;
+};
+
 struct spill {
     struct gateway      *gw;
     struct spill        *next, *before; /* of the gateway's */
     const struct caller *caller;        /* borrowed: for whom it looks into blobs; NULL: it sees all */
     struct buf           unproven;
+    struct named        *named;   /* owned */
+    size_t               lookups; /* in flight */
     struct alias        *aliases; /* owned */
     size_t               alias_count;
     struct spilled      *first, **end;
     size_t               count, sealing;
     enum err             err;
-    struct fault         why; /* of the first seal that failed */
+    struct fault         why; /* of the first lookup or seal that failed */
     spill_fn            *done;
     void                *ctx;
 };
@@ -148,35 +161,94 @@ const char *spill_resolve(const struct spill *s, const char *id)
     return NULL;
 }
 
+static struct named *want(struct spill *s, const char *name, size_t len)
+{
+    struct named *n = s->named;
+
+    while (n && (strcmp(n->name, name) != 0 || n->len < len))
+        n = n->next;
+    if (n)
+        return n;
+    n = xmalloc(sizeof *n);
+    *n = (struct named){.spill = s, .next = s->named, .len = len};
+    snprintf(n->name, sizeof n->name, "%s", name);
+    return s->named = n;
+}
+
+void spill_want(struct spill *s, const char *name, size_t len) { want(s, name, len); }
+
+static void end_lookup(struct spill *s)
+{
+    if (!--s->lookups && s->done)
+        s->done(s->ctx, s->err, s->err ? &s->why : NULL);
+}
+
+static void on_found(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
+{
+    struct named *n = ctx;
+
+    if (e == ERR_BUCKET_DOWN) {
+        n->spill->err = e;
+        n->spill->why = *why;
+    }
+    if (e)
+        n->why = xmemdup(why, sizeof *why);
+    else
+        n->size = found->info.size;
+    if (!e && found->len)
+        buf_append(&n->start, found->bytes, found->len);
+    end_lookup(n->spill);
+}
+
 /* A blob that is named as input begins its time anew: it must not be swept before the job is on record. */
+static void ask(struct spill *s, struct named *n)
+{
+    const char       *only = s->caller ? access_sole_sender(s->caller) : NULL;
+    bool              is_confined = only && job_id_is_valid(n->name), is_program = blob_name_is_program(n->name);
+    struct blob_query query = {.name = n->name, .is_renewing = true, .len = n->len};
+    struct fault      why;
+
+    n->is_asked = true;
+    s->lookups++;
+    query.sender = is_confined && is_program ? access_program_sender(s->caller) : NULL;
+    if (is_confined && !is_program && !owned_id_is_of(only, n->name))
+        on_found(n, fault_set(&why, ERR_NO_BLOB, "there is no blob %s", n->name), &why, NULL);
+    else
+        blob_look_up(s->gw->blobs, &query, on_found, n);
+}
+
+void spill_look_up(struct spill *s, spill_fn *done, void *ctx)
+{
+    s->done = done;
+    s->ctx = ctx;
+    s->lookups++;
+    for (struct named *n = s->named; n; n = n->next)
+        if (!n->is_asked)
+            ask(s, n);
+    end_lookup(s);
+}
+
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why)
 {
-    struct gateway  *gw = s->gw;
-    const char      *only = s->caller ? access_sole_sender(s->caller) : NULL;
-    struct blob_info info;
-    ssize_t          part = 1;
-    int              fd;
-    enum err         e;
+    const struct named *n;
 
-    if (!gw->blobs)
+    if (!s->gw->blobs)
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
-    if (only && job_id_is_valid(name) &&
-        !(blob_name_is_program(name) ? access_has_program(gw, s->caller, name) : owned_id_is_of(only, name)))
-        return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
-    if (only && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
+    if (s->caller && access_sole_sender(s->caller) && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
         buf_printf(&s->unproven, "%.*s,", JOB_ID_BYTES - 1, name);
-    e = blob_open(gw->blobs, name, &fd, &info, why);
-    if (e)
-        return e;
-    for (*got = 0; *got < len && part > 0; *got += part > 0 ? (size_t)part : 0)
-        part = pread(fd, (char *)bytes + *got, len - *got, (off_t)*got);
-    if (part < 0)
-        e = fault_set(why, ERR_IO, "the blob %s cannot be read", name);
-    (void)futimens(fd, NULL);
-    *size = (uint64_t)info.size;
-    close(fd);
-    return e;
+    n = want(s, name, len);
+    if (!blob_has_bucket(s->gw->blobs))
+        spill_look_up(s, NULL, NULL);
+    if (!n->is_asked)
+        return fault_set(why, ERR_INTERNAL, "the blob %s was not looked up in the bucket", name);
+    if (n->why)
+        return fault_set(why, n->why->err, "%s", n->why->detail);
+    *got = len < n->start.len ? len : n->start.len;
+    if (*got)
+        memcpy(bytes, n->start.data, *got);
+    *size = (uint64_t)n->size;
+    return ERR_OK;
 }
 
 /* ---- the end -------------------------------------------------------------------- */
@@ -268,6 +340,12 @@ void spill_free(struct spill *s)
     if (s->next)
         s->next->before = s->before;
     *(s->before ? &s->before->next : &s->gw->spills) = s->next;
+    for (struct named *n; (n = s->named);) {
+        s->named = n->next;
+        buf_free(&n->start);
+        free(n->why);
+        free(n);
+    }
     buf_free(&s->unproven);
     free(s->aliases);
     free(s);

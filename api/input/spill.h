@@ -51,15 +51,21 @@ void spill_alias(struct spill *s, const char *job, const char *name);
 /* As the resolve of struct blobs_face. */
 const char *spill_resolve(const struct spill *s, const char *id);
 
-/* As the peek of struct blobs_face. */
+/* Notes that spill_peek will be asked for the first len bytes of this blob. */
+void spill_want(struct spill *s, const char *name, size_t len);
+
+typedef void spill_fn(void *ctx, enum err e, const struct fault *why);
+
+/* Looks up all that is wanted; done may be called inside the call. ERR_BUCKET_DOWN; spill_peek reports the others. */
+void spill_look_up(struct spill *s, spill_fn *done, void *ctx);
+
+/* As the peek of struct blobs_face. With a bucket, the blob must have been looked up. */
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why) MUST_CHECK;
 
 /* The blobs in the order in which they were begun; info is valid once they are sealed. */
 size_t                  spill_count(const struct spill *s);
 const struct blob_info *spill_info(const struct spill *s, size_t i, const char **name);
-
-typedef void spill_fn(void *ctx, enum err e, const struct fault *why);
 
 /* Seals all of them, at least one; done comes later. When one fails all are removed before done hears of it.
  * wanted_sha256: as blob_seal has it. s must live until then. */

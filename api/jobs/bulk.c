@@ -11,6 +11,8 @@
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
+#include "api/auth/program_auth.h"
+#include "api/blobs/programs.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/jobs/filter.h"
@@ -22,6 +24,7 @@
 #include "common/log.h"
 #include "common/ticker.h"
 
+#define REPLACED_STATES "pending, in-progress, retrying, failed or cancelled"
 #define TASK_PREFIX "act:"
 
 struct bulk {
@@ -139,6 +142,29 @@ static void begin(struct request *r, const char *verb, const char *states)
     store_bulk_begin(gw->store, b->id, verb, filter.data, is_dry == 1, on_begun, b);
 }
 
+static void on_program(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    (void)info;
+    if (e)
+        request_fail_why(ctx, why);
+    else
+        begin(ctx, "replace", REPLACED_STATES);
+}
+
+/* The errors of the filter and of the key come before that of a missing program. */
+static void find_program(struct request *r)
+{
+    struct buf   filter = {0};
+    struct fault why;
+    const char  *sender;
+
+    if (query_only(r, &why) || read_filter(r, REPLACED_STATES, &filter, &why) || program_auth_check(r, &sender, &why))
+        request_fail_why(r, &why);
+    else
+        program_find(r, request_query(r, "program"), on_program, r);
+    buf_free(&filter);
+}
+
 static void retry_end(struct request *r)
 {
     if (!request_query(r, "program"))
@@ -146,7 +172,7 @@ static void retry_end(struct request *r)
     else if (store_percent_full(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
         answer_store_error(r, STORE_FULL);
     else
-        begin(r, "replace", "pending, in-progress, retrying, failed or cancelled");
+        find_program(r);
 }
 
 static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }

@@ -4,7 +4,6 @@
 
 #include "api/auth/caller.h"
 #include "api/auth/program_auth.h"
-#include "api/blobs/programs.h"
 #include "api/gateway.h"
 #include "common/job/blobname.h"
 #include "kinds/command/spec/list.h"
@@ -29,13 +28,10 @@ enum err replace_add_change(const struct request *r, const char *act, struct buf
     const struct quota *quota = &request_caller(r)->quota;
     const char         *program = request_query(r, "program"), *sender;
     char                blob[BLOB_NAME_BYTES];
-    struct blob_info    info;
     enum err            e = program_auth_check(r, &sender, why);
 
     if (e)
         return e;
-    if (!program_find(r, program, &info))
-        return fault_set(why, ERR_NO_BLOB, "the fleet has no program %.64s; PUT /programs sends it", program);
     blob_name_digest(blob, program);
     filter->len--; /* the closing brace */
     buf_printf(filter,

@@ -5,7 +5,7 @@
 
 #include "api/http/http.h"
 
-/* Checks that the caller may run the program. Adds the member `change` (common/store/lua/lib/replace.lua) to filter, a
+/* For a program that program_find has found: adds the member `change` (common/store/lua/lib/replace.lua) to filter, a
  * JSON object that is not empty. act: the id of the bulk operation. */
 enum err replace_add_change(const struct request *r, const char *act, struct buf *filter, struct fault *why) MUST_CHECK;
 

@@ -247,6 +247,18 @@ const struct schema gateway_schemas[] = {
     {"Blob", "An uploaded file.",
      FIELDS({"id", "text", ""}, {"size", "integer", "Bytes."}, {"etag", "text", "A checksum of its bytes."})},
     {"BlobList", "Blobs by name.", FIELDS({"blobs", "BlobSize[]", ""})},
+    {"BlobStep", "A step of a worker's transfer between its disk and the bucket.",
+     FIELDS({"step", "text", "`read`; or `begin`, `part`, and `complete` or `abort`."},
+            {"size?", "integer", "With `begin`: bytes of the blob."},
+            {"parts?", "integer", "With `begin`: how many parts it is sent in."},
+            {"upload?", "text", "As `begin` returned it."}, {"part?", "integer", "With `part`: its number, from 1."},
+            {"etags?", "text[]", "With `complete`: of all parts."})},
+    {"BlobUrl", "What the worker needs for the step. Empty after `read` if the blob is not in the bucket.",
+     FIELDS({"url?", "text", "Signed, and valid for some minutes."},
+            {"upload?", "text", "The multipart upload, if there is more than one part."},
+            {"size?", "integer", "Bytes of the object to read, or of the blob that has the name already."},
+            {"etag?", "text", "Of the object to read."},
+            {"sum?", "text", "The checksum of the blob that has the name already."})},
     {"BlobSize", "A blob.", FIELDS({"id", "text", ""}, {"size", "integer", "Bytes."})},
 
     /* programs */

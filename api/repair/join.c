@@ -7,13 +7,13 @@
  */
 #include "api/repair/join.h"
 
-#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "api/gateway.h"
 #include "api/input/spill.h"
+#include "common/blob/reading.h"
 #include "common/reclaim/reclaim.h"
 #include "common/ticker.h"
 
@@ -34,7 +34,9 @@ struct joiner {
     bool            is_last; /* sources holds the job's last results */
     struct source  *sources; /* owned */
     size_t          count, at;
-    int             fd;    /* of the blob that is being copied, or -1 */
+    struct blob_reader *reader; /* owned: of the blob that is being copied, or NULL */
+    int64_t         offset;     /* in that blob */
+    struct buf      step;       /* read, and not yet appended */
     struct spill   *spill; /* owned */
     struct spilled *target;
 };
@@ -48,9 +50,10 @@ static void drop_sources(struct joiner *j)
     free(j->sources);
     j->sources = NULL;
     j->count = j->at = 0;
-    if (j->fd >= 0)
-        close(j->fd);
-    j->fd = -1;
+    blob_reader_free(j->reader);
+    j->reader = NULL;
+    j->offset = 0;
+    buf_free(&j->step);
 }
 
 /* Ends the current join, successful or not. */
@@ -62,10 +65,10 @@ static void finish(struct joiner *j)
     ticker_rest(&j->ticker, PERIOD_MS);
 }
 
-/* Fails the job, unless the gateway is busy or stopping: then the join is retried later. */
+/* Fails the job, unless the gateway is busy or stopping, or the bucket is down: then the join is retried later. */
 static void fail(struct joiner *j, const struct fault *why)
 {
-    if (why->err != ERR_BUSY && !j->ticker.is_closed)
+    if (why->err != ERR_BUSY && why->err != ERR_BUCKET_DOWN && !j->ticker.is_closed)
         store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
     finish(j);
 }
@@ -95,44 +98,57 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why)
     }
 }
 
-/* Copies a block of the current source and adds its length to *copied. Advances at the end of the source. */
-static enum err copy_block(struct joiner *j, size_t *copied, struct fault *why)
+/* Adds the next bytes of the current source to j->step. Advances at the end of the source. */
+static enum err read_source(struct joiner *j, struct fault *why)
 {
     const struct source *s = &j->sources[j->at];
-    char                 bytes[64 << 10];
-    struct blob_info     info;
-    ssize_t              got;
+    int64_t              left;
+    size_t               len = STEP_BYTES - j->step.len;
 
     if (!*s->blob) {
         j->at++;
-        *copied += s->len;
-        return spill_append(j->target, s->bytes, s->len, why);
+        buf_append(&j->step, s->bytes, s->len);
+        return ERR_OK;
     }
-    if (j->fd < 0 && blob_open(j->gw->blobs, s->blob, &j->fd, &info, why))
+    if (!j->reader && blob_reader_open(j->gw->blobs, s->blob, true, &j->reader, why))
         return why->err;
-    got = read(j->fd, bytes, sizeof bytes);
-    if (got < 0)
-        return fault_set(why, ERR_IO, "the blob %s cannot be read: %s", s->blob, strerror(errno));
-    *copied += (size_t)got;
-    if (got)
-        return spill_append(j->target, bytes, (size_t)got, why);
-    close(j->fd);
-    j->fd = -1;
+    left = blob_reader_info(j->reader)->size - j->offset;
+    len = left < (int64_t)len ? (size_t)left : len;
+    if (blob_reader_read(j->reader, j->offset, buf_reserve(&j->step, len), len, why))
+        return why->err;
+    j->step.len += len;
+    j->offset += (int64_t)len;
+    if ((int64_t)len < left)
+        return ERR_OK;
+    blob_reader_free(j->reader);
+    j->reader = NULL;
+    j->offset = 0;
     j->at++;
     return ERR_OK;
 }
 
+static enum err read_step(void *ctx, struct fault *why)
+{
+    struct joiner *j = ctx;
+    enum err       e = ERR_OK;
+
+    j->step.len = 0;
+    while (!e && j->at < j->count && j->step.len < STEP_BYTES)
+        e = read_source(j, why);
+    return e;
+}
+
 static store_fn on_read, on_held;
 
-static void copy_batch(struct joiner *j)
+static void on_step(void *ctx, enum err e, const struct fault *why)
 {
-    struct fault why;
-    enum err     e = ERR_OK;
+    struct joiner *j = ctx;
+    struct fault   own;
 
-    for (size_t copied = 0; !e && j->at < j->count && copied < STEP_BYTES;)
-        e = copy_block(j, &copied, &why);
     if (e)
-        fail(j, &why);
+        fail(j, why);
+    else if (spill_append(j->target, j->step.data, j->step.len, &own))
+        fail(j, &own);
     else if (j->at < j->count)
         store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
     else if (j->is_last)
@@ -140,6 +156,8 @@ static void copy_batch(struct joiner *j)
     else
         store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
 }
+
+static void copy_batch(struct joiner *j) { blob_run(j->gw->blobs, read_step, on_step, j); }
 
 static void on_reclaimed(void *ctx, bool has_dropped)
 {
@@ -215,7 +233,6 @@ void joiner_start(struct gateway *gw)
     struct joiner *j = gw->joiner = xcalloc(1, sizeof *j);
 
     j->gw = gw;
-    j->fd = -1;
     ticker_init(&j->ticker, gw->loop, j);
     ticker_after(&j->ticker, PERIOD_MS, on_tick);
 }

@@ -12,7 +12,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "api/gateway.h"
 #include "common/blob/blob.h"
@@ -34,6 +33,9 @@ struct sweep {
     char          **names;     /* owned, each: of this round */
     size_t          count, asked;
     int64_t         removed, removed_bytes;
+    size_t          removing;        /* calls of blob_remove in flight */
+    void (*then)(struct sweep *s); /* follows them */
+    bool            is_bucket_down;
     struct series  *blob_count, *blob_bytes;
 };
 
@@ -63,21 +65,52 @@ static bool is_needed(const struct store_reply *reply, const char *name)
     return false;
 }
 
+struct removal {
+    struct sweep *sweep;
+    char         *name; /* owned */
+};
+
+static void begin_removals(struct sweep *s, void (*then)(struct sweep *s))
+{
+    s->removing = 1;
+    s->then = then;
+    s->is_bucket_down = false;
+}
+
+static void end_removal(struct sweep *s)
+{
+    if (--s->removing)
+        return;
+    if (s->is_bucket_down || s->ticker.is_closed)
+        round_end(s);
+    else
+        s->then(s);
+}
+
+static void on_removed(void *ctx, enum err e, const struct fault *why, struct blob_usage removed)
+{
+    struct removal *r = ctx;
+    struct sweep   *s = r->sweep;
+
+    (void)why;
+    s->removed += removed.count;
+    s->removed_bytes += removed.bytes;
+    s->is_bucket_down |= e == ERR_BUCKET_DOWN;
+    if (removed.count)
+        log_event(EVENT_BLOB_SWEPT, LOG_TEXT("blob", r->name), LOG_INT("bytes", removed.bytes));
+    free(r->name);
+    free(r);
+    end_removal(s);
+}
+
 /* min_age_ms: looks at its age once more, as a job may have been given it as input meanwhile. */
 static void remove_blob(struct sweep *s, const char *name, int64_t min_age_ms)
 {
-    struct blob_info info;
-    struct fault     why;
-    int              fd;
+    struct removal *r = xmalloc(sizeof *r);
 
-    if (blob_open(s->gw->blobs, name, &fd, &info, &why))
-        return;
-    close(fd);
-    if (wall_ms() - info.sealed_ms < min_age_ms || blob_delete(s->gw->blobs, name, &why))
-        return;
-    s->removed++;
-    s->removed_bytes += info.size;
-    log_event(EVENT_BLOB_SWEPT, LOG_TEXT("blob", name), LOG_INT("bytes", info.size));
+    *r = (struct removal){s, xstrdup(name)};
+    s->removing++;
+    blob_remove(s->gw->blobs, name, min_age_ms, on_removed, r);
 }
 
 static void ask(struct sweep *s);
@@ -91,10 +124,11 @@ static void on_needed(void *ctx, const struct store_reply *reply)
         round_end(s);
         return;
     }
+    begin_removals(s, ask);
     for (; s->asked < end; s->asked++)
         if (!is_needed(reply, s->names[s->asked]))
             remove_blob(s, s->names[s->asked], s->gw->settings.blob_ttl_s * 1000);
-    ask(s);
+    end_removal(s);
 }
 
 static void ask(struct sweep *s)
@@ -120,17 +154,22 @@ static void on_walked(void *ctx, enum err e, const char *const *names, size_t co
     ask(s);
 }
 
+static store_fn on_spent;
+
+static void ask_spent(struct sweep *s) { store_spent(s->gw->store, BATCH, on_spent, s); }
+
 static void on_spent(void *ctx, const struct store_reply *reply)
 {
     struct sweep *s = ctx;
     bool          is_due = !s->walked_ms || mono_ms() - s->walked_ms >= WALK_MS;
 
-    for (size_t i = 0; i < reply->item_count; i++)
-        remove_blob(s, reply->items[i].id, 0);
     if (reply->answer != STORE_OK || s->ticker.is_closed) {
         ticker_done(&s->ticker);
     } else if (reply->item_count) { /* there may be more */
-        store_spent(s->gw->store, BATCH, on_spent, s);
+        begin_removals(s, ask_spent);
+        for (size_t i = 0; i < reply->item_count; i++)
+            remove_blob(s, reply->items[i].id, 0);
+        end_removal(s);
     } else if (is_due) {
         s->walked_ms = mono_ms();
         blob_serve(s->gw->blobs);
@@ -149,7 +188,7 @@ static void on_timer(void *ctx)
     if (blob_lack(s->gw->blobs, 0).with_reserve) /* others fill the disk, too: programs of jobs, the broker */
         reclaim(s->gw->store, s->gw->blobs, 0, 0, NULL, NULL);
     s->ticker.is_busy = true;
-    store_spent(s->gw->store, BATCH, on_spent, s);
+    ask_spent(s);
 }
 
 void sweep_start(struct gateway *gw)

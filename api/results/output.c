@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/queue.h>
-#include <unistd.h>
 
 #include "api/auth/admit.h"
 #include "api/gateway.h"
@@ -17,7 +16,7 @@
 #include "api/reply/errors.h"
 #include "api/reply/reads.h"
 #include "api/results/output_text.h"
-#include "common/blob/blob.h"
+#include "common/blob/reading.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/ticker.h"
@@ -44,6 +43,9 @@ struct reader {
     bool                 is_idle;            /* the stream waits for wake() */
     bool                 is_over, is_broken; /* once `text` is sent, the stream ends or is aborted */
     bool                 is_reading, has_no_output_note;
+    struct record        ended;              /* its state alone, while the archive is read */
+    bool                 has_no_output;      /* likewise */
+    size_t               archived_len;
     struct ticker        ticker; /* scheduled until the next poll */
 };
 
@@ -204,44 +206,61 @@ static void send_json(struct reader *rd, const struct store_reply *reply, const 
     request_answer(rd->request, 200, "application/json", &body);
 }
 
-/* Reads an ended job's archived output, unless the client has all of it. ERR_OUTPUT_GONE. */
-static enum err read_archive(const struct reader *rd, const char *said, struct buf *out)
+static void send_pieces(struct reader *rd, const struct store_reply *reply, const char *text, size_t len)
 {
-    struct output_location archived;
-    struct blob_info       info;
-    int                    fd;
-    ssize_t                got;
-
-    if (!output_parse_location(said, &archived) || archived.end <= rd->cursor.next)
-        return ERR_OK;
-    if (!rd->all->gw->blobs || blob_open(rd->all->gw->blobs, archived.blob, &fd, &info, NULL))
-        return ERR_OUTPUT_GONE;
-    got = archived.len <= info.size
-              ? pread(fd, buf_reserve(out, (size_t)archived.len), (size_t)archived.len, archived.offset)
-              : -1;
-    close(fd);
-    if (got != archived.len)
-        return ERR_OUTPUT_GONE;
-    out->len = (size_t)got;
-    return ERR_OK;
+    if (rd->form == AS_TEXT)
+        send_text(rd, reply, text, text + len);
+    else
+        send_json(rd, reply, text, text + len);
 }
 
+static void refuse_archive(struct reader *rd, enum err e, const struct fault *why)
+{
+    rd->is_broken = e == ERR_BUCKET_DOWN;
+    if (rd->is_stream)
+        end_stream(rd);
+    else if (rd->is_broken)
+        request_fail_why(rd->request, why);
+    else
+        request_fail(rd->request, ERR_OUTPUT_GONE,
+                     "the job exists, but its output has expired or was deleted to free space");
+}
+
+static void on_archive(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
+{
+    struct reader           *rd = ctx;
+    const struct store_reply reply = {.record = &rd->ended, .has_no_output = rd->has_no_output};
+
+    rd->is_reading = false;
+    if (!rd->request)
+        rd->is_over = true;
+    else if (e || found->len != rd->archived_len)
+        refuse_archive(rd, e, why);
+    else
+        send_pieces(rd, &reply, found->bytes, found->len);
+    unref(rd);
+}
+
+/* An ended job's output comes from the archive, unless the client has all of it. */
 static void send_output(struct reader *rd, const struct store_reply *reply)
 {
-    struct buf archived = {0};
-    enum err   e = !reply->data_len && job_has_ended(reply) ? read_archive(rd, reply->record->said, &archived) : ERR_OK;
-    const char *text = archived.len ? archived.data : reply->data;
-    const char *end = text + (archived.len ? archived.len : reply->data_len);
+    struct output_location archived;
 
-    if (e && rd->is_stream)
-        end_stream(rd);
-    else if (e)
-        request_fail(rd->request, e, "the job exists, but its output has expired or was deleted to free space");
-    else if (rd->form == AS_TEXT)
-        send_text(rd, reply, text, end);
-    else
-        send_json(rd, reply, text, end);
-    buf_free(&archived);
+    if (reply->data_len || !job_has_ended(reply) || !output_parse_location(reply->record->said, &archived) ||
+        archived.end <= rd->cursor.next) {
+        send_pieces(rd, reply, reply->data, reply->data_len);
+    } else if (!rd->all->gw->blobs) {
+        refuse_archive(rd, ERR_NO_BLOB, NULL);
+    } else {
+        rd->ended.state = reply->record->state;
+        rd->has_no_output = reply->has_no_output;
+        rd->archived_len = (size_t)archived.len;
+        rd->is_reading = true;
+        rd->refs++;
+        blob_look_up(rd->all->gw->blobs,
+                     &(struct blob_query){.name = archived.blob, .offset = archived.offset, .len = rd->archived_len},
+                     on_archive, rd);
+    }
 }
 
 /* A stream with follow=1 survives an outage of the store. */

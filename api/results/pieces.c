@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/blob/blob.h"
+#include "common/blob/reading.h"
 #include "common/buf.h"
 
 #define AHEAD_BYTES (2 << 20) /* asked of the disk beyond what is read, so that the loop seldom waits for it */
@@ -23,6 +23,14 @@ struct file {
     uint64_t ahead; /* asked for up to here */
 };
 
+#define READERS_MAX 256 /* more than the tiles in one row of a product */
+
+struct source {
+    int64_t             piece;
+    struct blob_reader *reader;
+    uint64_t            last; /* the reading that used it last */
+};
+
 struct pieces {
     struct result_face face;
     struct blob_store *blobs;
@@ -30,6 +38,8 @@ struct pieces {
     uint64_t           readings;
     int                open_count;
     struct file        files[PIECES_OPEN_MAX];
+    struct source     *sources; /* owned, READERS_MAX of them; NULL without a bucket */
+    int                source_count;
     char              *layout; /* owned; "" for one piece */
     char              *bytes;  /* owned: of a result that is no blob */
     size_t             bytes_len;
@@ -38,6 +48,72 @@ struct pieces {
     char               name[BLOB_NAME_BYTES]; /* of the blob, or the id of the group's parent */
     int64_t            fences[];
 };
+
+static void name_piece(const struct pieces *p, int64_t piece, char name[static BLOB_NAME_BYTES])
+{
+    if (*p->layout)
+        blob_name_result(name, p->name, piece, p->fences[piece]);
+    else
+        memcpy(name, p->name, BLOB_NAME_BYTES);
+}
+
+/* ---- readers, with a bucket ---- */
+
+/* Frees the readers of tiles that the reading has left behind, and the least recently used if there is no room. */
+static void drop_sources(struct pieces *p)
+{
+    int oldest = 0, kept = 0;
+
+    for (int i = 1; i < p->source_count; i++)
+        oldest = p->sources[i].last < p->sources[oldest].last ? i : oldest;
+    for (int i = 0; i < p->source_count; i++)
+        if (p->readings - p->sources[i].last > 4UL * READERS_MAX || (i == oldest && p->source_count == READERS_MAX))
+            blob_reader_free(p->sources[i].reader);
+        else
+            p->sources[kept++] = p->sources[i];
+    p->source_count = kept;
+}
+
+/* NULL when the blob cannot be had. */
+static struct blob_reader *open_source(struct pieces *p, int64_t piece)
+{
+    char           name[BLOB_NAME_BYTES];
+    struct source *s = p->sources;
+
+    while (s < p->sources + p->source_count && s->piece != piece)
+        s++;
+    if (s == p->sources + p->source_count) {
+        drop_sources(p);
+        s = &p->sources[p->source_count];
+        name_piece(p, piece, name);
+        p->err = blob_reader_open(p->blobs, name, !*p->layout, &s->reader, &p->why);
+        if (p->err)
+            return NULL;
+        s->piece = piece;
+        p->source_count++;
+    }
+    s->last = ++p->readings;
+    return s->reader;
+}
+
+static uint64_t source_size(void *ctx, int64_t piece)
+{
+    const struct pieces      *p = ctx;
+    const struct blob_reader *reader = p->err ? NULL : open_source(ctx, piece);
+
+    return reader ? (uint64_t)blob_reader_info(reader)->size : 0;
+}
+
+static bool read_source(void *ctx, int64_t piece, uint64_t offset, void *out, size_t len)
+{
+    struct pieces *p = ctx;
+    uint64_t       size = source_size(p, piece);
+
+    if (p->err || offset > size || len > size - offset)
+        return false;
+    p->err = blob_reader_read(open_source(p, piece), (int64_t)offset, out, len, &p->why);
+    return !p->err;
+}
 
 /* ---- descriptors ------------------------------------------------------------------- */
 
@@ -80,10 +156,7 @@ static struct file *open_file(struct pieces *p, int64_t piece)
 
     if (file)
         return file;
-    if (*p->layout)
-        blob_name_result(name, p->name, piece, p->fences[piece]);
-    else
-        memcpy(name, p->name, sizeof name);
+    name_piece(p, piece, name);
     make_room(p);
     p->err = blob_open(p->blobs, name, &fd, &info, &p->why);
     if (p->err)
@@ -141,6 +214,8 @@ static bool read_piece(void *ctx, int64_t piece, uint64_t offset, void *out, siz
     return true;
 }
 
+bool pieces_may_block(const struct pieces *p) { return p->sources; }
+
 const struct result_face *pieces_face(const struct pieces *p) { return &p->face; }
 
 void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side)
@@ -176,6 +251,11 @@ static struct pieces *pieces_new(struct blob_store *blobs, int *extra, const cha
 
     p->layout = xstrdup(layout);
     p->face = (struct result_face){p, p->layout, (int64_t)count, piece_size, read_piece, NULL, 0};
+    if (blobs && blob_has_bucket(blobs)) {
+        p->sources = xmalloc(READERS_MAX * sizeof *p->sources);
+        p->face.size = source_size;
+        p->face.read = read_source;
+    }
     p->blobs = blobs;
     p->extra = extra;
     snprintf(p->name, sizeof p->name, "%s", name);
@@ -231,6 +311,9 @@ void pieces_free(struct pieces *p)
     free(p->bytes);
     while (p->open_count)
         close_file(p, p->files);
+    for (int i = 0; i < p->source_count; i++)
+        blob_reader_free(p->sources[i].reader);
+    free(p->sources);
     free(p->layout);
     free(p);
 }

@@ -5,6 +5,9 @@
  * reader, the further ones that tiles ask for are few for all of them, so
  * that slow readers do not take the descriptors that the way to our servers
  * needs: those read longest ago are closed for others.
+ *
+ * With a bucket there are readers in place of descriptors, and the face blocks:
+ * use it only in the work of blob_run or of a stream (common/blob/reading.h).
  */
 #ifndef MILLRACE_PIECES_H
 #define MILLRACE_PIECES_H
@@ -31,16 +34,20 @@ struct pieces *pieces_new_tiles(struct blob_store *blobs, int *extra, const char
 /* A result that is in the record; copied. */
 struct pieces *pieces_new_bytes(const void *bytes, size_t len);
 
+/* Whether the face may wait for the bucket. */
+bool pieces_may_block(const struct pieces *p);
+
 /* Borrowed; its size is 0 for a piece that is not there. */
 const struct result_face *pieces_face(const struct pieces *p);
 
 /* For the face: verified is borrowed; side: of a picture, 0 else. */
 void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side);
 
-/* What became of the last blob that was opened: ERR_NO_BLOB, ERR_IO (why), or ERR_OK. */
+/* What became of the last blob that was opened: ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN (why), or ERR_OK. */
 enum err pieces_fault(const struct pieces *p, struct fault *why);
 
-/* Gives the descriptor of a single piece away: owned, with its size; -1 when the blob is not there. */
+/* Gives the descriptor of a single piece away: owned, with its size; -1 when the blob is not there. Not with a
+ * bucket. */
 int pieces_detach(struct pieces *p, uint64_t *size);
 
 void pieces_free(struct pieces *p); /* accepts NULL */

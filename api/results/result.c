@@ -17,12 +17,16 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/http/range.h"
+#include "api/reply/blob_stream.h"
 #include "api/reply/errors.h"
 #include "api/reply/job_error.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/results/pieces.h"
 #include "common/log.h"
+#include "kinds/render.h"
+
+#define NO_FILE "the file that holds the result is no longer there"
 
 /* ---- Accept ----------------------------------------------------------------- */
 
@@ -170,24 +174,32 @@ static void answer_inline(struct request *r, const struct wanted *w, const struc
 
 /* ---- results in blobs -------------------------------------------------------------- */
 
-/* One result on its way to one client: the context of an http_source. */
+/* One result on its way to one client. It has copies of what the record says, because a bucket answers later. */
 struct sending {
-    struct pieces          *pieces;
-    const struct rendering *form;
-    void                   *stream;
-    uint64_t                from; /* of the form's bytes: where the answer begins */
-    char                    id[JOB_ID_BYTES];
+    struct request *request;
+    struct wanted   wanted;
+    struct pieces  *pieces;
+    void           *stream;
+    uint64_t        size;
+    uint64_t        from; /* of the form's bytes: where the answer begins */
+    char            id[JOB_ID_BYTES];
+    char           *type, *verified; /* owned */
+    char           *small;           /* owned: all of a result that would fit into a record, or NULL */
+    struct fault    broken;          /* why the answer broke off */
+    uint64_t        sent;
 };
+
+static const struct rendering as_stored = {"", true, render_open_raw, render_read_raw, render_close_raw, NULL};
 
 static int64_t send_more(void *ctx, uint64_t offset, char *out, size_t len)
 {
     struct sending *s = ctx;
     struct fault    why;
-    int64_t         got = s->form->read(s->stream, s->from + offset, out, len, &why);
+    int64_t         got = s->wanted.form->read(s->stream, s->from + offset, out, len, &why);
 
-    if (got < 0)
-        log_event(EVENT_RESULT_BROKE_OFF, LOG_TEXT("job_id", s->id), LOG_INT("sent_bytes", (int64_t)offset),
-                  LOG_TEXT("reason", why.detail));
+    s->sent = offset;
+    if (got < 0 && !pieces_fault(s->pieces, &s->broken))
+        s->broken = why;
     return got;
 }
 
@@ -195,8 +207,15 @@ static void send_end(void *ctx)
 {
     struct sending *s = ctx;
 
-    s->form->close(s->stream);
+    if (s->broken.err)
+        log_event(EVENT_RESULT_BROKE_OFF, LOG_TEXT("job_id", s->id), LOG_INT("sent_bytes", (int64_t)s->sent),
+                  LOG_TEXT("reason", s->broken.detail));
+    if (s->stream)
+        s->wanted.form->close(s->stream);
     pieces_free(s->pieces);
+    free(s->type);
+    free(s->verified);
+    free(s->small);
     free(s);
 }
 
@@ -205,7 +224,7 @@ static void fail_pieces(struct request *r, const struct pieces *pieces, const ch
 {
     struct fault why;
 
-    if (pieces_fault(pieces, &why) == ERR_IO)
+    if (pieces_fault(pieces, &why) && why.err != ERR_NO_BLOB)
         request_fail_why(r, &why);
     else
         request_fail(r, ERR_RESULT_GONE, detail);
@@ -219,7 +238,7 @@ static void answer_raw(struct request *r, const struct wanted *w, struct pieces 
     int          fd = pieces_detach(pieces, &size);
 
     if (fd < 0)
-        fail_pieces(r, pieces, "the file that holds the result is no longer there");
+        fail_pieces(r, pieces, NO_FILE);
     pieces_free(pieces);
     if (fd >= 0 && request_range(r, size, w->etag, &range)) {
         request_answer_file(r, range.status, w->type, fd, (int64_t)range.from, (int64_t)(range.to - range.from));
@@ -229,52 +248,75 @@ static void answer_raw(struct request *r, const struct wanted *w, struct pieces 
         close(fd);
 }
 
-/* pieces is taken. */
-static void answer_pieces(struct request *r, const struct wanted *w, struct pieces *pieces, const char *id)
+static enum err open_sending(void *ctx, struct fault *why)
 {
-    struct http_source source = {NULL, send_more, send_end};
-    struct range       range = {.status = 200};
-    void              *stream;
-    uint64_t           size;
-    struct fault       why;
-    struct sending    *s;
-    bool               is_wanted;
+    struct sending           *s = ctx;
+    const struct result_face *face = pieces_face(s->pieces);
+    const struct wanted      *w = &s->wanted;
+    enum err                  e = ERR_OK;
 
-    if (w->form->open(pieces_face(pieces), w->rows, w->cols, &stream, &size, &why)) {
-        if (why.err == ERR_RESULT_GONE)
-            fail_pieces(r, pieces, why.detail);
-        else
-            request_fail_why(r, &why);
-        pieces_free(pieces);
+    if (!s->small)
+        e = w->form->open(face, w->rows, w->cols, &s->stream, &s->size, why);
+    else if (face->size(face->ctx, 0) != s->size || !face->read(face->ctx, 0, 0, s->small, (size_t)s->size))
+        e = fault_set(why, ERR_RESULT_GONE, NO_FILE);
+    return !e && pieces_fault(s->pieces, why) ? fault_set(why, ERR_RESULT_GONE, NO_FILE) : e;
+}
+
+/* s is taken. */
+static void answer_stream(struct sending *s)
+{
+    const struct wanted *w = &s->wanted;
+    struct range         range = {.status = 200};
+
+    if (w->form->is_seekable ? !request_range(s->request, s->size, w->etag, &range)
+                             : !request_conditions(s->request, w->etag, -1)) {
+        send_end(s);
         return;
     }
-    source.ctx = s = xcalloc(1, sizeof *s);
-    *s = (struct sending){.pieces = pieces, .form = w->form, .stream = stream};
-    memcpy(s->id, id, sizeof s->id);
-    is_wanted = w->form->is_seekable ? request_range(r, size, w->etag, &range) : request_conditions(r, w->etag, -1);
     s->from = range.from;
-    if (is_wanted)
-        request_answer_stream(r, range.status, w->type, w->form->is_seekable ? (int64_t)(range.to - range.from) : -1,
-                              &source);
-    else
-        send_end(s);
+    answer_blob_stream(s->request, range.status, w->type, w->form->is_seekable ? (int64_t)(range.to - range.from) : -1,
+                       &(struct blob_source){s, send_more, send_end});
+}
+
+static void on_opened(void *ctx, enum err e, const struct fault *why)
+{
+    struct sending     *s = ctx;
+    const struct record record = {.verified = s->verified};
+
+    request_gateway(s->request)->submits--;
+    if (e == ERR_RESULT_GONE) {
+        fail_pieces(s->request, s->pieces, why->detail);
+    } else if (e) {
+        request_fail_why(s->request, why);
+    } else if (s->small) {
+        answer_inline(s->request, &s->wanted,
+                      &(struct store_reply){.record = &record, .data = s->small, .data_len = (size_t)s->size});
+    } else {
+        answer_stream(s);
+        return;
+    }
+    send_end(s);
 }
 
 /* What would fit into a record is answered as if it were there: at once, with its length. pieces is taken. */
-static void answer_small(struct request *r, const struct wanted *w, struct pieces *pieces, const struct record *record)
+static void answer_pieces(struct request *r, const struct wanted *w, struct pieces *pieces, const struct record *record)
 {
-    const struct result_face *face = pieces_face(pieces);
-    size_t                    size = (size_t)record->result_bytes;
-    struct store_reply        reply = {.record = record, .data_len = size};
-    char                     *data = xmalloc(size + 1);
+    struct gateway *gw = request_gateway(r);
+    struct sending *s = xcalloc(1, sizeof *s);
 
-    reply.data = data;
-    if (face->size(face->ctx, 0) == size && face->read(face->ctx, 0, 0, data, size))
-        answer_inline(r, w, &reply);
-    else
-        fail_pieces(r, pieces, "the file that holds the result is no longer there");
-    free(data);
-    pieces_free(pieces);
+    s->request = r;
+    s->wanted = *w;
+    s->wanted.type = s->type = xstrdup(w->type);
+    s->verified = xstrdup(record->verified);
+    s->pieces = pieces;
+    memcpy(s->id, record->id, sizeof s->id);
+    if (w->form != &as_stored && *record->result_blob && record->result_bytes <= gw->settings.inline_max) {
+        s->size = (uint64_t)record->result_bytes;
+        s->small = xmalloc((size_t)s->size + 1);
+    }
+    pieces_set_wanted(pieces, s->verified, (uint64_t)w->side);
+    gw->submits++;
+    blob_run(gw->blobs, open_sending, on_opened, s);
 }
 
 /* ---- the call ------------------------------------------------------------------------ */
@@ -375,20 +417,18 @@ static void answer_result(struct request *r, const struct store_reply *reply)
         return;
     }
     w.type = type_of(w.form, record);
-    if (pieces)
-        pieces_set_wanted(pieces, record->verified, (uint64_t)w.side);
     if (!*w.form->content_type)
         guard_type(r);
     snprintf(w.etag, sizeof w.etag, "\"%s.%lld.%d\"", record->id, (long long)record->fence,
              w.side ? -1 : (int)(w.form - kinds[kind]->renderings));
+    if (!reply->data && !w.rows && !w.cols && *record->result_blob && !strcmp(w.type, record->content_type))
+        w.form = &as_stored;
     if (reply->data)
         answer_inline(r, &w, reply);
-    else if (!w.rows && !w.cols && *record->result_blob && !strcmp(w.type, record->content_type))
+    else if (w.form == &as_stored && !pieces_may_block(pieces))
         answer_raw(r, &w, pieces);
-    else if (*record->result_blob && record->result_bytes <= request_gateway(r)->settings.inline_max)
-        answer_small(r, &w, pieces, record);
     else
-        answer_pieces(r, &w, pieces, record->id);
+        answer_pieces(r, &w, pieces, record);
 }
 
 /* Who waits for a result has to know whether one may still come. */

@@ -58,22 +58,44 @@ static enum err use_bytes(struct submit *s, const char *job, const struct store_
 
 static void ask_next(struct submit *s);
 
-static void on_lent(void *ctx, const struct store_reply *reply)
+static void end_lookup(struct submit *s, enum err e, const struct fault *why)
 {
-    struct submit *s = ctx;
-    const char    *job = s->result_files.jobs[s->result_files.found++];
-    struct fault   why;
-    enum err       e = lent_check(job, reply, &why);
-
     s->gw->result_lookups--;
-    if (!e && !s->fn && !s->request) /* READ needs the request's headers */
-        e = fault_set(&why, ERR_REQUEST, "the client has left");
-    if (!e)
-        e = reply->data ? use_bytes(s, job, reply, &why) : use_blob(s, job, reply->record->result_blob, &why);
     if (e)
-        submit_fail(s, e, why.detail);
+        submit_fail(s, e, why->detail);
+    else if (!s->fn && !s->request) /* READ needs the request's headers */
+        submit_fail(s, ERR_REQUEST, "the client has left");
     else
         ask_next(s);
+}
+
+static void on_blob(void *ctx, enum err e, const struct fault *why)
+{
+    struct submit             *s = ctx;
+    const struct result_files *f = &s->result_files;
+    struct fault               own;
+
+    if (e)
+        end_lookup(s, e, why);
+    else
+        end_lookup(s, use_blob(s, f->jobs[f->found - 1], f->blob, &own), &own);
+}
+
+static void on_lent(void *ctx, const struct store_reply *reply)
+{
+    struct submit       *s = ctx;
+    struct result_files *f = &s->result_files;
+    const char          *job = f->jobs[f->found++];
+    struct fault         why;
+    enum err             e = lent_check(job, reply, &why);
+
+    if (e || reply->data) {
+        end_lookup(s, e ? e : use_bytes(s, job, reply, &why), &why);
+        return;
+    }
+    snprintf(f->blob, sizeof f->blob, "%s", reply->record->result_blob);
+    spill_want(s->spill, f->blob, 0);
+    spill_look_up(s->spill, on_blob, s);
 }
 
 static void ask_next(struct submit *s)
@@ -81,7 +103,7 @@ static void ask_next(struct submit *s)
     const struct result_files *f = &s->result_files;
 
     if (f->found == f->count) {
-        s->go(s, READ);
+        s->go(s, BLOBS);
         return;
     }
     s->gw->result_lookups++;

@@ -14,6 +14,7 @@
 #include "api/submit/group_names.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
+#include "api/submit/named_blobs.h"
 #include "api/submit/objects.h"
 #include "api/submit/result_files.h"
 
@@ -206,6 +207,7 @@ static void go(struct submit *s, enum step step)
     static void (*const steps[])(struct submit *) = {
         [NAMES] = group_names_find,    /* turns the names of groups into ids */
         [RESULTS] = result_files_find, /* finds the blobs for result= */
+        [BLOBS] = named_blobs_find,    /* looks up the blobs that the job names, if they are in a bucket */
         [READ] = read_input,           /* ends the body */
         [OBJECTS] = objects_find,      /* checks access to s3:// objects, and pins the versions of inputs */
         [BUILD] = build_job,           /* validates the job and builds its message */

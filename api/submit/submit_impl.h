@@ -7,6 +7,7 @@
 #include "api/gateway.h"
 #include "api/submit/options.h"
 #include "api/submit/submit.h"
+#include "common/job/blobname.h"
 #include "kinds/command/spec/build.h"
 
 #define NO_STORE "Redis does not answer; nothing was accepted"
@@ -18,6 +19,7 @@ enum step {
     RECEIVE,
     NAMES,
     RESULTS,
+    BLOBS,
     READ,
     OBJECTS,
     BUILD,
@@ -36,6 +38,7 @@ enum step {
 struct result_files {
     char   jobs[INPUT_BLOBS_MAX][JOB_ID_BYTES];
     size_t count, found;
+    char   blob[BLOB_NAME_BYTES]; /* of the last one found, while it is looked up */
 };
 
 /* All owned; NULL for a job without such objects. */

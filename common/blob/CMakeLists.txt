@@ -1,3 +1,4 @@
-# Blob storage: a directory, or a gateway's /blobs. Only remote.c uses libcurl.
-add_library(blob STATIC blob.c pool.c writer.c dir.c digest.c draft.c sum.c sweep.c senders.c space.c remote.c)
-target_link_libraries(blob PUBLIC ground PkgConfig::libuv PRIVATE curl_loaded PkgConfig::libcrypto PkgConfig::jansson)
+# Blob storage: a directory, a bucket, or a gateway's /blobs. Only remote.c uses libcurl.
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
+add_library(blob STATIC ${sources})
+target_link_libraries(blob PUBLIC ground PkgConfig::libuv PRIVATE s3 curl_loaded PkgConfig::libcrypto PkgConfig::jansson)

@@ -11,9 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/blob/blob_impl.h"
+#include "common/blob/bucket.h"
 #include "common/clock.h"
 
+#define CALLS_MAX 32 /* threads for blob_run */
 #define TICK_MS 1000
 #define TOUCH_TICKS 600 /* well below STALE_MS */
 
@@ -66,6 +67,8 @@ void blob_serve(struct blob_store *b)
     if (utimensat(b->dir.fd, SERVED, NULL, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
         (void)mkdirat(b->dir.fd, SERVED, 0770);
 }
+
+bool dir_was_served(const struct dir *d) { return !faccessat(d->fd, SERVED, F_OK, AT_EACCESS) || errno != ENOENT; }
 
 bool blob_is_served(const struct blob_store *b)
 {
@@ -133,8 +136,12 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
     b->usage = (struct blob_usage){.bytes = w.bytes, .count = w.count};
     if (config->url && config->url[0])
         e = remote_open(config->url, config->key, &config->tls, &b->remote, why);
+    else if (config->bucket.address && config->bucket.address[0])
+        e = bucket_open(&config->bucket, &b->is_closing, &b->bucket, why);
     if (e)
         goto out;
+    if (b->bucket)
+        b->calls = s3_threads_new(loop, CALLS_MAX);
     b->tender = tender_new(b);
     *out = b;
     return ERR_OK;
@@ -163,6 +170,9 @@ void blob_store_close(struct blob_store *b)
         return;
     blob_store_stop(b);
     uv_close((uv_handle_t *)&b->tender->timer, on_tender_closed);
+    s3_threads_free(b->calls);
+    s3_threads_free(b->transfers);
+    bucket_close(b->bucket);
     remote_close(b->remote);
     dir_close(&b->dir);
     free(b);
@@ -172,7 +182,12 @@ void blob_store_close(struct blob_store *b)
 
 enum err blob_open(struct blob_store *b, const char *name, int *fd, struct blob_info *info, struct fault *why)
 {
-    return dir_find(&b->dir, name, fd, info, why);
+    enum err e = dir_find(&b->dir, name, fd, info, why);
+
+    if (e || !b->bucket || !info->is_copy)
+        return e;
+    close(*fd); /* a worker has its cache here; the bucket may have lost the blob since */
+    return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
 }
 
 /* What asks a gateway takes as long as that does. */
@@ -205,6 +220,18 @@ struct fetch {
     enum err             e;
 };
 
+static enum err download(struct fetch *f)
+{
+    struct blob_store *b = f->job.store;
+    enum err           e = ERR_NO_BLOBS;
+
+    if (remote_has_bucket(b->remote) && blob_name_is_valid(f->name))
+        e = direct_get(b->remote, &b->dir, f->name, &b->is_closing, &f->is_away, &f->why);
+    if (e == ERR_NO_BLOBS)
+        e = remote_get(b->remote, &b->dir, f->name, f->room, &b->is_closing, &f->is_away, &f->why);
+    return e;
+}
+
 static void fetch_run(struct pool_job *job)
 {
     struct fetch      *f = (struct fetch *)job;
@@ -217,7 +244,7 @@ static void fetch_run(struct pool_job *job)
     if (f->e && f->e != ERR_NO_BLOB && dir_remove(&b->dir, f->name, &(int64_t){0}, NULL) == ERR_OK)
         f->e = ERR_NO_BLOB; /* a copy that is damaged */
     if (f->e == ERR_NO_BLOB) {
-        f->e = remote_get(b->remote, &b->dir, f->name, f->room, &b->is_closing, &f->is_away, &f->why);
+        f->e = download(f);
         f->is_new = !f->e;
         if (!f->e)
             f->e = dir_find(&b->dir, f->name, &f->fd, &f->info, &f->why);
@@ -323,8 +350,12 @@ enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
         usage_drop(b, (struct blob_usage){.bytes = size, .count = 1});
         discard(b, &gone);
     }
-    if (!b->remote || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))
+    if (!(b->remote || b->bucket) || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))
         return e;
+    if (b->bucket) {
+        blob_remove(b, name, 0, NULL, NULL);
+        return ERR_OK;
+    }
     r = xcalloc(1, sizeof *r);
     strcpy(r->name, name);
     pool_start_long(b, &r->job, removal_run, removal_end);
@@ -391,6 +422,8 @@ static void sweep_run(struct pool_job *job)
     if (job->store->remote)
         cache_leave_room(&job->store->dir, &job->store->is_closing);
     l->e = dir_walk(&job->store->dir, &l->walk, &job->store->is_closing);
+    if (!l->e && job->store->bucket)
+        l->e = bucket_walk(job->store->bucket, &l->walk, job->store->walk_after, &(struct fault){0});
 }
 
 static void sweep_end(struct pool_job *job, bool is_closing, bool has_begun)
@@ -416,5 +449,8 @@ void blob_sweep(struct blob_store *b, int64_t age_ms, size_t limit, blob_names_f
     l->before = b->sealed_here;
     l->done = done;
     l->ctx = ctx;
-    pool_start(b, &l->job, sweep_run, sweep_end);
+    if (b->bucket)
+        pool_start_long(b, &l->job, sweep_run, sweep_end);
+    else
+        pool_start(b, &l->job, sweep_run, sweep_end);
 }

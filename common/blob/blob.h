@@ -2,13 +2,13 @@
 /* blob.h - inputs and results that are too large for messages and records.
  *
  * A blob is written once, under a temporary name, and exists from its seal on,
- * whole or not at all; then it never changes. Two backends behind one face: a
- * directory that gateways and workers share, and a gateway's /blobs over HTTP
- * for hosts that share none (the directory is then this host's cache).
+ * whole or not at all; then it never changes. Three backends: a directory that
+ * gateways and workers share; a bucket, for gateways; and a gateway's /blobs over
+ * HTTP, for workers that share no directory (theirs is then a cache).
  *
  *   writing:  blob_create -> blob_append*, or bytes written through blob_writer_fd
  *             -> blob_seal (durable and named) or blob_abort
- *   reading:  blob_open (a directory, at once) or blob_fetch (either, later)
+ *   reading:  blob_open (a directory, at once) or blob_fetch (a worker, later); a gateway uses reading.h
  *
  * What they are called: common/job/blobname.h. Beside each blob lies a small file NAME.sum: its size and checksum.
  *
@@ -36,6 +36,12 @@
 struct blob_store;  /* one per process */
 struct blob_writer; /* one blob that is being written */
 
+/* The settings MILLRACE_BLOB_BUCKET and MILLRACE_BLOB_BUCKET_*. */
+struct blob_bucket_config {
+    const char *address; /* NULL or "": there is no bucket */
+    const char *region, *endpoint, *credentials;
+};
+
 struct blob_config {
     const char *dir;         /* made if absent (its parent must be there) */
     const char *url;         /* NULL or "": dir is shared. Else http://host:port of a gateway, dir a cache */
@@ -44,6 +50,7 @@ struct blob_config {
     int64_t     patience_ms; /* behind a url: fetches and seals are repeated for so long while the gateway is away */
     struct tls_files tls;    /* for a url with https. Authorities are trusted beside those of the system. The names live
                                 as long as the store */
+    struct blob_bucket_config bucket; /* new blobs go there; dir holds them while they are written, and older ones */
 };
 
 struct blob_info {
@@ -53,8 +60,10 @@ struct blob_info {
     int64_t head;                /* 0 where nothing was filled in at the end. Who serves a blob says it in: */
     char    sha256[65];          /* hex, lower case; "" when nobody asked for it */
     bool    was_there;           /* of blob_seal_by_digest */
+    bool    is_copy;             /* in a worker's cache */
 };
 #define BLOB_HEAD_HEADER "Millrace-Blob-Head" /* HTTP: without it a receiver cannot check the sum of such a blob */
+#define BLOB_BUCKET_HEADER "Millrace-Blob-Bucket" /* HTTP: the gateway has a bucket, and signs URLs for it */
 
 /* ERR_CONFIG when the directory cannot be made or written to. Measures what is there for the quota. */
 enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, struct blob_store **out,
@@ -97,32 +106,32 @@ typedef void blob_done_fn(void *ctx, enum err e, const struct fault *why, const 
  * and gives them their name; done is told. sum: of bytes written through the descriptor, as the writer of them
  * computed it; NULL: of what was appended. wanted_sha256: hex that the bytes must have, NULL: not asked
  * (head must be 0 then). ERR_DIGEST, ERR_WRONG_STATE (the name exists), ERR_DISK_FULL, ERR_IO: nothing is left behind.
- */
+ * ERR_BUCKET_DOWN: the blob may be there nevertheless, whole, until it is swept. */
 void blob_seal(struct blob_writer *w, const void *head, const char *sum, const char *wanted_sha256, blob_done_fn *done,
                void *ctx);
 
 /* The same for a blob that is called by what it holds (blob_name_digest; info->sha256 tells which it is), whatever name
- * it was begun with. One that is there already does as well, and begins its time anew: info->was_there. Only in a
- * shared directory. */
+ * it was begun with. One that is there already does as well, and begins its time anew: info->was_there. Only for a
+ * gateway. */
 void blob_seal_by_digest(struct blob_writer *w, const void *head, blob_done_fn *done, void *ctx);
 
 /* The same for a copy of the sealed blob `name`, for which blob_open reports the SHA-256 from then on. Nothing is copied
  * if the digest's blob is there. ERR_NO_BLOB, ERR_DISK_FULL, ERR_BUSY, ERR_IO. */
 void blob_copy_by_digest(struct blob_store *b, const char *name, blob_done_fn *done, void *ctx);
 
-/* Records that this sender has sent such a blob. The record lies beside the blob, so it does not depend on Redis.
- * ERR_DISK_FULL, ERR_IO. */
-enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why) MUST_CHECK;
+/* was_known: the sender was recorded before, or none was, as of a blob that release 0.2.0 stored. */
+typedef void blob_sender_fn(void *ctx, enum err e, const struct fault *why, bool was_known);
 
-/* Whether this sender is recorded, or none is, as of a blob that release 0.2.0 stored. The blob need not exist. */
-bool blob_may_be_of(const struct blob_store *b, const char *name, const char *sender);
+/* Records that this sender has sent such a blob. The record lies beside the blob, so it does not depend on Redis.
+ * Without a bucket, done is called inside the call. ERR_DISK_FULL, ERR_IO, ERR_BUCKET_DOWN. */
+void blob_add_sender(struct blob_store *b, const char *name, const char *sender, blob_sender_fn *done, void *ctx);
 
 /* Takes w; nothing is left behind once what was being written is. Accepts NULL. */
 void blob_abort(struct blob_writer *w);
 
 /* ---- reading --------------------------------------------------------------- */
 
-/* Opens a sealed blob of a shared directory; *fd is owned by the caller. ERR_NO_BLOB, ERR_IO. */
+/* Opens a sealed blob of the directory, never one of the bucket; *fd is owned by the caller. ERR_NO_BLOB, ERR_IO. */
 enum err blob_open(struct blob_store *b, const char *name, int *fd, struct blob_info *info,
                    struct fault *why) MUST_CHECK;
 
@@ -133,7 +142,7 @@ void blob_fetch(struct blob_store *b, const char *name, blob_opened_fn *done, vo
 
 /* Removes a sealed blob. ERR_NO_BLOB, ERR_IO. Readers that have it open read on, and a large one gives its room back
  * a little later. Behind a url: from the cache at once, at the gateway later and without a word about how that went:
- * its sweep finds what is left. */
+ * its sweep finds what is left. Likewise with a bucket. */
 enum err blob_delete(struct blob_store *b, const char *name, struct fault *why) MUST_CHECK;
 
 /* names: NUL-terminated, borrowed for the callback. */
@@ -141,6 +150,15 @@ typedef void blob_names_fn(void *ctx, enum err e, const char *const *names, size
 
 /* Names of the sealed blobs that begin with prefix (at least a whole UUID), in no order, with either backend. */
 void blob_list(struct blob_store *b, const char *prefix, blob_names_fn *done, void *ctx);
+
+struct blob_row {
+    char    name[BLOB_NAME_BYTES];
+    int64_t size;
+};
+typedef void blob_rows_fn(void *ctx, enum err e, const struct fault *why, const struct blob_row *rows, size_t count);
+
+/* The same with sizes, for a gateway. ERR_PARAM, ERR_IO, ERR_BUCKET_DOWN. */
+void blob_list_sizes(struct blob_store *b, const char *prefix, blob_rows_fn *done, void *ctx);
 
 /* ---- keeping house ----------------------------------------------------------- */
 
@@ -156,19 +174,26 @@ struct blob_usage {
 struct blob_usage blob_usage(const struct blob_store *b);
 
 /* By how much the disk or the quota is too small for more bytes; 0: they fit. The reserve is room for writes that
- * nobody announces: an eighth of the disk or the quota, at least 1 MiB and at most 256 MiB. */
+ * nobody announces: an eighth of the disk or the quota, at least 1 MiB and at most 256 MiB. With a
+ * bucket only the quota counts: deleting blobs would free no disk. */
 struct blob_lack {
     int64_t bytes, with_reserve;
 };
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes);
 
-/* e: ERR_IO if the store is closing. */
+typedef void blob_removed_fn(void *ctx, enum err e, const struct fault *why, struct blob_usage removed);
+
+/* For a gateway: deletes a blob, unless it was renewed within min_age_ms. Without a bucket, done is called inside the
+ * call; it may be NULL. ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN. */
+void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blob_removed_fn *done, void *ctx);
+
+/* e: ERR_IO if the store is closing, or ERR_BUCKET_DOWN. */
 typedef void blob_purged_fn(void *ctx, enum err e, struct blob_usage removed);
 
-/* Removes those of these blobs that are in the directory, and answers when the disk has their room back. */
+/* Removes those of these blobs that are in the directory or the bucket, and answers when the disk has their room back. */
 void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx);
 
-/* Walks through the directory on the pool: names up to `limit` sealed blobs that are older than age_ms, and
+/* Walks through the directory and the bucket: names up to `limit` sealed blobs that are older than age_ms, and
  * removes temporary files that nobody has written to for an hour. Also measures for the quota. The next call goes
  * on behind where this one reached its limit. Behind a url nothing is named: what the cache has not lent out for
  * age_ms is removed from it, and more where the disk has little room left. */

@@ -8,6 +8,7 @@
  *   sum.c     what NAME.sum says                 sweep.c  walking through all of it
  *   space.c   how much room is left, and making more        senders.c  who has sent a program
  *   remote.c  a gateway's /blobs, by libcurl        curl.c   which it loads
+ *   bucket.h  blobs in a bucket
  *
  *   DIR/ab/NAME      a sealed blob; ab: the last two characters of its first UUID.
  *   DIR/ab/NAME.sum  Modified at its seal (in a cache: when it was last lent out)
@@ -28,6 +29,7 @@
 #include "common/blob/blob.h"
 #include "common/buf.h"
 #include "common/job/job.h"
+#include "common/s3/threads.h"
 
 #define DIR_COUNT 256                   /* DIR/00 to DIR/ff */
 #define PATH_BYTES 160                  /* a path below DIR */
@@ -52,6 +54,7 @@ struct sum {
 
 void     sum_write(const struct sum *s, struct buf *out);
 enum err sum_read(const char *text, size_t len, struct sum *out, struct fault *why) MUST_CHECK;
+void     sum_describe(const struct sum *s, int64_t sealed_ms, struct blob_info *out);
 
 /* Makes path and what belongs inside. ERR_CONFIG. */
 enum err dir_open(const char *path, struct dir *out, struct fault *why) MUST_CHECK;
@@ -62,6 +65,12 @@ void dir_path(char out[PATH_BYTES], const char *name, const char *suffix);
 
 /* Opens a sealed blob. ERR_NO_BLOB, ERR_IO. */
 enum err dir_find(const struct dir *d, const char *name, int *fd, struct blob_info *info, struct fault *why) MUST_CHECK;
+
+/* Whether the sender is recorded, or none is. The blob need not exist. */
+bool dir_may_be_of(const struct dir *d, const char *name, const char *sender);
+
+/* Whether a gateway has ever used the directory. Its blobs may then exist nowhere else, even if it is a cache now. */
+bool dir_was_served(const struct dir *d);
 
 /* Removes a sealed blob; *size: what it had. ERR_NO_BLOB, ERR_IO. Waits until the disk has its room back. */
 enum err dir_remove(const struct dir *d, const char *name, int64_t *size, struct fault *why) MUST_CHECK;
@@ -86,6 +95,7 @@ struct walk {
     int64_t      older_than_ms; /* name what was modified before this wall time */
     size_t       limit;         /* so many at most */
     bool         is_removing;   /* remove them instead of naming them */
+    bool         keeps_originals; /* but only those that are copies; set by dir_walk */
     int          from;          /* directory to begin with; then: to begin with next time */
     struct names names;
     int64_t      bytes, count; /* of what is left */
@@ -100,6 +110,14 @@ bool cache_give_up(const struct dir *d, int64_t *idle_ms, const atomic_bool *is_
 
 /* The same, until the disk has room for others than the cache. */
 void cache_leave_room(const struct dir *d, const atomic_bool *is_closing);
+
+/* Opens a draft with room for a copy of size bytes; other copies go if the disk is full. ERR_DISK_FULL, ERR_IO. */
+enum err cache_begin_copy(const struct dir *d, const char *name, int64_t size, int64_t *idle_ms,
+                          const atomic_bool *is_closing, struct draft *f, struct fault *why) MUST_CHECK;
+
+/* Gives the copy its name, in the same way. f is still to be dropped. */
+enum err cache_seal_copy(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
+                         int64_t *idle_ms, const atomic_bool *is_closing, struct fault *why) MUST_CHECK;
 
 /* ---- any thread: files on their way ------------------------------------------- */
 
@@ -125,6 +143,13 @@ enum err draft_write(const struct draft *f, const void *bytes, size_t len, int64
 enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is_closing, char out[SHA256_BYTES],
                       struct fault *why) MUST_CHECK;
 
+/* Reads exactly len bytes of the blob in fd. ERR_IO. */
+enum err file_read(int fd, const char *name, int64_t offset, void *out, size_t len, struct fault *why) MUST_CHECK;
+
+/* Computes what s->xxh3 should be, by s->size and s->head. ERR_IO. */
+enum err file_checksum(int fd, const char *name, const struct sum *s, const atomic_bool *is_closing,
+                       char out[CHECKSUM_BYTES], struct fault *why) MUST_CHECK;
+
 /* Gives the file its name. Durable, unless s->boot says that it is a copy. Fills info. ERR_WRONG_STATE,
  * ERR_DISK_FULL, ERR_IO: the file is still to be dropped, and nothing else is left. */
 enum err draft_seal(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
@@ -132,7 +157,7 @@ enum err draft_seal(const struct dir *d, const struct draft *f, const char *name
 
 /* The same for a name that is the digest of its bytes. A blob of that name does as well: info->was_there. ERR_BUSY in
  * place of ERR_WRONG_STATE. */
-enum err draft_seal_by_digest(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
+enum err draft_seal_by_digest(const struct blob_store *b, const struct draft *f, const char *name, const struct sum *s,
                               struct blob_info *info, struct fault *why) MUST_CHECK;
 
 /* Takes its name, where it still has that in tmp. */
@@ -146,7 +171,7 @@ enum err io_fault(struct fault *why, int code, const char *what, const char *nam
 
 /* ---- any thread: a gateway's /blobs --------------------------------------------- */
 
-struct remote; /* never changes once it is open */
+struct remote; /* may be used by several threads */
 
 /* ERR_CONFIG. Both texts are copied. */
 enum err remote_open(const char *url, const char *key, const struct tls_files *tls, struct remote **out,
@@ -173,15 +198,42 @@ enum err remote_list(struct remote *r, const char *prefix, struct names *out, co
                      struct fault *why) MUST_CHECK;
 void     remote_delete(struct remote *r, const char *name, const atomic_bool *is_closing); /* nobody is told */
 
+/* Whether the gateway's last answer said that it has a bucket. */
+bool remote_has_bucket(const struct remote *r);
+
+/* POST /blobs/NAME/urls. ERR_NO_BLOBS: this gateway signs no URLs. ERR_DISK_FULL, ERR_IO. */
+enum err remote_grant(struct remote *r, const char *name, const char *request, const atomic_bool *is_closing,
+                      struct buf *answer, bool *is_away, struct fault *why) MUST_CHECK;
+
+/* As remote_get and remote_put, but the bytes go between this host and the gateway's bucket. ERR_NO_BLOBS: the blob has
+ * to go through the gateway. */
+enum err direct_get(struct remote *r, const struct dir *d, const char *name, const atomic_bool *is_closing,
+                    bool *is_away, struct fault *why) MUST_CHECK;
+enum err direct_put(struct remote *r, const char *name, int fd, const struct sum *s, const atomic_bool *is_closing,
+                    bool *is_away, struct fault *why) MUST_CHECK;
+
+/* ---- any thread: a gateway's bucket ---- */
+
+struct bucket;
+
+/* Deletes a blob unless it was renewed within min_age_ms, and adds it to removed. ERR_NO_BLOB, ERR_IO,
+ * ERR_BUCKET_DOWN. */
+enum err remove_object(struct bucket *k, const char *name, int64_t min_age_ms, struct blob_usage *removed,
+                       struct fault *why) MUST_CHECK;
+
 /* ---- the loop's thread ------------------------------------------------------------- */
 
 /* Work on the pool, first member of what it works on. Freed, with all of it, behind its last end. */
 struct pool_job {
-    uv_work_t          work;
+    union {
+        uv_work_t      work;
+        struct s3_task task; /* of a long job, once the store has threads for transfers */
+    };
     struct blob_store *store; /* NULL once that has closed */
     struct pool_job   *next, *prev;
     struct pool_job   *later; /* of those that wait for a place, or for their time */
     bool               is_long, is_waiting;
+    int64_t            queued_ms;  /* mono: when a long one was started */
     int64_t            failing_ms; /* mono, since when it is repeated; 0: it is not */
     int64_t            due_ms;     /* mono: not before; 0: as soon as there is a place */
     uv_sem_t           has_run;
@@ -219,10 +271,24 @@ struct fetch;
 
 struct tender; /* looks after what is being written, and what is to be repeated */
 
+#define RENEWALS 64
+
+struct renewal {
+    char    name[BLOB_NAME_BYTES + 1];
+    int64_t at_ms; /* mono */
+};
+
 struct blob_store {
     uv_loop_t          *loop;       /* borrowed */
     struct dir          dir;        /* never changes */
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
+    struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
+    struct s3_threads  *calls;      /* for blob_run; NULL without a bucket */
+    struct s3_threads  *transfers;  /* for long jobs; NULL until there is a bucket, here or at the gateway */
+    struct lookup      *lookups;
+    struct renewal      renewals[RENEWALS];
+    _Atomic int64_t     buffered_bytes; /* of all readers */
+    char                walk_after[BLOB_NAME_BYTES]; /* where bucket_walk continues */
     atomic_bool         is_closing; /* set by the loop, read by the pool */
     struct pool_job    *jobs;
     struct pool_job    *waiting, *waiting_last; /* long ones, who came first in front */

@@ -9,7 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/blob/blob_impl.h"
+#include "common/blob/bucket.h"
+#include "common/blob/reading.h"
+#include "common/clock.h"
 
 #define TWIN_TRIES 200 /* of a blob that is sealed twice at one time, so long after another: */
 #define TWIN_US 10000
@@ -40,10 +42,39 @@ static enum err renew(const struct dir *d, const char *name, struct blob_info *i
     return ERR_OK;
 }
 
+/* The same in the bucket. */
+static enum err renew_object(struct bucket *k, const char *name, struct blob_info *info, struct fault *why)
+{
+    struct stored stored;
+    enum err      e = bucket_find(k, name, 0, NULL, &stored, why);
+
+    if (e)
+        return e;
+    sum_describe(&stored.sum, wall_ms(), info);
+    info->was_there = true;
+    return bucket_mark(k, name, MARK_USED, why);
+}
+
+/* Two uploads at the same moment write the same bytes. */
+static enum err put_object(struct bucket *k, int fd, const char *name, const struct sum *s, struct blob_info *info,
+                           struct fault *why)
+{
+    enum err e = renew_object(k, name, info, why);
+
+    if (e != ERR_NO_BLOB)
+        return e;
+    sum_describe(s, wall_ms(), info);
+    return bucket_put(k, name, fd, s, why);
+}
+
 /* Somebody who seals the same at this moment has its sum there already, and the blob in a moment. */
-enum err draft_seal_by_digest(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
+enum err draft_seal_by_digest(const struct blob_store *b, const struct draft *f, const char *name, const struct sum *s,
                               struct blob_info *info, struct fault *why)
 {
+    const struct dir *d = &b->dir;
+
+    if (b->bucket)
+        return put_object(b->bucket, f->fd, name, s, info, why);
     for (int tries = 0; tries < TWIN_TRIES; tries++) {
         enum err e = draft_seal(d, f, name, s, info, why);
 
@@ -99,20 +130,26 @@ static enum err copy_bytes(struct copy *c, int source, int64_t size, const struc
     return ERR_OK;
 }
 
+static enum err check_room(struct copy *c, int64_t size)
+{
+    if (c->room < 0 || size <= c->room)
+        return ERR_OK;
+    return fault_set(&c->why, ERR_DISK_FULL, "%lld more bytes do not fit: the quota for blobs has %lld left",
+                     (long long)size, (long long)c->room);
+}
+
 static enum err write_copy(struct copy *c, int source, const char *name, const struct sum *sum)
 {
     const struct dir *dir = &c->job.store->dir;
     struct draft      f = {.fd = -1};
-    enum err          e;
+    enum err          e = check_room(c, sum->size);
 
-    if (c->room >= 0 && sum->size > c->room)
-        return fault_set(&c->why, ERR_DISK_FULL, "%lld more bytes do not fit: the quota for blobs has %lld left",
-                         (long long)sum->size, (long long)c->room);
-    e = draft_open(dir, name, &f, &c->why);
+    if (!e)
+        e = draft_open(dir, name, &f, &c->why);
     if (!e)
         e = copy_bytes(c, source, sum->size, &f);
     if (!e)
-        e = draft_seal_by_digest(dir, &f, name, sum, &c->info, &c->why);
+        e = draft_seal_by_digest(c->job.store, &f, name, sum, &c->info, &c->why);
     draft_drop(dir, &f);
     return e;
 }
@@ -133,12 +170,63 @@ static enum err find_or_copy(struct copy *c, int source, const struct blob_info 
     return e == ERR_NO_BLOB ? write_copy(c, source, name, &sum) : e;
 }
 
+static enum err download(struct copy *c, const struct draft *f, struct sum *sum)
+{
+    struct blob_reader *source = NULL;
+    char               *bytes = xmalloc(STEP_BYTES);
+    enum err            e = blob_reader_open(c->job.store, c->name, true, &source, &c->why);
+
+    if (!e) {
+        *sum = (struct sum){.size = blob_reader_info(source)->size, .head = blob_reader_info(source)->head};
+        memcpy(sum->xxh3, blob_reader_info(source)->sum, sizeof sum->xxh3);
+    }
+    for (int64_t at = 0; !e && at < sum->size; at += (int64_t)STEP_BYTES) {
+        size_t len = sum->size - at < (int64_t)STEP_BYTES ? (size_t)(sum->size - at) : STEP_BYTES;
+
+        e = blob_reader_read(source, at, bytes, len, &c->why);
+        if (!e)
+            e = draft_write(f, bytes, len, at, &c->why);
+    }
+    blob_reader_free(source);
+    free(bytes);
+    return e;
+}
+
+/* The bytes pass through the gateway's disk, because their digest has to be computed. */
+static enum err copy_in_bucket(struct copy *c)
+{
+    struct blob_store *b = c->job.store;
+    struct draft       f = {.fd = -1};
+    struct sum         sum = {0};
+    char               name[BLOB_NAME_BYTES], mark[sizeof MARK_SHA256 + SHA256_BYTES];
+    enum err           e = draft_open(&b->dir, c->name, &f, &c->why);
+
+    if (!e)
+        e = download(c, &f, &sum);
+    if (!e)
+        e = draft_sha256(&f, sum.size, &b->is_closing, sum.sha256, &c->why);
+    if (!e) {
+        blob_name_digest(name, sum.sha256);
+        snprintf(mark, sizeof mark, MARK_SHA256 "%s", sum.sha256);
+        e = bucket_mark(b->bucket, c->name, mark, &c->why);
+    }
+    if (!e)
+        e = check_room(c, sum.size) ? renew_object(b->bucket, name, &c->info, &c->why)
+                                    : put_object(b->bucket, f.fd, name, &sum, &c->info, &c->why);
+    draft_drop(&b->dir, &f);
+    return e == ERR_NO_BLOB && *sum.sha256 ? check_room(c, sum.size) : e;
+}
+
 static void copy_run(struct pool_job *job)
 {
     struct copy     *c = (struct copy *)job;
     struct blob_info info;
     int              source;
 
+    if (job->store->bucket) {
+        c->e = copy_in_bucket(c);
+        return;
+    }
     c->e = dir_find(&job->store->dir, c->name, &source, &info, &c->why);
     if (c->e)
         return;

@@ -144,10 +144,7 @@ static enum err describe(const struct dir *d, const char *name, int fd, struct b
     if (st.st_size != s.size)
         return fault_set(why, ERR_IO, "blob %s has %lld bytes, not the %lld that it was sealed with", name,
                          (long long)st.st_size, (long long)s.size);
-    *info = (struct blob_info){
-        .size = s.size, .sealed_ms = (int64_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000, .head = s.head};
-    strcpy(info->sum, s.xxh3);
-    strcpy(info->sha256, s.sha256);
+    sum_describe(&s, (int64_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000, info);
     return ERR_OK;
 }
 

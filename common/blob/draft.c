@@ -130,6 +130,44 @@ enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is
     return e;
 }
 
+enum err file_read(int fd, const char *name, int64_t offset, void *out, size_t len, struct fault *why)
+{
+    for (char *to = out; len;) {
+        ssize_t got = pread(fd, to, len, (off_t)offset);
+
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0)
+            return fault_set(why, ERR_IO, "the blob %s cannot be read: %s", name, strerror(got ? errno : EIO));
+        to += got;
+        offset += got;
+        len -= (size_t)got;
+    }
+    return ERR_OK;
+}
+
+enum err file_checksum(int fd, const char *name, const struct sum *s, const atomic_bool *is_closing,
+                       char out[CHECKSUM_BYTES], struct fault *why)
+{
+    const int64_t    ranges[2][2] = {{s->head, s->size}, {0, s->head}};
+    struct checksum *sum = checksum_new();
+    char            *bytes = xmalloc(READ_BYTES);
+    enum err         e = ERR_OK;
+
+    for (int i = 0; i < 2; i++)
+        for (int64_t at = ranges[i][0], end = ranges[i][1]; !e && at < end; at += (int64_t)READ_BYTES) {
+            size_t len = (size_t)(end - at < (int64_t)READ_BYTES ? end - at : (int64_t)READ_BYTES);
+
+            e = atomic_load(is_closing) ? closing_fault(why) : file_read(fd, name, at, bytes, len, why);
+            if (!e)
+                checksum_add(sum, bytes, len);
+        }
+    checksum_hex(sum, out);
+    checksum_free(sum);
+    free(bytes);
+    return e;
+}
+
 /* ---- sealing --------------------------------------------------------------------- */
 
 /* Gives a file a name that nothing has yet: 0, or errno, EEXIST where something has it. */
@@ -244,9 +282,7 @@ enum err draft_seal(const struct dir *d, const struct draft *f, const char *name
         (void)unlinkat(d->fd, path, 0);
         return e;
     }
-    *info = (struct blob_info){.size = s->size, .sealed_ms = now, .head = s->head};
-    strcpy(info->sum, s->xxh3);
-    strcpy(info->sha256, s->sha256);
+    sum_describe(s, now, info);
     return ERR_OK;
 }
 

@@ -8,26 +8,32 @@
  * Long jobs wait here for one of a few places, first come, first served: four
  * seals or transfers of gigabytes would keep the pool to themselves for
  * minutes, and nobody could even connect anew, for names are looked up there.
- * What is to be repeated waits among them for its time, without a place. */
+ * What is to be repeated waits among them for its time, without a place.
+ *
+ * With a bucket, long jobs have threads of their own, and more places: most of
+ * their time is latency, and a silent bucket must not occupy the pool. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "common/blob/blob_impl.h"
+#include "common/blob/reading.h"
 #include "common/clock.h"
 #include "common/log.h"
 
 #define LONG_MAX_RUNNING 2 /* of the pool's 4 threads */
+#define TRANSFERS_MAX 16
 #define REPEAT_MS 1000
 
 enum err closing_fault(struct fault *why) { return fault_set(why, ERR_IO, "the blob store is closing"); }
 
-static void on_pool(uv_work_t *work)
+static void run_job(struct pool_job *job)
 {
-    struct pool_job *job = work->data;
-
     job->run(job);
     uv_sem_post(&job->has_run);
 }
+
+static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work); }
+static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task); }
 
 static void unlink_job(struct pool_job *job)
 {
@@ -57,12 +63,29 @@ static void job_free(struct pool_job *job)
     free(job);
 }
 
-static void after_pool(uv_work_t *work, int status);
+static void after_run(struct pool_job *job);
+
+/* Only a closing store cancels. */
+static void after_pool(uv_work_t *work, int status)
+{
+    (void)status;
+    after_run((struct pool_job *)work);
+}
+
+static void after_thread(struct s3_task *task) { after_run((struct pool_job *)task); }
 
 static void begin(struct pool_job *job)
 {
-    int rc = uv_queue_work(job->store->loop, &job->work, on_pool, after_pool);
+    struct blob_store *b = job->store;
+    int                rc = 0;
 
+    if (job->is_long && b->transfers) {
+        job->task.run = on_thread;
+        job->task.end = after_thread;
+        s3_threads_start(b->transfers, &job->task);
+    } else {
+        rc = uv_queue_work(b->loop, &job->work, on_pool, after_pool);
+    }
     assert(!rc);
     (void)rc;
 }
@@ -92,7 +115,11 @@ static void begin_waiting(struct blob_store *b)
     int64_t          now_ms = mono_ms();
     struct pool_job *job;
 
-    while (b->long_count < LONG_MAX_RUNNING && (job = find_due(b, now_ms))) {
+    if (atomic_load(&b->is_closing) && (b->transfers || blob_has_bucket(b)))
+        return;
+    if (!b->transfers && blob_has_bucket(b))
+        b->transfers = s3_threads_new(b->loop, TRANSFERS_MAX);
+    while (b->long_count < (b->transfers ? TRANSFERS_MAX : LONG_MAX_RUNNING) && (job = find_due(b, now_ms))) {
         stop_waiting(job);
         job->is_waiting = false;
         job->due_ms = 0;
@@ -143,19 +170,17 @@ static void rest(struct blob_store *b, struct pool_job *job)
     tender_wake(b);
 }
 
-static void after_pool(uv_work_t *work, int status)
+static void after_run(struct pool_job *job)
 {
-    struct pool_job   *job = work->data;
     struct blob_store *b = job->store;
 
-    (void)status; /* only a closing store cancels */
     if (b) {
         unlink_job(job);
         if (job->is_long) {
             b->long_count--;
             begin_waiting(b);
         }
-        job->end(job, false, true);
+        job->end(job, atomic_load(&b->is_closing), true);
         if (job->due_ms) {
             rest(b, job);
             return;
@@ -169,7 +194,6 @@ static void prepare(struct blob_store *b, struct pool_job *job, void (*run)(stru
 {
     int rc;
 
-    job->work.data = job;
     job->store = b;
     job->run = run;
     job->end = end;
@@ -191,6 +215,7 @@ void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(str
 {
     prepare(b, job, run, end);
     job->is_long = true;
+    job->queued_ms = mono_ms();
     wait_in_line(b, job);
     begin_waiting(b);
 }
@@ -227,7 +252,10 @@ void discard(struct blob_store *b, struct draft *f)
     g = xcalloc(1, sizeof *g);
     g->file = *f;
     *f = (struct draft){.fd = -1};
-    pool_start_long(b, &g->job, discard_run, discard_end);
+    if (b->transfers) /* their places may all wait for the bucket */
+        pool_start(b, &g->job, discard_run, discard_end);
+    else
+        pool_start_long(b, &g->job, discard_run, discard_end);
 }
 
 /* ---- close ------------------------------------------------------------------------------ */
@@ -237,6 +265,8 @@ void pool_close(struct blob_store *b)
     struct pool_job *job;
 
     atomic_store(&b->is_closing, true); /* whatever runs long looks at it now and then */
+    s3_threads_stop(b->calls);
+    s3_threads_stop(b->transfers);
     while ((job = b->jobs)) {
         bool is_waiting = job->is_waiting;
         bool has_begun = !is_waiting && uv_cancel((uv_req_t *)&job->work) != 0;

@@ -16,6 +16,7 @@
 
 #include "common/blob/blob_impl.h"
 #include "common/net/curl.h"
+#include "common/s3/transfer.h"
 
 #define CONNECT_MAX_MS 10000L
 #define TRY_MAX_MS 3000L
@@ -29,10 +30,12 @@ struct remote {
     char            *base;   /* "http://host:port" without a slash at its end */
     char            *bearer; /* "Authorization: Bearer KEY", NULL without */
     struct tls_files tls;
+    atomic_bool      has_bucket;
 };
 
 /* One request and what its answer said. */
 struct transfer {
+    struct remote     *remote;
     CURL              *easy;
     struct curl_slist *headers;
     const atomic_bool *is_closing;
@@ -91,6 +94,8 @@ static size_t on_header(char *line, size_t size, size_t count, void *ctx)
         memcpy(t->etag, value + 1, sizeof t->etag - 1);
         t->etag[sizeof t->etag - 1] = '\0';
     }
+    if (header_value(line, len, BLOB_BUCKET_HEADER, &value_len))
+        atomic_store(&t->remote->has_bucket, true);
     value = header_value(line, len, BLOB_HEAD_HEADER, &value_len);
     if (value && value_len > 0 && value_len < 19)
         t->head = strtoll(value, NULL, 10); /* the line end behind it stops the number */
@@ -119,12 +124,12 @@ static void use_files(CURL *easy, const struct tls_files *files)
         curl.easy_setopt(easy, CURLOPT_SSLKEY, files->key);
 }
 
-static void transfer_begin(struct transfer *t, const struct remote *r, const char *path, const char *name,
+static void transfer_begin(struct transfer *t, struct remote *r, const char *path, const char *name,
                            const atomic_bool *is_closing)
 {
     char url[2048];
 
-    *t = (struct transfer){.easy = curl.easy_init(), .is_closing = is_closing, .name = name};
+    *t = (struct transfer){.remote = r, .easy = curl.easy_init(), .is_closing = is_closing, .name = name};
     if (!t->easy)
         abort(); /* out of memory */
     snprintf(url, sizeof url, "%s/blobs%s%s", r->base, path, name);
@@ -217,7 +222,7 @@ enum err remote_open(const char *url, const char *key, const struct tls_files *t
         return fault_set(why, ERR_CONFIG, "the url of blobs is to be http:// or https://, host and port of a gateway");
     if (key && strpbrk(key, "\r\n"))
         return fault_set(why, ERR_CONFIG, "the key for the gateway's blobs has more than one line");
-    if (curl_load("MILLRACE_BLOB_URL", why))
+    if (curl_load("MILLRACE_BLOB_URL", why) || s3_load(why))
         return ERR_CONFIG;
     r = xcalloc(1, sizeof *r);
     r->base = xstrdup(url);
@@ -284,13 +289,10 @@ struct receiver {
     enum err          e;
 };
 
-static bool give_up_others(struct receiver *v) { return cache_give_up(v->dir, &v->idle_ms, v->t.is_closing); }
-
 /* The answer is a blob: room for it. */
 static enum err receive_begin(struct receiver *v)
 {
     curl_off_t size = -1;
-    enum err   e;
 
     curl.easy_getinfo(v->t.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
     if (size < 0 || !v->t.etag[0] || v->t.head < 0 || v->t.head > size || v->t.head > HEAD_BYTES_MAX)
@@ -300,12 +302,7 @@ static enum err receive_begin(struct receiver *v)
                          (long long)size, (long long)v->room);
     v->size = size;
     v->front = xmalloc((size_t)v->t.head + 1);
-    do {
-        e = v->draft.fd < 0 ? draft_open(v->dir, v->name, &v->draft, v->why) : ERR_OK;
-        if (!e)
-            e = draft_room(&v->draft, v->size, v->why);
-    } while (e == ERR_DISK_FULL && give_up_others(v));
-    return e;
+    return cache_begin_copy(v->dir, v->name, v->size, &v->idle_ms, v->t.is_closing, &v->draft, v->why);
 }
 
 static void receive_sum(struct receiver *v, const char *bytes, size_t len)
@@ -351,20 +348,7 @@ static enum err receive_check(struct receiver *v, struct sum *s)
                          v->name, (long long)v->at, (long long)v->size, s->xxh3, v->t.etag);
     s->size = v->size;
     s->head = v->t.head;
-    strcpy(s->boot, v->dir->boot); /* a copy: no sync; where boots cannot be told apart it is made durable */
     return ERR_OK;
-}
-
-/* Gives the copy its name: its sum, too, wants room on the disk. */
-static enum err receive_seal(struct receiver *v, const struct sum *s)
-{
-    struct blob_info info;
-    enum err         e;
-
-    do
-        e = draft_seal(v->dir, &v->draft, v->name, s, &info, v->why);
-    while (e == ERR_DISK_FULL && give_up_others(v));
-    return e == ERR_WRONG_STATE ? ERR_OK : e; /* another process that shares the cache was faster */
 }
 
 enum err remote_get(struct remote *r, const struct dir *d, const char *name, int64_t room,
@@ -391,7 +375,7 @@ enum err remote_get(struct remote *r, const struct dir *d, const char *name, int
     if (!e)
         e = receive_check(&v, &s);
     if (!e)
-        e = receive_seal(&v, &s);
+        e = cache_seal_copy(d, &v.draft, name, &s, &v.idle_ms, is_closing, why);
     draft_drop(d, &v.draft);
     *is_away = v.t.is_away;
     transfer_end(&v.t);
@@ -526,6 +510,38 @@ enum err remote_put(struct remote *r, const char *name, int fd, struct sum *s, c
     *is_away = x.t.is_away;
     transfer_end(&x.t);
     checksum_free(x.sum);
+    return e;
+}
+
+/* ---- signed URLs ---- */
+
+bool remote_has_bucket(const struct remote *r) { return atomic_load(&r->has_bucket); }
+
+enum err remote_grant(struct remote *r, const char *name, const char *request, const atomic_bool *is_closing,
+                      struct buf *answer, bool *is_away, struct fault *why)
+{
+    struct transfer t;
+    char            path[BLOB_NAME_BYTES + sizeof "/urls"];
+    enum err        e;
+
+    snprintf(path, sizeof path, "%s/urls", name);
+    transfer_begin(&t, r, "/", path, is_closing);
+    t.name = name;
+    t.headers = curl.slist_append(t.headers, "Content-Type: application/json");
+    curl.easy_setopt(t.easy, CURLOPT_HTTPHEADER, t.headers);
+    curl.easy_setopt(t.easy, CURLOPT_POSTFIELDS, request);
+    e = transfer_run(&t, why);
+    if (!e && (t.status == 404 || t.status == 405 || t.status == 501)) { /* an older gateway, or one without a bucket */
+        atomic_store(&r->has_bucket, false);
+        e = fault_set(why, ERR_NO_BLOBS, "the gateway signs no URLs for blob %s", name);
+    } else if (!e && t.status != 200) {
+        e = status_fault(&t, why);
+    } else if (!e) {
+        *answer = t.answer;
+        t.answer = (struct buf){0};
+    }
+    *is_away = t.is_away;
+    transfer_end(&t);
     return e;
 }
 

@@ -2,23 +2,42 @@
 /* senders.c - records which senders uploaded a deduplicated blob, as one empty file NAME.by-HASH per sender.
  *
  * The file NAME.by- marks that senders are recorded at all: release 0.2.0 recorded none. The files are not synced, so a
- * power failure may lose the last seconds. */
+ * power failure may lose the last seconds. A bucket has a mark per sender instead. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/blob/blob_impl.h"
+#include "common/blob/bucket.h"
+#include "common/blob/reading.h"
+
+struct noting {
+    struct blob_store *store;
+    char               name[BLOB_NAME_BYTES];
+    char              *sender;
+    bool               was_known;
+    blob_sender_fn    *done;
+    void              *ctx;
+};
 
 /* The operator chooses the senders' names, so a non-cryptographic checksum is enough. */
-static void sender_path(char out[PATH_BYTES], const char *name, const char *sender)
+void sender_mark(const char *sender, char out[SENDER_MARK_BYTES])
 {
-    char             suffix[sizeof SENDER_SUFFIX + CHECKSUM_BYTES] = SENDER_SUFFIX;
     struct checksum *sum = checksum_new();
 
     checksum_add(sum, sender, strlen(sender));
-    checksum_hex(sum, suffix + strlen(SENDER_SUFFIX));
+    checksum_hex(sum, stpcpy(out, MARK_SENDER));
     checksum_free(sum);
+}
+
+static void sender_path(char out[PATH_BYTES], const char *name, const char *sender)
+{
+    char mark[SENDER_MARK_BYTES], suffix[sizeof SENDER_SUFFIX + CHECKSUM_BYTES];
+
+    sender_mark(sender, mark);
+    snprintf(suffix, sizeof suffix, SENDER_SUFFIX "%.*s", CHECKSUM_BYTES - 1, mark + strlen(MARK_SENDER));
     dir_path(out, name, suffix);
 }
 
@@ -31,23 +50,59 @@ static bool create(const struct blob_store *b, const char *path)
     return fd >= 0;
 }
 
-enum err blob_add_sender(struct blob_store *b, const char *name, const char *sender, struct fault *why)
+bool dir_may_be_of(const struct dir *d, const char *name, const char *sender)
 {
     char one[PATH_BYTES], any[PATH_BYTES];
 
     sender_path(one, name, sender);
     dir_path(any, name, SENDER_SUFFIX);
-    return create(b, one) && create(b, any) ? ERR_OK : io_fault(why, errno, "noting the sender", name);
+    return !faccessat(d->fd, one, F_OK, AT_EACCESS) || (faccessat(d->fd, any, F_OK, AT_EACCESS) && errno == ENOENT);
 }
 
-bool blob_may_be_of(const struct blob_store *b, const char *name, const char *sender)
+static enum err note_in_dir(struct noting *n, struct fault *why)
 {
     char one[PATH_BYTES], any[PATH_BYTES];
 
-    if (!blob_name_is_valid(name))
-        return false;
-    sender_path(one, name, sender);
-    dir_path(any, name, SENDER_SUFFIX);
-    return !faccessat(b->dir.fd, one, F_OK, AT_EACCESS) ||
-           (faccessat(b->dir.fd, any, F_OK, AT_EACCESS) && errno == ENOENT);
+    n->was_known = dir_may_be_of(&n->store->dir, n->name, n->sender);
+    sender_path(one, n->name, n->sender);
+    dir_path(any, n->name, SENDER_SUFFIX);
+    return create(n->store, one) && create(n->store, any) ? ERR_OK : io_fault(why, errno, "noting the sender", n->name);
+}
+
+/* The mark is written anew even if it exists: the sweep may be about to delete it, as that of an earlier blob. */
+static enum err note_in_bucket(struct noting *n, struct fault *why)
+{
+    char         mark[SENDER_MARK_BYTES];
+    struct marks marks = {.sender = mark};
+    enum err     e;
+
+    sender_mark(n->sender, mark);
+    e = bucket_marks(n->store->bucket, n->name, &marks, why);
+    n->was_known = marks.has_sender;
+    return e ? e : bucket_mark(n->store->bucket, n->name, mark, why);
+}
+
+static enum err note(void *ctx, struct fault *why)
+{
+    struct noting *n = ctx;
+
+    return n->store->bucket ? note_in_bucket(n, why) : note_in_dir(n, why);
+}
+
+static void on_noted(void *ctx, enum err e, const struct fault *why)
+{
+    struct noting *n = ctx;
+
+    n->done(n->ctx, e, why, n->was_known);
+    free(n->sender);
+    free(n);
+}
+
+void blob_add_sender(struct blob_store *b, const char *name, const char *sender, blob_sender_fn *done, void *ctx)
+{
+    struct noting *n = xmalloc(sizeof *n);
+
+    *n = (struct noting){.store = b, .sender = xstrdup(sender), .done = done, .ctx = ctx};
+    snprintf(n->name, sizeof n->name, "%s", name);
+    blob_run(b, note, on_noted, n);
 }

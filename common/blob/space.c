@@ -40,11 +40,13 @@ static int64_t larger(int64_t a, int64_t b) { return a > b ? a : b; }
 
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
 {
-    struct blob_lack lack;
+    struct blob_lack lack = {0};
 
-    measure_disk(b, bytes);
-    lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
-    lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
+    if (!b->bucket) {
+        measure_disk(b, bytes);
+        lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
+        lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
+    }
     if (b->quota_bytes) {
         int64_t over = bytes + b->usage.bytes + b->writing_bytes - b->quota_bytes;
 
@@ -60,18 +62,23 @@ struct purge {
     struct blob_usage removed;
     blob_purged_fn   *done;
     void             *ctx;
+    enum err          e;
 };
 
 static void purge_run(struct pool_job *job)
 {
-    struct purge *p = (struct purge *)job;
-    int64_t       size;
+    struct purge  *p = (struct purge *)job;
+    struct bucket *k = job->store->bucket;
+    struct fault   why;
+    int64_t        size;
 
-    for (size_t i = 0; i < p->names.count; i++) {
-        if (dir_remove(&job->store->dir, p->names.name[i], &size, NULL))
-            continue;
-        p->removed.bytes += size;
-        p->removed.count++;
+    for (size_t i = 0; i < p->names.count && !p->e; i++) {
+        if (!dir_remove(&job->store->dir, p->names.name[i], &size, NULL)) {
+            p->removed.bytes += size;
+            p->removed.count++;
+        } else if (k && remove_object(k, p->names.name[i], 0, &p->removed, &why) == ERR_BUCKET_DOWN) {
+            p->e = ERR_BUCKET_DOWN;
+        }
     }
 }
 
@@ -82,7 +89,7 @@ static void purge_end(struct pool_job *job, bool is_closing, bool has_begun)
     (void)has_begun;
     usage_drop(job->store, p->removed);
     names_free(&p->names);
-    p->done(p->ctx, is_closing ? ERR_IO : ERR_OK, p->removed);
+    p->done(p->ctx, is_closing ? ERR_IO : p->e, p->removed);
 }
 
 void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx)
@@ -93,5 +100,8 @@ void blob_purge(struct blob_store *b, const char *const *names, size_t count, bl
         names_add(&p->names, names[i]);
     p->done = done;
     p->ctx = ctx;
-    pool_start(b, &p->job, purge_run, purge_end);
+    if (b->bucket)
+        pool_start_long(b, &p->job, purge_run, purge_end);
+    else
+        pool_start(b, &p->job, purge_run, purge_end);
 }

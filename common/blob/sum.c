@@ -19,6 +19,13 @@ void sum_write(const struct sum *s, struct buf *out)
     buf_text(out, "}\n");
 }
 
+void sum_describe(const struct sum *s, int64_t sealed_ms, struct blob_info *out)
+{
+    *out = (struct blob_info){.size = s->size, .sealed_ms = sealed_ms, .head = s->head, .is_copy = s->boot[0]};
+    memcpy(out->sum, s->xxh3, sizeof out->sum);
+    memcpy(out->sha256, s->sha256, sizeof out->sha256);
+}
+
 enum err sum_read(const char *text, size_t len, struct sum *out, struct fault *why)
 {
     json_t     *doc = json_loadb(text, len, 0, NULL);

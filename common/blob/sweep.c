@@ -31,13 +31,25 @@ static DIR *open_folder(const struct dir *d, const char *folder)
     return entries;
 }
 
+static bool is_original(const struct dir *d, const char *name)
+{
+    struct blob_info info;
+    int              fd;
+
+    if (dir_find(d, name, &fd, &info, NULL))
+        return true; /* unknown, so it stays */
+    close(fd);
+    return !info.is_copy;
+}
+
 /* A sealed blob: counted, and named or removed when it is old. Whether the limit allowed that. */
 static bool visit_blob(const struct dir *d, struct walk *w, const char *name, const struct stat *st)
 {
     bool    is_old = modified_ms(st) < w->older_than_ms, has_place = w->names.count < w->limit;
     int64_t size;
 
-    if (is_old && w->is_removing && dir_remove(d, name, &size, NULL) == ERR_OK)
+    if (is_old && w->is_removing && !(w->keeps_originals && is_original(d, name)) &&
+        dir_remove(d, name, &size, NULL) == ERR_OK)
         return true;
     w->bytes += st->st_size;
     w->count++;
@@ -125,6 +137,7 @@ enum err dir_walk(const struct dir *d, struct walk *w, const atomic_bool *is_clo
     int      next = w->from;
     bool     has_met_limit = false;
 
+    w->keeps_originals = w->is_removing && dir_was_served(d);
     for (int i = 0; i < DIR_COUNT && !atomic_load(is_closing); i++) {
         int  number = (w->from + i) % DIR_COUNT;
         char folder[4];
@@ -155,6 +168,33 @@ bool cache_give_up(const struct dir *d, int64_t *idle_ms, const atomic_bool *is_
     if (dir_walk(d, &w, is_closing) && atomic_load(is_closing))
         return false;
     return true; /* what could not be read could not be removed */
+}
+
+enum err cache_begin_copy(const struct dir *d, const char *name, int64_t size, int64_t *idle_ms,
+                          const atomic_bool *is_closing, struct draft *f, struct fault *why)
+{
+    enum err e;
+
+    do {
+        e = f->fd < 0 ? draft_open(d, name, f, why) : ERR_OK;
+        if (!e)
+            e = draft_room(f, size, why);
+    } while (e == ERR_DISK_FULL && cache_give_up(d, idle_ms, is_closing));
+    return e;
+}
+
+enum err cache_seal_copy(const struct dir *d, const struct draft *f, const char *name, const struct sum *s,
+                         int64_t *idle_ms, const atomic_bool *is_closing, struct fault *why)
+{
+    struct sum       copy = *s;
+    struct blob_info info;
+    enum err         e;
+
+    memcpy(copy.boot, d->boot, sizeof copy.boot); /* no sync; where boots cannot be told apart it is made durable */
+    do
+        e = draft_seal(d, f, name, &copy, &info, why);
+    while (e == ERR_DISK_FULL && cache_give_up(d, idle_ms, is_closing));
+    return e == ERR_WRONG_STATE ? ERR_OK : e; /* another process that shares the cache was faster */
 }
 
 static bool is_tight(const struct dir *d)

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/blob/blob_impl.h"
+#include "common/blob/bucket.h"
 #include "common/clock.h"
 
 #define BUFFER_BYTES (256 * 1024)
@@ -388,31 +388,51 @@ static enum err seal_by_digest(struct seal *s)
     if (e)
         return e;
     blob_name_digest(w->name, s->sum.sha256);
-    return draft_seal_by_digest(&w->store->dir, &w->draft, w->name, &s->sum, &s->info, &s->why);
+    return draft_seal_by_digest(w->store, &w->draft, w->name, &s->sum, &s->info, &s->why);
+}
+
+static enum err seal_at_gateway(struct seal *s)
+{
+    struct blob_writer *w = s->writer;
+    struct blob_store  *b = w->store;
+    enum err            e = ERR_NO_BLOBS;
+
+    if (remote_has_bucket(b->remote))
+        e = direct_put(b->remote, w->name, w->draft.fd, &s->sum, &b->is_closing, &s->is_away, &s->why);
+    if (e == ERR_NO_BLOBS)
+        e = remote_put(b->remote, w->name, w->draft.fd, &s->sum, &b->is_closing, &s->is_away, &s->why);
+    s->info = (struct blob_info){.size = s->sum.size, .sealed_ms = wall_ms(), .head = s->sum.head};
+    strcpy(s->info.sum, s->sum.xxh3);
+    return e;
+}
+
+static enum err store_blob(struct seal *s)
+{
+    struct blob_writer *w = s->writer;
+    struct blob_store  *b = w->store;
+
+    if (b->bucket && bucket_check_wait(b->bucket, s->job.queued_ms, &s->why))
+        return ERR_BUCKET_DOWN;
+    if (s->is_by_digest)
+        return seal_by_digest(s);
+    if (b->bucket)
+        return bucket_seal(b->bucket, w->name, w->draft.fd, &s->sum, &s->info, &s->why);
+    return b->remote ? seal_at_gateway(s) : draft_seal(&b->dir, &w->draft, w->name, &s->sum, &s->info, &s->why);
 }
 
 static void seal_run(struct pool_job *job)
 {
-    struct seal        *s = (struct seal *)job;
-    struct blob_writer *w = s->writer;
-    struct blob_store  *b = w->store;
+    struct seal *s = (struct seal *)job;
 
     s->is_away = false;
     s->e = s->is_complete ? ERR_OK : complete(s);
     if (!s->e && !s->is_complete && s->has_wanted)
         s->e = verify(s);
     s->is_complete = !s->e;
-    if (!s->e && s->is_by_digest)
-        s->e = seal_by_digest(s);
-    else if (!s->e && !b->remote)
-        s->e = draft_seal(&b->dir, &w->draft, w->name, &s->sum, &s->info, &s->why);
-    if (!s->e && b->remote) {
-        s->e = remote_put(b->remote, w->name, w->draft.fd, &s->sum, &b->is_closing, &s->is_away, &s->why);
-        s->info = (struct blob_info){.size = s->sum.size, .sealed_ms = wall_ms(), .head = s->sum.head};
-        strcpy(s->info.sum, s->sum.xxh3);
-    }
+    if (!s->e)
+        s->e = store_blob(s);
     if (!s->is_away)
-        draft_drop(&b->dir, &w->draft);
+        draft_drop(&job->store->dir, &s->writer->draft);
 }
 
 static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
@@ -424,7 +444,7 @@ static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
 
     if (!is_closing && s->is_away && pool_repeat(job, &s->why))
         return;
-    if (is_here && is_closing && dir_remove(&b->dir, s->writer->name, &size, NULL) == ERR_OK)
+    if (is_here && is_closing && !b->bucket && dir_remove(&b->dir, s->writer->name, &size, NULL) == ERR_OK)
         is_here = false; /* as the answer will say */
     if (is_here)
         usage_add(b, s->info.size);

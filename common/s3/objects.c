@@ -113,6 +113,12 @@ enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char
     return s3_sign(b, call, &(struct s3_request){"GET", key, .query = query}, url, why);
 }
 
+enum err s3_sign_put(struct s3_bucket *b, const struct s3_call *call, const char *key, struct buf *url,
+                     struct fault *why)
+{
+    return s3_sign(b, call, &(struct s3_request){.method = "PUT", .key = key}, url, why);
+}
+
 static bool read_page(void *out, const struct s3_answer *a) { return s3_xml_page(&a->body, out); }
 
 enum err s3_list(struct s3_bucket *b, const struct s3_call *call, const char *prefix, const char *token, size_t limit,

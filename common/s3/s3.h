@@ -59,6 +59,13 @@ enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *ke
 enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const char *key, size_t len, struct buf *bytes,
                        struct object_version *out, struct fault *why) MUST_CHECK;
 
+#define S3_FROM_END (-1)
+
+/* Appends up to len (> 0) bytes from offset on, or with S3_FROM_END the last ones. ERR_NO_OBJECT only if the server says
+ * that the key is missing; a missing bucket is ERR_BUCKET_DENIED. why must not be NULL. */
+enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const char *key, int64_t offset, size_t len,
+                       struct buf *bytes, struct object_version *out, struct fault *why) MUST_CHECK;
+
 /* ERR_OK also if there is no such object. */
 enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why) MUST_CHECK;
 
@@ -94,11 +101,22 @@ enum err s3_upload_complete(struct s3_bucket *b, const struct s3_call *call, con
 enum err s3_upload_abort(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                          struct fault *why) MUST_CHECK;
 
+/* begun_ms: wall; -1 if the server does not say. An error ends the listing. */
+typedef enum err s3_upload_fn(void *ctx, const char *key, const char *upload, int64_t begun_ms, struct fault *why);
+
+/* Calls fn for each open upload whose key begins with prefix. */
+enum err s3_each_upload(struct s3_bucket *b, const struct s3_call *call, const char *prefix, s3_upload_fn *fn,
+                        void *ctx, struct fault *why) MUST_CHECK;
+
 /* ---- signed URLs, valid for some minutes. Signing blocks only to fetch credentials, or for a key with ".." ---- */
 
 /* Appends the URL and a NUL. version_id: "" for the current version. */
 enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *version_id,
                      struct buf *url, struct fault *why) MUST_CHECK;
+
+/* For the whole object in one request. s3_upload_parts can send it, as the only part. */
+enum err s3_sign_put(struct s3_bucket *b, const struct s3_call *call, const char *key, struct buf *url,
+                     struct fault *why) MUST_CHECK;
 
 /* number: from 1. */
 enum err s3_sign_part(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload, int number,

@@ -65,6 +65,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/blobs"): ("nnyyyy", None, f"prefix={uuid.uuid4()}"),
     ("PUT", "/blobs/{id}"): ("nnnyyy", "result", "", b"x"),
     ("GET", "/blobs/{id}"): ("y-yyyy", "blob"),
+    ("POST", "/blobs/{id}/urls"): ("nnnyyy", "result", "", b"{}"),
     ("DELETE", "/blobs/{id}"): ("y-nyyy", "blob"),
     ("PUT", "/programs"): (SUBMIT, None, "name=a.sh", b"echo"),
     ("GET", "/programs/{id}"): (SEE, "program"),

@@ -418,7 +418,7 @@ static enum err check_process(const struct args *args, struct fault *why)
 }
 
 static const struct intake intakes[] = {
-    {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL},
+    {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL, NULL},
     {0},
 };
 

@@ -238,6 +238,13 @@ enum err gather_random(struct gather *g, int i, uint64_t rows, uint64_t cols, ui
     return gather_shape(g, i, rows, cols, why);
 }
 
+void gather_each_blob(const struct gather *g, void (*fn)(void *ctx, const char *name, size_t len), void *ctx)
+{
+    for (int i = 0; i < OPERANDS; i++)
+        if (*g->parts[i].named)
+            fn(ctx, g->parts[i].named, NPY_HEADER_MAX);
+}
+
 /* Reads what kind of matrix the named blob is. */
 static enum err look_into(struct gather *g, int i, struct fault *why)
 {

@@ -86,6 +86,9 @@ enum err gather_shape(struct gather *g, int i, uint64_t rows, uint64_t cols, str
 /* Most rows or columns of an operand. */
 uint64_t gather_side_max(const struct gather *g);
 
+/* Calls fn for each blob that gather_finish will look into, with the number of bytes. */
+void gather_each_blob(const struct gather *g, void (*fn)(void *ctx, const char *name, size_t len), void *ctx);
+
 /* Both operands are given and closed: looks into the blobs that were named, sets the sides in args (those that are
  * there must agree: ERR_PARAM), and hands out body and refs. */
 enum err gather_finish(struct gather *g, struct args *args, struct taken *out, struct fault *why) MUST_CHECK;

@@ -60,6 +60,14 @@ static void json_abort(void *ctx)
     free(j);
 }
 
+static enum err json_each_blob(void *ctx, void (*fn)(void *ctx, const char *name, size_t len), void *fn_ctx,
+                               struct fault *why)
+{
+    (void)why;
+    gather_each_blob(&((struct json_intake *)ctx)->gather, fn, fn_ctx);
+    return ERR_OK;
+}
+
 static enum err json_end(void *ctx, struct args *args, struct taken *out, struct fault *why)
 {
     struct json_intake *j = ctx;
@@ -274,6 +282,17 @@ static enum err form_feed(void *ctx, const char *part, bool is_first, const char
     return read_part(f, bytes, len, &inner) ? of_part(f, &inner, why) : ERR_OK;
 }
 
+static enum err form_each_blob(void *ctx, void (*fn)(void *ctx, const char *name, size_t len), void *fn_ctx,
+                               struct fault *why)
+{
+    struct form_intake *f = ctx;
+    enum err            e = close_part(f, why);
+
+    if (!e)
+        gather_each_blob(&f->gather, fn, fn_ctx);
+    return e;
+}
+
 static enum err form_end(void *ctx, struct args *args, struct taken *out, struct fault *why)
 {
     struct form_intake *f = ctx;
@@ -311,7 +330,7 @@ static const struct schema form_schemas[] = {
 };
 
 const struct intake matrix_intakes[] = {
-    {"application/json", json_begin, json_feed, json_end, json_abort, json_schemas},
-    {"multipart/form-data", form_begin, form_feed, form_end, form_abort, form_schemas},
+    {"application/json", json_begin, json_feed, json_end, json_abort, json_schemas, json_each_blob},
+    {"multipart/form-data", form_begin, form_feed, form_end, form_abort, form_schemas, form_each_blob},
     {0},
 };
