@@ -82,18 +82,12 @@ static enum outcome await(struct cli *cli, const char *path, const char *id)
 static enum outcome store(struct cli *cli, const char *job, struct packages *packages)
 {
     struct transfer t;
-    json_t         *stored;
-    enum outcome    o;
 
     transfer_init(&t, "PUT", "/packages");
     query_put(&t.path, "result", job);
     query_text(&t.path);
     t.body = "";
-    o = job_submit(cli, &t, 0, &stored);
-    if (!o)
-        snprintf(packages->id, sizeof packages->id, "%s", text_of(stored, "id"));
-    json_decref(stored);
-    return o;
+    return packages_store(cli, &t, packages);
 }
 
 enum outcome build_packages(struct cli *cli, const json_t *fleet, const struct package_list *list, bool is_dry,

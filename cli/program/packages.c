@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "cli/client/environments.h"
+#include "cli/client/fetch.h"
+#include "cli/client/jobs.h"
 #include "cli/program/build.h"
 #include "cli/program/venv.h"
 
@@ -50,6 +52,17 @@ static void remember(const struct packages *packages)
     }
     (void)json_dump_file(packages->local, path, JSON_COMPACT);
     free(path);
+}
+
+enum outcome packages_store(struct cli *cli, struct transfer *t, struct packages *packages)
+{
+    json_t      *stored;
+    enum outcome o = job_submit(cli, t, t->body_file ? file_bytes(t->body_file) : 0, &stored);
+
+    if (!o)
+        snprintf(packages->id, sizeof packages->id, "%s", text_of(stored, "id"));
+    json_decref(stored);
+    return o;
 }
 
 void packages_recall(const char *id, struct packages *packages)

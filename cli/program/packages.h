@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "cli/cli.h"
+#include "cli/client/http.h"
 #include "common/sha256.h"
 
 struct packages {
@@ -19,6 +19,9 @@ struct packages {
 /* Sets the other members from path. environment: NULL chooses the first that fits. With is_dry nothing is uploaded or
  * built, and an id that is not known yet stays as it is or becomes "ID". Prints any error. */
 enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry, struct packages *packages);
+
+/* Sends t, a PUT /packages, and sets the id from its answer. Frees t, and prints any error. */
+enum outcome packages_store(struct cli *cli, struct transfer *t, struct packages *packages);
 
 /* For packages that an earlier command sent: sets id, and `local` if that command ran in this working directory. */
 void packages_recall(const char *id, struct packages *packages);

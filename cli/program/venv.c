@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "cli/client/calls.h"
-#include "cli/client/fetch.h"
 #include "cli/program/packer.h"
 #include "cli/scratch.h"
 
@@ -89,17 +88,11 @@ static enum outcome check_limits(const char *prefix, const json_t *fleet, const 
 static enum outcome upload(struct cli *cli, const char *archive, struct packages *packages)
 {
     struct transfer t;
-    json_t         *stored;
-    enum outcome    o;
 
     transfer_init(&t, "PUT", "/packages");
     t.content_type = "application/gzip";
     t.body_file = archive;
-    o = job_submit(cli, &t, file_bytes(archive), &stored);
-    if (!o)
-        snprintf(packages->id, sizeof packages->id, "%s", text_of(stored, "id"));
-    json_decref(stored);
-    return o;
+    return packages_store(cli, &t, packages);
 }
 
 /* The fleet may have the archive although its id was not remembered here: a colleague or another folder gave the same.
