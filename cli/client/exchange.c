@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/query.h"
 #include "common/text.h"
 
 #define CONNECT_MAX_MS 10000L
@@ -315,32 +316,6 @@ static void add_header(struct exchange *x, const char *name, const char *value)
     free(text);
 }
 
-/* Appends the transfer's path. Proxies log URLs, so a job's variables go into a header instead. */
-static void put_path(struct exchange *x, struct buf *url)
-{
-    static const char run[] = "/jobs/run?", set[] = "set=";
-    const char       *path = x->t->path.data;
-    struct buf        pairs = {0};
-
-    if (strncmp(path, run, strlen(run)) != 0) {
-        buf_printf(url, "%s", path);
-        return;
-    }
-    buf_text(url, run);
-    for (const char *at = path + strlen(run), *end; *at; at = end + (*end == '&')) {
-        end = strchrnul(at, '&');
-        if (strncmp(at, set, strlen(set)) == 0)
-            buf_printf(&pairs, "%s%.*s", pairs.len ? "&" : "", (int)(end - at - (int)strlen(set)), at + strlen(set));
-        else
-            buf_printf(url, "%.*s%s", (int)(end - at), at, *end || pairs.len ? "&" : "");
-    }
-    if (pairs.len) {
-        buf_printf(url, "set=-");
-        add_header(x, "Millrace-Set", pairs.data);
-    }
-    buf_free(&pairs);
-}
-
 static void set_headers(struct exchange *x, const char *bearer)
 {
     struct transfer *t = x->t;
@@ -352,6 +327,8 @@ static void set_headers(struct exchange *x, const char *bearer)
         add_header(x, "Content-Type", t->content_type ? t->content_type : "");
     if (t->idempotency)
         add_header(x, "Idempotency-Key", t->idempotency);
+    if (t->variables.data)
+        add_header(x, "Millrace-Set", t->variables.data);
     if (t->last_event)
         add_header(x, "Last-Event-ID", t->last_event);
     if (bearer)
@@ -374,9 +351,10 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     t->code[0] = t->type[0] = x->error[0] = x->etag_now[0] = '\0';
     x->received_before = t->received;
     x->retry_after_ms = -1;
-    buf_text(&whole, url);
-    put_path(x, &whole);
-    curl_easy_setopt(x->easy, CURLOPT_URL, whole.data);
+    buf_printf(&whole, "%s%s", url, t->path.data);
+    if (t->variables.data)
+        query_put(&whole, "set", "-"); /* stands for the header */
+    curl_easy_setopt(x->easy, CURLOPT_URL, query_text(&whole));
     buf_free(&whole);
     if (!set_body(x))
         return false;

@@ -11,6 +11,7 @@
 
 #include "cli/client/exchange.h"
 #include "cli/interrupt.h"
+#include "cli/query.h"
 #include "common/clock.h"
 #include "common/textfile.h"
 
@@ -62,7 +63,15 @@ void transfer_init(struct transfer *t, const char *method, const char *path, ...
 void transfer_free(struct transfer *t)
 {
     buf_free(&t->path);
+    buf_free(&t->variables);
     buf_free(&t->answer);
+}
+
+void transfer_add_variable(struct transfer *t, const char *pair)
+{
+    buf_text(&t->variables, t->variables.len ? "&" : "");
+    query_escape(&t->variables, pair);
+    query_text(&t->variables);
 }
 
 /* ---- the two lists ------------------------------------------------------------- */

@@ -63,6 +63,7 @@ struct transfer {
     const char             *accept;       /* NULL: anything */
     const char             *content_type; /* NULL: none is said */
     const char             *idempotency;  /* Idempotency-Key: makes a POST repeatable; NULL */
+    struct buf              variables;    /* owned: of a job, from transfer_add_variable */
     const void             *body;         /* in memory; NULL: none */
     size_t                  body_len;
     const char             *body_file; /* or a file; what is no plain file is sent once, chunked; NULL */
@@ -95,6 +96,9 @@ struct transfer {
 /* path and query by a format; values come escaped (query.h). */
 void transfer_init(struct transfer *t, const char *method, const char *path, ...) PRINTF_LIKE(3, 4);
 void transfer_free(struct transfer *t); /* not while it runs */
+
+/* Gives a job of the kind run a variable, NAME=VALUE. It travels in a header, because proxies log URLs. */
+void transfer_add_variable(struct transfer *t, const char *pair);
 
 /* EXIT_OK, or EXIT_USAGE with why: no such url, a key that no header takes. */
 enum outcome http_new(const struct http_config *config, struct http **out, struct fault *why);

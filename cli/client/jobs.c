@@ -107,6 +107,18 @@ enum outcome job_change(struct cli *cli, const char *method, const char *id, con
     return EXIT_OK;
 }
 
+bool job_put_param(struct transfer *t, const char *kind, const char *pair)
+{
+    bool is_variable = !strcmp(kind, "run") && !strncmp(pair, "set=", strlen("set="));
+
+    if (is_variable)
+        transfer_add_variable(t, pair + strlen("set="));
+    else if (!query_put_pair(&t->path, pair))
+        return false;
+    query_text(&t->path);
+    return true;
+}
+
 enum outcome job_submit(struct cli *cli, struct transfer *t, uint64_t progress_bytes, json_t **out)
 {
     char key[JOB_ID_BYTES];

@@ -21,6 +21,9 @@ enum outcome job_call_json(struct cli *cli, const char *id, const char *behind, 
 /* job_call that prints the record it is answered with: whole with --json, else its state. */
 enum outcome job_change(struct cli *cli, const char *method, const char *id, const char *behind);
 
+/* Adds a parameter, NAME=VALUE, to the submit of a job of this kind. Returns false if pair has another form. */
+bool job_put_param(struct transfer *t, const char *kind, const char *pair);
+
 /* call_json of a submit: it gets an Idempotency-Key of its own unless it has one, so that it can be repeated. With
  * progress_bytes, and stderr a terminal, shows there how much of so many bytes is sent. */
 enum outcome job_submit(struct cli *cli, struct transfer *t, uint64_t progress_bytes, json_t **out);

@@ -20,16 +20,16 @@ static const struct option options[] = {
     {0},
 };
 
-static enum outcome put_params(const struct line *line, struct buf *path)
+static enum outcome put_params(const struct line *line, struct transfer *t)
 {
     const char *value;
 
     if (line_has(line, PROGRAM_ENVIRONMENT))
-        query_put(path, "env", line_text(line, PROGRAM_ENVIRONMENT, NULL));
+        query_put(&t->path, "env", line_text(line, PROGRAM_ENVIRONMENT, NULL));
     for (const char *const *word = line->program; *word; word++)
-        query_put(path, "arg", *word);
+        query_put(&t->path, "arg", *word);
     for (int at = 0; (value = line_next(line, PROGRAM_PARAM, &at));)
-        if (!query_put_pair(path, value))
+        if (!job_put_param(t, "run", value))
             return give_up(EXIT_USAGE, "--param takes NAME=VALUE, not '%.80s'", value);
     return EXIT_OK;
 }
@@ -44,38 +44,37 @@ static const char *input_of(const struct line *line, const struct sent_program *
     return file || (!isatty(STDIN_FILENO) && !program_reads_stdin(program)) ? "/dev/stdin" : NULL;
 }
 
-static enum outcome submit_sent(struct cli *cli, const struct sent_program *program, struct buf *path, json_t **job)
+static enum outcome submit_sent(struct cli *cli, const struct sent_program *program, struct transfer *t, json_t **job)
 {
-    char          **params = program_params(program);
-    struct transfer t;
+    char **params = program_params(program);
 
     for (char **param = params; *param; param++)
-        query_put_pair(path, *param);
+        job_put_param(t, "run", *param);
     strings_free(params);
-    transfer_init(&t, "POST", "%s", query_text(path));
-    job_set_input(&t, input_of(&cli->line, program));
-    job_set_output(&t, line_text(&cli->line, OUT, NULL));
-    return job_submit(cli, &t, 0, job);
+    query_text(&t->path);
+    job_set_input(t, input_of(&cli->line, program));
+    job_set_output(t, line_text(&cli->line, OUT, NULL));
+    return job_submit(cli, t, 0, job);
 }
 
 static enum outcome submit(struct cli *cli, json_t **job)
 {
     struct sent_program program;
-    struct buf          path = {0};
+    struct transfer     t;
     enum outcome        o = program_read(&cli->line, 0, &program);
 
     *job = NULL;
-    buf_text(&path, "/jobs/run");
+    transfer_init(&t, "POST", "/jobs/run");
     if (!o)
         o = program_check_stdin(&program, line_text(&cli->line, FILE_OPTION, NULL));
     if (!o)
-        o = put_params(&cli->line, &path);
+        o = put_params(&cli->line, &t);
     if (!o)
         o = program_send(cli, &program);
     if (!o)
-        o = submit_sent(cli, &program, &path, job);
+        o = submit_sent(cli, &program, &t, job);
     program_fini(&program);
-    buf_free(&path);
+    transfer_free(&t);
     return o;
 }
 

@@ -256,17 +256,17 @@ static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
 }
 
 /* "/jobs/KIND?name=value&...": false after a complaint. */
-static bool make_path(const struct line *line, const struct job_spec *spec, struct buf *path)
+static bool make_path(const struct line *line, const struct job_spec *spec, struct transfer *t)
 {
-    query_escape(path, spec->kind);
+    query_escape(&t->path, spec->kind);
     for (int i = 0; i < spec->count; i++)
-        if (!query_put_pair(path, spec->pairs[i])) {
+        if (!job_put_param(t, spec->kind, spec->pairs[i])) {
             complain("'%.60s' is no parameter; one is NAME=VALUE", spec->pairs[i]);
             return false;
         }
     if (line_has(line, GROUP_OPTION))
-        query_put(path, "group", line_text(line, GROUP_OPTION, ""));
-    buf_append(path, "", 1);
+        query_put(&t->path, "group", line_text(line, GROUP_OPTION, ""));
+    query_text(&t->path);
     return true;
 }
 
@@ -279,7 +279,7 @@ static enum outcome run_one(struct cli *cli, const struct job_spec *spec)
     enum outcome       o;
 
     transfer_init(&t, "POST", "/jobs/");
-    if (!make_path(line, spec, &t.path)) {
+    if (!make_path(line, spec, &t)) {
         transfer_free(&t);
         return EXIT_USAGE;
     }

@@ -181,22 +181,27 @@ char *target_value(const char *target, const char *name, int index)
     return NULL;
 }
 
-char *target_with_values(const char *request, char *const *variables)
+char *target_split_variables(const char *request, char *const *variables, void (*each)(void *ctx, const char *pair),
+                             void *ctx)
 {
-    struct buf out = {0};
-    char      *name;
+    char *value, *unnamed, *rest;
 
     if (!target_is_of_kind(request, "run")) /* a listed command may have a parameter called variable */
         return xstrdup(request);
-    buf_text(&out, "run");
-    put_others(request, "variable", &out);
-    for (int i = 0; (name = target_value(request, "variable", i)); i++) {
-        for (char *const *pair = variables; *pair; pair++)
-            if (is_named(*pair, name))
-                query_put(&out, "set", *pair);
-        free(name);
+    for (int i = 0; (value = target_value(request, "set", i)); i++) { /* from --param set=NAME=VALUE */
+        each(ctx, value);
+        free(value);
     }
-    return buf_detach(&out);
+    for (int i = 0; (value = target_value(request, "variable", i)); i++) {
+        for (char *const *pair = variables; *pair; pair++)
+            if (is_named(*pair, value))
+                each(ctx, *pair);
+        free(value);
+    }
+    unnamed = target_without(request, "variable");
+    rest = target_without(unnamed, "set");
+    free(unnamed);
+    return rest;
 }
 
 /* Appends a space and the word of len bytes, which query_escape has written. */

@@ -42,9 +42,10 @@ char *target_without(const char *target, const char *name);
 /* Returns (owned) the value of the parameter's occurrence with this index, from 0; or NULL. */
 char *target_value(const char *target, const char *name, int index);
 
-/* Returns (owned) the request with set=NAME=VALUE in place of each variable=NAME. variables: "NAME=VALUE" and NULL
- * after the last. A name that is not among them is left out. */
-char *target_with_values(const char *request, char *const *variables);
+/* Returns (owned) the request without its variables, and calls `each` with NAME=VALUE for each of them. variables: the
+ * values, as "NAME=VALUE" and NULL after the last. A name that is not among them is left out. */
+char *target_split_variables(const char *request, char *const *variables, void (*each)(void *ctx, const char *pair),
+                             void *ctx);
 
 /* Appends the options of `millrace map` that give this target, as a shell takes them. They lack --with. */
 void target_put_words(const char *target, struct buf *out);

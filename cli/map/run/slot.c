@@ -339,18 +339,23 @@ static void set_output(struct slot *slot)
     buf_free(&address);
 }
 
-static void put_path(const struct slot *slot, struct buf *out)
-{
-    const struct state *st = slot->run->config->state;
-    const struct plan  *plan = slot->run->config->plan;
-    const char         *name = plan_name(plan, slot->index);
-    char               *request = target_with_values(st->requests[slot->request], slot->run->config->variables);
+static void add_variable(void *transfer, const char *pair) { transfer_add_variable(transfer, pair); }
 
-    target_put_file(request, st->group.id, name, out);
+static void init_submit(struct slot *slot)
+{
+    const struct run_config *c = slot->run->config;
+    const char              *name = plan_name(c->plan, slot->index);
+    struct transfer         *t = &slot->transfer;
+    char                    *request;
+
+    transfer_init(t, "POST", "/jobs/");
+    request = target_split_variables(c->state->requests[slot->request], c->variables, add_variable, t);
+    target_put_file(request, c->state->group.id, name, &t->path);
     if (!slot->is_plain)
-        target_put_identity(request, name, plan_at(plan, slot->index)->place, out);
+        target_put_identity(request, name, plan_at(c->plan, slot->index)->place, &t->path);
     if (!slot->is_plain && *slot->replaces)
-        query_put(out, "job.replaces", slot->replaces);
+        query_put(&t->path, "job.replaces", slot->replaces);
+    query_text(&t->path);
     free(request);
 }
 
@@ -360,7 +365,6 @@ static void submit(struct slot *slot)
     const struct state     *st = run->config->state;
     const struct plan_file *file = plan_at(run->config->plan, slot->index);
     const char             *name = plan_name(run->config->plan, slot->index);
-    struct buf              target = {0};
 
     slot->path.len = 0;
     buf_printf(&slot->path, "%s/%s", st->dataset, name);
@@ -371,9 +375,7 @@ static void submit(struct slot *slot)
     run->submitting++;
     transfer_free(&slot->transfer);
     slot->is_plain = run->is_plain || !st->group.size;
-    put_path(slot, &target);
-    transfer_init(&slot->transfer, "POST", "/jobs/%.*s", (int)target.len, target.data);
-    buf_free(&target);
+    init_submit(slot);
     slot->transfer.idempotency = slot->key;
     job_set_input(&slot->transfer, slot->path.data);
     if (object_has_scheme(st->output))
