@@ -52,8 +52,7 @@ def planned(client, *words):
 
 def test_no_key_leads_out_of_the_output_folder(gateway, tmp_path):
     names = {"../up": "%../up", "a/../../../up": "a/%../%../%../up", "/root": "%/root", "a//b": "a/%/b",
-             "a/./b": "a/%./b", "b/..": "b/%..", "a/%/b": "a/%%/b", "%../up": "%%../up", "a/b": "a/b",
-             "tab\tand\nline": "tab\tand\nline"}
+             "a/./b": "a/%./b", "b/..": "b/%..", "a/%/b": "a/%%/b", "%../up": "%%../up", "a/b": "a/b"}
     gateway.keys = ["p/" + name for name in names]
     gateway.result_type = "application/octet-stream"
     output = tmp_path / "x/y/z/out"
@@ -65,11 +64,11 @@ def test_no_key_leads_out_of_the_output_folder(gateway, tmp_path):
 
 
 def test_a_name_that_no_file_can_have_fails_alone(gateway, tmp_path):
-    gateway.keys = ["a", "a/b", "c", "data/", "n" * 300]
+    gateway.keys = ["a", "a/b", "c", "data/", "line\nend", "n" * 300]
     gateway.result_type = "application/octet-stream"
     summary = gateway.client.json("map", "-j", 1, "--command", "cat", "s3://in", tmp_path / "out", status=JOB)
     codes = {one["name"]: one["code"] for one in summary["failures"]}
-    assert codes == {"a/b": "io", "data/": "bad-name", "n" * 300: "io"}
+    assert codes == {"a/b": "io", "data/": "bad-name", "line\nend": "bad-name", "n" * 300: "io"}
     assert set(outputs(tmp_path / "out")) == {"a", "c"}
     assert max(len(one["name"]) for one in gateway.submits) == 255
 

@@ -145,6 +145,8 @@ enum err prefix_check_file(const struct state *st, const struct plan *p, size_t 
 
     if (object_has_scheme(st->dataset) && names_folder(plan_name(p, index)))
         return fault_set(why, ERR_PARAM, "its key ends with a slash, but the object is not empty; rename it");
+    if (object_has_scheme(st->dataset) && text_check("its name", plan_name(p, index), OBJECT_KEY_MAX, "", why))
+        return ERR_PARAM;
     if (!object_has_scheme(st->output))
         return ERR_OK;
     outputs_address(st, p, index, &output);

@@ -46,7 +46,7 @@ void record_read(const json_t *doc, struct record *out)
     copy_text(error, "detail", out->detail, sizeof out->detail);
     copy_text(error, "cause", out->cause, sizeof out->cause);
     copy_text(doc, "replaced_by", out->replaced_by, sizeof out->replaced_by);
-    copy_text(written, "content_type", out->written_type, sizeof out->written_type);
+    copy_text(json_object_get(doc, "result"), "content_type", out->written_type, sizeof out->written_type);
     out->written_bytes = (uint64_t)json_integer_value(json_object_get(written, "size"));
     out->started_ms = record_time_ms(json_string_value(json_object_get(doc, "started")));
     out->run_us = (int64_t)(json_number_value(json_object_get(doc, "run_seconds")) * 1e6);
