@@ -48,7 +48,7 @@ class User:
         self.url = f"s3://{self.bucket}"
         server.call("create_bucket", Bucket=self.bucket)
         credentials = settings / f"{server.PROGRAM}.credentials"
-        credentials.write_text(f"[default]\naws_access_key_id = {server.key_id}\naws_secret_access_key = {server.secret}\n")
+        credentials.write_text(f"[default]\naws_access_key_id={server.key_id}\naws_secret_access_key={server.secret}\n")
         entries = [server.entry(prefix, access, credentials=f"file:{credentials}")
                    for prefix, access in ((f"{self.url}/", "write"), (f"{self.url}-read/", "read"))]
         (settings / "draft").write_text(json.dumps(entries))
@@ -117,7 +117,8 @@ def test_map_goes_from_folder_to_bucket_to_bucket_to_folder(user_of_each):
     assert "1 hidden" in ended.stderr and "--exclude: 1" in ended.stderr
     assert len((user.folder / "log").read_text().splitlines()) == 1 + len(files)
     report = ended.stdout.rpartition("report: ")[2].strip()
-    assert os.path.isfile(report) and report.startswith(str(user.folder / "state")) and os.path.dirname(report) in ended.stderr
+    assert os.path.isfile(report) and report.startswith(str(user.folder / "state"))
+    assert os.path.dirname(report) in ended.stderr
     user.map("--times", f"{user.url}/two/", "out", "--", "cat")
     assert {name: (user.folder / "out" / name).read_bytes() for name in outputs(user.folder / "out")} == upper
     modified = user.server.call("head_object", Bucket=user.bucket, Key="two/empty.txt")["LastModified"]
