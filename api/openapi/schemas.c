@@ -248,7 +248,7 @@ const struct schema gateway_schemas[] = {
      FIELDS({"id", "text", ""}, {"size", "integer", "Bytes."}, {"etag", "text", "A checksum of its bytes."})},
     {"BlobList", "Blobs by name.", FIELDS({"blobs", "BlobSize[]", ""})},
     {"BlobStep", "A step of a worker's transfer between its disk and the bucket.",
-     FIELDS({"step", "text", "`read`; or `begin`, `part`, and `complete` or `abort`."},
+     FIELDS({"step", "text", "`read`; `delete`; or `begin`, `part`, and `complete` or `abort`."},
             {"size?", "integer", "With `begin`: bytes of the blob."},
             {"parts?", "integer", "With `begin`: how many parts it is sent in."},
             {"upload?", "text", "As `begin` returned it."}, {"part?", "integer", "With `part`: its number, from 1."},

@@ -327,9 +327,11 @@ struct removal {
 
 static void removal_run(struct pool_job *job)
 {
-    struct removal *r = (struct removal *)job;
+    struct removal    *r = (struct removal *)job;
+    struct blob_store *b = job->store;
 
-    remote_delete(job->store->remote, r->name, &job->store->is_closing);
+    if (!remote_has_bucket(b->remote) || direct_delete(b->remote, r->name, &b->is_closing) == ERR_NO_BLOBS)
+        remote_delete(b->remote, r->name, &b->is_closing);
 }
 
 static void removal_end(struct pool_job *job, bool is_closing, bool has_begun)

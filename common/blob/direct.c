@@ -190,3 +190,12 @@ enum err direct_put(struct remote *r, const char *name, int fd, const struct sum
     *is_away = x.is_away;
     return e;
 }
+
+enum err direct_delete(struct remote *r, const char *name, const atomic_bool *is_closing)
+{
+    struct direct x = {.remote = r, .name = name, .is_closing = is_closing};
+    enum err      e = ask(&x, json_pack("{s:s}", "step", "delete"), &x.granted, &(struct fault){0});
+
+    json_decref(x.granted);
+    return e;
+}

@@ -7,6 +7,8 @@
  *   {"step":"part","upload":ID,"part":N}              -> {"url"}; without an upload, for the whole object
  *   {"step":"complete","upload":ID,"etags":[..]}      -> {}
  *   {"step":"abort","upload":ID}                      -> {}
+ *   {"step":"delete"}                                 -> {}; for a checkpoint, which DELETE /blobs/NAME would keep
+ *                                                        as long as its job has a record
  */
 #include "common/blob/grant.h"
 
@@ -27,6 +29,7 @@ struct blob_grant {
     char               upload[S3_UPLOAD_ID_BYTES];
     json_t            *etags;
     bool               is_new; /* an upload was begun */
+    struct blob_usage  removed;
     struct buf         answer;
     blob_worked_fn    *done;
     void              *ctx;
@@ -113,6 +116,13 @@ static enum err grant_abort(struct blob_grant *g, struct fault *why)
     return bucket_result(g->bucket, s3_upload_abort(g->bucket->s3, &g->bucket->call, g->key, g->upload, why), why);
 }
 
+static enum err grant_delete(struct blob_grant *g, struct fault *why)
+{
+    enum err e = remove_object(g->bucket, g->name, 0, &g->removed, why);
+
+    return e == ERR_NO_BLOB ? ERR_OK : e;
+}
+
 static bool has_nothing(const struct blob_grant *g) { return !*g->upload; }
 static bool has_size(const struct blob_grant *g) { return g->size >= 0 && g->parts > 0 && g->parts <= S3_PARTS_MAX; }
 static bool has_part(const struct blob_grant *g) { return g->part > 0 && g->part <= S3_PARTS_MAX; }
@@ -134,7 +144,7 @@ static const struct step {
     enum err (*run)(struct blob_grant *g, struct fault *why);
 } steps[] = {
     {"read", has_nothing, grant_read},       {"begin", has_size, grant_begin},   {"part", has_part, grant_part},
-    {"complete", has_etags, grant_complete}, {"abort", has_upload, grant_abort},
+    {"complete", has_etags, grant_complete}, {"abort", has_upload, grant_abort}, {"delete", has_nothing, grant_delete},
 };
 
 static enum err read_request(struct blob_grant *g, struct fault *why)
@@ -197,6 +207,7 @@ static void on_run(void *ctx, enum err e, const struct fault *why)
 
     if (!e && g->is_new)
         usage_add(g->store, g->size);
+    usage_drop(g->store, g->removed);
     g->done(g->ctx, e, why);
 }
 

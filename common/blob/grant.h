@@ -3,6 +3,7 @@
  *
  *   download:  read
  *   upload:    begin -> part, for each further URL -> complete or abort, if there is more than one part
+ *   removal:   delete
  */
 #ifndef MILLRACE_BLOB_GRANT_H
 #define MILLRACE_BLOB_GRANT_H

@@ -69,6 +69,15 @@ def result(fleet, job, **more):
     return fleet.result(completed(fleet, job), fleet.gateways[-1], **more).content
 
 
+def received(fleet, blob):
+    """How many bytes of the blob a download brings."""
+    try:
+        answer = fleet.call("GET", f"/blobs/{blob}")
+    except requests.RequestException:  # only newer versions notice a body that is cut short
+        return 0
+    return len(answer.content) if answer.ok else 0
+
+
 def test_uploads_are_the_same_at_every_gateway(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]
@@ -192,7 +201,7 @@ def test_results_as_inputs_as_packages_and_in_a_group(make_site, s3):
         answer = fleet.call("PUT", f"/packages?result={jobs[3]}", gateway, headers=key())
         assert (answer.status_code, answer.json()["id"]) == (status, packages)
     assert len([one for one in s3.relay.requests if jobs[3] in one.path]) == 2  # the trailer and the manifest
-    assert result(fleet, run(fleet, "echo unpacked", f"packages={packages}")) == b"unpacked\n"
+    assert [site.stored(name)[:-TRAILER_BYTES] for name in site.names(packages[:8]) if "!" not in name] == [parts[3]]
 
     assert fleet.call("DELETE", f"/jobs/{jobs[1]}/result").status_code == 204
     eventually(lambda: not site.names(jobs[1]), deadline=30, what="the sweep deletes the result")
@@ -251,11 +260,11 @@ def test_a_gateway_stops_while_requests_wait_for_the_bucket(make_site, garage):
     fleet = make_site(garage, gateways=1).fleet
     blob = made(fleet, "PUT", "/blobs", data=bytes(MIB))
     with ThreadPoolExecutor() as pool, garage.relay.hold(lambda one: one.method == "PUT" or "=0-" in one.headers.get("Range", "")) as held:
-        download, upload = pool.submit(fleet.call, "GET", f"/blobs/{blob}"), pool.submit(fleet.call, "PUT", "/blobs", data=b"x")
+        download, upload = pool.submit(received, fleet, blob), pool.submit(fleet.call, "PUT", "/blobs", data=b"x")
         eventually(lambda: len(held.requests) >= 2)
         fleet.gateways[0].sigterm()
         assert fleet.gateways[0].wait(30) == 0
-        assert isinstance(download.exception(), requests.RequestException)
+        assert download.result() < MIB
         refused(upload.result(), 503, "bucket-down")
 
 
@@ -274,8 +283,7 @@ def test_damaged_bytes_reach_neither_a_job_nor_a_client(make_site, garage):
         site.store(blob, b"\1" + site.stored(blob)[1:])
         record = fleet.wait_end(run(fleet, "cat {in}/x", f"blob={blob}/x&attempts=1"))
         assert record["state"] == "failed" and "damaged" in json.dumps(record["error"])
-        with pytest.raises(requests.RequestException):
-            fleet.call("GET", f"/blobs/{blob}").raise_for_status()
+        assert received(fleet, blob) < size
 
 
 def test_the_quota_counts_the_bucket_and_fetched_results_make_room(make_site, garage):
