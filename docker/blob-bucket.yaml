@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # A bucket as the blob store of compose.yaml, after docker/buckets.yaml (docs/start/containers.md#buckets).
-# The gateways keep the volume blobs: it is their cache, and has the blobs from before.
+# The gateways keep the volume blobs: it holds uploads while they arrive, and the blobs from before.
 services:
   api:
     environment:

@@ -80,6 +80,11 @@ def test_the_volume_is_mounted_by_all_by_gateways_or_by_nobody(fleet, made_secre
             assert made_secrets[secret["secretName"]]["worker"]
 
 
+def test_only_the_switch_replaces_all_gateways_at_once(fleet):
+    strategy = fleet.get("Deployment", "millrace-api")["spec"]["strategy"]["rollingUpdate"]
+    assert strategy["maxUnavailable"] == ("100%" if fleet.component == "blob-bucket-switch" else 0)
+
+
 def test_the_objects_match_their_schemas():
     assert not [fault for one in render("eks", "blob-bucket", "https-blobs").objects
                 if "cert-manager" not in one["apiVersion"] for fault in faults(one)]

@@ -12,6 +12,10 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/envFrom/-
         value: {configMapRef: {name: millrace-blob-bucket}}
+      # All at once: a gateway without the bucket would report the new blobs as missing.
+      - op: replace
+        path: /spec/strategy/rollingUpdate
+        value: {maxUnavailable: 100%, maxSurge: 0}
 configMapGenerator:
   - name: millrace-blob-bucket
     namespace: millrace
