@@ -126,7 +126,9 @@ function facts(job) {
         ["Errors", job.errors > 0 && `${job.errors} of ${job.max_attempts} allowed`],
         ["Lost", job.losses > 0 && `${plural(job.losses, "attempt")} of ${job.max_losses} allowed`],
         ["Worker", job.worker && describeWorker(job.worker)],
-        ["Result", job.result && `${bytes(job.result.size)}, ${job.result.content_type}`],
+        ["Input", job.input_object && h("span", { class: "mono" }, job.input_object)],
+        ["Output", job.output_object && h("span", { class: "mono" }, job.output_object)],
+        ["Result", job.result && !job.written && `${bytes(job.result.size)}, ${job.result.content_type}`],
         ["Checked", verified(job.verified)],
     ]);
 }
@@ -319,7 +321,9 @@ class JobPage {
     }
 
     draw(job) {
-        const verbs = verbsOf(job).filter((verb) => !job.parent && !(verb === "forget" && job.result?.removed));
+        const verbs = verbsOf(job).filter(
+            (verb) => !job.parent && !(verb === "forget" && (job.result?.removed || job.written)),
+        );
         setChildren(this.badge, state(job.state));
         setChildren(
             this.actions,

@@ -36,6 +36,7 @@ function note(job) {
             { class: "cause" },
             `${plural(job.raised.calls, "call")} raised${job.raised.calls > 1 ? ", such as" : ""} ${job.raised.cause}`,
         );
+    if (job.written) return `${bytes(job.written.size)}, ${job.written.object}`;
     if (job.state === "completed")
         return job.result?.removed
             ? "its result was removed"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* result.js - shows a job's result as numbers, an image, text, or a download link. */
+/* result.js - shows a job's result as numbers, an image, text, a download link, or its object in a bucket. */
 import { call, json, urlOf } from "./api.js";
 import { download, extension, mediaType } from "./download.js";
-import { code, h, panel } from "./dom.js";
+import { code, h, panel, record } from "./dom.js";
 import { bytes } from "./format.js";
 import { matrix } from "./matrix.js";
 
@@ -79,8 +79,25 @@ const file = (job) =>
         h("div", { class: "body" }, download(job, mediaType(job.result.content_type))),
     );
 
+const writtenObject = ({ object, size, etag, version }) =>
+    panel(
+        "Result",
+        h("p", null, "in a bucket; the fleet keeps no copy"),
+        h(
+            "div",
+            { class: "body" },
+            record([
+                ["Object", h("span", { class: "mono" }, object)],
+                ["Size", bytes(size)],
+                ["ETag", h("span", { class: "mono" }, etag)],
+                ["Version", version && h("span", { class: "mono" }, version)],
+            ]),
+        ),
+    );
+
 /** The panel of a job that has completed. */
 export function result(job) {
+    if (job.written) return writtenObject(job.written);
     const type = mediaType(job.result?.content_type ?? "");
     if (job.result?.removed)
         return panel(

@@ -39,7 +39,7 @@ A *definition* is a function or class that a worker cannot import, so it is pick
 the user's, as opposed to an installed one; it is sent as a file.
 """
 from .client import Client
-from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython
+from .errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, ResultInBucket, WrongPython
 from .executor import Executor
 from .group import Group
 from .job import Job
@@ -50,4 +50,4 @@ from .pool import Pool
 
 __version__ = "0.3.0"
 __all__ = ["CallResult", "Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed",
-           "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "WrongPython"]
+           "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "ResultInBucket", "WrongPython"]

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
 PAGE_RECORDS = 100
+PAGE_OBJECTS = 1000
 
 
 class Client:
@@ -60,8 +61,8 @@ class Client:
 
         data         bytes, a path, an open file, a dict of files (sent as a form), or any other dict (sent as JSON)
         parameters   those of the kind, and `timeout`, `deadline`, `delay` (seconds, "5m" or a timedelta), `not_before`
-                     (a datetime), `attempts`, `group`, `priority`, `after` (jobs and groups). Any other list repeats
-                     the parameter
+                     (a datetime), `attempts`, `group`, `priority`, `after` (jobs and groups), `input_object` (in place
+                     of data) and `output_object` (both "s3://BUCKET/KEY"). Any other list repeats the parameter
         """
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
         answer = self.call("POST", f"/jobs/{quote(kind, safe='')}", data, headers=headers, **parameters)
@@ -118,10 +119,19 @@ class Client:
         """Yields all groups, or those with this name, newest first."""
         return (Group(self, record) for record in self._list("groups", {"name": name}))
 
-    def _list(self, things: str, conditions: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    def objects(self, prefix: str) -> Iterator[dict[str, Any]]:
+        """Yields the objects whose address begins with a prefix such as "s3://photos/2026/", in S3's order.
+
+        Each has `object` (its address), `key`, `size`, `etag` and `modified`. The client needs no credentials for S3.
+        """
+        bucket = prefix.removeprefix("s3://").partition("/")[0]
+        return ({"object": f"s3://{bucket}/{entry['key']}", **entry}
+                for entry in self._list("objects", {"prefix": prefix}, PAGE_OBJECTS))
+
+    def _list(self, things: str, conditions: Mapping[str, Any], limit: int = PAGE_RECORDS) -> Iterator[dict[str, Any]]:
         after = None
         while True:
-            page = self.call("GET", f"/{things}", limit=PAGE_RECORDS, after=after, **conditions).json()
+            page = self.call("GET", f"/{things}", limit=limit, after=after, **conditions).json()
             yield from page[things]
             after = page["next"]
             if after is None:

@@ -6,6 +6,7 @@
         Refused        a gateway refused the request; docs/reference/errors.md lists .status, .code and .detail
         JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason
         JobCancelled   the job was cancelled
+        ResultInBucket the job wrote its result to an object, which .written describes
         WrongPython    the workers have a different Python version than this program
 
 A wait that takes too long raises TimeoutError; a wrong argument raises TypeError or ValueError.
@@ -15,6 +16,7 @@ from __future__ import annotations
 import json
 import textwrap
 from collections.abc import Mapping
+from typing import Any
 
 ADVICE = {  # by error code: appended to the gateway's detail
     "no-key": "Set MILLRACE_API_KEY, or pass key=; '@FILE' reads it from a file.",
@@ -78,6 +80,18 @@ class JobCancelled(MillraceError):
 
     def __str__(self) -> str:
         return f"job {self.job} was cancelled"
+
+
+class ResultInBucket(MillraceError):
+    """The job has completed with an output object, so the fleet has no copy of its result."""
+
+    def __init__(self, job: str, written: dict[str, Any]) -> None:
+        super().__init__(job, written)
+        self.job, self.written = job, written
+
+    def __str__(self) -> str:
+        return (f"job {self.job} wrote its result to {self.written['object']}, and the fleet has no copy. "
+                "Read it with an S3 client; job.wait().written describes it")
 
 
 class WrongPython(MillraceError):

@@ -7,7 +7,7 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from .durations import Duration
-from .errors import JobCancelled, JobFailed, Refused
+from .errors import JobCancelled, JobFailed, Refused, ResultInBucket
 from .polls import polls
 
 if TYPE_CHECKING:
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 ENDS = ("completed", "failed", "cancelled")
 NPY = {"Accept": "application/x-npy"}
+WRITTEN_BYTES = 16384  # the JSON that describes an output object is shorter
 
 
 class Job:
@@ -43,6 +44,11 @@ class Job:
         state: str = self.record["state"]
         return state
 
+    @property
+    def written(self) -> dict[str, Any] | None:
+        """The output object of a job that was last seen completed: `object`, `size`, `etag`, and `version` if any."""
+        return self.record.get("written")
+
     def refresh(self) -> Job:
         return self._fetch_record()
 
@@ -57,15 +63,19 @@ class Job:
         self.record = self._client.call("GET", f"/jobs/{self.id}", **parameters).json()
         return self
 
-    # -- the result: each method waits for it, and raises JobFailed or JobCancelled if there is none
+    # -- the result: each method waits for it, and raises JobFailed, JobCancelled or ResultInBucket if there is none
 
     def result(self, timeout: Duration | None = None, *, headers: dict[str, str] | None = None) -> bytes:
         """Returns the result as bytes."""
         for seconds in polls(timeout):
             try:
-                return self._client.call("GET", f"/jobs/{self.id}/result", headers=headers, wait=seconds).body
+                body = self._client.call("GET", f"/jobs/{self.id}/result", headers=headers, wait=seconds).body
             except Refused as refused:
                 self._raise_unless_pending(refused)
+                continue
+            if len(body) < WRITTEN_BYTES and b'"etag"' in body:  # only the record tells it from a program's own JSON
+                self.refresh()._raise_if_written()
+            return body
         raise TimeoutError(f"job {self.id} has no result yet; ask again, or cancel()")
 
     def json(self, timeout: Duration | None = None) -> Any:
@@ -81,7 +91,7 @@ class Job:
 
     def save(self, path: str | os.PathLike[str], timeout: Duration | None = None) -> None:
         """Streams the result to a file. A matrix product is saved as .npy, .csv or .tsv by extension, else as JSON."""
-        self.wait(timeout)
+        self.wait(timeout)._raise_if_written()
         kinds = {".npy": NPY["Accept"], ".csv": "text/csv", ".tsv": "text/tab-separated-values"}
         accept = kinds.get(os.path.splitext(path)[1]) if self.record["kind"] == "matrix" else None
         try:
@@ -89,6 +99,10 @@ class Job:
         except Refused as refused:
             self._raise_unless_pending(refused)
             raise
+
+    def _raise_if_written(self) -> None:
+        if self.written:
+            raise ResultInBucket(self.id, self.written)
 
     def _raise_unless_pending(self, refused: Refused) -> None:
         """Returns only if the refusal means that the result is not ready yet."""
