@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The S3 server of a run with --buckets. One bucket is the blob store, and another holds the jobs' objects."""
+"""The S3 server of a run with --buckets. One bucket is the blob store, and another holds the jobs' objects.
+
+The server is Garage, because SeaweedFS takes longer to restart than most faults last.
+"""
 
 import os
 import time
@@ -22,10 +25,10 @@ def why_not_here():
 
 
 class Buckets:
-    """Garage, because SeaweedFS takes longer to restart than most faults last."""
+    """The two buckets on a server, and the checks of their contents."""
 
-    def __init__(self):
-        self.server = Garage()
+    def __init__(self, server):
+        self.server = server
         self.blobs, self.data = self.server.bucket(), self.server.bucket()
         self._verified = {}  # key -> the ETag in its job's record, of this burst
         self._earlier = {}  # the same of the burst before

@@ -11,8 +11,10 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+import bucket_server
 import pytest
 from harness import BUILD, REPOSITORY
+from ledger import Job
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
 FIXED_SEED = "56"  # its first bursts empty Redis, fail it over, kill the broker and a kept process, and delete no queue
@@ -93,6 +95,34 @@ def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
     with capsys.disabled():
         print(f"\nchaos: MILLRACE_TEST_SEED={seed} repeats this run", file=sys.stderr)
     assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", seed))
+
+
+# ---- with buckets -------------------------------------------------------------------------
+
+
+@pytest.mark.part("long")
+def test_two_minutes_with_buckets_find_no_problem(tmp_path):
+    if reason := bucket_server.Garage.why_not_here():
+        pytest.skip(reason)
+    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED, "--buckets"))
+
+
+def test_the_checks_of_buckets_find_foreign_objects_and_open_uploads(garage, monkeypatch):
+    monkeypatch.setattr(bucket_server, "ABORT_SECONDS", 0)
+    buckets = bucket_server.Buckets(garage)
+    job = Job("id", "run", lambda data: data.startswith(b"attempt"), output="out/a")
+    assert buckets.verdict(job, {}) == "no output object"
+    etag = garage.put(buckets.data, job.output, b"attempt 2")
+    record = {"written": {"object": buckets.address(job.output), "size": 9, "etag": etag}}
+    assert buckets.verdict(job, record) == "" and buckets.leftovers(False) == []
+
+    garage.put(buckets.data, job.output, b"attempt 1")
+    garage.call("create_multipart_upload", Bucket=buckets.blobs, Key="open")
+    assert buckets.verdict(job, record) == "object of another attempt"
+    assert [(finding.what, finding.detail) for finding in buckets.leftovers(False)] == [
+        ("a multipart upload is left", f"{buckets.blobs}/open"), ("object replaced after its job ended", job.output)]
+    garage.put(buckets.data, job.output, b"garbage")
+    assert buckets.verdict(job, record) == "wrong result"
 
 
 # ---- planted bugs -------------------------------------------------------------------------

@@ -31,6 +31,7 @@ from bucket_server import Buckets
 from client import SENDERS
 from harness import BUILD, Fleet, eventually, patience
 from plan import FAULTS_PER_BURST
+from s3 import Garage
 from stores import Stores
 
 BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
@@ -99,7 +100,7 @@ class Testbed:
         self.proxies = links.Links()
         self.store = Stores(folder, self.proxies)
         self.broker = Brokers(folder, brokers)
-        self.buckets = Buckets() if has_buckets else None
+        self.buckets = Buckets(Garage()) if has_buckets else None
         self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
         self.lost = []
         self._read = {}  # log path -> offset read so far
