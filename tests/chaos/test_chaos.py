@@ -36,9 +36,9 @@ class Bug:
 BUGS = {
     "ack-before-settle": Bug(
         "worker-killed", "spin", LOST + r"\tspin \S+ attempt=[1-9]",  # a job that had started has no message
-        (("worker/slot/attempt.c", "    log_start(s);\n    if (w->phase",
-          "    log_start(s);\n    broker_ack(w->broker, s->delivery);\n"
-          "    s->delivery->generation = 0; /* no second ack */\n    if (w->phase"),)),
+        (("worker/slot/attempt.c", "    log_start(s);\n    if (s->worker->phase",
+          "    log_start(s);\n    broker_ack(s->worker->broker, s->delivery);\n"
+          "    s->delivery->generation = 0; /* no second ack */\n    if (s->worker->phase"),)),
     "fence-ignored": Bug(
         "worker-frozen,worker-stopped,link-cut", "spin", r"completed twice\tspin",
         (("common/store/lua/lib/transition.lua", "if job.fence == fence then",
