@@ -111,6 +111,7 @@ def test_output_objects_get_the_extension_that_the_command_line_tells(gateway, w
     (["s3://in/p/q", "s3://in/p"], "lies in the output"),
     (["s3://", "out"], "is not s3://BUCKET/KEY"),
     (["s3://empty/a.jpg", "out"], "no object below s3://empty/a.jpg/"),
+    (["-k", "matrix", "s3://in", "out"], "use millrace matmul"),
     (["--times", "s3://in", "s3://out"], "--times needs a folder"),
     (["--extension", "png", "s3://in", "out"], "--extension needs a bucket"),
     (["--extension", "a/../b", "s3://in", "s3://out"], "--extension is"),

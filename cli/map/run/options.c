@@ -174,13 +174,16 @@ static enum err put_extension(const char *given, struct buf *choice, struct faul
     return ERR_OK;
 }
 
-static enum err check_output(const struct line *line, const struct map_options *o, struct fault *why)
+static enum err check_buckets(const struct line *line, const struct map_options *o, struct fault *why)
 {
     if (object_has_scheme(o->output) && line_has(line, TIMES))
         return fault_set(why, ERR_PARAM, "--times needs a folder as OUTPUT: the time of an object cannot be set");
     if (!object_has_scheme(o->output) && line_has(line, EXTENSION))
         return fault_set(why, ERR_PARAM,
                          "--extension needs a bucket as OUTPUT: in a folder, the type of a result gives its extension");
+    if (object_has_scheme(o->dataset) && o->target && target_is_of_kind(o->target, "matrix"))
+        return fault_set(why, ERR_PARAM,
+                         "a product needs two objects, and map gives each job one; use millrace matmul");
     if (o->joblog && object_has_scheme(o->joblog))
         return fault_set(why, ERR_PARAM, "--joblog takes a local file, not an object");
     return ERR_OK;
@@ -238,7 +241,7 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
                          halt);
     if (out->name && text_check("--name", out->name, GROUP_NAME_BYTES - 1, "", why))
         return ERR_PARAM;
-    if (check_output(line, out, why) || make_choice(line, &out->choice, why) || make_target(line, &out->target, why))
+    if (make_choice(line, &out->choice, why) || make_target(line, &out->target, why) || check_buckets(line, out, why))
         return ERR_PARAM;
     return check_program(line, out, why);
 }
