@@ -13,9 +13,9 @@ class BucketFleet:
 
     def __init__(self, fleet, s3, **gateway_env):
         self.fleet, self.s3, self.bucket = fleet, s3, s3.bucket()
-        self.settings = {"MILLRACE_BLOB_BUCKET": f"s3://{self.bucket}/{PREFIX}", "MILLRACE_BLOB_BUCKET_REGION": s3.region,
-                         "MILLRACE_BLOB_BUCKET_ENDPOINT": s3.endpoint, "MILLRACE_BLOB_BUCKET_CREDENTIALS": "environment",
-                         **s3.environment, **gateway_env}
+        self.settings = {"MILLRACE_BLOB_BUCKET": f"s3://{self.bucket}/{PREFIX}",
+                         "MILLRACE_BLOB_BUCKET_REGION": s3.region, "MILLRACE_BLOB_BUCKET_ENDPOINT": s3.endpoint,
+                         "MILLRACE_BLOB_BUCKET_CREDENTIALS": "environment", **s3.environment, **gateway_env}
         self._numbers = itertools.count(1)
 
     def _directory(self):
@@ -26,7 +26,8 @@ class BucketFleet:
 
     def start_worker(self, **env):
         gateway = self.fleet.gateways[len(self.fleet.workers) % len(self.fleet.gateways[:2])]
-        return self.fleet.start_worker(**{"MILLRACE_BLOB_DIR": self._directory(), "MILLRACE_BLOB_URL": gateway.url, **env})
+        own = {"MILLRACE_BLOB_DIR": self._directory(), "MILLRACE_BLOB_URL": gateway.url}
+        return self.fleet.start_worker(**(own | env))
 
     def names(self, start=""):
         """Of the blobs and their marks in the bucket."""
@@ -41,4 +42,5 @@ class BucketFleet:
 
 def files_of(running):
     """The names of the sealed blobs in a program's directory."""
-    return [path.name for path in pathlib.Path(running.program.env["MILLRACE_BLOB_DIR"]).glob("??/*") if not path.suffix]
+    folder = pathlib.Path(running.program.env["MILLRACE_BLOB_DIR"])
+    return [path.name for path in folder.glob("??/*") if not path.suffix]

@@ -239,7 +239,8 @@ void program_answer_stored(struct request *r, const char *route, const struct bl
 
     blob_name_digest(name, info->sha256);
     request_gateway(r)->submits++;
-    blob_add_sender(request_gateway(r)->blobs, name, request_caller(r)->name, on_noted, xmemdup(&stored, sizeof stored));
+    blob_add_sender(request_gateway(r)->blobs, name, request_caller(r)->name, on_noted,
+                    xmemdup(&stored, sizeof stored));
 }
 
 static void on_stored(void *ctx, enum err e, const struct fault *why)

@@ -65,7 +65,7 @@ static void on_end(struct request *r)
     struct signing *s = request_state(r);
     struct fault    why;
     int64_t         size = 0;
-    enum err        e = blob_grant_new(gw->blobs, request_segment(r), s->body.data, s->body.len, &s->grant, &size, &why);
+    enum err e = blob_grant_new(gw->blobs, request_segment(r), s->body.data, s->body.len, &s->grant, &size, &why);
 
     if (!e && (uint64_t)size > gw->limits.result_max + RESULT_HEADER_MAX)
         e = fault_set(&why, ERR_TOO_LARGE, "the blob has %lld bytes, more than MILLRACE_RESULT_MAX", (long long)size);

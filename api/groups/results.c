@@ -54,8 +54,8 @@ struct page_entry {
     struct buf              head;   /* the JSON line up to the result */
     struct pieces          *pieces; /* owned; NULL: there is no result */
     const struct rendering *form;
-    void                   *opened; /* the form's stream, if it was opened ahead, as with a bucket */
-    uint64_t                size;   /* of that */
+    void                   *opened;                  /* the form's stream, if it was opened ahead, as with a bucket */
+    uint64_t                size;                    /* of that */
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
     int64_t                 position; /* from which a client continues after this entry */
@@ -63,39 +63,39 @@ struct page_entry {
 };
 
 struct results {
-    struct request   *request; /* NULL: the client has gone */
-    struct gateway   *gw;
-    char              id[JOB_ID_BYTES];
-    struct ticker     ticker;
-    int               refs; /* the request, its response, store calls and the poll timer */
-    bool              is_tar, is_following;
-    bool              is_base64;  /* also for results that are JSON */
-    bool              is_ordered; /* by submit time; then cursor is used, not after */
-    char              cursor[STORE_CURSOR_BYTES];
-    int64_t           after;                   /* position of the last end that was read */
-    bool              has_positions;           /* the request has from= */
-    int64_t           inline_max;              /* bytes of the largest result that is sent */
-    struct waiter    *listener;                /* owned */
-    bool              is_caught_up;            /* the last page had all ends so far */
-    bool              has_news;                /* a notice came after the last page was requested */
-    int64_t           sent_ms;                 /* mono: when the client last got bytes */
-    struct page_entry page[PAGE + 1];          /* with a line that reports forgotten ends */
-    int               count, pending, current; /* entries; store calls or timer; the entry being sent */
-    bool              has_repeats;             /* some job has more than one end */
-    bool              is_continued;            /* the request has after=ID */
-    int64_t           ended, lines;            /* jobs that had ended at the start; results requested */
-    bool              is_last;                 /* no page follows */
-    bool              is_checked;              /* the store was asked whether jobs are missing */
-    bool              is_finished;             /* the whole response was produced */
-    bool              is_broken;
-    void             *seen;   /* tsearch tree: "ID END_TIME" of jobs that may have several ends */
-    void             *stream; /* of the current entry; NULL before it begins */
-    struct blob_stream *ahead; /* reads that stream, and owns it, if it may wait for the bucket */
-    char              odd[2]; /* read, but not yet encoded: base64 needs multiples of 3 bytes */
-    size_t            odd_len;
-    uint64_t          read, size;
-    struct buf        out;
-    size_t            sent;
+    struct request     *request; /* NULL: the client has gone */
+    struct gateway     *gw;
+    char                id[JOB_ID_BYTES];
+    struct ticker       ticker;
+    int                 refs; /* the request, its response, store calls and the poll timer */
+    bool                is_tar, is_following;
+    bool                is_base64;  /* also for results that are JSON */
+    bool                is_ordered; /* by submit time; then cursor is used, not after */
+    char                cursor[STORE_CURSOR_BYTES];
+    int64_t             after;                   /* position of the last end that was read */
+    bool                has_positions;           /* the request has from= */
+    int64_t             inline_max;              /* bytes of the largest result that is sent */
+    struct waiter      *listener;                /* owned */
+    bool                is_caught_up;            /* the last page had all ends so far */
+    bool                has_news;                /* a notice came after the last page was requested */
+    int64_t             sent_ms;                 /* mono: when the client last got bytes */
+    struct page_entry   page[PAGE + 1];          /* with a line that reports forgotten ends */
+    int                 count, pending, current; /* entries; store calls or timer; the entry being sent */
+    bool                has_repeats;             /* some job has more than one end */
+    bool                is_continued;            /* the request has after=ID */
+    int64_t             ended, lines;            /* jobs that had ended at the start; results requested */
+    bool                is_last;                 /* no page follows */
+    bool                is_checked;              /* the store was asked whether jobs are missing */
+    bool                is_finished;             /* the whole response was produced */
+    bool                is_broken;
+    void               *seen;   /* tsearch tree: "ID END_TIME" of jobs that may have several ends */
+    void               *stream; /* of the current entry; NULL before it begins */
+    struct blob_stream *ahead;  /* reads that stream, and owns it, if it may wait for the bucket */
+    char                odd[2]; /* read, but not yet encoded: base64 needs multiples of 3 bytes */
+    size_t              odd_len;
+    uint64_t            read, size;
+    struct buf          out;
+    size_t              sent;
 };
 
 static void free_page(struct results *s)

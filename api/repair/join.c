@@ -27,18 +27,18 @@ struct source {
 };
 
 struct joiner {
-    struct gateway *gw;
-    struct ticker   ticker;
-    char            id[JOB_ID_BYTES];
-    char            cursor[STORE_CURSOR_BYTES];
-    bool            is_last; /* sources holds the job's last results */
-    struct source  *sources; /* owned */
-    size_t          count, at;
+    struct gateway     *gw;
+    struct ticker       ticker;
+    char                id[JOB_ID_BYTES];
+    char                cursor[STORE_CURSOR_BYTES];
+    bool                is_last; /* sources holds the job's last results */
+    struct source      *sources; /* owned */
+    size_t              count, at;
     struct blob_reader *reader; /* owned: of the blob that is being copied, or NULL */
-    int64_t         offset;     /* in that blob */
-    struct buf      step;       /* read, and not yet appended */
-    struct spill   *spill; /* owned */
-    struct spilled *target;
+    int64_t             offset; /* in that blob */
+    struct buf          step;   /* read, and not yet appended */
+    struct spill       *spill;  /* owned */
+    struct spilled     *target;
 };
 
 static void drop_sources(struct joiner *j)

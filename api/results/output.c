@@ -43,8 +43,8 @@ struct reader {
     bool                 is_idle;            /* the stream waits for wake() */
     bool                 is_over, is_broken; /* once `text` is sent, the stream ends or is aborted */
     bool                 is_reading, has_no_output_note;
-    struct record        ended;              /* its state alone, while the archive is read */
-    bool                 has_no_output;      /* likewise */
+    struct record        ended;         /* its state alone, while the archive is read */
+    bool                 has_no_output; /* likewise */
     size_t               archived_len;
     struct ticker        ticker; /* scheduled until the next poll */
 };

@@ -67,9 +67,9 @@ struct submit {
     char                   *group_name; /* owned: what NAMES has yet to turn into group; else NULL */
     struct options          options;
     struct result_files     result_files;
-    struct args            *args;         /* owned, until msg is built */
-    struct body            *body;         /* owned, until it is read */
-    struct taken            input;        /* owned, from READ to BUILD */
+    struct args            *args;  /* owned, until msg is built */
+    struct body            *body;  /* owned, until it is read */
+    struct taken            input; /* owned, from READ to BUILD */
     struct submit_objects   objects;
     struct build_scan       build_scan;   /* of the body of a build */
     struct spill           *spill;        /* owned: the blobs that arrived with the job */

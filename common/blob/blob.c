@@ -13,6 +13,7 @@
 
 #include "common/blob/bucket.h"
 #include "common/clock.h"
+#include "common/log.h"
 
 #define CALLS_MAX 32 /* threads for blob_run */
 #define TICK_MS 1000
@@ -374,6 +375,7 @@ struct listing {
     struct blob_usage before; /* sealed_here when it began */
     blob_names_fn    *done;
     void             *ctx;
+    struct fault      why; /* of ERR_BUCKET_DOWN */
     enum err          e;
 };
 
@@ -425,7 +427,7 @@ static void sweep_run(struct pool_job *job)
         cache_leave_room(&job->store->dir, &job->store->is_closing);
     l->e = dir_walk(&job->store->dir, &l->walk, &job->store->is_closing);
     if (!l->e && job->store->bucket)
-        l->e = bucket_walk(job->store->bucket, &l->walk, job->store->walk_after, &(struct fault){0});
+        l->e = bucket_walk(job->store->bucket, &l->walk, job->store->walk_after, &l->why);
 }
 
 static void sweep_end(struct pool_job *job, bool is_closing, bool has_begun)
@@ -438,6 +440,8 @@ static void sweep_end(struct pool_job *job, bool is_closing, bool has_begun)
         b->usage.count = l->walk.count + b->sealed_here.count - l->before.count;
         b->walk_from = l->walk.from;
     }
+    if (l->e == ERR_BUCKET_DOWN && !is_closing)
+        log_event(EVENT_BLOBS_AWAY, LOG_TEXT("reason", l->why.detail));
     answer(l, &l->walk.names, is_closing);
     names_free(&l->walk.names);
 }

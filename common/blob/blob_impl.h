@@ -205,8 +205,8 @@ bool remote_has_bucket(const struct remote *r);
 enum err remote_grant(struct remote *r, const char *name, const char *request, const atomic_bool *is_closing,
                       struct buf *answer, bool *is_away, struct fault *why) MUST_CHECK;
 
-/* As remote_get, remote_put and remote_delete, but the bytes go between this host and the gateway's bucket. ERR_NO_BLOBS: the blob has
- * to go through the gateway. */
+/* As remote_get, remote_put and remote_delete, but the bytes go between this host and the gateway's bucket.
+ * ERR_NO_BLOBS: the blob has to go through the gateway. */
 enum err direct_get(struct remote *r, const struct dir *d, const char *name, const atomic_bool *is_closing,
                     bool *is_away, struct fault *why) MUST_CHECK;
 enum err direct_put(struct remote *r, const char *name, int fd, const struct sum *s, const atomic_bool *is_closing,

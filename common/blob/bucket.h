@@ -99,7 +99,7 @@ typedef enum err bucket_entry_fn(void *ctx, const char *name, const char *mark, 
 enum err bucket_each(struct bucket *k, const char *start, bucket_entry_fn *fn, void *ctx, struct fault *why) MUST_CHECK;
 
 struct marks {
-    const char *sender;  /* in: the mark to look for, or NULL */
+    const char *sender; /* in: the mark to look for, or NULL */
     bool        has_sender;
     int64_t     used_ms; /* wall; 0: never */
     char        sha256[SHA256_BYTES];

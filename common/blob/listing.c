@@ -12,7 +12,7 @@ struct sizes {
     struct pool_job    job; /* used without a bucket */
     struct blob_store *store;
     char               prefix[BLOB_NAME_BYTES + 1];
-    struct buf         rows; /* of struct blob_row */
+    struct buf         rows;   /* of struct blob_row */
     size_t             in_dir; /* so many rows come from the directory */
     blob_rows_fn      *done;
     void              *ctx;

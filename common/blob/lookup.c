@@ -167,7 +167,8 @@ static void begin_round(struct lookup *l)
 
 static bool is_equal(const struct blob_query *a, const struct blob_query *b)
 {
-    return !strcmp(a->name, b->name) && (a->sender && b->sender ? !strcmp(a->sender, b->sender) : a->sender == b->sender) &&
+    return !strcmp(a->name, b->name) &&
+           (a->sender && b->sender ? !strcmp(a->sender, b->sender) : a->sender == b->sender) &&
            a->is_renewing == b->is_renewing && a->wants_digest == b->wants_digest && a->offset == b->offset &&
            a->len == b->len;
 }

@@ -11,8 +11,8 @@
 
 #define STEP_MIN (INT64_C(64) << 10)
 #define STEP_MAX (INT64_C(8) << 20)
-#define WHOLE_MAX (256UL << 10)           /* a blob up to this size comes with its trailer */
-#define NEAR_BYTES (INT64_C(256) << 10)   /* skipping so many bytes costs less than a request */
+#define WHOLE_MAX (256UL << 10)          /* a blob up to this size comes with its trailer */
+#define NEAR_BYTES (INT64_C(256) << 10)  /* skipping so many bytes costs less than a request */
 #define BUFFERS_MAX (INT64_C(128) << 20) /* of all readers; beyond it each gets STEP_MIN */
 
 struct blob_reader {
@@ -22,8 +22,8 @@ struct blob_reader {
     bool               is_in_bucket;
     struct buf         bytes; /* those from `at` on */
     int64_t            at;
-    int64_t            step;    /* this reader's part of store->buffered_bytes */
-    struct checksum   *sum;     /* of the first `summed` bytes, without the head */
+    int64_t            step; /* this reader's part of store->buffered_bytes */
+    struct checksum   *sum;  /* of the first `summed` bytes, without the head */
     int64_t            summed;
     struct buf         head;
 };

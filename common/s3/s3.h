@@ -61,8 +61,8 @@ enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const ch
 
 #define S3_FROM_END (-1)
 
-/* Appends up to len (> 0) bytes from offset on, or with S3_FROM_END the last ones. ERR_NO_OBJECT only if the server says
- * that the key is missing; a missing bucket is ERR_BUCKET_DENIED. why must not be NULL. */
+/* Appends up to len (> 0) bytes from offset on, or with S3_FROM_END the last ones. ERR_NO_OBJECT only if the server
+ * says that the key is missing; a missing bucket is ERR_BUCKET_DENIED. why must not be NULL. */
 enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const char *key, int64_t offset, size_t len,
                        struct buf *bytes, struct object_version *out, struct fault *why) MUST_CHECK;
 

@@ -78,8 +78,7 @@ enum err s3_each_upload(struct s3_bucket *b, const struct s3_call *call, const c
 
             e = fn(ctx, u->key, u->id, u->begun_ms, why);
         }
-    } while (!e && page.is_truncated &&
-             (strcmp(page.next.key, after.key) != 0 || strcmp(page.next.id, after.id) != 0));
+    } while (!e && page.is_truncated && (strcmp(page.next.key, after.key) != 0 || strcmp(page.next.id, after.id) != 0));
     buf_free(&page.uploads);
     return e;
 }

@@ -21,6 +21,7 @@ from test_run_packages import archive
 from bucket_fleet import PREFIX, TRAILER_BYTES, BucketFleet, files_of
 from callers import KeyFile
 from harness import eventually, refused
+from openapi_contract import Contract
 from proxy import Proxy
 
 MIB = 1 << 20
@@ -36,8 +37,9 @@ def make_site(standing_servers, make_fleet, tmp_path):
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
 
     def make(server, gateways=2, **env):
-        site = BucketFleet(make_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments), server,
-                           **(env if "MILLRACE_API_KEY_FILE" in env else {"MILLRACE_PROGRAM_KEY_FILE": keys.path, **env}))
+        if "MILLRACE_API_KEY_FILE" not in env:
+            env["MILLRACE_PROGRAM_KEY_FILE"] = keys.path
+        site = BucketFleet(make_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments), server, **env)
         for _ in range(gateways):
             site.start_gateway()
         return site
@@ -114,9 +116,11 @@ def test_tiles_windows_and_ranges(make_site, s3):
         file = result(fleet, job, headers=NPY)
         assert (numpy.load(io.BytesIO(file)) == product).all()
         assert fleet.result(job).json()["C"] == product.tolist()
-        assert fleet.result(job, params={"rows": "140:160", "cols": "95:205"}).json()["C"] == product[140:160, 95:205].tolist()
+        window = fleet.result(job, params={"rows": "140:160", "cols": "95:205"})
+        assert window.json()["C"] == product[140:160, 95:205].tolist()
         assert fleet.result(job, params={"reduce": 1}).json()["C"] == [[pytest.approx(product.mean(), rel=1e-5)]]
-        assert fleet.call("GET", f"/jobs/{job}/result", headers=NPY | {"Range": "bytes=700000-799999"}).content == file[700000:800000]
+        part = fleet.call("GET", f"/jobs/{job}/result", headers=NPY | {"Range": "bytes=700000-799999"})
+        assert part.content == file[700000:800000]
     s3.relay.requests.clear()
     fleet.result(tiled, params={"rows": "0:1", "cols": "0:1"})
     assert len({one.path for one in s3.relay.requests if tiled in one.path}) == 1
@@ -154,7 +158,8 @@ def test_programs_checkpoints_and_output(make_site, s3):
     fleet, other = site.fleet, site.fleet.gateways[1]
     site.start_worker()
     site.start_worker()
-    script = b'#!/bin/sh\ncd "$MILLRACE_STATE"; n=$(ls | wc -l); echo "run $n" >&2; [ $n = 3 ] && exec ls; touch $n; exit 85\n'
+    script = b"""#!/bin/sh
+        cd "$MILLRACE_STATE"; n=$(ls | wc -l); echo "run $n" >&2; [ $n = 3 ] && exec ls; touch $n; exit 85"""
     program = made(fleet, "PUT", "/programs?name=count", data=script)
     assert fleet.call("PUT", "/programs?name=count", other, headers=key(), data=script).status_code == 200
     assert fleet.call("GET", f"/programs/{program}", other).status_code == 200
@@ -185,14 +190,17 @@ def test_results_as_inputs_as_packages_and_in_a_group(make_site, s3):
     jobs = [completed(fleet, run(fleet, "cat", f"group={group}", data=data)) for data in parts]
     total = made(fleet, "POST", f"/jobs/hash?iterations=1&result_of={','.join(jobs)}", other)
     assert json.loads(result(fleet, total))["value"] == hashlib.sha512(b"".join(parts)).hexdigest()
-    assert result(fleet, run(fleet, "cd {in}; cat a b", f"result={jobs[0]}/a&result={jobs[2]}/b")) == parts[0] + parts[2]
-    line = json.dumps({"kind": "hash", "params": {"iterations": 1}, "blob": made(fleet, "PUT", "/blobs", data=parts[0])})
+    job = run(fleet, "cd {in}; cat a b", f"result={jobs[0]}/a&result={jobs[2]}/b")
+    assert result(fleet, job) == parts[0] + parts[2]
+    blob = made(fleet, "PUT", "/blobs", data=parts[0])
+    line = json.dumps({"kind": "hash", "params": {"iterations": 1}, "blob": blob})
     job = fleet.call("POST", "/jobs", other, data=line + "\n").json()["id"]
     assert json.loads(result(fleet, job))["value"] == hashlib.sha512(parts[0]).hexdigest()
 
     lines = [json.loads(line) for line in fleet.call("GET", f"/groups/{group}/results", other).text.splitlines()]
     assert [base64.b64decode(line["base64"], validate=True) for line in lines] == parts
-    with tarfile.open(fileobj=io.BytesIO(fleet.call("GET", f"/groups/{group}/results?accept=application/x-tar").content)) as tar:
+    packed = fleet.call("GET", f"/groups/{group}/results?accept=application/x-tar").content
+    with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
         assert [tar.extractfile(job).read() for job in jobs] == parts
 
     packages = hashlib.sha256(parts[3]).hexdigest()
@@ -220,12 +228,18 @@ def test_keys_reach_only_their_own_programs_and_only_workers_get_urls(make_site,
     assert fleet.call("PUT", "/programs?name=a", headers=key("bob"), data=b"true").status_code == 201
     assert statuses("bob") == [200, 202]
 
+    contract = Contract(fleet.call("GET", "/openapi.json", headers=key()).json())
+
     def urls(name, sender="hosts", **body):
-        return fleet.call("POST", f"/blobs/{name}/urls", headers=key(sender), json=body)
+        answer = fleet.call("POST", f"/blobs/{name}/urls", headers=key(sender), json=body)
+        return contract.check("POST", "/blobs/{id}/urls", answer)
     blob = made(fleet, "PUT", "/blobs", data=b"bytes")
     refused(urls(blob, "ann", step="read"), 403, "not-allowed")
     assert requests.get(urls(blob, step="read").json()["url"], timeout=30).content.startswith(b"bytes")
-    refused(urls(blob, step="part", part=1), 400, "bad-parameter", "no name of a result")
+    for step in {"step": "part", "part": 1}, {"step": "delete"}:
+        refused(urls(blob, **step), 400, "bad-parameter", "no name of a result")
+    refused(urls(f"{blob}-1", step="begin", size=1 << 50, parts=1), 413, "too-large")
+    assert urls(f"{blob}-1", step="abort", upload=urls(f"{blob}-1", step="begin", size=1, parts=2).json()["upload"]).ok
     refused(urls(f"{blob}-1", step="complete", upload="x", etags=[1]), 400, "bad-parameter")
     assert urls(f"{blob}-1", step="read").json() == {}
 
@@ -259,7 +273,10 @@ def test_a_frozen_bucket_is_503_and_stalls_no_other_job(make_site, garage):
 def test_a_gateway_stops_while_requests_wait_for_the_bucket(make_site, garage):
     fleet = make_site(garage, gateways=1).fleet
     blob = made(fleet, "PUT", "/blobs", data=bytes(MIB))
-    with ThreadPoolExecutor() as pool, garage.relay.hold(lambda one: one.method == "PUT" or "=0-" in one.headers.get("Range", "")) as held:
+
+    def moves_bytes(request):
+        return request.method == "PUT" or "=0-" in request.headers.get("Range", "")
+    with ThreadPoolExecutor() as pool, garage.relay.hold(moves_bytes) as held:
         download, upload = pool.submit(received, fleet, blob), pool.submit(fleet.call, "PUT", "/blobs", data=b"x")
         eventually(lambda: len(held.requests) >= 2)
         fleet.gateways[0].sigterm()
@@ -271,7 +288,9 @@ def test_a_gateway_stops_while_requests_wait_for_the_bucket(make_site, garage):
 def test_a_missing_bucket_or_a_refused_key_is_not_a_missing_blob(make_site, s3):
     site = make_site(s3, gateways=0)
     for wrong in {"MILLRACE_BLOB_BUCKET": "s3://no-such-bucket"}, {"AWS_SECRET_ACCESS_KEY": "0" * 64}:
-        refused(site.fleet.call("GET", f"/blobs/{uuid.uuid4()}", site.start_gateway(**wrong)), 503, "bucket-down")
+        gateway = site.start_gateway(**wrong)
+        refused(site.fleet.call("GET", f"/blobs/{uuid.uuid4()}", gateway), 503, "bucket-down")
+    assert "403" in eventually(lambda: gateway.events("blobs-away"))[0]["reason"]
 
 
 def test_damaged_bytes_reach_neither_a_job_nor_a_client(make_site, garage):
@@ -318,7 +337,8 @@ def test_the_sweep_deletes_old_blobs_and_abandoned_uploads_and_nothing_else(make
     def age(listing):
         """Everything but the one renewal was written in the year 2001."""
         def one(entry):
-            return entry[0] if renewed.encode() in entry[0] and b"used" in entry[0] else re.sub(rb">20\d\d-(?=\d\d-\d\dT)", b">2001-", entry[0])
+            is_renewal = renewed.encode() in entry[0] and b"used" in entry[0]
+            return entry[0] if is_renewal else re.sub(rb">20\d\d-(?=\d\d-\d\dT)", b">2001-", entry[0])
         return re.sub(rb"<(Contents|Upload)>.*?</\1>", one, listing)
     proxy = Proxy(s3.relay.port)
     proxy.edit = age
@@ -334,7 +354,8 @@ def test_a_fleet_that_switches_keeps_reading_its_directory(make_site, garage, tm
     site = make_site(garage, gateways=0)
     fleet, data = site.fleet, os.urandom(MIB)
     before = fleet.start_gateway(MILLRACE_PROGRAM_KEY_FILE=tmp_path / "keys"), fleet.start_worker()
-    blob, program = made(fleet, "PUT", "/blobs", data=data), made(fleet, "PUT", "/programs?name=a", data=b"#!/bin/sh\ncat")
+    blob = made(fleet, "PUT", "/blobs", data=data)
+    program = made(fleet, "PUT", "/programs?name=a", data=b"#!/bin/sh\ncat")
     job = completed(fleet, run(fleet, "cat", data=data))
     for running in before:
         running.stop()
