@@ -57,6 +57,25 @@ static bool read_page(void *ctx, const struct s3_answer *a)
     return s3_xml_read(&a->body, on_element, p) && p->is_listing;
 }
 
+static bool read_part_time(void *time_ms, const struct s3_answer *a)
+{
+    char text[64];
+
+    if (s3_xml_find(&a->body, "ListPartsResult/Part/LastModified", text, sizeof text))
+        *(int64_t *)time_ms = wall_parse(text);
+    return true;
+}
+
+/* SeaweedFS lists uploads without a time, so that of the first part stands in. */
+static int64_t begun_ms(struct s3_bucket *b, const struct s3_call *call, const struct upload *u)
+{
+    const struct s3_pair    query[] = {{"max-parts", "1"}, {"uploadId", u->id}, {0}};
+    int64_t                 time_ms = u->begun_ms;
+    const struct s3_request parts = {"GET", u->key, query, .read = read_part_time, .ctx = &time_ms};
+
+    return time_ms < 0 && *u->id && s3_request(b, call, &parts, NULL, &(struct fault){0}) ? -1 : time_ms;
+}
+
 enum err s3_each_upload(struct s3_bucket *b, const struct s3_call *call, const char *prefix, s3_upload_fn *fn,
                         void *ctx, struct fault *why)
 {
@@ -76,7 +95,7 @@ enum err s3_each_upload(struct s3_bucket *b, const struct s3_call *call, const c
         for (size_t i = 0; !e && i < page.uploads.len / sizeof after; i++) {
             const struct upload *u = (const struct upload *)(const void *)page.uploads.data + i;
 
-            e = fn(ctx, u->key, u->id, u->begun_ms, why);
+            e = fn(ctx, u->key, u->id, begun_ms(b, call, u), why);
         }
     } while (!e && page.is_truncated && (strcmp(page.next.key, after.key) != 0 || strcmp(page.next.id, after.id) != 0));
     buf_free(&page.uploads);

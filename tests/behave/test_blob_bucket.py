@@ -330,7 +330,8 @@ def test_the_sweep_deletes_old_blobs_and_abandoned_uploads_and_nothing_else(make
         site.store(name, bytes(1000))
     uploads = [PREFIX + "notes.txt", str(uuid.uuid4()), PREFIX + str(uuid.uuid4())]
     for name in uploads:
-        s3.call("create_multipart_upload", Bucket=bucket, Key=name)
+        upload = s3.call("create_multipart_upload", Bucket=bucket, Key=name)["UploadId"]
+        s3.call("upload_part", Bucket=bucket, Key=name, UploadId=upload, PartNumber=1, Body=b"x")
     store = fleet.servers.store()
     store.set("epoch", 1000)  # in a new epoch every blob counts as needed
 
@@ -339,7 +340,7 @@ def test_the_sweep_deletes_old_blobs_and_abandoned_uploads_and_nothing_else(make
         def one(entry):
             is_renewal = renewed.encode() in entry[0] and b"used" in entry[0]
             return entry[0] if is_renewal else re.sub(rb">20\d\d-(?=\d\d-\d\dT)", b">2001-", entry[0])
-        return re.sub(rb"<(Contents|Upload)>.*?</\1>", one, listing)
+        return re.sub(rb"<(Contents|Upload|Part)>.*?</\1>", one, listing)
     proxy = Proxy(s3.relay.port)
     proxy.edit = age
     sweeper = site.start_gateway(MILLRACE_BLOB_BUCKET_ENDPOINT=proxy.url(s3.endpoint))

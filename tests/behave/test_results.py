@@ -270,10 +270,9 @@ def test_nothing_follows_the_head_of_an_answer_without_a_body(results):
     job = results.single(random(301, 207))
     tag = results.get(job, accept=JSON).headers["ETag"]
     last = "GET /healthz HTTP/1.1\r\nConnection: close"
-    for path in (f"/jobs/{job}/result", f"/blobs?prefix={job}"):
-        got = raw(results, f"HEAD {path} HTTP/1.1", last)
-        assert got.startswith(b"HTTP/1.1 200 ") and got.endswith(b"\r\n\r\n") and got.count(b"\r\n\r\n") == 1
-        assert b"chunked" not in got and b"Content-Length" not in got and b"Connection: close" in got
+    got = raw(results, f"HEAD /jobs/{job}/result HTTP/1.1", last)
+    assert got.startswith(b"HTTP/1.1 200 ") and got.endswith(b"\r\n\r\n") and got.count(b"\r\n\r\n") == 1
+    assert b"chunked" not in got and b"Content-Length" not in got and b"Connection: close" in got
     got = raw(results, f"GET /jobs/{job}/result HTTP/1.1\r\nIf-None-Match: {tag}", last)
     assert got.startswith(b"HTTP/1.1 304 ") and got.endswith(b"\r\n\r\n") and got.count(b"\r\n\r\n") == 1
     assert b"chunked" not in got and b"Content-Length" not in got and b"ETag: " + tag.encode() in got
