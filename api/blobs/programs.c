@@ -366,7 +366,7 @@ static void answer_lookup(void *ctx, enum err e, const struct fault *why, const 
     struct fault    missing;
     char            id[SHA256_DIGITS + 2];
 
-    if (!e) {
+    if (info) {
         program_answer(r, 200, info);
         return;
     }

@@ -112,7 +112,7 @@ static enum err read_range(struct bucket *k, const char *name, int64_t offset, s
 enum err bucket_find(struct bucket *k, const char *name, size_t tail_len, struct buf *tail, struct stored *out,
                      struct fault *why)
 {
-    struct object_version version;
+    struct object_version version = {0};
     struct buf            end = {0};
     char                  trailer[TRAILER_BYTES] = "";
     enum err              e = read_range(k, name, S3_FROM_END, tail_len + TRAILER_BYTES, &end, &version, why);
