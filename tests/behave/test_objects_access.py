@@ -60,6 +60,17 @@ def test_an_entry_with_keys_is_for_those_keys_alone(b, tmp_path):
     assert b.get("ann/a") == hashlib.sha512(b"x").digest()
 
 
+def test_an_output_object_does_not_count_against_the_bytes_of_a_key(b, tmp_path):
+    keys = tmp_path / "api-keys"
+    keys.write_text(f"ann:{hashlib.sha256(b'ann').hexdigest()}:submit:bytes=1M\n")
+    limited = b.start_gateway(MILLRACE_API_KEY_FILE=keys)
+    b.start_worker()
+    for _ in range(2):
+        job = eventually(lambda: b.shell("head -c 2000000 /dev/zero", output="out/a", gateway=limited))
+        assert b.completed(job)["written"]["size"] == 2_000_000
+        eventually(lambda job=job: not b.fleet.servers.store().hexists("quota:bytes:ann", job))
+
+
 def test_access_is_checked_again_when_a_url_is_signed(b):
     b.put("in/a", b"a")
     reader, writer = b.submit("hash", iterations=1, input="in/a"), b.submit("hash", b"x", iterations=1, output="out/a")

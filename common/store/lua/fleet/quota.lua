@@ -66,10 +66,10 @@ local function resize(id, bytes)
     end
 end
 
--- A completed job keeps its result, a failed one may keep its input.
+-- A completed job keeps its result, unless that is an object; a failed one may keep its input.
 local function count_end(id, state)
-    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld')
-    local has_result = state == 'completed' and (not r[1] or r[4])
+    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written')
+    local has_result = state == 'completed' and not r[5] and (not r[1] or r[4])
     if has_result or state == 'failed' and r[3] == '1' then
         resize(id, has_result and r[2] or call('HGET', sizes, id))
         call('ZADD', kept, now + call('PTTL', 'job:' .. id), id)
