@@ -2,6 +2,8 @@
 /* lent.c - turns the store's reply about a result into an error for the client. */
 #include "api/input/lent.h"
 
+#include "api/reply/errors.h"
+
 enum err lent_check(const char *job, const struct store_reply *reply, struct fault *why)
 {
     const struct record *record = reply->record;
@@ -9,7 +11,7 @@ enum err lent_check(const char *job, const struct store_reply *reply, struct fau
     if (reply->answer == STORE_GONE)
         return fault_set(why, ERR_NOT_FOUND, "result names the job %s, which is not there, or has expired", job);
     if (reply->answer != STORE_OK)
-        return fault_set(why, ERR_STORE_DOWN, "Redis does not answer; nothing was accepted");
+        return fault_set(why, ERR_STORE_DOWN, NO_STORE);
     if (!job_state_is_terminal(record->state))
         return fault_set(why, ERR_WRONG_STATE, "result names the job %s, which is %s; wait for it, or use result_of",
                          job, job_state_name(record->state));

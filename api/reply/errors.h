@@ -7,6 +7,8 @@
 
 struct request;
 
+#define NO_STORE "Redis does not answer; nothing was accepted"
+
 /* Answers that the store is full (STORE_FULL) or down (any other answer). */
 void answer_store_error(struct request *r, enum store_answer answer);
 

@@ -5,12 +5,12 @@
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
+#include "api/reply/errors.h"
 #include "api/submit/options.h"
 #include "api/submit/submit.h"
 #include "common/job/blobname.h"
 #include "kinds/command/spec/build.h"
 
-#define NO_STORE "Redis does not answer; nothing was accepted"
 #define NO_GROUP "there is no such group, or it ended and has expired"
 #define NO_AFTER "after names a job or group that is not there, or ended and has expired"
 

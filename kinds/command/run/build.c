@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 
@@ -101,14 +100,6 @@ static char **make_folders(const struct build *b, const struct command *environm
     return folders.items;
 }
 
-static enum err prepare(const struct launch *l, const struct folder *folder, struct fault *why)
-{
-    (void)l;
-    if (mkdirat(folder->fd, SANDBOX_WORK, S_IRWXU))
-        return fault_set(why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
-    return ERR_OK;
-}
-
 static enum err launch(struct task *task, const struct build *b, const struct command *environment,
                        const struct guard_file *list)
 {
@@ -131,8 +122,7 @@ static enum err launch(struct task *task, const struct build *b, const struct co
                                           .file_count = sizeof files / sizeof *files,
                                           .sandbox = &sandbox,
                                           .ctx = b,
-                                          .argv = make_argv,
-                                          .prepare = prepare});
+                                          .argv = make_argv});
     strings_free(command.environment);
     strings_free(folders);
     return e;

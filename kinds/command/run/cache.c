@@ -255,7 +255,7 @@ static enum err make_entry(int cache, const char *path, const struct cache_entry
     return e == ERR_DISK_FULL && cache_evict() ? ERR_OK : e;
 }
 
-/* Makes the entry, or waits for whoever has its temporary folder. After ERR_OK the caller looks for it again. */
+/* Makes the entry, or waits while another process makes it. After ERR_OK the caller looks for it again. */
 static enum err add_entry(int cache, const char *path, const struct cache_entry *entry, struct fault *why)
 {
     struct folder f = {.fd = -1};

@@ -180,8 +180,9 @@ static enum err start(struct run *r, int jobs)
     sandbox.memory_max = r->memory_max;
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
-    if (l->prepare)
-        e = l->prepare(l, &r->folder, &r->task->why);
+    if ((l->sandbox && mkdirat(r->folder.fd, SANDBOX_WORK, S_IRWXU)) ||
+        (l->makes_result_folder && mkdirat(r->folder.fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
+        e = fault_set(&r->task->why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
     if (!e)
         e = state_restore(&r->state, r->task->checkpoint_files, &r->folder, &r->task->why);
     if (!e && order.walls.listener_flags)

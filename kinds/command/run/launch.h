@@ -21,12 +21,11 @@ struct launch {
     const char              *venv;          /* the virtual environment, as the program sees it; NULL: none */
     const struct command    *environment;   /* its warm interpreter may run the program; NULL: none */
     bool                     may_be_folder; /* the program may create a folder in place of the output file */
+    bool                     makes_result_folder; /* {out} exists as a folder when the program starts */
     bool                     wants_tar;     /* even for a single output file */
     const void              *ctx;
     /* Returns the program and its arguments, owned by the caller. */
     char **(*argv)(const struct launch *l, const struct args *args, const struct places *places);
-    /* Optional: adds files to the private folder before the start. */
-    enum err (*prepare)(const struct launch *l, const struct folder *folder, struct fault *why);
 };
 
 /* Runs the program to its end. Returns what a task_run returns. */

@@ -3,7 +3,6 @@
  * the guard copies its files. */
 #include "kinds/command/spec/sent.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +25,6 @@ struct job {
     struct sent        sent;
     struct guard_file *files;               /* owned */
     struct cached      cached[CACHE_KINDS]; /* lock -1: none was sent */
-    bool               makes_folder;        /* an argument contains "{out}/", so {out} must exist as a folder */
 };
 
 static bool is_same_file(const char *path, const char *other)
@@ -46,16 +44,6 @@ static char **make_argv(const struct launch *l, const struct args *args, const s
         argv[0] = xstrdup(strrchr(l->sandbox->interpreter, '/') + 1);
     }
     return argv;
-}
-
-static enum err prepare(const struct launch *l, const struct folder *folder, struct fault *why)
-{
-    const struct job *j = l->ctx;
-
-    if (mkdirat(folder->fd, SANDBOX_WORK, S_IRWXU) ||
-        (j->makes_folder && mkdirat(folder->fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
-        return fault_set(why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
-    return ERR_OK;
 }
 
 /* The result is owned. */
@@ -119,10 +107,10 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .venv = sandbox.packages && sandbox_has_namespaces(&sandbox) ? SANDBOX_PACKAGES : sandbox.packages,
          .environment = may_use_warm(task, j, environment) ? environment : NULL,
          .may_be_folder = true,
+         .makes_result_folder = sent_mentions(task->args, SENT_OUT "/"),
          .wants_tar = sent_wants_tar(task->args),
          .ctx = j,
          .argv = make_argv,
-         .prepare = prepare,
     };
     char    *path;
     enum err e;
@@ -185,7 +173,7 @@ static enum err start(struct task *task, struct job *j, const struct command *en
 enum err run_run(struct task *task)
 {
     struct input in = {task->input, task->input_len, task->refs};
-    struct job   j = {.cached = {{.lock = -1}, {.lock = -1}}, .makes_folder = sent_mentions(task->args, SENT_OUT "/")};
+    struct job   j = {.cached = {{.lock = -1}, {.lock = -1}}};
     const struct command *environment;
     bool                  needs_new = true;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);
