@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bind.h - completes a job's input with what its objects turn out to be.
  *
- * A job is read before its objects are looked up, so its refs first have placeholders for sizes and formats. The gateway
- * binds them at the submit; for a job that starts later, the worker does at the first start.
+ * A job is read before its objects are looked up, so its refs first have placeholders for sizes and formats. The
+ * gateway binds them at the submit; for a job that starts later, the worker does at the first start.
  */
 #ifndef MILLRACE_BIND_H
 #define MILLRACE_BIND_H

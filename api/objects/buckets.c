@@ -182,9 +182,9 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
     if (object_read_prefix(address, &parsed, why))
         return ERR_PARAM;
     if (!gw->buckets)
-        return fault_set(why, ERR_NOT_ALLOWED,
-                         "this gateway reaches no buckets; the fleet's operator can list %.500s in MILLRACE_BUCKETS_FILE",
-                         address);
+        return fault_set(
+            why, ERR_NOT_ALLOWED,
+            "this gateway reaches no buckets; the fleet's operator can list %.500s in MILLRACE_BUCKETS_FILE", address);
     reload_if_changed(gw->buckets);
     rule = rules_find(&gw->buckets->rules, sender, &parsed, access, why);
     if (!rule)

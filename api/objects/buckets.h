@@ -30,7 +30,7 @@ struct bucket_task {
     struct s3_task task;
     enum err (*work)(struct bucket_task *t, const struct s3_call *call); /* on a thread; sets `why` if it fails */
     void (*done)(struct bucket_task *t);                                 /* afterwards, on the loop */
-    int64_t      patience_ms; /* the wait for a thread counts */
+    int64_t      patience_ms;                                            /* the wait for a thread counts */
     int64_t      started_ms;
     struct fault why; /* in done: why.err is the outcome */
 };

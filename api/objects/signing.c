@@ -17,7 +17,7 @@
 #include "common/base64.h"
 #include "common/faultpoint.h"
 
-#define BODY_MAX_BYTES (S3_PARTS_MAX * (OBJECT_ETAG_BYTES + 4))
+#define BODY_MAX_BYTES ((size_t)S3_PARTS_MAX * (OBJECT_ETAG_BYTES + 4))
 #define COMPLETE_PATIENCE_MS 60000
 
 /* In the order of the answer of objects.lua. */
@@ -84,8 +84,8 @@ static void call_store(struct signing *s, const char *verb, const char *const mo
 {
     store_objects(
         s->gw->store,
-        (const char *const[]){verb, request_segment(s->request), s->fence, s->copy, more[0], more[1], more[2], NULL}, fn,
-        s);
+        (const char *const[]){verb, request_segment(s->request), s->fence, s->copy, more[0], more[1], more[2], NULL},
+        fn, s);
 }
 
 /* Takes url. */
@@ -119,12 +119,12 @@ static enum err sign_get(struct signing *s, const struct s3_call *call, struct f
     if (i < 0 || i >= s->lookup->inputs.count)
         return fault_set(why, ERR_PARAM, "the job has no input object %lld", (long long)i);
     at = &s->lookup->located[i];
-    return put_url(s,
-                   s3_sign_get(at->bucket, call, at->key,
-                               json_is_true(json_object_get(s->asked, "by_version")) ? s->lookup->inputs.versions[i].id
-                                                                                     : "",
-                               &url, why),
-                   &url);
+    return put_url(
+        s,
+        s3_sign_get(at->bucket, call, at->key,
+                    json_is_true(json_object_get(s->asked, "by_version")) ? s->lookup->inputs.versions[i].id : "", &url,
+                    why),
+        &url);
 }
 
 static enum err put_starts(struct signing *s, const struct input_objects *pinned, struct fault *why)
@@ -218,9 +218,10 @@ static void on_begun(void *ctx, const struct store_reply *reply)
 
 static void forget_upload(struct signing *s)
 {
-    store_objects(s->gw->store,
-                  (const char *const[]){"ended", request_segment(s->request), s->job[OUTPUT_OBJECT], s->job[UPLOAD], NULL},
-                  NULL, NULL);
+    store_objects(
+        s->gw->store,
+        (const char *const[]){"ended", request_segment(s->request), s->job[OUTPUT_OBJECT], s->job[UPLOAD], NULL}, NULL,
+        NULL);
 }
 
 static void record_upload(struct signing *s)
@@ -237,7 +238,8 @@ static enum err sign_part(struct signing *s, const struct s3_call *call, struct 
 
     if (number < 1 || number > S3_PARTS_MAX)
         return fault_set(why, ERR_PARAM, "part must be a number from 1 to %d", S3_PARTS_MAX);
-    return put_url(s, s3_sign_part(s->output.bucket, call, s->output.key, s->job[UPLOAD], (int)number, &url, why), &url);
+    return put_url(s, s3_sign_part(s->output.bucket, call, s->output.key, s->job[UPLOAD], (int)number, &url, why),
+                   &url);
 }
 
 static enum err complete(struct signing *s, const struct s3_call *call, struct fault *why)

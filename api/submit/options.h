@@ -12,8 +12,8 @@
 
 /* Owned strings; NULL: not given. */
 struct options {
-    char *values[JOB_OPTION_COUNT]; /* given as job.NAME; after options_resolve, all options */
-    char *bare[JOB_OPTION_COUNT];   /* given as NAME */
+    char *values[JOB_OPTION_COUNT];   /* given as job.NAME; after options_resolve, all options */
+    char *bare[JOB_OPTION_COUNT];     /* given as NAME */
     bool  is_short[JOB_OPTION_COUNT]; /* that name was input or output */
 };
 

@@ -25,7 +25,7 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
     {.name = #row, .is_number = true, .is_need = true, .least = at_least, .most = at_most, .help = text},
 #define WORD(row, list, text) {.name = #row, .words = (list), .help = text},
 #define INTERNAL(row, at_most, text) {.name = #row, .is_internal = true, .least = 1, .most = at_most, .help = text},
-#define INTERNAL_OBJECT(row, at_most, text) \
+#define INTERNAL_OBJECT(row, at_most, text)                                                                            \
     {.name = #row, .is_internal = true, .is_object = true, .least = 1, .most = at_most, .help = text},
 #define OBJECT(row, at_most, text) {.name = #row, .is_object = true, .least = 1, .most = at_most, .help = text},
 #include "common/job/job_options.def"

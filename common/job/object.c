@@ -16,7 +16,8 @@ enum err object_read_prefix(const char *text, struct object_address *out, struct
 
     if (!strspn(bucket, ALNUM) || strspn(bucket, ALNUM "._-") != len || len >= sizeof out->bucket)
         return fault_set(why, ERR_PARAM,
-                         "'%.100s' is not s3://BUCKET/KEY; a bucket's name has letters, digits, dots and hyphens", text);
+                         "'%.100s' is not s3://BUCKET/KEY; a bucket's name has letters, digits, dots and hyphens",
+                         text);
     memcpy(out->bucket, bucket, len);
     out->bucket[len] = '\0';
     out->key = bucket + len + (bucket[len] == '/');

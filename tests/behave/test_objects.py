@@ -153,7 +153,8 @@ def test_a_job_that_waits_reads_what_exists_at_its_first_start(g):
     missing = g.shell('cat "$1"', input="out/never", after=first)
     square = product(g, [[1, 2], [3, 4]], [[1, 2], [3, 4]], output="out/square.npy").json()["id"]
     refused(product(g, "out/square.npy", "out/square.npy", after=square), 422, "no-object", "m, k and n")
-    fourth = product(g, "out/square.npy", "out/square.npy", after=square, m=2, k=2, n=2, tile_m=1, tile_n=2).json()["id"]
+    fourth = product(g, "out/square.npy", "out/square.npy", after=square, m=2, k=2, n=2, tile_m=1,
+                     tile_n=2).json()["id"]
     misshapen = product(g, "out/square.npy", [[1], [2], [3]], after=square, m=2).json()["id"]
     assert g.fleet.job(second)["input_versions"] == {g.address("out/text"): None}
     g.start_worker()
@@ -269,7 +270,8 @@ def test_a_listing_comes_in_pages(b):
         query["after"] = page["next"]
     assert sorted(found) == sorted((key, len(key.encode()), etags[key]) for key in keys)
     assert b.fleet.call("GET", "/objects", params={"prefix": b.address("out/")}).json()["access"] == "write"
-    refused(b.fleet.call("GET", "/objects", params={"prefix": b.address("")}), 403, "not-allowed", "MILLRACE_BUCKETS_FILE")
+    refused(b.fleet.call("GET", "/objects", params={"prefix": b.address("")}), 403, "not-allowed",
+            "MILLRACE_BUCKETS_FILE")
 
 
 def test_a_worker_without_a_gateway_says_what_to_set(g):

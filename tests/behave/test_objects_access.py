@@ -73,7 +73,8 @@ def test_an_output_object_does_not_count_against_the_bytes_of_a_key(b, tmp_path)
 
 def test_access_is_checked_again_when_a_url_is_signed(b):
     b.put("in/a", b"a")
-    reader, writer = b.submit("hash", iterations=1, input="in/a"), b.submit("hash", b"x", iterations=1, output="out/a")
+    reader = b.submit("hash", iterations=1, input="in/a")
+    writer = b.submit("hash", b"x", iterations=1, output="out/a")
     b.file.write_text("[{")
     eventually(lambda: b.submit("hash", iterations=1, input="in/a", delay=600) and b.gateway.events("buckets-refused"))
     b.allow(("out/", "read"))

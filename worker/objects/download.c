@@ -40,7 +40,8 @@ static enum err sign(void *ctx, int part, struct buf *url, struct fault *why)
     struct download *d = ctx;
 
     (void)part;
-    return signer_url(&d->work, json_pack("{s:s, s:i, s:b}", "action", "get", "input", d->index, "by_version", d->is_by_version),
+    return signer_url(&d->work,
+                      json_pack("{s:s, s:i, s:b}", "action", "get", "input", d->index, "by_version", d->is_by_version),
                       url, why);
 }
 

@@ -22,33 +22,32 @@ static enum err refuse(int code, struct fault *why)
 {
     bool is_full = code == ENOSPC || code == EDQUOT || code == EFBIG;
 
-    return fault_set(why, is_full ? ERR_DISK_FULL : ERR_IO, "the worker cannot keep the job's objects in %.200s: %s; %s",
-                     folder(), strerror(code), is_full ? "give TMPDIR a larger disk" : "check TMPDIR");
+    return fault_set(why, is_full ? ERR_DISK_FULL : ERR_IO,
+                     "the worker cannot keep the job's objects in %.200s: %s; %s", folder(), strerror(code),
+                     is_full ? "give TMPDIR a larger disk" : "check TMPDIR");
 }
 
 enum err scratch_open(int64_t size, int *fd, int *reader, struct fault *why)
 {
     char path[PATH_MAX];
-    int  writer, opened = -1, code = 0;
+    int  writer, code = 0;
 
     snprintf(path, sizeof path, "%s/millrace-object-XXXXXX", folder());
     writer = mkostemp(path, O_CLOEXEC);
     if (writer < 0)
         return refuse(errno, why);
-    if (reader && (opened = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)) < 0)
+    if (reader && (*reader = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW)) < 0)
         code = errno;
     unlink(path);
     if (!code && size > 0 && fallocate(writer, 0, 0, size) && (errno != EOPNOTSUPP || ftruncate(writer, size)))
         code = errno;
     if (code) {
         close(writer);
-        if (opened >= 0)
-            close(opened);
+        if (reader && *reader >= 0)
+            close(*reader);
         return refuse(code, why);
     }
     *fd = writer;
-    if (reader)
-        *reader = opened;
     return ERR_OK;
 }
 

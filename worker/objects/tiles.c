@@ -88,8 +88,11 @@ enum err tiles_open(struct tiles *t, const struct output_file *file, struct s3_s
     enum err e;
 
     t->file = file;
-    t->face = (struct result_face){
-        .ctx = t, .layout = file->layout, .piece_count = (int64_t)file->tile_count, .size = tile_size, .read = read_tile};
+    t->face = (struct result_face){.ctx = t,
+                                   .layout = file->layout,
+                                   .piece_count = (int64_t)file->tile_count,
+                                   .size = tile_size,
+                                   .read = read_tile};
     e = file->form->open(&t->face, NULL, NULL, &t->stream, &size, why);
     *out = (struct s3_source){(int64_t)size, read_product, t};
     return e;

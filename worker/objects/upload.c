@@ -36,8 +36,8 @@ static enum err sign(void *ctx, int part, struct buf *url, struct fault *why)
 
 static enum err begin(struct upload *u, struct fault *why)
 {
-    json_t *request = json_pack("{s:s, s:s, s:o}", "action", "begin", "upload", u->id, "content_type",
-                                json_string(u->file.content_type));
+    json_t     *request = json_pack("{s:s, s:s, s:o}", "action", "begin", "upload", u->id, "content_type",
+                                    json_string(u->file.content_type));
     const char *id;
 
     json_decref(u->begun);

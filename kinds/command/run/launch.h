@@ -22,7 +22,7 @@ struct launch {
     const struct command    *environment;   /* its warm interpreter may run the program; NULL: none */
     bool                     may_be_folder; /* the program may create a folder in place of the output file */
     bool                     makes_result_folder; /* {out} exists as a folder when the program starts */
-    bool                     wants_tar;     /* even for a single output file */
+    bool                     wants_tar;           /* even for a single output file */
     const void              *ctx;
     /* Returns the program and its arguments, owned by the caller. */
     char **(*argv)(const struct launch *l, const struct args *args, const struct places *places);

@@ -172,8 +172,8 @@ static enum err start(struct task *task, struct job *j, const struct command *en
 
 enum err run_run(struct task *task)
 {
-    struct input in = {task->input, task->input_len, task->refs};
-    struct job   j = {.cached = {{.lock = -1}, {.lock = -1}}};
+    struct input          in = {task->input, task->input_len, task->refs};
+    struct job            j = {.cached = {{.lock = -1}, {.lock = -1}}};
     const struct command *environment;
     bool                  needs_new = true;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);

@@ -22,7 +22,7 @@ enum err stored_read(const struct stored *file, struct operand *out, struct faul
     if (file->size != n.data_at + npy_data_bytes(&n))
         return fault_set(why, ERR_BODY, "operand %c, %s %s has %llu bytes; %llu x %llu of %s take %llu", file->letter,
                          file->what, file->name, (ull)file->size, (ull)n.rows, (ull)n.cols, dtype_name(n.dtype),
-                         (ull)(n.data_at + npy_data_bytes(&n)));
+                         (ull)n.data_at + npy_data_bytes(&n));
     out->rows = n.rows;
     out->cols = n.cols;
     out->dtype = n.dtype;
@@ -63,7 +63,8 @@ static enum err bind_operand(const struct stored *file, struct args *args, json_
 static int object_of(const json_t *refs, const json_t *described)
 {
     const json_t *blob = json_object_get(described, "blob");
-    const char   *name = json_string_value(json_array_get(json_object_get(refs, "blobs"), (size_t)json_integer_value(blob)));
+    const char   *name =
+        json_string_value(json_array_get(json_object_get(refs, "blobs"), (size_t)json_integer_value(blob)));
 
     return blob && name ? input_object_index(name) : -1;
 }

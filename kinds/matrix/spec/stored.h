@@ -17,7 +17,7 @@ struct stored {
 enum err stored_read(const struct stored *file, struct operand *out, struct fault *why) MUST_CHECK;
 
 /* The kind's `bind`. */
-enum err stored_bind(const struct input_objects *objects, const struct buf *starts, struct args *args,
-                     json_t *refs, struct fault *why) MUST_CHECK;
+enum err stored_bind(const struct input_objects *objects, const struct buf *starts, struct args *args, json_t *refs,
+                     struct fault *why) MUST_CHECK;
 
 #endif
