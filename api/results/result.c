@@ -456,7 +456,6 @@ static void answer_written(struct request *r, const struct record *record)
     struct buf body = {0};
 
     buf_printf(&body, "%s\n", record->written);
-    request_add_header(r, "Millrace-Written", "1");
     request_answer(r, 200, "application/json", &body);
 }
 
