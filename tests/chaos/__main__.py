@@ -111,8 +111,10 @@ def run(testbed, options, faults):
         began = time.monotonic()
         burst = Burst(testbed, options.seed, number, faults, loads_of(options))
         check = burst.run()
-        problems = check.problems + leftovers.find()
-        report.add(burst, problems, check.excused, time.monotonic() - began)
+        left = leftovers.find()
+        problems = check.problems + [finding for finding in left if not finding.excuse]
+        excused = check.excused + [finding for finding in left if finding.excuse]
+        report.add(burst, problems, excused, time.monotonic() - began)
         if problems:
             print(f"again: {command_for(options, number)}", flush=True)
             can_continue = options.minutes >= CLUSTER_MINUTES and check.is_idle

@@ -68,11 +68,13 @@ class Buckets:
         self._verified[job.output] = written["etag"]
         return ""
 
-    def leftovers(self, store_lost_data):
+    def leftovers(self, store_loss, gateway_died):
         """Called after the check of each burst. Finds open uploads, and objects that have changed since their check,
-        also those of the burst before. After Redis has lost data, a completed job may run again."""
-        findings = [Finding("a multipart upload is left", key) for key in self._left_uploads()]
-        if store_lost_data:
+        also those of the burst before. store_loss: the fault by which Redis has lost data in this burst, or empty."""
+        findings = [Finding("a multipart upload is left", f"{upload['Bucket']}/{upload['Key']}",
+                            store_loss or ("gateway-killed" if gateway_died and self._is_empty(upload) else ""))
+                    for upload in self._left_uploads()]
+        if store_loss:  # a completed job may run again
             self._verified, self._earlier = {}, {}
         findings += [Finding("object replaced after its job ended", key)
                      for key, etag in (self._earlier | self._verified).items()
@@ -89,10 +91,15 @@ class Buckets:
         return uploads.values()
 
     def _new_uploads(self):
-        """Upload id -> BUCKET/KEY."""
-        return {upload["UploadId"]: f"{bucket}/{upload['Key']}" for bucket in (self.blobs, self.data)
+        """By their ids."""
+        return {upload["UploadId"]: {"Bucket": bucket, "Key": upload["Key"], "UploadId": upload["UploadId"]}
+                for bucket in (self.blobs, self.data)
                 for upload in self.server.call("list_multipart_uploads", Bucket=bucket).get("Uploads", [])
                 if upload["UploadId"] not in self._reported}
+
+    def _is_empty(self, upload):
+        """A gateway records an upload before any worker can send a part."""
+        return not self.server.call("list_parts", **upload).get("Parts")
 
 
 def _repeat(call, is_over):

@@ -29,6 +29,7 @@ class Leftovers:
         self._testbed = testbed
         self._first = {}  # process -> (descriptors, memory) when it was first idle
         self._series = []  # for each burst: (Redis keys without expiry, memory of all programs)
+        self._gateway_deaths = 0  # until the end of the last burst
 
     def find(self):
         """Returns the leaks that remain after CLEAN_SECONDS."""
@@ -41,9 +42,12 @@ class Leftovers:
         memory = sum(psutil.Process(member.running.pid).memory_info().rss for member in self._testbed.members)
         self._series.append((keys["keys"] - keys["expires"], memory))
         findings = [Finding("left over", text) for text in left]
-        if self._testbed.buckets:
-            findings += self._testbed.buckets.leftovers(self._testbed.store_lost_data())
-        return findings
+        return findings + self._objects() if self._testbed.buckets else findings
+
+    def _objects(self):
+        deaths, self._gateway_deaths = self._gateway_deaths, sum(len(one.deaths) for one in self._testbed.gateways)
+        store_loss = next(filter(self._testbed.has_lost, ("store-emptied", "store-failed-over")), "")
+        return self._testbed.buckets.leftovers(store_loss, self._gateway_deaths > deaths)
 
     def _orphans(self):
         """This process adopts orphans, so they are among its children."""

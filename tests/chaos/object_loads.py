@@ -7,6 +7,7 @@ import json
 import shutil
 import subprocess
 import tempfile
+import time
 
 import numpy
 from PIL import Image
@@ -17,6 +18,7 @@ from loads import run_client, sha512
 
 SEVERAL_PARTS_BYTES = 20 << 20
 NONCE_BYTES = 16
+UPLOAD_WAIT_SECONDS = 3
 
 
 def put(user, data, suffix=""):
@@ -30,6 +32,7 @@ def submit_to_object(user, kind, is_right, body=b"", **params):
     job = user.submit(kind, body, is_right, output_object=user.testbed.buckets.address(key), **params)
     if job:
         job.output = key
+    return job
 
 
 def object_hashes(user):
@@ -85,6 +88,20 @@ def object_of_attempt(user):
                      arg=["sh", "-c", script])
 
 
+def object_cancelled(user):
+    """Cancels a job as soon as its upload has begun. Garage itself drops an upload once a later one of the same key is
+    completed, so only such a job shows whether the fleet aborts broken uploads."""
+    size, requests = 1 << 20, user.testbed.buckets.server.relay.requests
+    seen, end = len(requests), time.monotonic() + UPLOAD_WAIT_SECONDS
+    job = submit_to_object(user, "run", bytes(size).__eq__, ends=("completed", "cancelled"),
+                           arg=["sh", "-c", f"head -c {size} /dev/zero"])
+    if not job:
+        return
+    while time.monotonic() < end and not any(request.path.endswith(job.output) for request in requests[seen:]):
+        time.sleep(0.01)
+    user.client.request("DELETE", f"/jobs/{job.id}")
+
+
 def object_changed(user):
     """The input is replaced after the submit. The job reads the old version or fails."""
     buckets, key, text = user.testbed.buckets, f"in/{user.name()}", user.name().encode()
@@ -113,4 +130,4 @@ def object_map(user):
 
 OBJECT_LOADS = (  # function, relative frequency
     (object_hashes, 10), (object_image, 3), (object_product, 3), (object_tiles, 1), (object_command, 4),
-    (object_in_parts, 0.3), (object_of_attempt, 15), (object_changed, 2), (object_map, 0.5))
+    (object_in_parts, 0.3), (object_of_attempt, 15), (object_cancelled, 3), (object_changed, 2), (object_map, 0.5))

@@ -114,15 +114,20 @@ def test_the_checks_of_buckets_find_foreign_objects_and_open_uploads(garage, mon
     assert buckets.verdict(job, {}) == "no output object"
     etag = garage.put(buckets.data, job.output, b"attempt 2")
     record = {"written": {"object": buckets.address(job.output), "size": 9, "etag": etag}}
-    assert buckets.verdict(job, record) == "" and buckets.leftovers(False) == []
+    assert buckets.verdict(job, record) == "" and buckets.leftovers("", False) == []
 
     garage.put(buckets.data, job.output, b"attempt 1")
     garage.call("create_multipart_upload", Bucket=buckets.blobs, Key="open")
     assert buckets.verdict(job, record) == "object of another attempt"
-    assert [(finding.what, finding.detail) for finding in buckets.leftovers(False)] == [
+    assert [(finding.what, finding.detail) for finding in buckets.leftovers("", False)] == [
         ("a multipart upload is left", f"{buckets.blobs}/open"), ("object replaced after its job ended", job.output)]
     garage.put(buckets.data, job.output, b"garbage")
     assert buckets.verdict(job, record) == "wrong result"
+
+    uploads = [garage.call("create_multipart_upload", Bucket=buckets.data, Key=key) for key in ("a", "b")]
+    garage.call("upload_part", Bucket=buckets.data, Key="b", UploadId=uploads[1]["UploadId"], PartNumber=1, Body=b"1")
+    assert {finding.detail: finding.excuse for finding in buckets.leftovers("", gateway_died=True)} == {
+        f"{buckets.data}/a": "gateway-killed", f"{buckets.data}/b": ""}
 
 
 # ---- planted bugs -------------------------------------------------------------------------
