@@ -24,6 +24,7 @@ struct aborting {
     struct bucket_task task;
     struct gateway    *gw;
     struct located     at;
+    bool               has_expired;      /* the job */
     char              *job;              /* owned: the whole entry, cut at its newlines */
     const char        *address, *upload; /* within it */
 };
@@ -35,25 +36,26 @@ static enum err abort_upload(struct bucket_task *t, const struct s3_call *call)
     return s3_upload_abort(a->at.bucket, call, a->at.key, a->upload, &t->why);
 }
 
-/* Only an outage is worth another try. */
+/* A refusal may be this gateway's alone, or be repaired soon, so it is final only when the job has expired. */
 static void on_aborted(struct bucket_task *t)
 {
     struct aborting *a = (struct aborting *)t;
 
     log_event(t->why.err ? EVENT_UPLOAD_NOT_ABORTED : EVENT_UPLOAD_ABORTED, LOG_TEXT("job_id", a->job),
               LOG_TEXT("object", a->address), LOG_TEXT("reason", t->why.err ? t->why.detail : ""));
-    if (t->why.err != ERR_BUCKET_DOWN)
+    if (!t->why.err || (a->has_expired && t->why.err != ERR_BUCKET_DOWN))
         store_objects(a->gw->store, (const char *const[]){"ended", a->job, a->address, a->upload, NULL}, NULL, NULL);
     free(a->job);
     free(a);
 }
 
-static void start_abort(struct gateway *gw, const char *entry)
+static void start_abort(struct gateway *gw, const struct store_item *entry)
 {
     struct aborting *a = xcalloc(1, sizeof *a);
-    char            *rest = xstrdup(entry);
+    char            *rest = xstrdup(entry->id);
 
     a->gw = gw;
+    a->has_expired = entry->len > 0;
     a->job = strsep(&rest, "\n");
     a->address = strsep(&rest, "\n");
     a->upload = rest;
@@ -63,7 +65,7 @@ static void start_abort(struct gateway *gw, const char *entry)
     if (buckets_find(gw, NULL, a->address, BUCKET_WRITE, &a->at, &a->task.why))
         on_aborted(&a->task);
     else
-        buckets_run(gw, &a->task);
+        buckets_run(&a->at, &a->task);
 }
 
 static void on_found(void *ctx, const struct store_reply *reply)
@@ -71,7 +73,7 @@ static void on_found(void *ctx, const struct store_reply *reply)
     struct broken_uploads *b = ctx;
 
     for (size_t i = 0; i < reply->item_count && !b->ticker.is_closed; i++)
-        start_abort(b->gw, reply->items[i].id);
+        start_abort(b->gw, &reply->items[i]);
     ticker_rest(&b->ticker, PERIOD_MS);
 }
 

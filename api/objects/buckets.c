@@ -17,72 +17,94 @@
 #define CHECK_MS 1000
 #define THREADS 32
 
-/* Clients outlive the entries that named them, because a thread may still use one after a reload. */
+/* What several entries may share: credentials by their source, threads by their server, a client by all that defines
+ * it. These outlive the entries, because a thread may still use them after a reload. */
+struct shared {
+    struct shared *next;
+    char          *name;
+    void          *value;
+};
+
 struct client {
-    struct client         *next;
-    char                  *identity; /* credentials, region, endpoint and name */
-    struct s3_credentials *credentials;
-    char                  *source; /* of the credentials if this client owns them, else NULL */
-    struct s3_bucket      *bucket;
+    struct s3_bucket  *bucket;
+    struct s3_threads *threads;
 };
 
 struct buckets {
+    uv_loop_t             *loop;
     const struct settings *settings;
     struct rules           rules;
-    struct client         *clients;
-    struct s3_threads     *threads;
+    struct shared         *credentials, *threads, *clients;
     struct stat            seen;       /* the file when it was last read */
     int64_t                checked_ms; /* mono */
+    bool                   is_stopped;
 };
 
-static void client_free(struct client *c)
+/* Returns where the value of this name is kept; that is NULL at first. Takes name. */
+static void **shared_find(struct shared **list, struct buf *name)
 {
-    s3_bucket_close(c->bucket);
-    if (c->source)
-        s3_credentials_close(c->credentials);
-    free(c->source);
-    free(c->identity);
-    free(c);
+    while (*list && strcmp((*list)->name, name->data) != 0)
+        list = &(*list)->next;
+    if (!*list) {
+        *list = xcalloc(1, sizeof **list);
+        (*list)->name = buf_detach(name);
+    }
+    buf_free(name);
+    return &(*list)->value;
 }
 
-/* Buckets share the credentials of one source, so that they are fetched once. */
-static enum err client_open(struct buckets *b, const struct rule *rule, struct client *c, struct fault *why)
+static void shared_free(struct shared *list, void (*free_value)(void *value))
 {
-    for (const struct client *other = b->clients; other && !c->credentials; other = other->next)
-        if (other->source && strcmp(other->source, rule->credentials) == 0)
-            c->credentials = other->credentials;
-    if (!c->credentials) {
-        if (s3_credentials_open(rule->credentials, &c->credentials, why))
-            return ERR_CONFIG;
-        c->source = xstrdup(rule->credentials);
+    for (struct shared *next; list; list = next) {
+        next = list->next;
+        if (list->value)
+            free_value(list->value);
+        free(list->name);
+        free(list);
     }
-    return s3_bucket_open(&(struct s3_bucket_config){.name = rule->prefix.bucket,
-                                                     .region = rule->region,
-                                                     .endpoint = rule->endpoint,
-                                                     .credentials = c->credentials},
-                          &c->bucket, why);
+}
+
+static void free_credentials(void *value) { s3_credentials_close(value); }
+static void free_threads(void *value) { s3_threads_free(value); }
+
+static void free_client(void *value)
+{
+    s3_bucket_close(((struct client *)value)->bucket);
+    free(value);
+}
+
+static enum err open_client(struct buckets *b, const struct rule *rule, void **out, struct fault *why)
+{
+    struct s3_bucket_config config = {.name = rule->prefix.bucket, .region = rule->region, .endpoint = rule->endpoint};
+    struct client           client = {0};
+    struct buf              name = {0};
+    void                  **kept;
+
+    buf_printf(&name, "%s", rule->credentials);
+    kept = shared_find(&b->credentials, &name);
+    config.credentials = *kept;
+    if (!*kept && s3_credentials_open(rule->credentials, &config.credentials, why))
+        return ERR_CONFIG;
+    *kept = config.credentials;
+    if (s3_bucket_open(&config, &client.bucket, why))
+        return ERR_CONFIG;
+    buf_printf(&name, "%s\n%s", rule->region, rule->endpoint);
+    kept = shared_find(&b->threads, &name);
+    client.threads = *kept = *kept ? *kept : s3_threads_new(b->loop, THREADS);
+    *out = xmemdup(&client, sizeof client);
+    return ERR_OK;
 }
 
 static enum err connect_rule(struct buckets *b, struct rule *rule, struct fault *why)
 {
-    struct client *c = b->clients;
-    struct buf     identity = {0};
+    struct buf name = {0};
+    void     **kept;
 
-    buf_printf(&identity, "%s\n%s\n%s\n%s", rule->credentials, rule->region, rule->endpoint, rule->prefix.bucket);
-    while (c && strcmp(c->identity, identity.data) != 0)
-        c = c->next;
-    if (!c) {
-        c = xcalloc(1, sizeof *c);
-        c->identity = buf_detach(&identity);
-        if (client_open(b, rule, c, why)) {
-            client_free(c);
-            return ERR_CONFIG;
-        }
-        c->next = b->clients;
-        b->clients = c;
-    }
-    buf_free(&identity);
-    rule->bucket = c->bucket;
+    buf_printf(&name, "%s\n%s\n%s\n%s", rule->credentials, rule->region, rule->endpoint, rule->prefix.bucket);
+    kept = shared_find(&b->clients, &name);
+    if (!*kept && open_client(b, rule, kept, why))
+        return ERR_CONFIG;
+    rule->client = *kept;
     return ERR_OK;
 }
 
@@ -125,7 +147,7 @@ static void reload_if_changed(struct buckets *b)
     struct stat  now = {0};
     struct fault why;
 
-    if (mono_ms() - b->checked_ms < CHECK_MS)
+    if (b->is_stopped || mono_ms() - b->checked_ms < CHECK_MS)
         return;
     b->checked_ms = mono_ms();
     if (!stat(b->settings->buckets_file, &now) && !S_ISREG(now.st_mode)) /* a pipe is read once */
@@ -147,14 +169,17 @@ enum err buckets_open(struct gateway *gw, struct fault *why)
     prctl(PR_SET_DUMPABLE, 0); /* jobs that run on this host as the same user must not read the credentials */
     gw->buckets = xcalloc(1, sizeof *gw->buckets);
     gw->buckets->settings = &gw->settings;
-    gw->buckets->threads = s3_threads_new(gw->loop, THREADS);
+    gw->buckets->loop = gw->loop;
     return load(gw->buckets, why);
 }
 
 void buckets_stop(struct gateway *gw)
 {
-    if (gw->buckets)
-        s3_threads_stop(gw->buckets->threads);
+    if (!gw->buckets)
+        return;
+    gw->buckets->is_stopped = true;
+    for (const struct shared *each = gw->buckets->threads; each; each = each->next)
+        s3_threads_stop(each->value);
 }
 
 void buckets_close(struct gateway *gw)
@@ -163,11 +188,9 @@ void buckets_close(struct gateway *gw)
 
     if (!b)
         return;
-    s3_threads_free(b->threads);
-    for (struct client *next; b->clients; b->clients = next) { /* the newest first: owners of credentials go last */
-        next = b->clients->next;
-        client_free(b->clients);
-    }
+    shared_free(b->threads, free_threads);
+    shared_free(b->clients, free_client);
+    shared_free(b->credentials, free_credentials);
     rules_free(&b->rules);
     free(b);
     gw->buckets = NULL;
@@ -189,7 +212,8 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
     rule = rules_find(&gw->buckets->rules, sender, &parsed, access, why);
     if (!rule)
         return ERR_NOT_ALLOWED;
-    out->bucket = rule->bucket;
+    out->bucket = rule->client->bucket;
+    out->threads = rule->client->threads;
     snprintf(out->key, sizeof out->key, "%s", parsed.key);
     return ERR_OK;
 }
@@ -202,7 +226,7 @@ static void run_task(struct s3_task *task)
     if (call.patience_ms > 0)
         t->why.err = t->work(t, &call);
     else
-        fault_set(&t->why, ERR_BUCKET_DOWN, "earlier calls to buckets have not returned for %lld s; try again later",
+        fault_set(&t->why, ERR_BUCKET_DOWN, "earlier calls to the server have not returned for %lld s; try again later",
                   (long long)t->patience_ms / 1000);
 }
 
@@ -213,10 +237,10 @@ static void end_task(struct s3_task *task)
     t->done(t);
 }
 
-void buckets_run(struct gateway *gw, struct bucket_task *t)
+void buckets_run(const struct located *at, struct bucket_task *t)
 {
     t->task.run = run_task;
     t->task.end = end_task;
     t->started_ms = mono_ms();
-    s3_threads_start(gw->buckets->threads, &t->task);
+    s3_threads_start(at->threads, &t->task);
 }

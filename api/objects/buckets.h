@@ -15,8 +15,9 @@ void     buckets_close(struct gateway *gw);
 
 /* An object or a prefix that its sender may reach. */
 struct located {
-    struct s3_bucket *bucket; /* lives until buckets_close */
-    char              key[OBJECT_KEY_MAX + 1];
+    struct s3_bucket  *bucket;  /* both live until buckets_close */
+    struct s3_threads *threads; /* of its server */
+    char               key[OBJECT_KEY_MAX + 1];
 };
 
 /* address: of an object or a prefix. sender: as for rules_find. ERR_PARAM, ERR_NOT_ALLOWED. */
@@ -35,7 +36,7 @@ struct bucket_task {
     struct fault why; /* in done: why.err is the outcome */
 };
 
-/* Only after buckets_find has succeeded. The caller sets work, done and patience_ms. */
-void buckets_run(struct gateway *gw, struct bucket_task *t);
+/* Each server has threads of its own, so one that hangs delays no other. The caller sets work, done and patience_ms. */
+void buckets_run(const struct located *at, struct bucket_task *t);
 
 #endif

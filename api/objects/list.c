@@ -94,7 +94,7 @@ static void on_end(struct request *r)
     if (read_query(r, l, &l->task.why))
         on_listed(&l->task);
     else
-        buckets_run(request_gateway(r), &l->task);
+        buckets_run(&l->prefix, &l->task);
 }
 
 const struct handler object_list_handler = {NULL, NULL, on_end, NULL};

@@ -39,14 +39,14 @@ static void on_looked_up(struct bucket_task *t)
     l->done(l->ctx, t->why.err, &t->why);
 }
 
-void lookup_start(struct gateway *gw, struct lookup *l, lookup_fn *done, void *ctx)
+void lookup_start(struct lookup *l, lookup_fn *done, void *ctx)
 {
     l->task.work = look_up;
     l->task.done = on_looked_up;
     l->task.patience_ms = BUCKET_PATIENCE_MS;
     l->done = done;
     l->ctx = ctx;
-    buckets_run(gw, &l->task);
+    buckets_run(l->inputs.count ? &l->located[0] : &l->output, &l->task);
 }
 
 void lookup_free(struct lookup *l)

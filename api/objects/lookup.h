@@ -27,7 +27,7 @@ struct lookup {
 enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l, struct fault *why) MUST_CHECK;
 
 /* After lookup_locate. Pins l->inputs. Errors as in s3.h. */
-void lookup_start(struct gateway *gw, struct lookup *l, lookup_fn *done, void *ctx);
+void lookup_start(struct lookup *l, lookup_fn *done, void *ctx);
 
 void lookup_free(struct lookup *l); /* of one from malloc; accepts NULL */
 

@@ -15,7 +15,7 @@ struct rule {
     enum bucket_access    access;
     const json_t         *keys; /* names of API keys; NULL: everyone */
     const char           *credentials, *region, *endpoint;
-    struct s3_bucket     *bucket; /* not set here */
+    struct client        *client; /* for buckets.c */
 };
 
 struct rules {

@@ -314,12 +314,16 @@ static void on_record(void *ctx, const struct store_reply *reply)
     s->task.done = on_worked;
     s->task.patience_ms = s->action->patience_ms;
     FAULT_POINT("objects-checked", 0);
-    if (s->action->prepare(s, &why))
+    if (!s->gw->buckets) /* not final: the gateways may be restarting with the setting */
+        request_fail(s->request, ERR_BUCKET_DOWN, "the gateway that the worker asks has no MILLRACE_BUCKETS_FILE");
+    else if (s->action->prepare(s, &why))
         request_fail_why(s->request, &why);
     else if (s->action->work)
-        buckets_run(s->gw, &s->task);
+        buckets_run(s->lookup ? s->lookup->located : &s->output, &s->task);
+    else if (s->lookup->inputs.is_pinned && !s->lookup->start_bytes) /* by an attempt that was lost */
+        s->action->settle(s);
     else
-        lookup_start(s->gw, s->lookup, settle, s);
+        lookup_start(s->lookup, settle, s);
 }
 
 static void on_start(struct request *r)

@@ -47,7 +47,7 @@ static void set_digest(struct submit *s)
 {
     struct msg *m = s->msg;
     char       *refs = xstrdup(s->objects.unbound_refs ? s->objects.unbound_refs : m->refs), *at;
-    const char *name;
+    const char *name, *params = s->objects.unbound_params ? s->objects.unbound_params : m->params;
     struct buf  options = {0};
 
     if (identity_may_reuse(m))
@@ -64,7 +64,7 @@ static void set_digest(struct submit *s)
         }
     }
     digest_hex((struct digest_part[]){{m->kind, strlen(m->kind) + 1},
-                                      {m->params, strlen(m->params) + 1},
+                                      {params, strlen(params) + 1},
                                       {refs, *refs ? strlen(refs) + 1 : 0},
                                       {m->group, *m->group ? strlen(m->group) + 1 : 0},
                                       {options.data, options.len},
@@ -125,7 +125,7 @@ void identity_assign(struct submit *s)
             derive_id(s); /* by id */
         else
             access_own_key(&s->caller, m->idempotency); /* by Idempotency-Key, which create.lua looks up */
-        s->go(s, QUOTA);
+        s->go(s, s->objects.failure ? EARLIER : QUOTA);
     } else {
         s->go(s, QUOTA);
     }

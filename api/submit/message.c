@@ -225,7 +225,7 @@ enum err message_build(struct submit *s, struct fault *why)
 {
     enum err e = ERR_OK;
 
-    if (!s->options.values[JOB_OPTION_result_of]) /* end_input has checked such a job */
+    if (!s->options.values[JOB_OPTION_result_of] && !s->objects.failure) /* end_input has checked the former */
         e = args_complete(s->kind, s->args, why) ? why->err : check_limits(s, &s->input, why);
     if (!e)
         e = build(s, &s->input, why);

@@ -25,6 +25,13 @@ static bool may_reuse(const struct submit *s)
     return s->options.values[JOB_OPTION_reuse] && strcmp(s->options.values[JOB_OPTION_reuse], "0") != 0;
 }
 
+static bool may_be_repeat(const struct submit *s)
+{
+    const char *key = s->fn ? s->msg->idempotency : s->request ? request_header(s->request, "Idempotency-Key") : NULL;
+
+    return key && *key && !may_reuse(s) && !s->is_check;
+}
+
 static bool has_all_params(const struct submit *s)
 {
     struct args copy = *s->args;
@@ -78,10 +85,24 @@ static void on_looked_up(void *ctx, enum err e, const struct fault *found)
                   found->detail);
     if (!e && s->objects.lookup->inputs.count)
         e = bind_inputs(s, &why);
-    if (e)
+    if (e && may_be_repeat(s))
+        s->objects.failure = xmemdup(&why, sizeof why);
+    if (e && !s->objects.failure)
         submit_refuse_input(s, &why);
     else
         s->go(s, BUILD);
+}
+
+/* The digest of a request must not depend on what its objects are at the moment. */
+static void remember_request(struct submit *s)
+{
+    struct buf params = {0};
+
+    args_to_json(s->kind, s->args, &params);
+    s->objects.unbound_params = buf_detach(&params);
+    s->objects.unbound_refs = xstrdup(s->input.refs.data);
+    s->objects.unpinned = input_objects_write(&s->objects.lookup->inputs);
+    s->options.values[JOB_OPTION_input_versions] = xstrdup(s->objects.unpinned);
 }
 
 void objects_find(struct submit *s)
@@ -98,15 +119,35 @@ void objects_find(struct submit *s)
         submit_fail(s, why.err, why.detail);
         return;
     }
-    if (l->inputs.count) {
-        s->objects.unbound_refs = xstrdup(s->input.refs.data);
-        s->objects.unpinned = input_objects_write(&l->inputs);
-        s->options.values[JOB_OPTION_input_versions] = xstrdup(s->objects.unpinned);
-    }
+    if (l->inputs.count)
+        remember_request(s);
     if (l->inputs.count ? (starts_later(s) || s->is_check) && has_all_params(s) : !l->output.bucket)
         s->go(s, BUILD);
     else
-        lookup_start(s->gw, l, on_looked_up, s);
+        lookup_start(l, on_looked_up, s);
+}
+
+static void on_earlier(void *ctx, const struct store_reply *reply)
+{
+    struct submit *s = ctx;
+
+    if (reply->answer == STORE_GONE) {
+        submit_fail(s, s->objects.failure->err, s->objects.failure->detail);
+    } else if (reply->answer != STORE_OK) {
+        submit_fail(s, ERR_STORE_DOWN, NO_STORE);
+    } else {
+        s->outcome = (struct outcome){.id = reply->items->id, .kind = s->msg->kind, .state = reply->items->data};
+        s->go(s, ANSWER);
+    }
+}
+
+void objects_find_earlier(struct submit *s)
+{
+    const struct msg *m = s->msg;
+
+    store_objects(s->gw->store,
+                  (const char *const[]){"earlier", s->has_derived_id ? m->id : m->idempotency, m->digest, NULL},
+                  on_earlier, s);
 }
 
 const char *objects_output_etag(const struct submit *s)
@@ -117,6 +158,8 @@ const char *objects_output_etag(const struct submit *s)
 void objects_free(struct submit *s)
 {
     lookup_free(s->objects.lookup);
+    free(s->objects.failure);
+    free(s->objects.unbound_params);
     free(s->objects.unbound_refs);
     free(s->objects.unpinned);
 }

@@ -8,6 +8,9 @@
 /* The step. Sets the option input_versions, binds s->input, and goes on to BUILD. */
 void objects_find(struct submit *s);
 
+/* The step EARLIER. */
+void objects_find_earlier(struct submit *s);
+
 /* The present ETag of the output object of a job with reuse=1; otherwise, or if there is no such object, "". */
 const char *objects_output_etag(const struct submit *s);
 

@@ -205,21 +205,22 @@ static void answer_sender(struct submit *s)
 static void go(struct submit *s, enum step step)
 {
     static void (*const steps[])(struct submit *) = {
-        [NAMES] = group_names_find,    /* turns the names of groups into ids */
-        [RESULTS] = result_files_find, /* finds the blobs for result= */
-        [BLOBS] = named_blobs_find,    /* looks up the blobs that the job names, if they are in a bucket */
-        [READ] = read_input,           /* ends the body */
-        [OBJECTS] = objects_find,      /* checks access to s3:// objects, and pins the versions of inputs */
-        [BUILD] = build_job,           /* validates the job and builds its message */
-        [CAPACITY] = check_capacity,   /* 400 if no live worker has enough cores or memory */
-        [SEAL] = seal_blobs,           /* makes a large input durable */
-        [ACCESS] = check_access,       /* the role submit cannot use other senders' groups, jobs or blobs */
-        [IDENTITY] = identity_assign,  /* before QUOTA, which lets a repeat pass */
-        [QUOTA] = reserve_quota,       /* 429 if the sender is over a limit */
-        [RECORD] = commit_record,      /* creates an unconfirmed record, or finds the earlier job */
-        [PUBLISH] = commit_publish,    /* waits for the broker's confirm */
-        [ACCEPT] = commit_accept,      /* counts the job as pending; without a confirm, uses the outbox */
-        [ANSWER] = answer_sender,      /* every error jumps here */
+        [NAMES] = group_names_find,       /* turns the names of groups into ids */
+        [RESULTS] = result_files_find,    /* finds the blobs for result= */
+        [BLOBS] = named_blobs_find,       /* looks up the blobs that the job names, if they are in a bucket */
+        [READ] = read_input,              /* ends the body */
+        [OBJECTS] = objects_find,         /* checks access to s3:// objects, and pins the versions of inputs */
+        [BUILD] = build_job,              /* validates the job and builds its message */
+        [CAPACITY] = check_capacity,      /* 400 if no live worker has enough cores or memory */
+        [SEAL] = seal_blobs,              /* makes a large input durable */
+        [ACCESS] = check_access,          /* the role submit cannot use other senders' groups, jobs or blobs */
+        [IDENTITY] = identity_assign,     /* before QUOTA, which lets a repeat pass */
+        [EARLIER] = objects_find_earlier, /* only after a failed lookup: answers a repeat all the same */
+        [QUOTA] = reserve_quota,          /* 429 if the sender is over a limit */
+        [RECORD] = commit_record,         /* creates an unconfirmed record, or finds the earlier job */
+        [PUBLISH] = commit_publish,       /* waits for the broker's confirm */
+        [ACCEPT] = commit_accept,         /* counts the job as pending; without a confirm, uses the outbox */
+        [ANSWER] = answer_sender,         /* every error jumps here */
     };
 
     s->step = step;

@@ -27,6 +27,7 @@ enum step {
     SEAL,
     ACCESS,
     IDENTITY,
+    EARLIER,
     QUOTA,
     RECORD,
     PUBLISH,
@@ -44,7 +45,8 @@ struct result_files {
 /* All owned; NULL for a job without such objects. */
 struct submit_objects {
     struct lookup *lookup;
-    char          *unbound_refs, *unpinned; /* refs and input_versions as the request alone defines them */
+    char *unbound_params, *unbound_refs, *unpinned; /* the last is input_versions: as the request alone defines them */
+    struct fault *failure; /* of the lookup; the answer, unless the request repeats an accepted one */
 };
 
 struct submit {

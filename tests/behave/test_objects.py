@@ -44,7 +44,7 @@ def product(b, first, second, **params):
 
 def test_each_kind_reads_and_writes_objects_without_a_blob_directory(make_fleet, servers, s3, tmp_path):
     b = BucketFleet(make_fleet(servers, MILLRACE_BLOB_DIR=""), s3, tmp_path)
-    b.start_worker()
+    worker = b.start_worker()
     picture, large = io.BytesIO(), random.randbytes(40 * MIB + 1)
     Image.new("RGB", (200, 100), "red").save(picture, "JPEG")
     etag = b.put("in/a.jpg", picture.getvalue())
@@ -82,7 +82,8 @@ def test_each_kind_reads_and_writes_objects_without_a_blob_directory(make_fleet,
     assert b.fleet.result(job).json()["C"] == [tall[:, 0].tolist()]
 
     assert s3.uploads(b.bucket) == []
-    assert not [name for name in os.listdir(b.scratch) if "object" in name]
+    fds = f"/proc/{worker.pid}/fd"
+    eventually(lambda: not [fd for fd in os.scandir(fds) if "millrace-object" in os.path.realpath(fd)])
     for _, _, log in b.fleet.logs():
         assert "X-Amz" not in log and s3.secret not in log
 
@@ -118,6 +119,7 @@ def test_a_product_in_tiles_downloads_each_operand_once_and_becomes_one_object(b
     assert record["written"]["size"] == record["result"]["size"] == len(b.get("out/c.npy")) and record["verified"]
     assert len([line for line in b.fleet.events("job-completed") if line.get("parent") == job]) == 12
     assert len([one for one in b.s3.relay.requests if one.method == "GET" and "If-Match" in one.headers]) == 1
+    assert len([name for name in b.fleet.servers.store().zrange("spent", 0, -1) if name.startswith(job)]) == 12
     b.fleet.assert_adds_up()
 
 
@@ -142,8 +144,16 @@ def test_in_a_bucket_with_versions_a_job_reads_its_version_after_an_overwrite(fl
     b.put("in/a", b"one")
     job = b.shell('cat "$1"', input="in/a")
     b.put("in/a", b"three")
-    b.start_worker()
+    first = b.start_worker(MILLRACE_LEASE_SECONDS=3)
     assert b.fleet.result(b.completed(job)["id"]).content == b"one"
+
+    with b.s3.relay.hold(lambda request: request.method == "GET") as held:
+        delayed = b.shell('cat "$1"', input="in/a", delay=1)
+        held.wait()
+        first.kill9()
+    b.s3.delete(b.bucket, "in/a")
+    b.start_worker()
+    assert b.fleet.result(b.completed(delayed)["id"]).content == b"three"
 
 
 def test_a_job_that_waits_reads_what_exists_at_its_first_start(g):
@@ -204,6 +214,48 @@ def test_a_repeated_request_is_the_same_job_although_that_has_overwritten_its_in
     job = g.completed(g.submit("hash", **once))["id"]
     assert g.submit("hash", **once) == job
     refused(g.post("hash", **once | {"output": "out/b"}), 422, "key-reused")
+    line = json.dumps({"kind": "hash", "params": {"iterations": 1, "input_object": g.address("out/a")}})
+
+    def batch():
+        return g.fleet.call("POST", "/jobs", data=line + "\n", headers={"Idempotency-Key": "b"}).json()
+
+    listed = g.completed(batch()["id"])["id"]
+    g.s3.delete(g.bucket, "out/a")
+    assert g.submit("hash", **once) == job and batch()["id"] == listed
+    refused(g.post("hash", **once | {"headers": {"Idempotency-Key": "new"}}), 422, "no-object")
+
+
+def test_a_product_that_has_overwritten_its_operand_can_be_repeated(g):
+    g.start_worker()
+    g.put("out/a.npy", npy(numpy.ones((2, 3))))
+    body = json.dumps({"A": {"object": g.address("out/a.npy")}, "B": [[1], [2], [3]]})
+    once = {"output": "out/a.npy", "headers": {"Idempotency-Key": "k", "Content-Type": "application/json"}}
+    job = g.completed(g.submit("matrix", body, **once))["id"]
+    assert g.submit("matrix", body, **once) == job
+
+
+def test_a_kept_process_gets_each_jobs_own_object(g):
+    g.start_worker()
+    serve = ("import os, socket\n"
+             "jobs = socket.socket(fileno=int(os.environ['MILLRACE_JOBS_FD']))\n"
+             "while fds := socket.recv_fds(jobs, 65536, 253)[1]:\n"
+             "    data = os.read(fds[0], 99)\n"
+             "    jobs.sendall(b'%d\\n' % len(data) + data)")
+    for name in "one", "two":
+        g.put(f"in/{name}", name.encode())
+        g.completed(g.submit("run", arg=["/usr/bin/python3", "-c", serve], process="p", input=f"in/{name}",
+                             output=f"out/{name}"))
+        assert g.get(f"out/{name}") == name.encode()
+
+
+def test_a_schedule_reads_the_object_of_each_run(g):
+    g.start_worker()
+    params = {"iterations": 1, "input_object": g.address("in/later"), "output_object": g.address("out/a")}
+    made = g.fleet.call("POST", "/schedules", json={"cron": "0 0 1 1 *", "job": {"kind": "hash", "params": params}})
+    for data in b"one", b"two":
+        g.put("in/later", data)
+        g.completed(g.fleet.call("POST", f"/schedules/{made.json()['id']}/run").json()["id"])
+        assert g.get("out/a") == hashlib.sha512(data).digest()
 
 
 def test_a_batch_names_objects_by_the_long_names_and_its_group_lists_them(g):
@@ -252,6 +304,7 @@ def test_mistakes_are_refused_at_the_submit(b):
     refused(b.post("spin", seconds=0, input="in/a"), 400, "bad-body", "no input object")
     refused(b.post("matrix", input="in/m.npy"), 400, "bad-body", '"object"')
     refused(product(b, "in/a", [[1]]), 400, "bad-body", "operand A", b.address("in/a"))
+    refused(product(b, "in/a\tb", [[1]]), 400, "bad-parameter")
     refused(product(b, [[1]], "in/empty"), 400, "bad-body", "operand B")
     refused(product(b, "in/m.npy", "in/m.npy"), 400, "bad-shape", "operand B", "2 x 3")
     assert b.fleet.stats()["jobs"]["accepted"] == 0

@@ -114,3 +114,25 @@ def test_programs_stop_while_the_server_hangs(g):
         worker.sigterm()
         worker.wait()
         assert worker.returncode == 0 and g.fleet.job(job)["state"] == "pending"
+
+
+def test_a_gateway_without_the_buckets_file_is_a_transient_error(g):
+    job = g.submit("hash", b"one", iterations=1, output="out/a", attempts=2)
+    without = g.start_gateway(MILLRACE_BUCKETS_FILE="")
+    g.start_worker(MILLRACE_GATEWAY_URL=without.url, MILLRACE_BLOB_PATIENCE_SECONDS=1)
+    assert g.failed(job, "bucket-down", "MILLRACE_BUCKETS_FILE")["attempt"] == 2
+
+
+def test_an_upload_that_cannot_be_aborted_is_remembered(g):
+    g.start_worker()
+    with g.s3.relay.hold(is_part) as held:
+        job = g.shell("echo after", output="out/a")
+        held.wait()
+        g.allow()
+        eventually(lambda: g.post("spin", seconds=0, output="out/b", delay=600).status_code == 403)
+        g.fleet.call("DELETE", f"/jobs/{job}")
+    eventually(lambda: g.gateway.events("upload-not-aborted", job_id=job), deadline=30)
+    g.allow(("out/", "write"))
+    store = g.fleet.servers.store()
+    eventually(lambda: store.zadd("uploads", dict.fromkeys(store.zrange("uploads", 0, -1) or ["none"], 0), xx=True) >= 0
+               and g.s3.uploads(g.bucket) == [], deadline=30, what="the next try, which is not waited for")

@@ -218,10 +218,9 @@ enum err gather_blob(struct gather *g, int i, const char *name, struct fault *wh
 
 enum err gather_object(struct gather *g, int i, const char *address, struct fault *why)
 {
-    struct gathered      *p = &g->parts[i];
-    struct object_address parsed;
+    struct gathered *p = &g->parts[i];
 
-    if (object_read_address(address, &parsed, why))
+    if (job_option_check(JOB_OPTION_input_object, address, why))
         return why->err;
     p->object = xstrdup(address);
     p->o = (struct operand){.at = OPERAND_BLOB, .dtype = DTYPE_F8};

@@ -20,6 +20,9 @@ if string.find(ARGV[5], '"ended":', 1, true) then -- cheaper than decoding it fo
 end
 if blob == '' and (ARGV[12] or '') ~= '' then
     transition.complete(job, now, retention, nil, verified, 'type', ARGV[7], 'bytes', ARGV[12], 'written', result)
+    for number, tile_fence in ipairs(job.ties and rare().tile_fences(id) or {}) do -- once Redis has surely kept the end
+        call('ZADD', 'spent', now + 60000, id .. '-' .. (number - 1) .. '-' .. tile_fence)
+    end
 elseif blob == '' then
     transition.complete(job, now, retention, result, verified, 'type', ARGV[7], 'bytes', string.format('%d', #result))
 else

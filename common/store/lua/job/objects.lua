@@ -7,11 +7,13 @@
 --   pin CLAIM UNPINNED PINNED          replaces input_versions unless an earlier attempt has; answers as read
 --   begun CLAIM OBJECT UPLOAD          makes UPLOAD the job's upload; stale unless its last one has ended
 --   ended ID OBJECT UPLOAD             the upload was completed or aborted
---   broken                             entries of `uploads` that no attempt will complete, each with ''
+--   broken                             entries of `uploads` that no attempt will complete, each with 'expired' if the
+--                                      job's record is gone, else ''
+--   earlier KEY DIGEST                 id and state of the accepted job with this Idempotency-Key and digest, or gone
 --
 --   job:ID    also upload: FENCE UPLOAD, the only multipart upload that a gateway may complete for the job
 --   uploads   zset of ID, OBJECT and UPLOAD, joined by newlines, by when they are checked next
-local CHECK_MS, ABORT_MS, BATCH = 5000, 30000, 64
+local CHECK_MS, ABORT_MS, BATCH = 5000, 60000, 64
 local verb, id = ARGV[2], ARGV[3]
 
 local function entry_of(object, upload)
@@ -33,10 +35,16 @@ if verb == 'broken' then
         local is_broken = last ~= upload or not is_running
         call('ZADD', 'uploads', now + (is_broken and ABORT_MS or CHECK_MS), entry)
         if is_broken then
-            answer[#answer + 1], answer[#answer + 2] = entry, ''
+            answer[#answer + 1], answer[#answer + 2] = entry, call('EXISTS', 'job:' .. job) == 0 and 'expired' or ''
         end
     end
     return answer
+end
+
+if verb == 'earlier' then
+    local job = call('GET', 'idem:' .. ARGV[3])
+    local r = job and call('HMGET', 'job:' .. job, 'state', 'digest') or {}
+    return r[2] == ARGV[4] and r[1] ~= 'unconfirmed' and {'ok', job, r[1]} or 'gone'
 end
 
 local key = 'job:' .. id
