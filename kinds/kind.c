@@ -104,17 +104,18 @@ static bool read_raw_size(const struct input *in, uint64_t *bytes)
 enum err input_check_raw(const struct kind_spec *kind, const struct input *in, const struct limits *limits,
                          struct fault *why)
 {
-    bool     is_blob = *in->refs;
+    bool     is_blob = *in->refs, is_object = strstr(in->refs, input_object_name(0));
+    const char *what = is_object ? "input object" : "body";
     uint64_t in_blob = kind->raw_max > limits->inline_max ? kind->raw_max : limits->inline_max;
     uint64_t here = is_blob ? in_blob : limits->inline_max; /* of an input that comes like this */
     uint64_t bytes;
 
     if (!read_raw_size(in, &bytes))
         return fault_set(why, ERR_BODY, "the input's references do not name one blob and its size");
-    if (!bytes && !kind->takes_empty)
-        return fault_set(why, ERR_BODY, "the body is empty; %s needs a file as its input", kind->name);
+    if (!bytes && ((is_blob && !is_object) || !kind->takes_empty))
+        return fault_set(why, ERR_BODY, "the %s is empty; %s needs a file as its input", what, kind->name);
     if (bytes > here)
-        return fault_set(why, ERR_TOO_LARGE, "the body has %llu bytes; the limit is %llu bytes",
+        return fault_set(why, ERR_TOO_LARGE, "the %s has %llu bytes; the limit is %llu bytes", what,
                          (unsigned long long)bytes, (unsigned long long)here);
     return ERR_OK;
 }

@@ -221,7 +221,7 @@ void taken_free(struct taken *t);
 int input_blobs(const char *refs, char *names[INPUT_BLOBS_MAX]);
 
 /* Checks an input of raw bytes: a body within inline_max, or beyond that one blob, {"blobs":["ID"],"size":N} without a
- * body. Either has one byte at least, or none where the kind takes_empty, and as many as the kind takes
+ * body. Either has one byte at least, or a body or an object none where the kind takes_empty, and as many as the kind takes
  * (raw_max) at most. ERR_BODY, ERR_TOO_LARGE. */
 enum err input_check_raw(const struct kind_spec *kind, const struct input *in, const struct limits *limits,
                          struct fault *why) MUST_CHECK;

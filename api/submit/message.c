@@ -34,6 +34,8 @@ static enum err set_param(void *ctx, const char *name, const char *value, struct
 
     if (!strcmp(name, "result") && kind_param_find(s->kind, "blob") >= 0)
         return result_files_add(s, value, why);
+    if ((!strcmp(name, "input") || !strcmp(name, "output")) && !object_has_scheme(value) && !s->kind->runs_programs)
+        return fault_set(why, ERR_PARAM, "%s must be s3://BUCKET/KEY, not '%.60s'", name, value);
     if (strcmp(name, "group") != 0)
         return options_set(&s->options, name, value, &e, why) ? e : args_set(s->kind, s->args, name, value, why);
     if (*s->group || s->group_name)

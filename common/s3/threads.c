@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* threads.c - a thread pool that grows on demand. */
+/* threads.c - a thread pool that grows on demand, and shrinks when it is idle. */
 #include "common/s3/threads.h"
 
 #include <stdbool.h>
 #include <stdlib.h>
 
 #include "common/buf.h"
+
+#define IDLE_NS 5000000000u
 
 struct queue {
     struct s3_task *first, *last;
@@ -15,18 +17,19 @@ struct queue {
 struct thread {
     struct s3_threads *all;
     uv_thread_t        id;
-    struct s3_task    *task; /* NULL while it is idle */
+    enum { UNUSED, SERVING, EXITED } state; /* EXITED: the loop has yet to join it */
+    struct s3_task *task;                   /* NULL while it is idle */
 };
 
 struct s3_threads {
     uv_async_t     has_ended;
-    int            limit, count;
+    int            limit;
     struct thread *threads;
-    uv_mutex_t     lock; /* guards the fields below, and each thread's task */
-    uv_cond_t      has_work;
+    uv_mutex_t     lock; /* guards the fields below, and each thread's state and task */
+    uv_cond_t      has_work, is_empty;
     struct queue   waiting, ended;
-    int            busy;
-    bool           is_stopped;
+    int            serving, busy;
+    bool           has_exited, is_stopped;
 };
 
 static void push(struct queue *q, struct s3_task *task)
@@ -53,7 +56,8 @@ static void serve(void *arg)
     uv_mutex_lock(&t->lock);
     while (t->waiting.count || !t->is_stopped) {
         if (!t->waiting.count) {
-            uv_cond_wait(&t->has_work, &t->lock);
+            if (uv_cond_timedwait(&t->has_work, &t->lock, IDLE_NS) && !t->waiting.count)
+                break;
             continue;
         }
         self->task = pop(&t->waiting);
@@ -66,7 +70,23 @@ static void serve(void *arg)
         self->task = NULL;
         uv_async_send(&t->has_ended);
     }
+    self->state = EXITED;
+    t->serving--;
+    t->has_exited = true;
+    uv_cond_signal(&t->is_empty);
+    uv_async_send(&t->has_ended);
     uv_mutex_unlock(&t->lock);
+}
+
+/* With the lock held, which such a thread needs no more. */
+static void join_exited(struct s3_threads *t)
+{
+    for (int i = 0; t->has_exited && i < t->limit; i++)
+        if (t->threads[i].state == EXITED) {
+            uv_thread_join(&t->threads[i].id);
+            t->threads[i].state = UNUSED;
+        }
+    t->has_exited = false;
 }
 
 static void end_tasks(uv_async_t *handle)
@@ -75,6 +95,7 @@ static void end_tasks(uv_async_t *handle)
     struct queue       ended;
 
     uv_mutex_lock(&t->lock);
+    join_exited(t);
     ended = t->ended;
     t->ended = (struct queue){0};
     uv_mutex_unlock(&t->lock);
@@ -91,7 +112,8 @@ struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit)
 
     t->limit = limit;
     t->threads = xcalloc((size_t)limit, sizeof *t->threads);
-    if (uv_mutex_init(&t->lock) || uv_cond_init(&t->has_work) || uv_async_init(loop, &t->has_ended, end_tasks))
+    if (uv_mutex_init(&t->lock) || uv_cond_init(&t->has_work) || uv_cond_init(&t->is_empty) ||
+        uv_async_init(loop, &t->has_ended, end_tasks))
         abort(); /* out of memory */
     uv_unref((uv_handle_t *)&t->has_ended);
     return t;
@@ -100,13 +122,18 @@ struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit)
 /* If the system refuses another thread, those that exist do the work. */
 static void add_thread(struct s3_threads *t)
 {
-    struct thread *thread = &t->threads[t->count];
+    struct thread *thread = t->threads;
 
+    join_exited(t);
+    while (thread->state != UNUSED)
+        thread++;
     thread->all = t;
-    if (uv_thread_create(&thread->id, serve, thread) == 0)
-        t->count++;
-    else if (!t->count)
+    if (uv_thread_create(&thread->id, serve, thread) == 0) {
+        thread->state = SERVING;
+        t->serving++;
+    } else if (!t->serving) {
         abort();
+    }
 }
 
 void s3_threads_start(struct s3_threads *t, struct s3_task *task)
@@ -119,7 +146,7 @@ void s3_threads_start(struct s3_threads *t, struct s3_task *task)
     }
     uv_mutex_lock(&t->lock);
     push(&t->waiting, task);
-    if (t->busy + t->waiting.count > t->count && t->count < t->limit)
+    if (t->busy + t->waiting.count > t->serving && t->serving < t->limit)
         add_thread(t);
     uv_cond_signal(&t->has_work);
     uv_mutex_unlock(&t->lock);
@@ -133,13 +160,13 @@ void s3_threads_stop(struct s3_threads *t)
     t->is_stopped = true;
     for (struct s3_task *task = t->waiting.first; task; task = task->next)
         atomic_store(&task->is_cancelled, true);
-    for (int i = 0; i < t->count; i++)
+    for (int i = 0; i < t->limit; i++)
         if (t->threads[i].task)
             atomic_store(&t->threads[i].task->is_cancelled, true);
     uv_cond_broadcast(&t->has_work);
+    while (t->serving)
+        uv_cond_wait(&t->is_empty, &t->lock);
     uv_mutex_unlock(&t->lock);
-    for (int i = 0; i < t->count; i++)
-        uv_thread_join(&t->threads[i].id);
     end_tasks(&t->has_ended);
 }
 
@@ -148,6 +175,7 @@ static void on_closed(uv_handle_t *handle)
     struct s3_threads *t = (struct s3_threads *)handle;
 
     uv_cond_destroy(&t->has_work);
+    uv_cond_destroy(&t->is_empty);
     uv_mutex_destroy(&t->lock);
     free(t->threads);
     free(t);

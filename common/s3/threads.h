@@ -19,7 +19,8 @@ struct s3_task {
     struct s3_task *next;
 };
 
-/* A thread is started when a task finds none idle, up to `limit`. Further tasks wait in order. */
+/* A thread is started when a task finds none idle, up to `limit`. Further tasks wait in order. A thread that is idle
+ * for some seconds ends, which closes its connections. */
 struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit);
 
 void s3_threads_start(struct s3_threads *t, struct s3_task *task);

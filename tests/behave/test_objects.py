@@ -84,6 +84,7 @@ def test_each_kind_reads_and_writes_objects_without_a_blob_directory(make_fleet,
     assert s3.uploads(b.bucket) == []
     fds = f"/proc/{worker.pid}/fd"
     eventually(lambda: not [fd for fd in os.scandir(fds) if "millrace-object" in os.path.realpath(fd)])
+    eventually(lambda: not b.gateway.clients(), deadline=20, what="the worker closes idle connections")
     for _, _, log in b.fleet.logs():
         assert "X-Amz" not in log and s3.secret not in log
 
@@ -300,7 +301,8 @@ def test_mistakes_are_refused_at_the_submit(b):
     refused(b.post("hash", iter([b"x"]), iterations=1, input="in/a"), 400, "bad-body", "no body")
     refused(b.post("hash", iterations=1, input="in/a", input_object=b.address("in/a")), 400, "bad-parameter", "twice")
     refused(b.post("hash", iterations=1, input_object="https://example.org/a"), 400, "bad-parameter", "s3://BUCKET/KEY")
-    refused(b.post("image", ops="fit:9", input="in/empty"), 400, "bad-body", "empty")
+    refused(b.fleet.call("POST", "/jobs/image?ops=fit:9&input=photos/a.jpg"), 400, "bad-parameter", "s3://BUCKET/KEY")
+    refused(b.post("image", ops="fit:9", input="in/empty"), 400, "bad-body", "the input object is empty")
     refused(b.post("spin", seconds=0, input="in/a"), 400, "bad-body", "no input object")
     refused(b.post("matrix", input="in/m.npy"), 400, "bad-body", '"object"')
     refused(product(b, "in/a", [[1]]), 400, "bad-body", "operand A", b.address("in/a"))

@@ -160,9 +160,8 @@ void objects_keep(struct objects *o, const char *parent, int64_t now_ms)
     uv_mutex_unlock(&o->lock);
 }
 
-void objects_expire(struct objects *o, int64_t now_ms)
+void operands_expire(struct objects *o, int64_t now_ms)
 {
-    uv_mutex_lock(&o->lock);
     for (struct operand **at = &o->operands, *p; (p = *at);) {
         if (p->users || now_ms - p->needed_ms < KEPT_MS) {
             at = &p->next;
@@ -173,5 +172,4 @@ void objects_expire(struct objects *o, int64_t now_ms)
             close(p->fd);
         free(p);
     }
-    uv_mutex_unlock(&o->lock);
 }

@@ -29,13 +29,20 @@ enum err objects_open(uv_loop_t *loop, const struct settings *settings, struct o
     return ERR_OK;
 }
 
+void objects_expire(struct objects *o, int64_t now_ms)
+{
+    uv_mutex_lock(&o->lock);
+    operands_expire(o, now_ms);
+    signer_expire(o, now_ms);
+    uv_mutex_unlock(&o->lock);
+}
+
 void objects_close(struct objects *o)
 {
     if (!o)
         return;
     s3_threads_free(o->threads);
     objects_expire(o, INT64_MAX);
-    signer_close(o);
     uv_cond_destroy(&o->has_arrived);
     uv_mutex_destroy(&o->lock);
     free(o);

@@ -45,6 +45,8 @@ enum err signer_ask(struct object_work *w, json_t *request, json_t **answer, str
 /* signer_try for a request whose answer is a URL, which is appended as s3_sign_fn does it. */
 enum err signer_url(struct object_work *w, json_t *request, struct buf *url, struct fault *why) MUST_CHECK;
 
-void signer_close(struct objects *o);
+/* With the lock held: closes idle connections, and operands that no tile has needed lately. */
+void signer_expire(struct objects *o, int64_t now_ms);
+void operands_expire(struct objects *o, int64_t now_ms);
 
 #endif

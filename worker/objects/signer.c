@@ -11,6 +11,7 @@
 #define CONNECT_MS 10000L
 #define ANSWER_MS 30000L
 #define COMPLETE_MS 1800000L /* S3 may take minutes to join the parts of a huge object */
+#define IDLE_MS 5000
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_MAX_MS 2000
 
@@ -18,6 +19,7 @@ struct connection {
     struct connection *next;
     CURL              *easy;
     struct curl_slist *headers;
+    int64_t            used_ms; /* mono */
 };
 
 static size_t on_answer(char *bytes, size_t size, size_t count, void *ctx)
@@ -79,18 +81,22 @@ static struct connection *take_connection(struct objects *o)
 static void return_connection(struct objects *o, struct connection *c)
 {
     uv_mutex_lock(&o->lock);
+    c->used_ms = mono_ms();
     c->next = o->connections;
     o->connections = c;
     uv_mutex_unlock(&o->lock);
 }
 
-void signer_close(struct objects *o)
+void signer_expire(struct objects *o, int64_t now_ms)
 {
-    for (struct connection *next; o->connections; o->connections = next) {
-        next = o->connections->next;
-        curl.easy_cleanup(o->connections->easy);
-        curl.slist_free_all(o->connections->headers);
-        free(o->connections);
+    struct connection **at = &o->connections;
+
+    while (*at && now_ms - (*at)->used_ms < IDLE_MS) /* the newest come first */
+        at = &(*at)->next;
+    for (struct connection *c; (c = *at); free(c)) {
+        *at = c->next;
+        curl.easy_cleanup(c->easy);
+        curl.slist_free_all(c->headers);
     }
 }
 
