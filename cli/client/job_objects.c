@@ -10,6 +10,32 @@
 
 bool is_object(const char *file) { return file && object_has_scheme(file); }
 
+const char *job_find_object(json_t *params, const char *option)
+{
+    const char *full = strchr(option, '.') + 1; /* "input_object" */
+    size_t      short_len = strcspn(full, "_");
+    const char *name;
+    json_t     *value;
+
+    json_object_foreach(params, name, value)
+        if (is_object(json_string_value(value)) &&
+            (!strcmp(name, option) || !strcmp(name, full) || (!strncmp(name, full, short_len) && !name[short_len])))
+            return name;
+    return NULL;
+}
+
+enum outcome job_check_array_output(const json_t *line, int64_t from, int64_t to)
+{
+    json_t     *params = json_object_get(line, "params");
+    bool        is_command = !strcmp(text_of(line, "kind"), "command"); /* it may declare the other names itself */
+    const char *name = is_command ? OUTPUT_OBJECT : job_find_object(params, OUTPUT_OBJECT);
+    const char *address = name ? text_of(params, name) : "";
+
+    if (from < to && *address && !strstr(address, "{index}"))
+        return give_up(EXIT_USAGE, "all jobs of the array would write %s; put {index} into the address", address);
+    return EXIT_OK;
+}
+
 static void put_option(struct transfer *t, const char *name, const char *address)
 {
     query_put(&t->path, name, address);

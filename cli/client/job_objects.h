@@ -14,6 +14,12 @@
 /* True if the name, which may be NULL, is an s3:// address. */
 bool is_object(const char *file);
 
+/* The name under which the params of a line have an address for one of the options above, or NULL. Borrowed. */
+const char *job_find_object(json_t *params, const char *option);
+
+/* Reports an error if the jobs that `line` gives for the numbers from..to would all write one object. */
+enum outcome job_check_array_output(const json_t *line, int64_t from, int64_t to);
+
 /* Makes a file, "-" for stdin, or an object the input of a submit. NULL: none. file is borrowed as t's members are. */
 void job_set_input(struct transfer *t, const char *file);
 

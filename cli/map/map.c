@@ -114,6 +114,11 @@ static enum err set_target(struct map *m)
     const struct map_options *o = &m->options;
     struct state             *st = &m->state;
 
+    if (m->is_new && !o->target && o->resumes)
+        return fault_set(&m->why, ERR_PARAM,
+                         "there is no run to continue: %.400s has no journal. Resume where the run was started, or "
+                         "give its options again to do all files",
+                         m->home.data);
     if (m->is_new && !o->target)
         return fault_set(&m->why, ERR_PARAM,
                          "what is to be done with the files? --kind, --ops, --command or a program behind -- says it");
@@ -282,12 +287,22 @@ static enum outcome check_access(struct map *m, const char *output)
     return !o && object_has_scheme(output) ? objects_check(m->cli->http, output, true) : o;
 }
 
+/* As gs://b, S3://b and s3:/b do. */
+static bool resembles_url(const char *path)
+{
+    size_t len = strcspn(path, ":/");
+
+    return len && !strncmp(path + len, ":/", 2) && !object_has_scheme(path);
+}
+
 static enum outcome open_state(struct map *m)
 {
     const struct map_options *o = &m->options;
     char                     *output = NULL, *home = NULL;
     enum outcome              outcome;
 
+    if (resembles_url(o->output))
+        complain("the output %s is taken as a local folder; a bucket is written s3://BUCKET/PREFIX", o->output);
     if (prefix_resolve(o->dataset, o->output, &m->dataset, &output, &m->why))
         return refuse(m);
     outcome = object_has_scheme(output) && find_home(m, output, &home) ? refuse(m) : check_access(m, output);

@@ -10,6 +10,7 @@
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/job_batch.h"
+#include "cli/client/job_objects.h"
 #include "cli/interrupt.h"
 #include "cli/program/send.h"
 #include "cli/results/collect.h"
@@ -40,6 +41,10 @@ static const struct option options[] = {
     {0},
 };
 
+enum { INPUT, OUTPUT, ADDRESS_COUNT };
+
+static const char *const address_options[ADDRESS_COUNT] = {INPUT_OBJECT, OUTPUT_OBJECT};
+
 struct sweep {
     struct cli *cli;
     const char *name;
@@ -47,6 +52,8 @@ struct sweep {
     struct grid grid;
     struct template template;
     json_t               *params; /* owned: those that all jobs have */
+    char                 *addresses[ADDRESS_COUNT]; /* owned: of objects, with placeholders; NULL: none */
+    json_t               *outputs; /* owned: the number of the run that writes each object */
     struct sent_program   program;
     struct output_options output;
     json_t               *group; /* owned */
@@ -140,6 +147,23 @@ static enum outcome read_params(struct sweep *s)
     return EXIT_OK;
 }
 
+/* Moves the addresses of objects out of the common parameters. Returns true if one has a placeholder. */
+static bool take_addresses(struct sweep *s)
+{
+    bool has_placeholder = false;
+
+    for (int i = 0; i < ADDRESS_COUNT; i++) {
+        const char *name = job_find_object(s->params, address_options[i]);
+
+        if (!name)
+            continue;
+        s->addresses[i] = xstrdup(text_of(s->params, name));
+        json_object_del(s->params, name);
+        has_placeholder |= template_find_placeholder(&s->grid, s->addresses[i], &(size_t){0}) != NULL;
+    }
+    return has_placeholder;
+}
+
 /* A value that --set NAME takes from the client's environment may have any text. */
 static enum outcome check_variables(const struct sweep *s)
 {
@@ -170,13 +194,13 @@ static bool is_own_option(const char *word)
 
 /* Warns of command lines that are valid but probably mistaken: an unused list, an option among the values, or a
  * local file that is not sent. */
-static void warn_of_likely_mistakes(const struct sweep *s)
+static void warn_of_likely_mistakes(const struct sweep *s, bool needs_values)
 {
     const char *const *words = s->cli->line.program;
     long               unused = template_unused_list(&s->template);
     struct stat        st;
 
-    if (unused)
+    if (unused && needs_values)
         complain("the command has no {%ld}, so the program gets no value of that list", unused);
     for (size_t i = s->word_count; words[i]; i++)
         if (is_own_option(words[i]))
@@ -193,6 +217,7 @@ static enum outcome read_arguments(struct sweep *s)
 {
     const struct line *line = &s->cli->line;
     struct fault       why;
+    bool               needs_values;
     enum outcome       o;
 
     s->word_count = line->program && !line->operand_count ? count_until_list(line->program) : 0;
@@ -207,10 +232,11 @@ static enum outcome read_arguments(struct sweep *s)
         o = read_sources(s);
     if (!o)
         o = check_variables(s);
-    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, &why))
+    needs_values = !o && !take_addresses(s);
+    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, needs_values, &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)
-        warn_of_likely_mistakes(s);
+        warn_of_likely_mistakes(s, needs_values);
     return o;
 }
 
@@ -225,7 +251,6 @@ static enum outcome refuse_run(const struct sweep *s, int64_t number, const stru
     return give_up(EXIT_USAGE, "run %lld: %s", (long long)number, why->detail);
 }
 
-/* each: NULL only checks the runs. */
 static enum outcome for_each_run(struct sweep *s, run_fn *each)
 {
     enum outcome o = EXIT_OK;
@@ -239,11 +264,46 @@ static enum outcome for_each_run(struct sweep *s, run_fn *each)
             o = refuse_run(s, number, &why);
         else if (interrupt_count())
             o = EXIT_INTERRUPTED;
-        else if (each)
+        else
             o = each(s, number, &line);
         command_line_free(&line);
     }
     return o;
+}
+
+/* To bound the memory, only the outputs of the first RUNS_UNASKED runs are kept for the comparison. */
+static enum outcome check_output(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    struct buf   address = {0};
+    int64_t      other;
+    enum outcome o = EXIT_OK;
+
+    (void)line;
+    if (!s->addresses[OUTPUT])
+        return EXIT_OK;
+    template_fill_text(&s->grid, s->addresses[OUTPUT], number, &address);
+    other = count_of(s->outputs, address.data);
+    if (other)
+        o = give_up(EXIT_USAGE, "runs %lld and %lld would both write %s; put a placeholder for each value that varies "
+                    "into the address, such as {1}", (long long)other, (long long)number, address.data);
+    else if (number <= RUNS_UNASKED)
+        json_object_set_new(s->outputs, address.data, json_integer(number));
+    buf_free(&address);
+    return o;
+}
+
+static void put_addresses(const struct sweep *s, int64_t number, struct buf *job)
+{
+    for (int i = 0; i < ADDRESS_COUNT; i++) {
+        struct buf address = {0};
+
+        if (!s->addresses[i])
+            continue;
+        template_fill_text(&s->grid, s->addresses[i], number, &address);
+        buf_printf(job, ",\"%s\":", address_options[i]);
+        buf_json(job, address.data);
+        buf_free(&address);
+    }
 }
 
 static void put_words(struct buf *out, char *const *words)
@@ -287,6 +347,7 @@ static enum outcome submit_run(struct sweep *s, int64_t number, const struct com
         buf_text(job, ",\"label\":");
         buf_json_bytes(job, line->label.data, line->label.len);
     }
+    put_addresses(s, number, job);
     buf_text(job, ",\"values\":");
     buf_json_bytes(job, line->values.data, line->values.len);
     buf_printf(job, ",\"index\":%lld}}", (long long)number);
@@ -404,7 +465,7 @@ static enum outcome start(struct sweep *s)
     enum outcome o = check_size(s);
 
     if (!o)
-        o = for_each_run(s, NULL);
+        o = for_each_run(s, check_output);
     if (!o)
         o = output_read_options(s->cli, &s->output);
     if (!o)
@@ -416,7 +477,8 @@ static enum outcome start(struct sweep *s)
 
 static enum outcome run(struct cli *cli)
 {
-    struct sweep s = {.cli = cli, .name = line_text(&cli->line, NAME, DEFAULT_NAME), .params = json_object()};
+    struct sweep s = {.cli = cli, .name = line_text(&cli->line, NAME, DEFAULT_NAME), .params = json_object(),
+                      .outputs = json_object()};
     bool         is_dry = line_has(&cli->line, DRY_RUN);
     enum outcome o = read_arguments(&s);
 
@@ -430,6 +492,9 @@ static enum outcome run(struct cli *cli)
     grid_free(&s.grid);
     program_fini(&s.program);
     json_decref(s.params);
+    free(s.addresses[INPUT]);
+    free(s.addresses[OUTPUT]);
+    json_decref(s.outputs);
     json_decref(s.group);
     buf_free(&s.job);
     return o;

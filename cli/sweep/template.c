@@ -145,18 +145,37 @@ static enum err find_column(const struct grid *g, const char *word, const char *
     return ERR_OK;
 }
 
-/* Within a longer text, {} is more likely JSON. */
-const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len)
+static const char *find_placeholder(const struct grid *grid, const char *text, bool takes_empty, size_t *len,
+                                    int *column)
 {
     for (const char *at = text; (at = strchr(at, '{')); at++) {
-        int column = NO_COLUMN;
-
         *len = 2 + strcspn(at + 1, "{}");
         if (at[*len - 1] == '}' && (at == text || at[-1] != '$') &&
-            !find_column(grid, text, at, *len, !strcmp(text, "{}"), &column, &(struct fault){0}) && column != NO_COLUMN)
+            !find_column(grid, text, at, *len, takes_empty, column, &(struct fault){0}) && *column != NO_COLUMN)
             return at;
     }
     return NULL;
+}
+
+/* Within a longer text, {} is more likely JSON. */
+const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len)
+{
+    return find_placeholder(grid, text, !strcmp(text, "{}"), len, &(int){0});
+}
+
+void template_fill_text(const struct grid *grid, const char *text, int64_t number, struct buf *out)
+{
+    size_t len;
+    int    column;
+
+    for (const char *at; (at = find_placeholder(grid, text, false, &len, &column)); text = at + len) {
+        buf_append(out, text, (size_t)(at - text));
+        if (column == RUN_NUMBER)
+            buf_int(out, number);
+        else
+            buf_text(out, grid->columns[column].value);
+    }
+    buf_printf(out, "%s", text);
 }
 
 static void add_piece(struct word *w, const char *text, size_t len, int column)
@@ -290,7 +309,7 @@ static void name_columns(struct template *t)
 }
 
 enum err template_parse(struct template *t, const char *const *words, size_t count, const struct grid *grid,
-                        struct fault *why)
+                        bool needs_values, struct fault *why)
 {
     static const enum source_kind table = SOURCE_TABLE;
     const struct piece           *piece;
@@ -303,10 +322,10 @@ enum err template_parse(struct template *t, const char *const *words, size_t cou
     e = split_all(t, false, why);
     if (!e && !uses(t, NULL))
         e = split_all(t, true, why);
-    if (!e && nth_column(grid, table, 1) != NO_COLUMN && !uses(t, &table))
+    if (!e && needs_values && nth_column(grid, table, 1) != NO_COLUMN && !uses(t, &table))
         e = refuse(grid, "the command", strlen("the command"), "uses no column that the first row of the file names",
                    why);
-    if (!e && !uses(t, NULL) && !find_use(t, RUN_NUMBER, &piece))
+    if (!e && needs_values && !uses(t, NULL) && !find_use(t, RUN_NUMBER, &piece))
         append_columns(t);
     if (!e)
         name_columns(t);

@@ -36,9 +36,10 @@ struct template
     char             **titles; /* owned: a distinct name for each column */
 };
 
-/* words is borrowed. Call template_free also after an error. */
+/* words is borrowed. needs_values: false if the runs differ in another way, so that the words may use no column. Call
+ * template_free also after an error. */
 enum err template_parse(struct template *t, const char *const *words, size_t count, const struct grid *grid,
-                        struct fault *why) MUST_CHECK;
+                        bool needs_values, struct fault *why) MUST_CHECK;
 void     template_free(struct template *t);
 
 /* Returns the number of the first list that no placeholder stands for, or 0. */
@@ -46,6 +47,9 @@ long template_unused_list(const struct template *t);
 
 /* Returns the first placeholder in a text that is not part of the command, and its length; or NULL. */
 const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len);
+
+/* Appends such a text and a NUL, with the current values of the grid for its placeholders. number: of the run. */
+void template_fill_text(const struct grid *grid, const char *text, int64_t number, struct buf *out);
 
 /* True if the len bytes are {in}, {out} or {state}. */
 bool template_is_for_worker(const char *braces, size_t len);

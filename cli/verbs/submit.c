@@ -11,6 +11,7 @@
 #include "cli/client/fetch.h"
 #include "cli/client/groups.h"
 #include "cli/client/job_batch.h"
+#include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 #include "cli/program/job_spec.h"
 #include "cli/query.h"
@@ -76,7 +77,7 @@ static enum outcome submit_line(struct job_batch *b, const char *text, size_t le
 
     if (b->number == 1 && !b->count && memchr(text, 0, len))
         o = give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
-    else if (range && !job_batch_range(range, &from, &to))
+    else if (range && (!job_batch_range(range, &from, &to) || job_check_array_output(job, from, to)))
         o = EXIT_LOCAL;
     else
         o = range ? job_batch_array(b, job, from, to) : job_batch_add(b, text, len);
@@ -245,6 +246,8 @@ static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
     if (range && !job_batch_range(range, &from, &to))
         return EXIT_USAGE;
     o = job_spec_line(&cli->line, spec, &job);
+    if (!o)
+        o = job_check_array_output(job, from, to);
     if (!o && line_has(&cli->line, NAME_OPTION)) {
         o = submit_named(cli, job, from, to);
     } else if (!o) {

@@ -69,6 +69,25 @@ def test_a_result_that_resembles_such_a_description_is_returned(client):
     assert client.submit("command", text, command="cat").result() == text
 
 
+def test_matmul_takes_objects_and_arrays(fleet, client, garage):
+    file = io.BytesIO()
+    numpy.save(file, numpy.array([[1.0, 2], [3, 4]]))
+    garage.put(fleet.bucket, "a.npy", file.getvalue())
+    address = f"s3://{fleet.bucket}/a.npy"
+    assert client.matmul(address, address).tolist() == [[7, 10], [15, 22]]
+    assert client.matmul(address, numpy.array([5.0, 6])).tolist() == [[17], [39]]
+
+
+def test_an_address_in_the_wrong_place_is_refused_with_advice(fleet, client):
+    with pytest.raises(ValueError, match="only local files.*output_object="):
+        client.submit("hash", b"a", iterations=1).save("s3://out/z")
+    with pytest.raises(TypeError, match="input_object='s3://in/a'"):
+        client.submit("hash", "s3://in/a")
+    for name in "output_object", "input_object", "output":
+        with pytest.raises(ValueError, match=f"takes no {name}:"):
+            millrace.Executor(fleet.gateways[0].url, **{name: "s3://out/z"})
+
+
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_shows_the_objects_and_does_not_fetch_the_result(fleet, client, garage, tmp_path):
     garage.put(fleet.bucket, "<in>", b"data")

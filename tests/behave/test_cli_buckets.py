@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import numpy
 import pytest
-from cli import JOB, REFUSED, USAGE, Client
+from cli import JOB, LOCAL, REFUSED, USAGE, Client
 from harness import eventually
 from PIL import Image
 from test_map import outputs
@@ -213,6 +213,21 @@ def test_the_job_of_an_older_input_does_not_overwrite_the_output(user):
     assert user.objects("out/") == {"a.txt": b"NEW"}
 
 
+def test_the_new_group_of_a_resumed_run_does_not_count_deleted_inputs(user):
+    user.put("in/", dict.fromkeys("abcd", b"old"))
+    words = "-j", 1, f"{user.url}/in", f"{user.url}/out"
+    with user.server.relay.hold(is_upload, at_most=1) as held:
+        with user.client.start("map", "--name", user.bucket, *words, *UPPER) as client:
+            held.wait()
+            client.kill()
+    user.put("in/", {"a": b"new"})
+    for name in "bc":
+        user.server.delete(user.bucket, f"in/{name}")
+    assert user.map("--resume", *words)["done"] == 2
+    user.run("wait", user.bucket)
+    assert user.run("results", user.bucket).stdout == f"{user.url}/out/a\n{user.url}/out/d\n"
+
+
 def test_an_object_that_changes_or_goes_during_the_run_fails_alone(user_of_each):
     user = user_of_each
     user.put("in/", {"a": b"a", "b": b"b", "c": b"c"})
@@ -306,3 +321,29 @@ def test_a_download_into_a_bucket_is_refused(user):
     job = user.run("submit", "hash", "iterations=1").stdout.strip()
     assert "only local files" in user.run("result", "-w", job, "-o", f"{user.url}/a", status=USAGE).stderr
     assert "millrace result" in user.run("submit", "hash", "-o", "file", status=USAGE).stderr
+
+
+def test_a_sweep_fills_in_the_addresses_of_its_objects(user):
+    user.put("in/", {"a b": b"oak", "c": b"elm"})
+    ended = user.run("sweep", "--param", f"input={user.url}/in/{{1}}", "--param",
+                     f"output={user.url}/out/{{index}}-{{1}}.txt", "--", "tr", "a-z", "A-Z", ":::", "a b", "c")
+    assert user.objects("out/") == {"1-a b.txt": b"OAK", "2-c.txt": b"ELM"} and "has no {1}" not in ended.stderr
+
+
+def test_jobs_that_would_write_the_same_object_are_refused(user):
+    before = user.accepted()
+    for name in "output", "output_object", "job.output_object":
+        param = f"{name}={user.url}/{{1}}"
+        sweep = "sweep", "--param", param, "--", "echo", "{1}", "{2}", ":::", "a", "b", ":::", "c", "d"
+        assert f"runs 1 and 2 would both write {user.url}/a;" in user.run(*sweep, status=USAGE).stderr
+        assert "{index}" in user.run("submit", "hash", param, "--array", "2-4", status=USAGE).stderr
+    array = "submit", "hash", "iterations={index}", "-o", f"{user.url}/same", "--array"
+    assert "{index}" in user.run(*array, "2-4", status=USAGE).stderr
+    assert user.accepted() == before
+    user.run("wait", user.run(*array, "2-2").stdout.strip())
+
+
+def test_an_object_in_place_of_a_local_file_is_explained(user):
+    address = f"{user.url}/a"
+    for words in ("run", "--with", address, *UPPER), ("sweep", "--params", address, *UPPER), ("blob", "put", address):
+        assert "only local files" in user.run(*words, status=LOCAL).stderr

@@ -121,6 +121,17 @@ def test_a_new_file_after_the_end_gets_a_new_group_with_the_same_settings(study)
     assert study.client.out("results", "my fits") == "old"
 
 
+def test_deleted_files_get_no_index_in_a_new_group_also_after_another_resume(study):
+    study.map("-j", 1, "--halt", "now,fail=1", *LINE, status=JOB)
+    for name in "bc":
+        (study.folder / f"in/{name}.txt").unlink()
+    study.map("--resume", "in", "out", status=JOB)
+    study.write("fit.sh", FIXED)
+    study.map("--resume-failed", "in", "out")
+    assert len(study.groups()) == 2 and {job["index"] for job in study.jobs()} == {1}
+    assert study.client.out("results", "out") == "new"
+
+
 @pytest.mark.parametrize("folder, name", [("./-a,b\n", "_a_b_"), ("...", "map"), ("é" * 127, "é" * 100),
                                           ("019AAAAA-0000-7000-8000-000000000001", "map")])
 def test_any_folder_and_file_give_a_usable_name_and_label(study, folder, name):

@@ -170,3 +170,23 @@ def peak_kib(gateway, count, output):
 @pytest.mark.skipif(IS_SANITIZED, reason="the sanitizer keeps freed memory")
 def test_memory_does_not_grow_with_the_listing(gateway, tmp_path):
     assert peak_kib(gateway, 100_000, tmp_path / "large") < 1.1 * peak_kib(gateway, 10_000, tmp_path / "small")
+
+
+def test_an_extension_cannot_misname_images(gateway):
+    gateway.keys = ["a.jpg"]
+    words = "s3://in", "s3://out", "--extension", "png", "--ops"
+    for ops in "fit:9", "convert:webp":
+        assert "convert:png" in gateway.client.run("map", *words, ops, status=USAGE).stderr
+    assert planned(gateway.client, *words, "fit:9,convert:png") == {"a.jpg": "a.png"}
+
+
+@pytest.mark.parametrize("output", ["s3:/out/x", "S3://out/x", "gs://out/x", "./gs:/out", "s3://out/x"])
+def test_a_folder_that_resembles_a_url_gets_a_warning(gateway, tmp_path, output):
+    gateway.keys = ["a"]
+    ended = gateway.client.run(*MAP, "s3://in", output, cwd=tmp_path)
+    assert ("taken as a local folder" in ended.stderr) == (output not in ("./gs:/out", "s3://out/x"))
+
+
+def test_resume_without_a_journal_says_where_it_is_missing(gateway, tmp_path):
+    said = gateway.client.run("map", "--resume", "s3://in", "s3://out", status=USAGE).stderr
+    assert "has no journal" in said and str(tmp_path / "state") in said

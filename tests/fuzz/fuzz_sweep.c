@@ -28,7 +28,7 @@ static void fill_all(const char *code, struct grid *grid)
     const char *const words[] = {"sh", "-c", code};
     struct template template;
     struct fault why;
-    bool         is_parsed = !template_parse(&template, words, 3, grid, &why);
+    bool         is_parsed = !template_parse(&template, words, 3, grid, true, &why);
 
     for (int64_t number = 1; is_parsed && number <= grid->runs; number++) {
         struct command_line line;

@@ -141,7 +141,7 @@ static void state__names_a_failed_job_only_while_its_group_is_the_current_one(vo
     assert_true(state_failed_job(&st, &p, 1, job));
     assert_string_equal(job, JOB);
     assert_int_equal(plan_at(&p, 1)->place, 2);
-    state_note_group(&st, &p, &(struct state_group){.id = "group-2", .size = state_count_places(&p)});
+    state_note_group(&st, &p, &(struct state_group){.id = "group-2", .size = (int64_t)plan_count(&p).to_do});
     assert_int_equal(state_save(&st, false, NULL), ERR_OK);
     for (int pass = 0; pass < 2; pass++) { /* as written, and as read */
         assert_false(state_failed_job(&st, &p, 1, job));

@@ -7,7 +7,7 @@
  *   file      INDEX SIZE MTIME_NS NAME BASE ETAG_HASH   to be done; once more: it changed
  *   limits    ATTEMPTS TIMEOUT_S                        of the jobs from here on; the last line counts
  *   session   WALL_MS                                   a client began to work
- *   group     ID SIZE NAME RETAIN                       jobs from here on are of this group
+ *   group     ID SIZE NAME RETAIN GONE                  jobs from here on are of this group
  *   again     INDEX                                     failed or lost: to be done under another key
  *   done      INDEX STARTED_MS RUN_US WORKER BYTES OUTPUT TYPE
  *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL JOB CAUSE
@@ -99,26 +99,23 @@ static void enter_session(struct state *st)
     st->requests[0] = request;
 }
 
-/* Files that are gone get a place too: the journal does not say which they are, and a repeated submit must be the same.
- */
-static void enter_group(struct state *st, struct plan *p, const struct state_group *group, uint64_t at)
+/* gone: the ascending indexes of files that get no place, each followed by a space. The journal has them, because a
+ * repeated submit must have the same place. */
+static void enter_group(struct state *st, struct plan *p, const struct state_group *group, const char *gone,
+                        uint64_t at)
 {
     uint32_t places = 0;
 
     st->group = *group;
     st->group.at = at;
     st->position = 0;
-    for (size_t i = 0; i < p->count; i++)
-        plan_at(p, i)->place = plan_at(p, i)->state == PLAN_TO_DO ? ++places : 0;
-}
+    for (size_t i = 0; i < p->count; i++) {
+        char *end;
+        bool  is_gone = strtoull(gone, &end, 10) == i && end > gone;
 
-int64_t state_count_places(const struct plan *p)
-{
-    int64_t places = 0;
-
-    for (size_t i = 0; i < p->count; i++)
-        places += plan_at(p, i)->state == PLAN_TO_DO;
-    return places;
+        gone = is_gone ? end : gone;
+        plan_at(p, i)->place = plan_at(p, i)->state == PLAN_TO_DO && !is_gone ? ++places : 0;
+    }
 }
 
 /* ---- reading -------------------------------------------------------------------- */
@@ -206,7 +203,7 @@ static bool take_group(struct reader *r, const struct journal_line *line)
     strcpy(group.id, line->fields[1]);
     snprintf(group.name, sizeof group.name, "%s", line->fields[3]);
     snprintf(group.retain, sizeof group.retain, "%s", line->fields[4]);
-    enter_group(r->st, r->plan, &group, line->at);
+    enter_group(r->st, r->plan, &group, line->fields[5], line->at);
     return true;
 }
 
@@ -533,12 +530,18 @@ void state_note_again(struct state *st, struct plan *p, size_t index)
 
 void state_note_group(struct state *st, struct plan *p, const struct state_group *group)
 {
-    char   size[NUMBER_BYTES];
-    size_t from = st->gathered.len;
+    char       size[NUMBER_BYTES];
+    size_t     from = st->gathered.len;
+    struct buf gone = {0};
 
-    enter_group(st, p, group, st->size);
-    journal_put(&st->gathered, "group", group->id, number(size, group->size), group->name, group->retain, NULL);
+    for (size_t i = 0; i < p->count; i++)
+        if (plan_at(p, i)->state == PLAN_TO_DO && plan_at(p, i)->is_gone)
+            buf_printf(&gone, "%zu ", i);
+    enter_group(st, p, group, gone.len ? gone.data : "", st->size);
+    journal_put(&st->gathered, "group", group->id, number(size, group->size), group->name, group->retain, gone.data,
+                NULL); /* without such files, gone.data is NULL and ends the line */
     gathered_from(st, from);
+    buf_free(&gone);
 }
 
 void state_note_position(struct state *st, uint64_t position)

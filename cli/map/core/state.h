@@ -102,9 +102,8 @@ void state_note_end(struct state *st, struct plan *p, size_t index, const struct
 /* From here on. A target or a member of sources that is NULL stays as it is. */
 void state_note_target(struct state *st, const char *target, const struct sources *sources);
 
-/* A new group, with a position of 0. The files that are to be done get their places in it: state_count_places many. */
-void    state_note_group(struct state *st, struct plan *p, const struct state_group *group);
-int64_t state_count_places(const struct plan *p);
+/* A new group, with a position of 0. The files that are to be done get their places in it, unless they are gone. */
+void state_note_group(struct state *st, struct plan *p, const struct state_group *group);
 
 /* Writes what was gathered. is_durable: it survives a power cut from now on. */
 enum err state_save(struct state *st, bool is_durable, struct fault *why) MUST_CHECK;

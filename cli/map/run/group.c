@@ -44,7 +44,7 @@ static struct state_group choose_settings(const struct run_config *c)
         name_after(c->state->output, group.name);
     if (c->retain_s >= 0)
         snprintf(group.retain, sizeof group.retain, "%lld", (long long)c->retain_s);
-    group.size = state_count_places(c->plan);
+    group.size = (int64_t)plan_count(c->plan).to_do;
     return group;
 }
 

@@ -7,6 +7,7 @@
 
 #include "cli/client/groups.h"
 #include "cli/map/core/choice.h"
+#include "cli/map/core/names.h"
 #include "cli/map/core/state.h"
 #include "cli/query.h"
 #include "common/buf.h"
@@ -174,6 +175,16 @@ static enum err put_extension(const char *given, struct buf *choice, struct faul
     return ERR_OK;
 }
 
+/* True if --extension names a format of images that the operations do not convert to. */
+static bool misnames_images(const char *extension, const char *target)
+{
+    const char *text = extension + (*extension == '.');
+    const char *type = names_type_of(text, strlen(text));
+
+    return target_has_pictures(target) && !strncmp(type, "image/", strlen("image/")) &&
+           strcmp(type, target_result_type(target)) != 0;
+}
+
 static enum err check_buckets(const struct line *line, const struct map_options *o, struct fault *why)
 {
     if (object_has_scheme(o->output) && line_has(line, TIMES))
@@ -181,6 +192,10 @@ static enum err check_buckets(const struct line *line, const struct map_options 
     if (!object_has_scheme(o->output) && line_has(line, EXTENSION))
         return fault_set(why, ERR_PARAM,
                          "--extension needs a bucket as OUTPUT: in a folder, the type of a result gives its extension");
+    if (o->target && misnames_images(line_text(line, EXTENSION, ""), o->target))
+        return fault_set(why, ERR_PARAM,
+                         "--extension does not change the format of an image; end --ops with convert, as in "
+                         "convert:png, which sets the extension too");
     if (object_has_scheme(o->dataset) && o->target && target_is_of_kind(o->target, "matrix"))
         return fault_set(why, ERR_PARAM,
                          "a product needs two objects, and map gives each job one; use millrace matmul");

@@ -43,6 +43,8 @@ def body_of(data: Data) -> Body:
         return _form(data) if data and all(map(_is_file, data.values())) else json_body(data)
     if not _is_file(data):
         hint = "; pathlib.Path(name) is a file, text.encode() the text itself" if isinstance(data, str) else ""
+        if isinstance(data, str) and data.startswith("s3://"):
+            hint = f"; for an object, give input_object={data!r}"
         raise TypeError(f"an input is bytes, a Path, a file in binary mode or a dict, not {type(data).__name__}{hint}")
     is_json = isinstance(data, os.PathLike) and os.fspath(data).lower().endswith(".json")
     return Body("application/json" if is_json else "application/octet-stream", data)

@@ -137,8 +137,8 @@ class Client:
             if after is None:
                 return
 
-    def matmul(self, a: NDArray[Any], b: NDArray[Any], timeout: Duration | None = None) -> NDArray[Any]:
-        """a @ b, computed by the fleet."""
+    def matmul(self, a: NDArray[Any] | str, b: NDArray[Any] | str, timeout: Duration | None = None) -> NDArray[Any]:
+        """a @ b, computed by the fleet. With "s3://BUCKET/KEY", a .npy object, as an operand, the result is 2-D."""
         from .matmul import matmul  # the only call that needs NumPy
         return matmul(self, a, b, None if timeout is None else seconds_of(timeout))
 
@@ -188,6 +188,9 @@ class Client:
     def fetch(self, path: str, file: str | os.PathLike[str], /, *, headers: Mapping[str, str] | None = None,
               **parameters: Any) -> None:
         """Downloads a response to a file, which appears only when it is complete."""
+        if os.fspath(file).startswith("s3://"):
+            raise ValueError(f"{file}: the client writes only local files; a job writes an object if it is submitted "
+                             "with output_object=")
         target = Path(file)
         partial = target.with_name(f".{target.name}.{uuid.uuid4().hex}")
         try:

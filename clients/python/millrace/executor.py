@@ -68,6 +68,7 @@ class Executor(concurrent.futures.Executor):
         _check_count("max_tasks_per_child", max_tasks_per_child)
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
+        _check_no_objects(parameters)
         setup = None if initializer is None else functools.partial(initializer, *initargs)
         self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters,
                                 None if packages is None else requirements.read(packages),
@@ -219,6 +220,13 @@ class Executor(concurrent.futures.Executor):
         self._dispatcher.close_or_abort(is_ctrl_c(error))
         if error is None:
             self._wait_for_named_maps()
+
+
+def _check_no_objects(parameters: Mapping[str, Any]) -> None:
+    for name, value in parameters.items():
+        if name.removeprefix("job.").removesuffix("_object") in ("input", "output") and str(value).startswith("s3://"):
+            raise ValueError(f"Executor() takes no {name}: its jobs carry the calls and their results. For objects in "
+                             "buckets, use Client.submit()")
 
 
 def _check_count(name: str, value: object) -> None:

@@ -24,7 +24,10 @@ TYPES = {  # by kind and size: the smallest of the fleet's types that holds each
     **dict.fromkeys(("f2", "f4"), "<f4"), "f8": "<f8"}
 
 
-def matmul(client: Client, a: Array, b: Array, timeout: float | None) -> Array:
+def matmul(client: Client, a: Array | str, b: Array | str, timeout: float | None) -> Array:
+    if isinstance(a, str) or isinstance(b, str):
+        return _product_of_blobs(client, a if isinstance(a, str) else _matrix(a, (1, -1)),
+                                 b if isinstance(b, str) else _matrix(b, (-1, 1)), timeout)
     left, right = _matrix(a, (1, -1)), _matrix(b, (-1, 1))
     if left.shape[1] != right.shape[0]:
         raise ValueError(f"{a.shape} @ {b.shape}: {left.shape[1]} columns do not fit {right.shape[0]} rows")
@@ -38,12 +41,18 @@ def matmul(client: Client, a: Array, b: Array, timeout: float | None) -> Array:
     return scalar_or_array
 
 
-def _product_of_blobs(client: Client, left: Array, right: Array, timeout: float | None) -> Array:
+def _product_of_blobs(client: Client, left: Array | str, right: Array | str, timeout: float | None) -> Array:
+    """Uploads the arrays. A str is the address of an object."""
     blobs: list[str] = []
+    operands = {}
     try:
-        for matrix in left, right:
-            blobs.append(client.upload(Body("application/octet-stream", *_npy(matrix))))
-        return _product(client, {name: {"blob": blob} for name, blob in zip("AB", blobs)}, timeout)
+        for name, matrix in ("A", left), ("B", right):
+            if isinstance(matrix, str):
+                operands[name] = {"object": matrix}
+            else:
+                blobs.append(client.upload(Body("application/octet-stream", *_npy(matrix))))
+                operands[name] = {"blob": blobs[-1]}
+        return _product(client, operands, timeout)
     finally:
         for blob in blobs:
             with suppress(MillraceError):  # the fleet deletes it later anyway
