@@ -51,9 +51,9 @@ struct sweep {
     size_t      word_count; /* of the command, before the first list */
     struct grid grid;
     struct template template;
-    json_t               *params; /* owned: those that all jobs have */
+    json_t               *params;                   /* owned: those that all jobs have */
     char                 *addresses[ADDRESS_COUNT]; /* owned: of objects, with placeholders; NULL: none */
-    json_t               *outputs; /* owned: the number of the run that writes each object */
+    json_t               *outputs;                  /* owned: the number of the run that writes each object */
     struct sent_program   program;
     struct output_options output;
     json_t               *group; /* owned */
@@ -284,8 +284,10 @@ static enum outcome check_output(struct sweep *s, int64_t number, const struct c
     template_fill_text(&s->grid, s->addresses[OUTPUT], number, &address);
     other = count_of(s->outputs, address.data);
     if (other)
-        o = give_up(EXIT_USAGE, "runs %lld and %lld would both write %s; put a placeholder for each value that varies "
-                    "into the address, such as {1}", (long long)other, (long long)number, address.data);
+        o = give_up(EXIT_USAGE,
+                    "runs %lld and %lld would both write %s; put a placeholder for each value that varies "
+                    "into the address, such as {1}",
+                    (long long)other, (long long)number, address.data);
     else if (number <= RUNS_UNASKED)
         json_object_set_new(s->outputs, address.data, json_integer(number));
     buf_free(&address);
@@ -477,7 +479,9 @@ static enum outcome start(struct sweep *s)
 
 static enum outcome run(struct cli *cli)
 {
-    struct sweep s = {.cli = cli, .name = line_text(&cli->line, NAME, DEFAULT_NAME), .params = json_object(),
+    struct sweep s = {.cli = cli,
+                      .name = line_text(&cli->line, NAME, DEFAULT_NAME),
+                      .params = json_object(),
                       .outputs = json_object()};
     bool         is_dry = line_has(&cli->line, DRY_RUN);
     enum outcome o = read_arguments(&s);
