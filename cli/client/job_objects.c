@@ -17,9 +17,12 @@ const char *job_find_object(json_t *params, const char *option)
     const char *name;
     json_t     *value;
 
-    json_object_foreach(params, name, value) if (is_object(json_string_value(value)) &&
-                                                 (!strcmp(name, option) || !strcmp(name, full) ||
-                                                  (!strncmp(name, full, short_len) && !name[short_len]))) return name;
+    json_object_foreach(params, name, value)
+    {
+        if (is_object(json_string_value(value)) &&
+            (!strcmp(name, option) || !strcmp(name, full) || (!strncmp(name, full, short_len) && !name[short_len])))
+            return name;
+    }
     return NULL;
 }
 
