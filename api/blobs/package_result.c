@@ -132,7 +132,7 @@ static void check_manifest(struct package_result *p, const struct manifest *mani
     if (manifest_check_limits(manifest, (uint64_t)p->info.size, &p->gw->limits.packages, &why))
         fail(p, &why);
     else
-        program_find(p->request, p->info.sha256, on_searched, p);
+        program_find(p->request, p->info.sha256, true, on_searched, p);
 }
 
 static void on_blob(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)

@@ -335,11 +335,12 @@ static void on_found(void *ctx, enum err e, const struct fault *why, const struc
     free(s);
 }
 
-void program_find(struct request *r, const char *id, blob_done_fn *done, void *ctx)
+void program_find(struct request *r, const char *id, bool skips_older, blob_done_fn *done, void *ctx)
 {
     struct search           search = {.gw = request_gateway(r), .done = done, .ctx = ctx};
     char                    name[BLOB_NAME_BYTES];
-    const struct blob_query query = {name, access_program_sender(request_caller(r)), .is_renewing = true};
+    const struct blob_query query = {name, access_program_sender(request_caller(r)), .is_renewing = true,
+                                     .skips_older = skips_older};
 
     if (!search.gw->blobs || strlen(id) != SHA256_DIGITS || id[strspn(id, "0123456789abcdef")]) {
         report_missing(id, done, ctx);
@@ -381,7 +382,7 @@ static void get_end(struct request *r)
     char id[SHA256_DIGITS + 2];
 
     read_id(r, id);
-    program_find(r, id, answer_lookup, r);
+    program_find(r, id, true, answer_lookup, r);
 }
 
 const struct handler program_get_handler = {NULL, NULL, get_end, NULL};

@@ -3,10 +3,13 @@
  */
 #include "api/blobs/urls.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "api/blobs/blobs.h"
 #include "api/gateway.h"
+#include "api/reply/errors.h"
 #include "common/blob/grant.h"
 #include "common/reclaim/reclaim.h"
 
@@ -59,12 +62,31 @@ static void on_space(void *ctx, bool has_dropped)
     blob_grant_run(s->grant, on_granted, s);
 }
 
+/* A tile's result has a name of the same form as a checkpoint, but a job that runs a program has no tiles. */
+static void on_job(void *ctx, const struct store_reply *reply)
+{
+    struct signing *s = ctx;
+    const char     *name = request_segment(s->request);
+    int             kind = reply->answer == STORE_OK ? kind_find(reply->record->kind) : -1;
+
+    if (kind >= 0 && kinds[kind]->runs_programs && strchr(name + JOB_ID_BYTES, '-')) {
+        blob_grant_run(s->grant, on_granted, s);
+        return;
+    }
+    request_gateway(s->request)->submits--;
+    if (reply->answer == STORE_OK || reply->answer == STORE_GONE)
+        request_fail(s->request, ERR_WRONG_STATE, "this blob is no checkpoint of a job; use DELETE /blobs/NAME");
+    else
+        answer_store_error(s->request, reply->answer);
+}
+
 static void on_end(struct request *r)
 {
     struct gateway *gw = request_gateway(r);
     struct signing *s = request_state(r);
     struct fault    why;
     int64_t         size = 0;
+    char            job[JOB_ID_BYTES];
     enum err e = blob_grant_new(gw->blobs, request_segment(r), s->body.data, s->body.len, &s->grant, &size, &why);
 
     if (!e && (uint64_t)size > gw->limits.result_max + RESULT_HEADER_MAX)
@@ -74,7 +96,10 @@ static void on_end(struct request *r)
         return;
     }
     gw->submits++;
-    if (size && blob_lack(gw->blobs, size).with_reserve)
+    snprintf(job, sizeof job, "%.*s", JOB_ID_BYTES - 1, request_segment(r));
+    if (blob_grant_deletes(s->grant))
+        store_get(gw->store, job, false, on_job, s);
+    else if (size && blob_lack(gw->blobs, size).with_reserve)
         reclaim(gw->store, gw->blobs, size, size, on_space, s);
     else
         on_space(s, false);

@@ -161,7 +161,7 @@ static void find_program(struct request *r)
     if (query_only(r, &why) || read_filter(r, REPLACED_STATES, &filter, &why) || program_auth_check(r, &sender, &why))
         request_fail_why(r, &why);
     else
-        program_find(r, request_query(r, "program"), on_program, r);
+        program_find(r, request_query(r, "program"), false, on_program, r);
     buf_free(&filter);
 }
 

@@ -217,7 +217,7 @@ enum err direct_delete(struct remote *r, const char *name, const atomic_bool *is
 
 struct bucket;
 
-/* Deletes a blob unless it was renewed within min_age_ms, and adds it to removed. ERR_NO_BLOB, ERR_IO,
+/* Deletes a blob unless it was written or renewed within min_age_ms, and adds it to removed. ERR_NO_BLOB, ERR_IO,
  * ERR_BUCKET_DOWN. */
 enum err remove_object(struct bucket *k, const char *name, int64_t min_age_ms, struct blob_usage *removed,
                        struct fault *why) MUST_CHECK;

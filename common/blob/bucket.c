@@ -226,12 +226,20 @@ enum err bucket_mark(struct bucket *k, const char *name, const char *mark, struc
     return put_object(k, name, mark, &empty, why);
 }
 
-enum err bucket_delete(struct bucket *k, const char *name, const char *mark, struct fault *why)
+enum err bucket_renew(struct bucket *k, const char *name, struct fault *why)
+{
+    struct stored stored;
+    enum err      e = bucket_mark(k, name, MARK_USED, why);
+
+    return e ? e : bucket_find(k, name, 0, NULL, &stored, why);
+}
+
+enum err bucket_delete(struct bucket *k, const char *name, const char *mark, bool is_single, struct fault *why)
 {
     char key[BUCKET_KEY_BYTES];
 
     bucket_key(k, name, mark, key);
-    return bucket_result(k, s3_delete(k->s3, &k->call, key, why), why);
+    return bucket_result(k, s3_delete(k->s3, &k->call, key, is_single, why), why);
 }
 
 /* ---- listing ---- */
@@ -290,9 +298,11 @@ static enum err note_mark(void *ctx, const char *name, const char *mark, const s
 {
     struct marks *m = ctx;
 
-    (void)name, (void)why;
-    if (!strcmp(mark, MARK_USED))
-        m->used_ms = entry->modified_ms;
+    (void)why;
+    if (strcmp(name, m->name) != 0)
+        return ERR_OK;
+    if (!*mark || !strcmp(mark, MARK_USED))
+        m->used_ms = entry->modified_ms > m->used_ms ? entry->modified_ms : m->used_ms;
     else if (!strncmp(mark, MARK_SHA256, strlen(MARK_SHA256)))
         snprintf(m->sha256, sizeof m->sha256, "%s", mark + strlen(MARK_SHA256));
     else if (m->sender && !strcmp(mark, m->sender))
@@ -300,10 +310,7 @@ static enum err note_mark(void *ctx, const char *name, const char *mark, const s
     return ERR_OK;
 }
 
-enum err bucket_marks(struct bucket *k, const char *name, struct marks *m, struct fault *why)
+enum err bucket_marks(struct bucket *k, struct marks *m, struct fault *why)
 {
-    char start[BLOB_NAME_BYTES + 1];
-
-    snprintf(start, sizeof start, "%s!", name);
-    return bucket_each(k, start, note_mark, m, why);
+    return bucket_each(k, m->name, note_mark, m, why);
 }

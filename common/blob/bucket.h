@@ -86,8 +86,13 @@ enum err bucket_put(struct bucket *k, const char *name, int fd, const struct sum
 enum err bucket_seal(struct bucket *k, const char *name, int fd, const struct sum *s, struct blob_info *info,
                      struct fault *why) MUST_CHECK;
 
-/* mark: "" deletes the blob. */
-enum err bucket_delete(struct bucket *k, const char *name, const char *mark, struct fault *why) MUST_CHECK;
+/* mark: "" deletes the blob. is_single: as for s3_delete. */
+enum err bucket_delete(struct bucket *k, const char *name, const char *mark, bool is_single,
+                       struct fault *why) MUST_CHECK;
+
+/* Restarts the time to live of a blob that was just found, and then finds it again: a sweep may have deleted it before
+ * the mark was written. Errors as of bucket_find. */
+enum err bucket_renew(struct bucket *k, const char *name, struct fault *why) MUST_CHECK;
 
 enum err bucket_mark(struct bucket *k, const char *name, const char *mark, struct fault *why) MUST_CHECK;
 
@@ -99,12 +104,13 @@ typedef enum err bucket_entry_fn(void *ctx, const char *name, const char *mark, 
 enum err bucket_each(struct bucket *k, const char *start, bucket_entry_fn *fn, void *ctx, struct fault *why) MUST_CHECK;
 
 struct marks {
+    const char *name;   /* in: of the blob */
     const char *sender; /* in: the mark to look for, or NULL */
     bool        has_sender;
-    int64_t     used_ms; /* wall; 0: never */
+    int64_t     used_ms; /* wall: when the blob was written or last renewed */
     char        sha256[SHA256_BYTES];
 };
-enum err bucket_marks(struct bucket *k, const char *name, struct marks *m, struct fault *why) MUST_CHECK;
+enum err bucket_marks(struct bucket *k, struct marks *m, struct fault *why) MUST_CHECK;
 
 /* ---- bucket_sweep.c ---- */
 

@@ -38,7 +38,7 @@ static enum err visit(void *ctx, const char *name, const char *mark, const struc
         s->walk->bytes += entry->size - TRAILER_BYTES;
         s->walk->count++;
     } else if (strcmp(name, s->name) != 0) {
-        return s->now_ms - entry->modified_ms > STALE_MS ? bucket_delete(s->bucket, name, mark, why) : ERR_OK;
+        return s->now_ms - entry->modified_ms > STALE_MS ? bucket_delete(s->bucket, name, mark, true, why) : ERR_OK;
     } else if (!strcmp(mark, MARK_USED)) {
         s->is_old = s->is_old && is_old;
     }

@@ -48,11 +48,13 @@ static enum err renew_object(struct bucket *k, const char *name, struct blob_inf
     struct stored stored;
     enum err      e = bucket_find(k, name, 0, NULL, &stored, why);
 
+    if (!e)
+        e = bucket_renew(k, name, why);
     if (e)
         return e;
     sum_describe(&stored.sum, wall_ms(), info);
     info->was_there = true;
-    return bucket_mark(k, name, MARK_USED, why);
+    return ERR_OK;
 }
 
 /* Two uploads at the same moment write the same bytes. */

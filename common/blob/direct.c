@@ -15,7 +15,7 @@ struct direct {
     const atomic_bool *is_closing;
     bool               is_away;
     char               address[BLOB_NAME_BYTES + 8]; /* for faults; a worker does not know the bucket */
-    json_t            *granted;                      /* owned: the answer to "read" or "begin" */
+    json_t            *granted;                      /* owned: the answer to "read", "begin" or "complete" */
     bool               has_used_url;                 /* of that answer */
 };
 
@@ -47,7 +47,8 @@ static enum err sign(void *ctx, int part, struct buf *url, struct fault *why)
     json_t        *answer = NULL;
     enum err       e = ERR_OK;
 
-    if (part <= 1 && !x->has_used_url) {
+    /* An upload in one part has only one URL. If that expires, the next try begins anew. */
+    if ((part <= 1 && !x->has_used_url) || (part && !*text_of(x->granted, "upload"))) {
         x->has_used_url = true;
         answer = json_incref(x->granted);
     } else if (part) {
@@ -136,15 +137,13 @@ enum err direct_get(struct remote *r, const struct dir *d, const char *name, con
 
 /* ---- upload ---- */
 
+/* The answer replaces that to "begin". */
 static enum err end_upload(struct direct *x, json_t *request, struct fault *why)
 {
-    json_t  *answer = NULL;
-    enum err e;
-
     json_object_set(request, "upload", json_object_get(x->granted, "upload"));
-    e = ask(x, request, &answer, why);
-    json_decref(answer);
-    return e;
+    json_decref(x->granted);
+    x->granted = NULL;
+    return ask(x, request, &x->granted, why);
 }
 
 static enum err upload(struct direct *x, const struct s3_source *source, size_t count, struct fault *why)
@@ -156,10 +155,10 @@ static enum err upload(struct direct *x, const struct s3_source *source, size_t 
     if (e && count > 1) /* if this fails too, the gateway's sweep aborts it */
         (void)end_upload(x, json_pack("{s:s}", "step", "abort"), &(struct fault){0});
     e = end_transfer(x, e, why);
-    if (!e && count > 1) {
+    if (!e) {
         json_t *list = json_array();
 
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; count > 1 && i < count; i++)
             json_array_append_new(list, json_string(etags[i]));
         e = end_upload(x, json_pack("{s:s, s:o}", "step", "complete", "etags", list), why);
     }
@@ -184,7 +183,7 @@ enum err direct_put(struct remote *r, const char *name, int fd, const struct sum
                 &x.granted, why);
     if (!e && *text_of(x.granted, "url"))
         e = upload(&x, &source, count, why);
-    else if (!e && strcmp(text_of(x.granted, "sum"), s->xxh3) != 0) /* else an earlier try has stored it */
+    if (!e && strcmp(text_of(x.granted, "sum"), s->xxh3) != 0) /* else this try or an earlier one has stored it */
         e = fault_set(why, ERR_WRONG_STATE, "there is another blob %s in the bucket already", name);
     json_decref(x.granted);
     *is_away = x.is_away;

@@ -4,8 +4,9 @@
  *   {"step":"read"}                                   -> {"url","size","etag"} of the object, or {}: not in the bucket
  *   {"step":"begin","size":N,"parts":N}               -> {"url"} of part 1, with "upload" if there are more parts;
  *                                                        or {"size","sum"} of the blob that has this name already
- *   {"step":"part","upload":ID,"part":N}              -> {"url"}; without an upload, for the whole object
- *   {"step":"complete","upload":ID,"etags":[..]}      -> {}
+ *   {"step":"part","upload":ID,"part":N}              -> {"url"}
+ *   {"step":"complete","upload":ID,"etags":[..]}      -> {"size","sum"} of the blob that has the name now; after an
+ *                                                        upload in one part, without "upload" and "etags"
  *   {"step":"abort","upload":ID}                      -> {}
  *   {"step":"delete"}                                 -> {}; for a checkpoint, which DELETE /blobs/NAME would keep
  *                                                        as long as its job has a record
@@ -28,8 +29,7 @@ struct blob_grant {
     json_int_t         size, parts, part;
     char               upload[S3_UPLOAD_ID_BYTES];
     json_t            *etags;
-    bool               is_new; /* an upload was begun */
-    struct blob_usage  removed;
+    struct blob_usage  added, removed;
     struct buf         answer;
     blob_worked_fn    *done;
     void              *ctx;
@@ -69,16 +69,24 @@ static enum err grant_read(struct blob_grant *g, struct fault *why)
     return put_url(g, true, why);
 }
 
+/* Answers with the blob that has the name, if there is one. */
+static enum err describe(struct blob_grant *g, struct stored *stored, struct fault *why)
+{
+    enum err e = bucket_find(g->bucket, g->name, 0, NULL, stored, why);
+
+    if (!e) {
+        buf_printf(&g->answer, "\"size\":%lld,\"sum\":", (long long)stored->sum.size);
+        buf_json(&g->answer, stored->sum.xxh3);
+    }
+    return e;
+}
+
 static enum err grant_begin(struct blob_grant *g, struct fault *why)
 {
     struct bucket *k = g->bucket;
     struct stored  stored;
-    enum err       e = bucket_find(k, g->name, 0, NULL, &stored, why);
+    enum err       e = describe(g, &stored, why);
 
-    if (!e) {
-        buf_printf(&g->answer, "\"size\":%lld,\"sum\":", (long long)stored.sum.size);
-        buf_json(&g->answer, stored.sum.xxh3);
-    }
     if (e != ERR_NO_BLOB)
         return e;
     *g->upload = '\0';
@@ -90,14 +98,13 @@ static enum err grant_begin(struct blob_grant *g, struct fault *why)
         buf_json(&g->answer, g->upload);
         buf_text(&g->answer, ",");
     }
-    g->is_new = true;
     g->part = 1;
     return put_url(g, false, why);
 }
 
 static enum err grant_part(struct blob_grant *g, struct fault *why) { return put_url(g, false, why); }
 
-static enum err grant_complete(struct blob_grant *g, struct fault *why)
+static enum err join_parts(struct blob_grant *g, struct fault *why)
 {
     size_t                count = json_array_size(g->etags);
     const char          **etags = xcalloc(count, sizeof *etags);
@@ -116,6 +123,25 @@ static enum err grant_abort(struct blob_grant *g, struct fault *why)
     return bucket_result(g->bucket, s3_upload_abort(g->bucket->s3, &g->bucket->call, g->key, g->upload, why), why);
 }
 
+/* A blob counts against the quota only from here on, because a worker may begin it many times. */
+static enum err grant_complete(struct blob_grant *g, struct fault *why)
+{
+    struct stored stored;
+    enum err      e = ERR_OK;
+
+    if (*g->upload) {
+        e = describe(g, &stored, why);
+        if (e != ERR_NO_BLOB) /* a blob is never replaced */
+            return e ? e : grant_abort(g, why);
+        e = join_parts(g, why);
+    }
+    if (!e)
+        e = describe(g, &stored, why);
+    if (!e)
+        g->added = (struct blob_usage){.bytes = stored.sum.size, .count = 1};
+    return e;
+}
+
 static enum err grant_delete(struct blob_grant *g, struct fault *why)
 {
     enum err e = remove_object(g->bucket, g->name, 0, &g->removed, why);
@@ -125,7 +151,7 @@ static enum err grant_delete(struct blob_grant *g, struct fault *why)
 
 static bool has_nothing(const struct blob_grant *g) { return !*g->upload; }
 static bool has_size(const struct blob_grant *g) { return g->size >= 0 && g->parts > 0 && g->parts <= S3_PARTS_MAX; }
-static bool has_part(const struct blob_grant *g) { return g->part > 0 && g->part <= S3_PARTS_MAX; }
+static bool has_part(const struct blob_grant *g) { return *g->upload && g->part > 0 && g->part <= S3_PARTS_MAX; }
 static bool has_upload(const struct blob_grant *g) { return *g->upload; }
 
 static bool has_etags(const struct blob_grant *g)
@@ -135,7 +161,7 @@ static bool has_etags(const struct blob_grant *g)
     for (size_t i = 0; i < count; i++)
         if (!json_is_string(json_array_get(g->etags, i)))
             return false;
-    return *g->upload && count && count <= S3_PARTS_MAX;
+    return *g->upload ? count && count <= S3_PARTS_MAX : !count;
 }
 
 static const struct step {
@@ -189,6 +215,8 @@ enum err blob_grant_new(struct blob_store *b, const char *name, const char *text
     return ERR_OK;
 }
 
+bool blob_grant_deletes(const struct blob_grant *g) { return g->step->run == grant_delete; }
+
 static enum err run(void *ctx, struct fault *why)
 {
     struct blob_grant *g = ctx;
@@ -200,13 +228,12 @@ static enum err run(void *ctx, struct fault *why)
     return e;
 }
 
-/* The gateway does not hear of the end of an upload in one part, so a blob counts from its beginning. */
 static void on_run(void *ctx, enum err e, const struct fault *why)
 {
     struct blob_grant *g = ctx;
 
-    if (!e && g->is_new)
-        usage_add(g->store, g->size);
+    if (g->added.count)
+        usage_add(g->store, g->added.bytes);
     usage_drop(g->store, g->removed);
     g->done(g->ctx, e, why);
 }

@@ -2,7 +2,7 @@
 /* grant.h - what a gateway does for a worker that moves a blob to or from the bucket with signed URLs.
  *
  *   download:  read
- *   upload:    begin -> part, for each further URL -> complete or abort, if there is more than one part
+ *   upload:    begin -> part, for each further URL of several parts -> complete, or abort
  *   removal:   delete
  */
 #ifndef MILLRACE_BLOB_GRANT_H
@@ -17,7 +17,10 @@ struct blob_grant;
 enum err blob_grant_new(struct blob_store *b, const char *name, const char *text, size_t len, struct blob_grant **out,
                         int64_t *size, struct fault *why) MUST_CHECK;
 
-/* Fails with ERR_DISK_FULL (the quota), ERR_BUCKET_DOWN or ERR_IO. */
+/* If so, the caller must check that the blob is a checkpoint. */
+bool blob_grant_deletes(const struct blob_grant *g);
+
+/* Fails with ERR_DISK_FULL (the quota), ERR_NO_BLOB (nothing to complete), ERR_BUCKET_DOWN or ERR_IO. */
 void blob_grant_run(struct blob_grant *g, blob_worked_fn *done, void *ctx);
 
 /* After a run without an error: the JSON for the worker, which the caller may take. It must not be logged. */

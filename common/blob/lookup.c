@@ -64,12 +64,12 @@ static enum err read_file(struct lookup *l, int fd, struct fault *why)
 static enum err check_marks(struct lookup *l, struct fault *why)
 {
     char         sender[SENDER_MARK_BYTES];
-    struct marks marks = {.sender = l->sender ? sender : NULL};
+    struct marks marks = {.name = l->name, .sender = l->sender ? sender : NULL};
     enum err     e;
 
     if (l->sender)
         sender_mark(l->sender, sender);
-    e = bucket_marks(l->store->bucket, l->name, &marks, why);
+    e = bucket_marks(l->store->bucket, &marks, why);
     if (!e && l->sender && !marks.has_sender)
         return refuse_sender(l, why);
     if (!*l->info.sha256)
@@ -90,7 +90,7 @@ static enum err read_object(struct lookup *l, struct fault *why)
         e = check_marks(l, why);
     l->has_marked = !e && l->query.is_renewing && !l->is_renewed;
     if (l->has_marked)
-        e = bucket_mark(k, l->name, MARK_USED, why);
+        e = bucket_renew(k, l->name, why);
     if (!e && wanted_len(l))
         e = bucket_read(k, l->name, l->query.offset, wanted_len(l), &l->bytes, why);
     return e;
@@ -100,8 +100,10 @@ static enum err find(void *ctx, struct fault *why)
 {
     struct lookup *l = ctx;
     int            fd;
-    enum err       e = blob_open(l->store, l->name, &fd, &l->info, why);
+    enum err       e = ERR_NO_BLOB;
 
+    if (!l->store->bucket || !l->query.skips_older)
+        e = blob_open(l->store, l->name, &fd, &l->info, why);
     if (!e) {
         e = read_file(l, fd, why);
         close(fd);
@@ -170,7 +172,7 @@ static bool is_equal(const struct blob_query *a, const struct blob_query *b)
     return !strcmp(a->name, b->name) &&
            (a->sender && b->sender ? !strcmp(a->sender, b->sender) : a->sender == b->sender) &&
            a->is_renewing == b->is_renewing && a->wants_digest == b->wants_digest && a->offset == b->offset &&
-           a->len == b->len;
+           a->len == b->len && a->skips_older == b->skips_older;
 }
 
 static struct lookup *lookup_new(struct blob_store *b, const struct blob_query *query)

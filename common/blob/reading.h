@@ -23,6 +23,7 @@ struct blob_query {
     const char *sender;       /* copied; the blob counts as missing unless this sender is recorded. NULL: any */
     bool        is_renewing;  /* restarts the blob's time to live */
     bool        wants_digest; /* info.sha256 is also filled if only blob_copy_by_digest has computed it */
+    bool        skips_older;  /* with a bucket, a blob that is only in the directory counts as missing */
     int64_t     offset;       /* the bytes to read; fewer come if the blob ends earlier */
     size_t      len;
 };

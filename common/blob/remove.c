@@ -23,14 +23,14 @@ enum err remove_object(struct bucket *k, const char *name, int64_t min_age_ms, s
                        struct fault *why)
 {
     struct stored stored;
-    struct marks  marks = {0};
+    struct marks  marks = {.name = name};
     enum err      e = bucket_find(k, name, 0, NULL, &stored, why);
 
     if (!e && min_age_ms)
-        e = bucket_marks(k, name, &marks, why);
+        e = bucket_marks(k, &marks, why);
     if (e || (marks.used_ms && wall_ms() - marks.used_ms < min_age_ms))
         return e;
-    e = bucket_delete(k, name, "", why);
+    e = bucket_delete(k, name, "", min_age_ms > 0, why);
     if (!e) {
         removed->bytes += stored.sum.size;
         removed->count++;
@@ -60,7 +60,8 @@ static enum err remove_both(void *ctx, struct fault *why)
     struct removal *r = ctx;
     enum err        in_dir = remove_file(r, why), in_bucket;
 
-    if (!r->store->bucket || (in_dir && in_dir != ERR_NO_BLOB))
+    /* A submit renews only the directory's copy, so that copy's age also keeps the bucket's. */
+    if (!r->store->bucket || (in_dir != ERR_NO_BLOB && !r->removed.count))
         return in_dir;
     in_bucket = remove_object(r->store->bucket, r->name, r->min_age_ms, &r->removed, why);
     return in_bucket == ERR_NO_BLOB ? in_dir : in_bucket;

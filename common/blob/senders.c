@@ -73,11 +73,11 @@ static enum err note_in_dir(struct noting *n, struct fault *why)
 static enum err note_in_bucket(struct noting *n, struct fault *why)
 {
     char         mark[SENDER_MARK_BYTES];
-    struct marks marks = {.sender = mark};
+    struct marks marks = {.name = n->name, .sender = mark};
     enum err     e;
 
     sender_mark(n->sender, mark);
-    e = bucket_marks(n->store->bucket, n->name, &marks, why);
+    e = bucket_marks(n->store->bucket, &marks, why);
     n->was_known = marks.has_sender;
     return e ? e : bucket_mark(n->store->bucket, n->name, mark, why);
 }

@@ -93,8 +93,6 @@ void s3_bucket_close(struct s3_bucket *b)
     free(b);
 }
 
-const char *s3_bucket_name(const struct s3_bucket *b) { return b->name; }
-
 /* ---- signing ---- */
 
 const char *s3_aws_domain(const char *region)
@@ -224,7 +222,7 @@ static enum err perform(struct s3_bucket *b, const struct s3_call *call, const s
 
     do
         verdict = attempt(b, &retry, r, &answer, &last);
-    while (s3_retry_again(&retry, verdict, answer.moved_ms, &last));
+    while (!(r->is_single && verdict == S3_PASSING) && s3_retry_again(&retry, verdict, answer.moved_ms, &last));
     if (status)
         *status = answer.status;
     s3_answer_free(&answer);

@@ -10,12 +10,13 @@ struct s3_request {
     const char             *key; /* "": the bucket itself */
     const struct s3_pair   *query;
     const struct s3_pair   *headers; /* names in lower case; all are signed */
-    const struct s3_source *body;    /* optional; for a PUT, add content-md5 from s3_source_md5 to the headers */
+    const struct s3_source *body;    /* optional */
     s3_receive_fn          *receive; /* optional: takes a successful answer's body */
     /* Optional: reads a successful answer. If it returns false, the answer is incomplete and the request is repeated.
      */
     bool (*read)(void *ctx, const struct s3_answer *a);
-    void *ctx; /* for receive and read */
+    void *ctx;       /* for receive and read */
+    bool  is_single; /* a failure that may pass is not repeated */
 };
 
 /* Signs and sends the request, and repeats it as s3.h describes. An <Error> in a 200 answer is a failure, and 412 is
@@ -40,8 +41,6 @@ struct s3_server {
 /* Adopts an answer's clock and, on AWS, its region; a redirect's Location is never used. Returns true if the request
  * failed for what it assumed, and should be signed anew. s3_request calls it for each answer. */
 bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struct s3_server *assumed);
-
-const char *s3_bucket_name(const struct s3_bucket *b);
 
 /* The domain of AWS's services in a region: it depends on the partition. */
 const char *s3_aws_domain(const char *region);

@@ -98,9 +98,9 @@ enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *ke
     return e;
 }
 
-enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why)
+enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, bool is_single, struct fault *why)
 {
-    enum err e = s3_request(b, call, &(struct s3_request){.method = "DELETE", .key = key}, NULL, why);
+    enum err e = s3_request(b, call, &(struct s3_request){"DELETE", key, .is_single = is_single}, NULL, why);
 
     return e == ERR_NO_OBJECT ? ERR_OK : e;
 }

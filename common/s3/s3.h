@@ -66,8 +66,9 @@ enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const ch
 enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const char *key, int64_t offset, size_t len,
                        struct buf *bytes, struct object_version *out, struct fault *why) MUST_CHECK;
 
-/* ERR_OK also if there is no such object. */
-enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why) MUST_CHECK;
+/* ERR_OK also if there is no such object. is_single: no repeats, for a decision that is soon out of date. */
+enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, bool is_single,
+                   struct fault *why) MUST_CHECK;
 
 struct s3_entry {
     char   *key; /* owned; decoded, with the prefix */

@@ -7,10 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/s3/http.h"
-
-#define CHUNK_BYTES (64 << 10)
-
 static enum err read_file(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
 {
     for (size_t done = 0; done < len;) {
@@ -58,28 +54,4 @@ bool s3_md5_end(struct s3_md5 *m, unsigned char *out)
     EVP_MD_CTX_free(m->state);
     m->state = NULL;
     return has_digest;
-}
-
-enum err s3_source_md5(const struct s3_source *source, const struct s3_call *call, char out[S3_MD5_TEXT_BYTES],
-                       struct fault *why)
-{
-    struct s3_md5 md5 = {0};
-    unsigned char chunk[CHUNK_BYTES], digest[S3_MD5_BYTES];
-    enum err      e = ERR_OK;
-
-    s3_md5_start(&md5);
-    for (int64_t at = 0; !e && at < source->size; at += CHUNK_BYTES) {
-        size_t len = source->size - at < CHUNK_BYTES ? (size_t)(source->size - at) : CHUNK_BYTES;
-
-        if (s3_is_set(call->is_cancelled))
-            e = fault_set(why, ERR_BUCKET_DOWN, "the upload was cancelled");
-        else
-            e = source->read(source->ctx, at, chunk, len, why);
-        if (!e)
-            s3_md5_add(&md5, chunk, len);
-    }
-    *out = '\0';
-    if (s3_md5_end(&md5, digest))
-        EVP_EncodeBlock((unsigned char *)out, digest, sizeof digest);
-    return e;
 }

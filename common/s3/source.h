@@ -6,7 +6,6 @@
 #include "common/s3/transfer.h"
 
 #define S3_MD5_BYTES 16
-#define S3_MD5_TEXT_BYTES 25
 #define S3_EMPTY_ETAG "d41d8cd98f00b204e9800998ecf8427e" /* the MD5 of no bytes */
 
 /* A source that reads the bytes of b, which is borrowed. */
@@ -23,10 +22,5 @@ void s3_md5_add(struct s3_md5 *m, const void *bytes, size_t len);
 
 /* Frees the state. Returns false if there is no digest. out may be NULL. */
 bool s3_md5_end(struct s3_md5 *m, unsigned char *out);
-
-/* Reads all of source and writes the value for Content-MD5, or "" without MD5. Returns the errors of source->read, and
- * ERR_BUCKET_DOWN after a cancel. */
-enum err s3_source_md5(const struct s3_source *source, const struct s3_call *call, char out[S3_MD5_TEXT_BYTES],
-                       struct fault *why) MUST_CHECK;
 
 #endif

@@ -69,7 +69,10 @@ static enum err read_start(struct order *o, struct fault *why)
     return e;
 }
 
-static enum err delete_object(struct order *o, struct fault *why) { return s3_delete(bucket, &call, o->key, why); }
+static enum err delete_object(struct order *o, struct fault *why)
+{
+    return s3_delete(bucket, &call, o->key, false, why);
+}
 
 static enum err list(struct order *o, struct fault *why)
 {

@@ -236,12 +236,57 @@ def test_keys_reach_only_their_own_programs_and_only_workers_get_urls(make_site,
     blob = made(fleet, "PUT", "/blobs", data=b"bytes")
     refused(urls(blob, "ann", step="read"), 403, "not-allowed")
     assert requests.get(urls(blob, step="read").json()["url"], timeout=30).content.startswith(b"bytes")
-    for step in {"step": "part", "part": 1}, {"step": "delete"}:
+    for step in {"step": "part", "part": 1, "upload": "x"}, {"step": "delete"}:
         refused(urls(blob, **step), 400, "bad-parameter", "no name of a result")
     refused(urls(f"{blob}-1", step="begin", size=1 << 50, parts=1), 413, "too-large")
     assert urls(f"{blob}-1", step="abort", upload=urls(f"{blob}-1", step="begin", size=1, parts=2).json()["upload"]).ok
     refused(urls(f"{blob}-1", step="complete", upload="x", etags=[1]), 400, "bad-parameter")
     assert urls(f"{blob}-1", step="read").json() == {}
+
+
+def step(fleet, name, **body):
+    return fleet.call("POST", f"/blobs/{name}/urls", json=body)
+
+
+def test_a_worker_can_neither_replace_nor_delete_a_result(make_site, garage):
+    site = make_site(garage, gateways=1)
+    fleet, operand = site.fleet, integers(300, 300).tolist()
+    job = run(fleet, "seq 99999")
+    tiled = made(fleet, "POST", "/jobs/matrix?tile_m=150&tile_n=150", json={"A": operand, "B": operand})
+    site.start_worker()
+    name, tile = site.names(completed(fleet, job))[0], site.names(completed(fleet, tiled))[0]
+    stored = site.stored(name)
+    garage.delete(site.bucket, PREFIX + name)
+    begun = step(fleet, name, step="begin", size=1, parts=2).json()  # before the result exists
+    etag = requests.put(begun["url"], data=b"x", timeout=30).headers["ETag"].strip('"')
+    site.store(name, stored)
+    assert step(fleet, name, step="complete", upload=begun["upload"], etags=[etag]).ok
+    assert "url" not in step(fleet, name, step="begin", size=1, parts=1).json()
+    refused(step(fleet, name, step="part", part=1), 400, "bad-parameter")
+    for one in name, tile:
+        refused(step(fleet, one, step="delete"), 409, "wrong-state", "no checkpoint")
+    assert site.stored(name) == stored and site.stored(tile) and garage.uploads(site.bucket) == []
+
+
+def test_a_worker_repeats_an_upload_that_broke_off(make_site, garage):
+    site = make_site(garage, gateways=1)
+    site.start_worker()
+    with garage.relay.hold(lambda request: request.method == "PUT", at_most=1) as held:
+        job = run(site.fleet, f"head -c {MIB} /dev/zero")
+        held.wait()
+        garage.relay.cut()
+    assert result(site.fleet, job) == bytes(MIB) and site.fleet.job(job)["attempt"] == 1
+
+
+def test_a_blob_that_is_swept_during_a_submit_is_refused(make_site, garage):
+    site = make_site(garage, gateways=1)
+    blob = made(site.fleet, "PUT", "/blobs", data=b"x")
+    with ThreadPoolExecutor() as pool:
+        with garage.relay.hold(lambda request: request.path.endswith("!used")) as held:
+            answer = pool.submit(site.fleet.call, "POST", f"/jobs/run?arg=true&blob={blob}/x", headers=key())
+            held.wait()
+            garage.delete(site.bucket, PREFIX + blob)
+        refused(answer.result(), 422, "no-blob")
 
 
 def test_a_frozen_bucket_is_503_and_stalls_no_other_job(make_site, garage):
@@ -309,7 +354,9 @@ def test_the_quota_counts_the_bucket_and_fetched_results_make_room(make_site, ga
     site = make_site(garage, gateways=1, MILLRACE_BLOB_QUOTA=8 * MIB)
     fleet = site.fleet
     site.start_worker()
-    large = f"head -c {5 * MIB} /dev/zero"
+    large, name = f"head -c {5 * MIB} /dev/zero", f"{uuid.uuid4()}-1"
+    for _ in range(3):  # as a worker that cannot reach the bucket
+        assert step(fleet, name, step="begin", size=5 * MIB, parts=1).ok
     first = completed(fleet, run(fleet, large))
     refused(fleet.call("PUT", "/blobs", data=bytes(5 * MIB)), 507, "disk-full")
     assert fleet.wait_end(run(fleet, large, "attempts=1"))["error"]["code"] == "disk-full"
@@ -375,6 +422,29 @@ def test_a_fleet_that_switches_keeps_reading_its_directory(make_site, garage, tm
     assert result(fleet, run(fleet, "cat {in}/x", f"blob={blob}/x")) == data
     assert fleet.call("DELETE", f"/jobs/{job}/result").status_code == 204
     eventually(lambda: not any(name.startswith(job) for name in files_of(gateway)), deadline=30)
+
+
+def test_a_client_moves_its_program_to_the_bucket_where_it_outlasts_the_older_copy(make_site, garage, tmp_path):
+    site = make_site(garage, gateways=0)
+    fleet, script = site.fleet, b"#!/bin/sh\necho moved"
+    before = fleet.start_gateway(MILLRACE_PROGRAM_KEY_FILE=tmp_path / "keys")
+    program = made(fleet, "PUT", "/programs?name=a", data=script)
+    before.stop()
+    fleet.gateways.clear()
+    gateway = site.start_gateway(MILLRACE_BLOB_DIR=fleet.blob_dir)
+    refused(fleet.call("GET", f"/programs/{program}"), 404, "not-found")
+    assert fleet.call("POST", f"/jobs/retry?kind=run&program={program}", headers=key()).ok
+    assert made(fleet, "PUT", "/programs?name=a", data=script) == program
+    gateway.stop()
+    fleet.gateways.clear()
+    for name in files_of(before):
+        os.utime(f"{fleet.blob_dir}/{name[34:36]}/{name}", (0, 0))
+    fleet.servers.store().set("epoch", 1000)  # in a new epoch every blob counts as needed
+    sweeper = site.start_gateway(MILLRACE_BLOB_DIR=fleet.blob_dir)
+    eventually(lambda: sweeper.events("blobs-swept"), deadline=30)
+    assert not any(name.endswith(".sum") for name in files_of(sweeper))
+    site.start_worker()
+    assert result(fleet, made(fleet, "POST", f"/jobs/run?program={program}&arg=./a")) == b"moved\n"
 
 
 @pytest.mark.parametrize("name, value", [("BLOB_BUCKET", "blobs"), ("BLOB_BUCKET_REGION", ""), ("BLOB_DIR", ""),
