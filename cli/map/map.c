@@ -34,7 +34,7 @@
 #include "common/sys/quote.h"
 #include "common/text.h"
 
-#define ANEW "To do all files again, choose another output folder or remove %.300s"
+#define ANEW "To do all files again, choose another output folder or %.400s"
 
 struct map {
     struct cli          *cli;
@@ -44,6 +44,7 @@ struct map {
     struct walk_left_out left_out;
     char                *dataset; /* owned: its absolute path, or a prefix */
     struct buf           home;    /* the folder of the journal, for messages */
+    struct buf           anew;    /* how to discard the earlier run, for ANEW */
     struct plan         *found;   /* while the dataset is listed: where its objects go */
     struct sources       sources; /* what the command line changes of them */
     FILE                *joblog;
@@ -79,7 +80,7 @@ static enum err check_target(struct map *m)
               "the run in the output folder has other options:%.*s. Leave yours out to continue it%s. " ANEW,
               words.len < 500 ? (int)words.len : 500, words.data,
               are_programs ? ", or give --resume-failed to use them for the files that have not completed" : "",
-              m->home.data);
+              m->anew.data);
     buf_free(&words);
     return ERR_PARAM;
 }
@@ -93,19 +94,22 @@ static enum err check_state(struct map *m)
     m->is_new = !m->state.dataset;
     if (m->is_new)
         return ERR_OK;
+    if (object_has_scheme(m->state.output) && *m->state.group.id) /* its jobs write the objects without a client */
+        buf_printf(&m->anew, "stop the earlier jobs with `millrace cancel %s`, and then ", m->state.group.id);
+    buf_printf(&m->anew, "remove %s", m->home.data);
     if (!o->resumes)
         return fault_set(&m->why, ERR_PARAM,
                          "the output folder has an earlier run. Add --resume to continue it, or --resume-failed to run "
                          "its failed files again too; both use a changed program. " ANEW,
-                         m->home.data);
+                         m->anew.data);
     if (strcmp(m->state.dataset, m->dataset) != 0)
         return fault_set(&m->why, ERR_PARAM,
                          "the run in the output folder has another dataset, %.400s. Give that to continue it. " ANEW,
-                         m->state.dataset, m->home.data);
+                         m->state.dataset, m->anew.data);
     if (o->choice && choice_extension(o->choice, now) &&
         (!choice_extension(m->state.choice, before) || strcmp(now, before) != 0))
         return fault_set(&m->why, ERR_PARAM, "--extension cannot change when a run continues; leave it out. " ANEW,
-                         m->home.data);
+                         m->anew.data);
     return ERR_OK;
 }
 
@@ -362,7 +366,7 @@ static void tell_of_program(const struct map *m)
                  "outputs stay (%zu)",
                  n.to_do, n.done);
     else if (m->has_new_program)
-        complain("the program has changed, but all files are done. " ANEW, m->home.data);
+        complain("the program has changed, but all files are done. " ANEW, m->anew.data);
     else if (m->redone && m->options.target && target_has_program(m->options.target))
         complain("the files of --with have not changed since the last run");
 }
@@ -556,6 +560,7 @@ static enum outcome run(struct cli *cli)
     map_options_free(&m.options);
     free(m.dataset);
     buf_free(&m.home);
+    buf_free(&m.anew);
     sources_fini(&m.sources);
     return o;
 }

@@ -32,14 +32,16 @@ static void add_pair(struct job_spec *spec, const char *name, const char *value)
     spec->pairs[spec->count++] = buf_detach(&pair);
 }
 
-/* A line of a batch has only the long names of the options for objects. */
+/* Uses the long names, which an older gateway refuses. A command may have its own parameter input or output, and only
+ * the gateway knows that. */
 static void add_given(struct job_spec *spec, const char *pair)
 {
     const char *equals = strchr(pair, '=');
+    bool        is_option = equals && is_object(equals + 1) && strcmp(spec->kind, "command") != 0;
 
-    if (equals && is_object(equals + 1) && strncmp(pair, "input=", strlen("input=")) == 0)
+    if (is_option && strncmp(pair, "input=", strlen("input=")) == 0)
         add_pair(spec, INPUT_OBJECT, equals + 1);
-    else if (equals && is_object(equals + 1) && strncmp(pair, "output=", strlen("output=")) == 0)
+    else if (is_option && strncmp(pair, "output=", strlen("output=")) == 0)
         add_pair(spec, OUTPUT_OBJECT, equals + 1);
     else
         add_pair(spec, NULL, pair);

@@ -26,15 +26,20 @@ def _settings(tmp_path_factory):
     (folder / "environments").write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
     (folder / "keys").write_text("ann:" + hashlib.sha256(b"one").hexdigest() + "\n")
     (folder / "buckets").write_text("[]")
+    (folder / "commands").write_text(json.dumps({
+        "say": {"argv": ["/bin/echo", "{input}"], "parameters": {"input": {"pattern": "[a-z0-9:/]+"}}},
+        "cat": {"argv": ["/bin/cat"]}}))
     return folder
 
 
 @pytest.fixture(scope="module", name="fleet")
 def _fleet(standing_servers, make_standing_fleet, settings):
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=settings / "environments",
-                                MILLRACE_PROGRAM_KEY_FILE=settings / "keys")
+                                MILLRACE_PROGRAM_KEY_FILE=settings / "keys",
+                                MILLRACE_COMMANDS_FILE=settings / "commands")
     gateway = fleet.start_gateway(MILLRACE_BUCKETS_FILE=settings / "buckets")
-    fleet.start_worker(MILLRACE_KINDS="run,hash,image,matrix", MILLRACE_SLOTS=4, MILLRACE_GATEWAY_URL=gateway.url)
+    fleet.start_worker(MILLRACE_KINDS="run,hash,image,matrix,command", MILLRACE_SLOTS=4,
+                       MILLRACE_GATEWAY_URL=gateway.url)
     return fleet
 
 
@@ -260,6 +265,19 @@ def test_access_is_checked_before_anything_is_submitted(user):
     assert user.accepted() == before and not os.listdir(user.folder)
 
 
+def test_starting_anew_begins_with_cancelling_the_earlier_jobs(user):
+    user.put("in/", {"a.txt": b"old"})
+    words = "map", f"{user.url}/in", f"{user.url}/out", *UPPER
+    with user.server.relay.hold(is_upload) as held:
+        with user.client.start(*words) as client:
+            held.wait()
+            client.kill()
+        (earlier,) = user.running()
+        assert f"`millrace cancel {earlier['group']}`, and then remove /" in user.run(*words, status=USAGE).stderr
+        user.run("cancel", earlier["group"])
+    assert user.fleet.wait_end(earlier["id"])["state"] == "cancelled"
+
+
 # ---- the other verbs ----
 
 
@@ -307,6 +325,14 @@ def test_matmul_takes_objects_and_files_in_any_mix(user):
     user.run("matmul", f"{user.url}/a.npy", f"{user.url}/out/c.npy", "-o", "d.npy")
     assert numpy.load(user.folder / "d.npy").tolist() == [[95], [207]]
     assert ".npy" in user.run("matmul", "b.npy", "b.npy", "-o", f"{user.url}/c.csv", status=USAGE).stderr
+
+
+@pytest.mark.parametrize("array", [(), ("--array", "1-1")])
+def test_a_command_keeps_its_own_parameter_input(user, array):
+    user.put("", {"a": b"oak"})
+    for command, source in ("say", "s3://else/where"), ("cat", f"{user.url}/a"):
+        user.run("submit", *array, "command", f"command={command}", f"input={source}", f"output={user.url}/{command}")
+    eventually(lambda: user.objects("") == {"a": b"oak", "say": b"s3://else/where\n", "cat": b"oak"}, deadline=30)
 
 
 def test_a_schedule_takes_objects(user):
