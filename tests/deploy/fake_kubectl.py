@@ -64,6 +64,10 @@ def get(objects, words, options):
         return "not found" if (STATE / "no-keda").exists() else None
     kinds = words[0].split(",")
     found = {key: one for key, one in objects.items() if key.split("/")[0] in kinds}
+    if "app.kubernetes.io/name=millrace-api" in options:
+        gateway = found.get("deployment/millrace-api")
+        sources = gateway["spec"]["template"]["spec"]["containers"][0]["envFrom"] if gateway else []
+        return print(*(one["configMapRef"]["name"] for one in sources if "configMapRef" in one), end="")
     if kinds == ["deployment"]:
         workers = {key: one for key, one in found.items() if "millrace-worker" in key}
         return print("".join(f"{one['metadata']['name']} {one['spec']['replicas']}\n" for one in workers.values()),

@@ -161,6 +161,16 @@ def test_feature_flags_are_enabled_on_an_older_broker_before_its_upgrade(cluster
     assert not any("exec" in call for call in cluster.apply())  # a downgrade, even from an unreachable broker
 
 
+def test_manifests_without_the_blob_bucket_do_not_undo_the_switch(cluster):
+    cluster.apply()
+    earlier = shutil.copy(cluster.folder / "made.yaml", cluster.folder / "earlier.yaml")
+    for component in "blob-bucket-switch", "blob-bucket":
+        cluster.apply(f"../../k8s/components/{component}")
+        before = cluster.objects
+        refused = cluster.run(earlier)
+        assert refused.returncode == 1 and "update FACTS" in refused.stderr and cluster.objects == before
+
+
 def test_a_folder_is_rendered_and_manifests_without_a_gateway_are_rejected(cluster):
     assert not cluster.run(ROOT / "k8s" / "overlays" / "local").returncode
     assert {"millrace-api"} <= cluster.named("deployment")
