@@ -17,7 +17,7 @@ from report import Finding
 DESCRIPTORS = 24  # allowed growth since a program was first idle; idle executors also hold some
 GROWTH = 1.5  # allowed factor of memory growth since a program was first idle
 GROWTH_BYTES = 32 << 20
-DRAFT_SECONDS = 900  # a partial blob older than this is no longer being written
+DRAFT_SECONDS = 3900  # the sweep removes the partial blob of a killed program after an hour (STALE_MS)
 CLEAN_SECONDS = 15  # time allowed for the cleanup that follows a job's end or a program's start
 TREND_BURSTS = 20  # the fewest bursts from which a trend is computed
 
