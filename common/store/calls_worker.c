@@ -169,7 +169,7 @@ void store_finish(struct store *s, const struct lease *l, const struct store_res
     if (*result->blob || result->written) {
         call_text(c, result->written ? result->written : "");
         call_text(c, result->verified);
-        call_text(c, result->blob);
+        call_text(c, result->written ? "object" : result->blob);
         call_int(c, result->size);
     } else {
         call_bytes(c, result->bytes, (size_t)result->size);

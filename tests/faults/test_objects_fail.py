@@ -70,7 +70,7 @@ def test_the_upload_of_a_cancelled_job_is_aborted(b):
         b.fleet.call("DELETE", f"/jobs/{job}")
     eventually(lambda: b.gateway.events("upload-aborted", job_id=job), deadline=30)
     assert b.s3.uploads(b.bucket) == [] and b.get("out/a") == b"before"
-    eventually(lambda: not b.fleet.servers.store().exists("uploads"))
+    eventually(lambda: not b.fleet.servers.store().exists("work:uploads"))
 
 
 def test_jobs_wait_for_a_gateway_and_a_server_that_come_back(g):
@@ -134,5 +134,5 @@ def test_an_upload_that_cannot_be_aborted_is_remembered(g):
     eventually(lambda: g.gateway.events("upload-not-aborted", job_id=job), deadline=30)
     g.allow(("out/", "write"))
     store = g.fleet.servers.store()
-    eventually(lambda: store.zadd("uploads", dict.fromkeys(store.zrange("uploads", 0, -1) or ["none"], 0), xx=True) >= 0
+    eventually(lambda: store.zadd("work:uploads", dict.fromkeys(store.zrange("work:uploads", 0, -1) or ["none"], 0), xx=True) >= 0
                and g.s3.uploads(g.bucket) == [], deadline=30, what="the next try, which is not waited for")

@@ -2,8 +2,8 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare tiles transition
 -- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified, blob, bytes[, answer]]):
--- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. With bytes alone,
--- the result is in the output object, which `result` describes. A replay passes its first answer: the result was
+-- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. With the blob
+-- 'object', the result is in the output object, which `result` describes. A replay passes its first answer: the result was
 -- already accepted, so it wins over a newer claim.
 local id, retention, result = ARGV[2], ARGV[6], ARGV[9]
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5], ARGV[13])
@@ -18,7 +18,7 @@ local verified, blob = ARGV[10] or '', ARGV[11] or ''
 if string.find(ARGV[5], '"ended":', 1, true) then -- cheaper than decoding it for every job
     rare().record_raised(id, ARGV[5])
 end
-if blob == '' and (ARGV[12] or '') ~= '' then
+if blob == 'object' then
     transition.complete(job, now, retention, nil, verified, 'type', ARGV[7], 'bytes', ARGV[12], 'written', result)
     for number, tile_fence in ipairs(job.ties and rare().tile_fences(id) or {}) do -- once Redis has surely kept the end
         call('ZADD', 'spent', now + 60000, id .. '-' .. (number - 1) .. '-' .. tile_fence)

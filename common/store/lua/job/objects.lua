@@ -7,12 +7,12 @@
 --   pin CLAIM UNPINNED PINNED          replaces input_versions unless an earlier attempt has; answers as read
 --   begun CLAIM OBJECT UPLOAD          makes UPLOAD the job's upload; stale unless its last one has ended
 --   ended ID OBJECT UPLOAD             the upload was completed or aborted
---   broken                             entries of `uploads` that no attempt will complete, each with 'expired' if the
+--   broken                             entries of work:uploads that no attempt will complete, each with 'expired' if the
 --                                      job's record is gone, else ''
 --   earlier KEY DIGEST                 id and state of the accepted job with this Idempotency-Key and digest, or gone
 --
---   job:ID    also upload: FENCE UPLOAD, the only multipart upload that a gateway may complete for the job
---   uploads   zset of ID, OBJECT and UPLOAD, joined by newlines, by when they are checked next
+--   job:ID         also upload: FENCE UPLOAD, the only multipart upload that a gateway may complete for the job
+--   work:uploads   zset of ID, OBJECT and UPLOAD, joined by newlines, by when they are checked next
 local CHECK_MS, ABORT_MS, BATCH = 5000, 60000, 64
 local verb, id = ARGV[2], ARGV[3]
 
@@ -29,11 +29,11 @@ end
 
 if verb == 'broken' then
     local now, answer = clock(), {'ok'}
-    for _, entry in ipairs(call('ZRANGE', 'uploads', '-inf', now, 'BYSCORE', 'LIMIT', 0, BATCH)) do
+    for _, entry in ipairs(call('ZRANGE', 'work:uploads', '-inf', now, 'BYSCORE', 'LIMIT', 0, BATCH)) do
         local job, upload = string.match(entry, '^([^\n]*)\n[^\n]*\n(.*)$')
         local last, is_running = upload_of(job)
         local is_broken = last ~= upload or not is_running
-        call('ZADD', 'uploads', now + (is_broken and ABORT_MS or CHECK_MS), entry)
+        call('ZADD', 'work:uploads', now + (is_broken and ABORT_MS or CHECK_MS), entry)
         if is_broken then
             answer[#answer + 1], answer[#answer + 2] = entry, call('EXISTS', 'job:' .. job) == 0 and 'expired' or ''
         end
@@ -49,7 +49,7 @@ end
 
 local key = 'job:' .. id
 if verb == 'ended' then
-    call('ZREM', 'uploads', entry_of(ARGV[4], ARGV[5]))
+    call('ZREM', 'work:uploads', entry_of(ARGV[4], ARGV[5]))
     if upload_of(id) == ARGV[5] then
         call('HDEL', key, 'upload')
     end
@@ -57,7 +57,7 @@ if verb == 'ended' then
 end
 
 if verb == 'begun' then -- also if the claim is stale: then the upload is broken
-    call('ZADD', 'uploads', clock() + CHECK_MS, entry_of(ARGV[6], ARGV[7]))
+    call('ZADD', 'work:uploads', clock() + CHECK_MS, entry_of(ARGV[6], ARGV[7]))
 end
 local claim = call('HMGET', key, 'state', 'fence', 'copy', 'parent')
 if claim[1] ~= 'in-progress' or claim[2] ~= ARGV[4] or claim[3] ~= ARGV[5] or ARGV[5] == '' then
