@@ -2,9 +2,9 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare tiles transition
 -- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified, blob, bytes[, answer]]):
--- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. With the blob
--- 'object', the result is in the output object, which `result` describes. A replay passes its first answer: the result was
--- already accepted, so it wins over a newer claim.
+-- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. If blob is 'object',
+-- the result is in the output object, which `result` describes. A replay passes its first answer: the result was already
+-- accepted, so it wins over a newer claim.
 local id, retention, result = ARGV[2], ARGV[6], ARGV[9]
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5], ARGV[13])
 if not job then
