@@ -84,8 +84,8 @@ class Buckets:
         return findings
 
     def _left_uploads(self):
-        end = time.monotonic() + ABORT_SECONDS * patience()
-        while (uploads := self._new_uploads()) and time.monotonic() < end:
+        start = time.monotonic()
+        while (uploads := self._new_uploads()) and time.monotonic() < start + ABORT_SECONDS * patience():
             time.sleep(0.5)
         self._reported |= uploads.keys()
         return uploads.values()
