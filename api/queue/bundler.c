@@ -100,10 +100,10 @@ bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, dou
 {
     return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->codes[kind] == STORE_BUNDLES_READ &&
            !m->deadline_ms && !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs &&
-           !m->options[JOB_OPTION_output_object] &&
-           m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 && result_bytes <= BUNDLE_RESULT_MAX &&
-           store_is_up(b->gw->store) && store_percent_full(b->gw->store) < STORE_NEARLY_FULL &&
-           broker_publisher_is_up(b->gw->broker) && broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
+           !m->options[JOB_OPTION_output_object] && m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 &&
+           result_bytes <= BUNDLE_RESULT_MAX && store_is_up(b->gw->store) &&
+           store_percent_full(b->gw->store) < STORE_NEARLY_FULL && broker_publisher_is_up(b->gw->broker) &&
+           broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
 }
 
 static void send_due(struct bundler *b, int kind, int lane);

@@ -31,10 +31,10 @@ void store_renew(struct store *s, const struct lease *l, double progress, bool d
 /* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the
  * parent if it was the last one. Answers OK. */
 struct store_result {
-    const void *bytes; /* NULL if the result is a blob */
-    const char *blob;  /* name of a sealed blob, or "" */
+    const void *bytes;   /* NULL if the result is a blob */
+    const char *blob;    /* name of a sealed blob, or "" */
     const char *written; /* JSON of the output object, which is then the result; or NULL */
-    int64_t     size;  /* of any of the three */
+    int64_t     size;    /* of any of the three */
     const char *content_type;
     const char *verified;  /* JSON for the record, or "" */
     bool        with_pull; /* store_pull returns the results of this kind */

@@ -93,7 +93,8 @@ def test_only_the_claim_gets_urls_and_only_for_its_own_objects(b):
     fence, copy = b.fleet.servers.store().hmget(f"job:{job}", "fence", "copy")
 
     def ask(**body):
-        return b.fleet.call("POST", f"/jobs/{job}/objects", json={"action": "get", "fence": fence, "copy": copy, **body})
+        claim = {"fence": fence, "copy": copy}
+        return b.fleet.call("POST", f"/jobs/{job}/objects", json={"action": "get", **claim, **body})
 
     assert f"/{b.bucket}/in/a?" in ask(object=b.address("out/other")).json()["url"]
     for wrong in {"copy": ""}, {"copy": "0" * 32}, {"fence": "1"}:

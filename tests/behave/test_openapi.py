@@ -29,7 +29,8 @@ RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_a
         "Job.process"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
-OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\.|.*\.(written|input_object|output_object|input_versions)$")
+OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
+                           r"|.*\.(written|input_object|output_object|input_versions)$")
 
 # A job of each kind, with and without a named route: query, body, headers.
 PNG = io.BytesIO()

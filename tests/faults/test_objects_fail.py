@@ -134,5 +134,10 @@ def test_an_upload_that_cannot_be_aborted_is_remembered(g):
     eventually(lambda: g.gateway.events("upload-not-aborted", job_id=job), deadline=30)
     g.allow(("out/", "write"))
     store = g.fleet.servers.store()
-    eventually(lambda: store.zadd("work:uploads", dict.fromkeys(store.zrange("work:uploads", 0, -1) or ["none"], 0), xx=True) >= 0
-               and g.s3.uploads(g.bucket) == [], deadline=30, what="the next try, which is not waited for")
+    entry, = store.zrange("work:uploads", 0, -1)
+
+    def is_aborted():
+        store.zadd("work:uploads", {entry: 0}, xx=True)  # the next try is due now, not in a minute
+        return g.s3.uploads(g.bucket) == []
+
+    eventually(is_aborted, deadline=30)
