@@ -124,7 +124,7 @@ def test_executor_killed_while_idle_is_replaced(fleet):
     worker = fleet.start_worker()
     first = eventually(worker.executors)[0]
     os.kill(first, signal.SIGKILL)
-    eventually(lambda: worker.executors() and worker.executors()[0] != first)
+    eventually(lambda: set(worker.executors()) - {first})
     record = fleet.wait_end(fleet.submit_hash(b"x"))
     assert (record["state"], record["losses"]) == ("completed", 0)
 
