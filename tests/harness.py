@@ -180,8 +180,9 @@ class Server(Running):
 class Broker(Server):
     def __init__(self, rabbitmq):
         super().__init__(rabbitmq.node, rabbitmq.is_ready)
-        self._is_settled = rabbitmq.is_settled
+        self._unsaved_queues = rabbitmq.unsaved_queues
         self.quorum_folders = rabbitmq.quorum_folders
+        self.deleted_folders = set()  # of quorum queues; RabbitMQ may fail to remove one
         self.is_disturbed = False  # a test did more to it than gateways and workers do
 
     def start(self):
@@ -202,8 +203,13 @@ class Broker(Server):
     def kill9(self):
         """Not within the first seconds of a queue: RabbitMQ would lose it, and no test could be about us."""
         if self.is_alive():
-            eventually(self._is_settled, what="the names of the quorum queues on disk")
+            eventually(self._has_saved_names, deadline=30, what="the names of the quorum queues on disk")
         super().kill9()
+
+    def _has_saved_names(self):
+        unsaved = self._unsaved_queues() - self.deleted_folders
+        assert not unsaved, unsaved
+        return True
 
 
 class Servers:
@@ -291,6 +297,7 @@ class Servers:
             self._clear_broker()
 
     def _clear_broker(self):
+        self.rabbitmq.deleted_folders = set(self.rabbitmq.quorum_folders())
         try:
             clear_broker(self)
         except pika.exceptions.AMQPError:

@@ -115,7 +115,10 @@ class RabbitMQ:
             raise Refused(f"RabbitMQ does not take a new password: {done.stderr.strip() or done.stdout.strip()}")
 
     def is_settled(self):
-        """True when kill -9 would not cost a quorum queue that was declared just now.
+        return not self.unsaved_queues()
+
+    def unsaved_queues(self):
+        """The folders of the quorum queues that kill -9 would lose, because they were declared just now.
 
         The names of quorum queues reach names.dets a second or two after the
         declaration (seen with 3.10). A node killed before comes back with a
@@ -124,9 +127,9 @@ class RabbitMQ:
         try:
             with open(os.path.join(self._quorum_data(), "names.dets"), "rb") as file:
                 names = file.read()
-            return all(name.encode() in names for name in self.quorum_folders())
+            return {name for name in self.quorum_folders() if name.encode() not in names}
         except FileNotFoundError:
-            return True  # no quorum queue yet
+            return set()  # no quorum queue yet
 
     def quorum_folders(self):
         """The names of the folders in its data, one for each quorum queue."""
