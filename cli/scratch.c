@@ -8,13 +8,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/tempdir.h"
+
 int scratch_open(void)
 {
-    const char *folder = getenv("TMPDIR");
-    char        path[PATH_MAX];
-    int         fd;
+    char path[PATH_MAX];
+    int  fd;
 
-    snprintf(path, sizeof path, "%s/millrace-XXXXXX", folder && *folder ? folder : "/tmp");
+    snprintf(path, sizeof path, "%s/millrace-XXXXXX", tempdir());
     fd = mkostemp(path, O_CLOEXEC);
     if (fd >= 0)
         unlink(path);

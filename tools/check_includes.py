@@ -102,7 +102,7 @@ RULES = [
      r"seccomp\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
-    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads)\.h|{SPECS}|worker/(?!executor).*",
+    (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads|retry)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
 ]
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib|expat)")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* broken.c - aborts the multipart uploads of attempts that have ended, because a bucket keeps and bills their parts.
  *
- * The store hands each one to one gateway at a time, and again later until that reports the abort (objects.lua).
+ * Redis leases each one to one gateway at a time, until a gateway reports the abort (objects.lua).
  */
 #include "api/objects/broken.h"
 

@@ -118,7 +118,7 @@ static void adopt(struct submit *s, const struct store_reply *reply)
         return;
     }
     s->outcome.state = job_state_name(reply->record->state);
-    s->outcome.is_reused = identity_may_reuse(m);
+    s->outcome.is_reused = identity_may_reuse(m->options);
     store_accept(s->gw->store, m, on_accepted_again, s);
 }
 
@@ -164,7 +164,8 @@ void commit_record(struct submit *s)
     }
     if (!s->has_record) { /* the first time in this step */
         m->epoch = store_epoch(s->gw->store);
-        if (!identity_may_reuse(m) && choose_bundle(s)) { /* the bundler makes records, if needed, in one call */
+        if (!identity_may_reuse(m->options) &&
+            choose_bundle(s)) { /* the bundler makes records, if needed, in one call */
             if (!*m->idempotency)
                 m->digest[0] = 0;
             s->go(s, PUBLISH);

@@ -11,9 +11,9 @@
 #include "api/input/spill.h"
 #include "api/submit/objects.h"
 
-bool identity_may_reuse(const struct msg *m)
+bool identity_may_reuse(char *const options[JOB_OPTION_COUNT])
 {
-    return m->options[JOB_OPTION_reuse] && strcmp(m->options[JOB_OPTION_reuse], "0") != 0;
+    return options[JOB_OPTION_reuse] && strcmp(options[JOB_OPTION_reuse], "0") != 0;
 }
 
 /* The options in the digest for reuse=1: the sender, unless results are shared, what the job waits for,
@@ -50,7 +50,7 @@ static void set_digest(struct submit *s)
     const char *name, *params = s->objects.unbound_params ? s->objects.unbound_params : m->params;
     struct buf  options = {0};
 
-    if (identity_may_reuse(m))
+    if (identity_may_reuse(m->options))
         put_reuse_options(s, &options);
     else
         put_request_options(s, &options);
@@ -106,7 +106,7 @@ static void on_reuse_key(void *ctx, const struct store_reply *reply)
 void identity_assign(struct submit *s)
 {
     struct msg *m = s->msg;
-    bool        may_reuse = identity_may_reuse(m);
+    bool        may_reuse = identity_may_reuse(m->options);
     char        key[80];
 
     if (may_reuse && *m->group) {

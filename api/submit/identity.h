@@ -6,6 +6,6 @@
 #include "api/submit/submit_impl.h"
 
 void identity_assign(struct submit *s); /* continues through s->go */
-bool identity_may_reuse(const struct msg *m);
+bool identity_may_reuse(char *const options[JOB_OPTION_COUNT]);
 
 #endif

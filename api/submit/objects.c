@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "api/objects/lookup.h"
+#include "api/submit/identity.h"
 #include "kinds/bind.h"
 
 static bool starts_later(const struct submit *s)
@@ -20,16 +21,11 @@ static bool starts_later(const struct submit *s)
            (options[JOB_OPTION_delay] && strcmp(options[JOB_OPTION_delay], "0") != 0);
 }
 
-static bool may_reuse(const struct submit *s)
-{
-    return s->options.values[JOB_OPTION_reuse] && strcmp(s->options.values[JOB_OPTION_reuse], "0") != 0;
-}
-
 static bool may_be_repeat(const struct submit *s)
 {
     const char *key = s->fn ? s->msg->idempotency : s->request ? request_header(s->request, "Idempotency-Key") : NULL;
 
-    return key && *key && !may_reuse(s) && !s->is_check;
+    return key && *key && !identity_may_reuse(s->options.values) && !s->is_check;
 }
 
 static bool has_all_params(const struct submit *s)
@@ -50,9 +46,9 @@ static enum err locate(struct submit *s, struct lookup *l, struct fault *why)
     if (lookup_locate(s->gw, s->sender, l, why) ||
         (output && buckets_find(s->gw, s->sender, output, BUCKET_WRITE, &at, why)))
         return why->err;
-    if (output && may_reuse(s))
+    if (output && identity_may_reuse(s->options.values))
         l->output = at;
-    if (l->inputs.count && may_reuse(s) && starts_later(s))
+    if (l->inputs.count && identity_may_reuse(s->options.values) && starts_later(s))
         return fault_set(why, ERR_PARAM,
                          "reuse does not go with input objects of a job that starts later: their versions are not "
                          "known yet; leave out reuse");

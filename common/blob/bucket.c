@@ -49,7 +49,7 @@ enum err bucket_open(const struct blob_bucket_config *config, const atomic_bool 
     struct bucket *k = xcalloc(1, sizeof *k);
     enum err       e = connect_bucket(k, config, why);
 
-    k->call = (struct s3_call){is_closing, BUCKET_PATIENCE_MS};
+    k->call = (struct s3_call){is_closing, BLOB_BUCKET_PATIENCE_MS};
     if (e)
         bucket_close(k);
     else
@@ -87,7 +87,7 @@ enum err bucket_result(struct bucket *k, enum err e, struct fault *why)
 
 enum err bucket_check_wait(const struct bucket *k, int64_t queued_ms, struct fault *why)
 {
-    if (mono_ms() - queued_ms < BUCKET_PATIENCE_MS / 2 || atomic_load(&k->down_ms) < queued_ms)
+    if (mono_ms() - queued_ms < BLOB_BUCKET_PATIENCE_MS / 2 || atomic_load(&k->down_ms) < queued_ms)
         return ERR_OK;
     return fault_set(why, ERR_BUCKET_DOWN, "the blob store (MILLRACE_BLOB_BUCKET) does not answer; try again later");
 }

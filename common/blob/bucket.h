@@ -20,7 +20,7 @@
 #define MARK_SENDER "!by-"
 #define MARK_SHA256 "!sha256-"
 #define BUCKET_KEY_BYTES (OBJECT_KEY_MAX + 1)
-#define BUCKET_PATIENCE_MS 8000 /* of one call; less than a stopping gateway waits for its requests */
+#define BLOB_BUCKET_PATIENCE_MS 8000 /* of one call; less than a stopping gateway waits for its requests */
 
 /* ---- trailer.c: also for workers ---- */
 

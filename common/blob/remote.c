@@ -113,17 +113,6 @@ static size_t on_answer(char *bytes, size_t size, size_t count, void *ctx)
     return size * count;
 }
 
-/* As common/net/tls.c has it for the other servers. */
-static void use_files(CURL *easy, const struct tls_files *files)
-{
-    if (files->authorities && *files->authorities)
-        curl.easy_setopt(easy, CURLOPT_CAINFO, files->authorities);
-    if (files->certificate && *files->certificate)
-        curl.easy_setopt(easy, CURLOPT_SSLCERT, files->certificate);
-    if (files->key && *files->key)
-        curl.easy_setopt(easy, CURLOPT_SSLKEY, files->key);
-}
-
 static void transfer_begin(struct transfer *t, struct remote *r, const char *path, const char *name,
                            const atomic_bool *is_closing)
 {
@@ -136,7 +125,7 @@ static void transfer_begin(struct transfer *t, struct remote *r, const char *pat
     if (r->bearer)
         t->headers = curl.slist_append(t->headers, r->bearer);
     curl.easy_setopt(t->easy, CURLOPT_URL, url);
-    use_files(t->easy, &r->tls);
+    curl_use_tls_files(t->easy, &r->tls);
     curl.easy_setopt(t->easy, CURLOPT_HTTPHEADER, t->headers);
     curl.easy_setopt(t->easy, CURLOPT_USERAGENT, "millrace/" MILLRACE_VERSION);
     curl.easy_setopt(t->easy, CURLOPT_NOSIGNAL, 1L);

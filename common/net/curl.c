@@ -53,3 +53,13 @@ enum err curl_load(const char *what, struct fault *why)
         curl.global_init = NULL;
     return e;
 }
+
+void curl_use_tls_files(CURL *easy, const struct tls_files *files)
+{
+    if (files->authorities && *files->authorities)
+        curl.easy_setopt(easy, CURLOPT_CAINFO, files->authorities);
+    if (files->certificate && *files->certificate)
+        curl.easy_setopt(easy, CURLOPT_SSLCERT, files->certificate);
+    if (files->key && *files->key)
+        curl.easy_setopt(easy, CURLOPT_SSLKEY, files->key);
+}

@@ -11,6 +11,7 @@
 #include <curl/curl.h>
 
 #include "common/err.h"
+#include "common/net/tls.h"
 
 /* Its functions under their own names, less the prefix curl_. Valid once curl_load said so. */
 extern struct curl_api {
@@ -43,5 +44,8 @@ extern struct curl_api {
 
 /* Loads and initialises it, once; from the loop's thread. ERR_CONFIG when it is not installed; what: who needs it. */
 enum err curl_load(const char *what, struct fault *why) MUST_CHECK;
+
+/* Sets the options that tls_open derives from these files for other connections. */
+void curl_use_tls_files(CURL *easy, const struct tls_files *files);
 
 #endif

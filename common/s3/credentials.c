@@ -94,7 +94,7 @@ static void renew(struct s3_credentials *c, const struct s3_retry *retry)
     pthread_mutex_unlock(&c->lock);
     e = c->source->fetch(&f, &key, &why);
     if (!e && !is_usable(&key)) {
-        e = fault_set(&why, ERR_BUCKET_DOWN, "the source hands out a key that expires within a minute");
+        e = fault_set(&why, ERR_BUCKET_DOWN, "the source returns credentials that expire within a minute");
         s3_key_free(&key);
     }
     pthread_mutex_lock(&c->lock);

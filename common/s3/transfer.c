@@ -40,7 +40,7 @@ struct transfer {
     pthread_mutex_t callbacks; /* held during sign and read */
     atomic_size_t   next_part;
     atomic_bool     has_failed;
-    struct fault    fault; /* written by whoever sets has_failed */
+    struct fault    fault; /* written by the thread that sets has_failed */
 };
 
 /* One thread's current part. */

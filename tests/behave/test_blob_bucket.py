@@ -18,7 +18,7 @@ from output_jobs import is_archived
 from test_large_jobs import as_npy, integers
 from test_run_packages import archive
 
-from bucket_fleet import PREFIX, TRAILER_BYTES, BucketFleet, files_of
+from blob_bucket_fleet import PREFIX, TRAILER_BYTES, BlobBucketFleet, files_of
 from callers import KeyFile
 from harness import eventually, refused
 from openapi_contract import Contract
@@ -39,7 +39,7 @@ def make_site(standing_servers, make_fleet, tmp_path):
     def make(server, gateways=2, **env):
         if "MILLRACE_API_KEY_FILE" not in env:
             env["MILLRACE_PROGRAM_KEY_FILE"] = keys.path
-        site = BucketFleet(make_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments), server, **env)
+        site = BlobBucketFleet(make_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments), server, **env)
         for _ in range(gateways):
             site.start_gateway()
         return site

@@ -11,19 +11,14 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char *folder(void)
-{
-    const char *path = getenv("TMPDIR");
-
-    return path && *path ? path : "/tmp";
-}
+#include "common/tempdir.h"
 
 static enum err refuse(int code, struct fault *why)
 {
     bool is_full = code == ENOSPC || code == EDQUOT || code == EFBIG;
 
     return fault_set(why, is_full ? ERR_DISK_FULL : ERR_IO,
-                     "the worker cannot keep the job's objects in %.200s: %s; %s", folder(), strerror(code),
+                     "the worker cannot keep the job's objects in %.200s: %s; %s", tempdir(), strerror(code),
                      is_full ? "give TMPDIR a larger disk" : "check TMPDIR");
 }
 
@@ -32,7 +27,7 @@ enum err scratch_open(int64_t size, int *fd, int *reader, struct fault *why)
     char path[PATH_MAX];
     int  writer, code = 0;
 
-    snprintf(path, sizeof path, "%s/millrace-object-XXXXXX", folder());
+    snprintf(path, sizeof path, "%s/millrace-object-XXXXXX", tempdir());
     writer = mkostemp(path, O_CLOEXEC);
     if (writer < 0)
         return refuse(errno, why);

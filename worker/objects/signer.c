@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/net/curl.h"
+#include "common/s3/retry.h"
 #include "worker/objects/objects_impl.h"
 
 #define ANSWER_BYTES_MAX (1 << 20)
@@ -12,8 +13,6 @@
 #define ANSWER_MS 30000L
 #define COMPLETE_MS 1800000L /* S3 may take minutes to join the parts of a huge object */
 #define IDLE_MS 5000
-#define BACKOFF_FIRST_MS 100
-#define BACKOFF_MAX_MS 2000
 
 struct connection {
     struct connection *next;
@@ -38,23 +37,16 @@ static int on_progress(void *ctx, curl_off_t down_total, curl_off_t down, curl_o
     return atomic_load(((struct object_work *)ctx)->call.is_cancelled);
 }
 
-static void set_file(CURL *easy, CURLoption option, const char *path)
-{
-    if (*path)
-        curl.easy_setopt(easy, option, path);
-}
-
 static struct connection *connection_new(const struct settings *s)
 {
     struct connection *c = xcalloc(1, sizeof *c);
+    const char        *authorities = *s->tls_gateway_ca_file ? s->tls_gateway_ca_file : s->tls_ca_file;
 
     c->easy = curl.easy_init();
     c->headers = curl.slist_append(curl.slist_append(NULL, "Content-Type: application/json"), "Expect:");
     if (!c->easy || !c->headers)
         abort(); /* out of memory */
-    set_file(c->easy, CURLOPT_CAINFO, *s->tls_gateway_ca_file ? s->tls_gateway_ca_file : s->tls_ca_file);
-    set_file(c->easy, CURLOPT_SSLCERT, s->tls_client_cert_file);
-    set_file(c->easy, CURLOPT_SSLKEY, s->tls_client_key_file);
+    curl_use_tls_files(c->easy, &(struct tls_files){authorities, s->tls_client_cert_file, s->tls_client_key_file});
     curl.easy_setopt(c->easy, CURLOPT_HTTPHEADER, c->headers);
     curl.easy_setopt(c->easy, CURLOPT_USERAGENT, "millrace/" MILLRACE_VERSION);
     curl.easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L);
@@ -162,15 +154,12 @@ enum err signer_try(struct object_work *w, json_t *request, json_t **answer, str
 
 enum err signer_ask(struct object_work *w, json_t *request, json_t **answer, struct fault *why)
 {
-    int64_t  until_ms = mono_ms() + w->call.patience_ms, backoff_ms = BACKOFF_FIRST_MS;
-    enum err e;
+    struct s3_retry retry = s3_retry_start(&w->call);
+    enum err        e;
 
-    while ((e = signer_try(w, json_incref(request), answer, why)) == ERR_BUCKET_DOWN && mono_ms() < until_ms &&
-           !atomic_load(w->call.is_cancelled)) {
-        for (int64_t ms = 0; ms < backoff_ms && !atomic_load(w->call.is_cancelled); ms += BACKOFF_FIRST_MS)
-            uv_sleep(BACKOFF_FIRST_MS);
-        backoff_ms = backoff_ms * 2 < BACKOFF_MAX_MS ? backoff_ms * 2 : BACKOFF_MAX_MS;
-    }
+    do
+        e = signer_try(w, json_incref(request), answer, why);
+    while (e && s3_retry_again(&retry, s3_verdict_of(e), 0, why));
     json_decref(request);
     return e;
 }

@@ -40,7 +40,7 @@ struct goods {
 typedef void goods_fn(void *ctx, enum err e, const struct fault *why);
 
 /* Opens the inputs, and state, the blob that an earlier attempt has left; "" without. Names of objects are skipped.
- * Returns false, and does not call done, if that leaves nothing to open. The first input that fails is told:
+ * Returns false, and does not call done, if that leaves nothing to open. done gets the first error:
  * ERR_NO_BLOB, ERR_IO, ERR_DISK_FULL. A state that is not there any more is none. */
 bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx);

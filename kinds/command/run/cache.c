@@ -14,6 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/tempdir.h"
+
 #define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
 #define SPARE_SHARE 8 /* of the disk: unused entries leave it free for downloads and the jobs' folders */
 #define SPARE_MAX (UINT64_C(2) << 30)
@@ -29,7 +31,7 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
 
 static void name_cache(enum cache_kind kind, char path[FOLDER_PATH_BYTES])
 {
-    snprintf(path, FOLDER_PATH_BYTES, "%s/millrace-%s-%d", folder_base(), kind_names[kind], (int)geteuid());
+    snprintf(path, FOLDER_PATH_BYTES, "%s/millrace-%s-%d", tempdir(), kind_names[kind], (int)geteuid());
 }
 
 /* Opens a cache folder, which must be private to our user. *fd is owned. */
@@ -191,7 +193,7 @@ static uint64_t missing_bytes(uint64_t wanted)
 {
     struct statvfs disk;
 
-    if (statvfs(folder_base(), &disk) || !disk.f_blocks || (uint64_t)disk.f_bavail * disk.f_frsize >= wanted)
+    if (statvfs(tempdir(), &disk) || !disk.f_blocks || (uint64_t)disk.f_bavail * disk.f_frsize >= wanted)
         return 0;
     return wanted - (uint64_t)disk.f_bavail * disk.f_frsize;
 }
@@ -208,7 +210,7 @@ uint64_t cache_disk_bytes(void)
 {
     struct statvfs disk;
 
-    return statvfs(folder_base(), &disk) == 0 && disk.f_blocks ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_MAX;
+    return statvfs(tempdir(), &disk) == 0 && disk.f_blocks ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_MAX;
 }
 
 /* ---- adding an entry ---- */

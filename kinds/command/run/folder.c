@@ -13,14 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/tempdir.h"
+
 #define PREFIX "millrace-run-"
-
-const char *folder_base(void)
-{
-    const char *folder = getenv("TMPDIR");
-
-    return folder && *folder ? folder : "/tmp";
-}
 
 /* ---- removing ------------------------------------------------------------------ */
 
@@ -149,12 +144,12 @@ enum err folder_make(struct folder *f, struct fault *why)
     static const char *const names[] = {FOLDER_IN, FOLDER_OUT, FOLDER_TMP, FOLDER_STATE};
 
     f->fd = -1;
-    if (*folder_base() != '/') /* the program will be elsewhere */
-        return fault_set(why, ERR_IO, "TMPDIR is no absolute path: %.200s", folder_base());
-    if (strlen(folder_base()) + sizeof PREFIX + 8 > sizeof f->path)
+    if (*tempdir() != '/') /* the program will be elsewhere */
+        return fault_set(why, ERR_IO, "TMPDIR is no absolute path: %.200s", tempdir());
+    if (strlen(tempdir()) + sizeof PREFIX + 8 > sizeof f->path)
         return fault_set(why, ERR_IO, "TMPDIR is too long a path for private folders");
     do { /* a sweep may remove it before it is locked */
-        snprintf(f->path, sizeof f->path, "%s/" PREFIX "XXXXXX", folder_base());
+        snprintf(f->path, sizeof f->path, "%s/" PREFIX "XXXXXX", tempdir());
         if (!mkdtemp(f->path))
             return refuse(why, "making", f->path);
     } while (!take(f));
@@ -169,7 +164,7 @@ enum err folder_make(struct folder *f, struct fault *why)
 
 void folder_sweep(void)
 {
-    DIR           *stream = opendir(folder_base());
+    DIR           *stream = opendir(tempdir());
     struct dirent *entry;
 
     while (stream && (entry = readdir(stream))) {
@@ -177,7 +172,7 @@ void folder_sweep(void)
         struct stat   s;
 
         if (strncmp(entry->d_name, PREFIX, sizeof PREFIX - 1) != 0 ||
-            snprintf(left.path, sizeof left.path, "%s/%s", folder_base(), entry->d_name) >= (int)sizeof left.path)
+            snprintf(left.path, sizeof left.path, "%s/%s", tempdir(), entry->d_name) >= (int)sizeof left.path)
             continue;
         if (lstat(left.path, &s) == 0 && S_ISDIR(s.st_mode) && s.st_uid == geteuid() && take(&left))
             folder_remove(&left);

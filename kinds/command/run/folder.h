@@ -24,9 +24,6 @@ struct folder {
     int  fd; /* owned; holds the lock, as do the copies that a fork makes of it */
 };
 
-/* TMPDIR, or else /tmp. */
-const char *folder_base(void);
-
 /* ERR_DISK_FULL or ERR_IO, according to errno. */
 enum err disk_err(void);
 

@@ -8,7 +8,7 @@ PREFIX = "fleet/blobs/"
 TRAILER_BYTES = 256
 
 
-class BucketFleet:
+class BlobBucketFleet:
     """Starts the programs of `fleet`. Its first two gateways serve the workers in turn."""
 
     def __init__(self, fleet, s3, **gateway_env):
