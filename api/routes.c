@@ -16,6 +16,7 @@
 #include "api/fleet/accounts.h"
 #include "api/fleet/events.h"
 #include "api/fleet/history.h"
+#include "api/fleet/scaling.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/times.h"
 #include "api/fleet/workers.h"
@@ -435,7 +436,7 @@ const struct route gateway_routes[] = {
      .params = PARAMS({"job", "id", .help = "Only events of this job and of its tiles."},
                       {"group", "text", .help = "Only events of the jobs of this group: its id or name."},
                       {"kind", "Kind", .help = "Only events of jobs of this kind."},
-                      {"types", "text", .help = "Which of `job`, `fleet`, `status`, `workers`, with commas between."}),
+                      {"types", "text", .help = "Which of `job`, `fleet`, `status`, `workers`, `scaling`, with commas."}),
      .headers = PARAMS({"Last-Event-ID", "text", .help = "Continues after this event."}),
      .answers = ANSWERS({200, "text/event-stream"}),
      .errors = ERRORS(ERR_PARAM)},
@@ -463,6 +464,10 @@ const struct route gateway_routes[] = {
      .help = "Gives the numbers of jobs, queues and workers.",
      .answers = ANSWERS({200, "Stats"}),
      .errors = ERRORS(ERR_STORE_DOWN)},
+    {"GET", "/scaling", &scaling_handler, NULL, NULL, ACCESS_FLEET,
+     .help = "Gives the slots that the work of each kind needs, and why.",
+     .answers = ANSWERS({200, "Scaling"}),
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_BROKER_AWAY)},
     {"GET", "/metrics", &metrics_handler, NULL, NULL, ACCESS_FLEET,
      .help = "Gives metrics for Prometheus.",
      .answers = ANSWERS({200, "text/plain"})},
@@ -502,6 +507,7 @@ const struct route gateway_routes[] = {
  * end. */
 const struct route metrics_routes[] = {
     {"GET", "/metrics", &metrics_handler, .access = ACCESS_OPEN},
+    {"GET", "/scaling", &scaling_handler, .access = ACCESS_OPEN},
     {"GET", "/healthz", &healthz_handler, .access = ACCESS_OPEN},
     {"GET", "/readyz", &readyz_handler, .access = ACCESS_OPEN},
     {0},

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# One for each kind; scaling.yaml has the rest. value: the jobs that one pod takes at a time, MILLRACE_SLOTS. A kind has
-# several queues: one for small jobs that travel together, where a bundle counts as one job and takes as long as one, and
-# more while several owners have jobs.
-# The maxima together are the worker nodes there may be (nodes.yaml): no kind waits for room that another has. That of
-# matrix is made for 1,000 jobs a minute of 20 seconds each, which is 333 slots: while nodes start, a backlog asks for all
-# that it may get, and this is what it gets.
+# One for each kind; scaling.yaml has the rest, and the formula that combines the two triggers:
+#   jobs    the length of all queues of the kind. A bundle of small jobs counts as one
+#   slots   what the gateways ask for, by the work that arrives and waits
+# value and targetValue are the slots of a pod, MILLRACE_SLOTS. The maxima add up to the worker nodes (nodes.yaml), so no
+# kind waits for room that another has. That of matrix is for 1,000 jobs a minute of 20 seconds each, which is 333 slots.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
@@ -15,9 +14,13 @@ spec:
   maxReplicaCount: 96
   triggers:
     - type: rabbitmq
+      name: jobs
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.matrix(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata: {url: "http://millrace-api-scaling.millrace.svc:9090/scaling", valueLocation: kinds.matrix.slots, targetValue: "4"}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -29,9 +32,13 @@ spec:
   maxReplicaCount: 16
   triggers:
     - type: rabbitmq
+      name: jobs
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.hash(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata: {url: "http://millrace-api-scaling.millrace.svc:9090/scaling", valueLocation: kinds.hash.slots, targetValue: "4"}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -43,9 +50,13 @@ spec:
   maxReplicaCount: 8
   triggers:
     - type: rabbitmq
+      name: jobs
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.spin(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata: {url: "http://millrace-api-scaling.millrace.svc:9090/scaling", valueLocation: kinds.spin.slots, targetValue: "4"}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -57,9 +68,13 @@ spec:
   maxReplicaCount: 16
   triggers:
     - type: rabbitmq
+      name: jobs
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.image(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata: {url: "http://millrace-api-scaling.millrace.svc:9090/scaling", valueLocation: kinds.image.slots, targetValue: "4"}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -71,6 +86,10 @@ spec:
   maxReplicaCount: 8
   triggers:
     - type: rabbitmq
+      name: jobs
       metadata:
         {protocol: http, mode: QueueLength, value: "4", useRegex: "true", queueName: '^millrace\.command(\..*)?$', vhostName: /}
       authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata: {url: "http://millrace-api-scaling.millrace.svc:9090/scaling", valueLocation: kinds.command.slots, targetValue: "4"}

@@ -8,17 +8,24 @@ spec:
   minReplicaCount: 0
   pollingInterval: 5 # seconds; from zero to one
   cooldownPeriod: 60 # seconds without a message; from one to zero
-  # No fallback: while the broker cannot be asked, nothing grows and nothing shrinks.
+  # A trigger that fails would make the formula fail. With this fallback it is nil from its fourth failure in a row on.
+  fallback:
+    behavior: scalingModifiers
+    failureThreshold: 3
+    replicas: 1 # if neither a gateway nor the broker answers
   advanced:
+    scalingModifiers:
+      formula: slots ?? jobs
+      target: "4" # the slots of a pod
     horizontalPodAutoscalerConfig:
       behavior:
-        scaleUp: # in one step to what the backlog asks for, when it has asked for it twice in a row
-          stabilizationWindowSeconds: 20
+        scaleUp: # in one step, and at once: the gateways' number is already a mean over time
+          stabilizationWindowSeconds: 0
           selectPolicy: Max
           policies:
             - {type: Pods, value: 128, periodSeconds: 15}
-        scaleDown: # to the highest of the last minute
-          stabilizationWindowSeconds: 60
+        scaleDown: # to the highest of the last two polls
+          stabilizationWindowSeconds: 30
           selectPolicy: Max
           policies:
             - {type: Percent, value: 100, periodSeconds: 15}

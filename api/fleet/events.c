@@ -42,6 +42,7 @@ static const struct {
     {"fleet", 1U << SNAPSHOT_FLEET, 1U << SNAPSHOT_FLEET},
     {"status", 1U << SNAPSHOT_STATUS, 1U << SNAPSHOT_STATUS},
     {"workers", 1U << SNAPSHOT_WORKERS, 1U << SNAPSHOT_BARE_WORKERS},
+    {"scaling", 1U << SNAPSHOT_SCALING, 1U << SNAPSHOT_SCALING},
 };
 
 struct event_id { /* the id of a Redis stream entry */
@@ -439,7 +440,8 @@ static enum err read_types(struct request *r, struct follower *f, struct fault *
     free(list);
     if (bit)
         return ERR_OK;
-    return fault_set(why, ERR_PARAM, "types must be a list of job, fleet, status and workers, not '%.60s'", wanted);
+    return fault_set(why, ERR_PARAM, "types must be a list of job, fleet, status, workers and scaling, not '%.60s'",
+                     wanted);
 }
 
 static enum err read_filters(struct request *r, struct follower *f, struct fault *why)

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* snapshots.c - builds and caches the events `fleet`, `status` and `workers`. */
+/* snapshots.c - builds and caches the events `fleet`, `status`, `workers` and `scaling`. */
 #include "api/fleet/snapshots.h"
 
 #include <stdlib.h>
 
 #include "api/fleet/history.h"
+#include "api/fleet/scaling.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/workers.h"
 #include "api/gateway.h"
@@ -78,6 +79,15 @@ static void on_workers(void *ctx, const struct store_reply *reply)
     replace(l, "workers", &json);
 }
 
+static void on_scaling(void *ctx, enum err e, const json_t *scaling)
+{
+    struct buf json = {0};
+
+    if (!e)
+        scaling_put(scaling, &json);
+    replace(ctx, "scaling", &json);
+}
+
 static void rebuild(struct snapshots *all, enum snapshot which)
 {
     struct latest *l = &all->latest[which];
@@ -89,6 +99,8 @@ static void rebuild(struct snapshots *all, enum snapshot which)
         store_history_append(all->gw->store, true, on_fleet, l);
     else if (which == SNAPSHOT_STATUS)
         depths_then_stats(all->gw->depths, on_stats, l);
+    else if (which == SNAPSHOT_SCALING)
+        scaling_ask(all->gw, on_scaling, l);
     else
         store_workers(all->gw->store, on_workers, l);
 }

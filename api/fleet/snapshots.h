@@ -19,6 +19,7 @@ enum snapshot {
     SNAPSHOT_STATUS,
     SNAPSHOT_WORKERS,
     SNAPSHOT_BARE_WORKERS, /* without their jobs, for keys that see only their own */
+    SNAPSHOT_SCALING,
     SNAPSHOT_COUNT
 };
 

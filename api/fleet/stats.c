@@ -28,8 +28,9 @@
 
 struct ask {
     struct ask *next;
-    store_fn   *fn;
-    void       *ctx;
+    void (*then)(void *ctx); /* NULL: call store_stats with fn */
+    store_fn *fn;
+    void     *ctx;
 };
 
 struct depths {
@@ -48,7 +49,10 @@ static void serve_waiting(struct depths *d)
     ticker_cancel(&d->ticker);
     for (; each; each = next) {
         next = each->next;
-        store_stats(d->gw->store, each->fn, each->ctx);
+        if (each->then)
+            each->then(each->ctx);
+        else
+            store_stats(d->gw->store, each->fn, each->ctx);
         free(each);
     }
 }
@@ -91,12 +95,12 @@ void depths_arrived(struct depths *d, const int64_t *ready)
     serve_waiting(d);
 }
 
-void depths_then_stats(struct depths *d, store_fn *fn, void *ctx)
-{
-    struct ask *ask = xcalloc(1, sizeof *ask);
+int64_t depths_ready(const struct depths *d, int kind) { return d->ready[kind]; }
 
-    ask->fn = fn;
-    ask->ctx = ctx;
+static void ask_broker(struct depths *d, struct ask wish)
+{
+    struct ask *ask = xmemdup(&wish, sizeof wish);
+
     ask->next = d->waiting;
     d->waiting = ask;
     if (!broker_publisher_is_up(d->gw->broker) || d->gw->is_stopping) {
@@ -107,6 +111,13 @@ void depths_then_stats(struct depths *d, store_fn *fn, void *ctx)
         ticker_after(&d->ticker, DEPTHS_WAIT_MS, on_no_answer);
     broker_ask_depths(d->gw->broker);
 }
+
+void depths_then(struct depths *d, void (*then)(void *ctx), void *ctx)
+{
+    ask_broker(d, (struct ask){.then = then, .ctx = ctx});
+}
+
+void depths_then_stats(struct depths *d, store_fn *fn, void *ctx) { ask_broker(d, (struct ask){.fn = fn, .ctx = ctx}); }
 
 /* ---- the two documents --------------------------------------------------------- */
 

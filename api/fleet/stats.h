@@ -17,7 +17,13 @@ void depths_stop(struct gateway *gw);
 /* The broker's event. ready: the number of messages in each queue. */
 void depths_arrived(struct depths *d, const int64_t *ready);
 
-/* Asks the broker for the queue depths. Calls store_stats when they arrive, or after a timeout. */
+/* Asks the broker for the queue depths. Calls `then` when they arrive, or after a timeout. */
+void depths_then(struct depths *d, void (*then)(void *ctx), void *ctx);
+
+/* The ready messages of a kind at the last answer, or -1 if there was none. */
+int64_t depths_ready(const struct depths *d, int kind);
+
+/* depths_then, followed by store_stats. */
 void depths_then_stats(struct depths *d, store_fn *fn, void *ctx);
 
 /* Appends the data of the event `status`. reply: of depths_then_stats. */

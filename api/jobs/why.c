@@ -4,8 +4,11 @@
 #include "api/jobs/why.h"
 
 #include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "api/fleet/scaling.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/jobs/forecast.h"
@@ -272,30 +275,57 @@ static bool is_queued(struct question *q)
 static const struct {
     const char *name;
     bool (*applies)(struct question *q);
+    bool needs_workers; /* the answer includes the demand of the job's kind */
 } reasons[] = {
-    {"ended", has_ended},         {"tiles", has_tiles},        {"running", is_running},      {"after", comes_after},
-    {"delayed", is_delayed},      {"paused", is_paused},       {"retrying", is_backing_off}, {"outbox", is_in_outbox},
-    {"no-worker", has_no_worker}, {"too-large", is_too_large}, {"limited", is_limited},      {"queued", is_queued},
+    {"ended", has_ended, false},        {"tiles", has_tiles, true},          {"running", is_running, false},
+    {"after", comes_after, false},      {"delayed", is_delayed, false},      {"paused", is_paused, false},
+    {"retrying", is_backing_off, false}, {"outbox", is_in_outbox, false},    {"no-worker", has_no_worker, true},
+    {"too-large", is_too_large, false}, {"limited", is_limited, false},      {"queued", is_queued, true},
 };
+
+struct answer {
+    struct request *request;
+    struct buf      body; /* without its closing brace */
+    char            kind[KIND_BYTES];
+};
+
+static void send_answer(void *ctx, enum err e, const json_t *scaling)
+{
+    struct answer *a = ctx;
+    const json_t  *demand = e ? NULL : json_object_get(json_object_get(scaling, "kinds"), a->kind);
+
+    if (demand) {
+        buf_text(&a->body, ",\"scaling\":");
+        scaling_put(demand, &a->body);
+    }
+    buf_text(&a->body, "}\n");
+    request_answer(a->request, 200, "application/json", &a->body);
+    free(a);
+}
 
 static void answer_reason(struct request *r, const struct record *job, const json_t *fleet)
 {
-    struct buf      sentence = {0}, more = {0}, body = {0};
+    struct buf      sentence = {0}, more = {0};
     struct question q = {job, fleet, &sentence, &more};
+    struct answer  *a = xcalloc(1, sizeof *a);
     size_t          i = 0;
 
     while (!reasons[i].applies(&q))
         i++;
-    buf_printf(&body, "{\"id\":\"%s\",\"state\":\"%s\",\"reason\":\"%s\",\"says\":", job->id,
+    a->request = r;
+    snprintf(a->kind, sizeof a->kind, "%s", job->kind);
+    buf_printf(&a->body, "{\"id\":\"%s\",\"state\":\"%s\",\"reason\":\"%s\",\"says\":", job->id,
                job_state_name(job->state), reasons[i].name);
     if (!sentence.len || sentence.data[sentence.len - 1] != '.')
         buf_text(&sentence, ".");
-    buf_json_bytes(&body, sentence.data, sentence.len);
-    buf_append(&body, more.data, more.len);
-    buf_text(&body, "}\n");
+    buf_json_bytes(&a->body, sentence.data, sentence.len);
+    buf_append(&a->body, more.data, more.len);
     buf_free(&sentence);
     buf_free(&more);
-    request_answer(r, 200, "application/json", &body);
+    if (reasons[i].needs_workers)
+        scaling_ask(request_gateway(r), send_answer, a);
+    else
+        send_answer(a, ERR_OK, NULL);
 }
 
 static void on_found(void *ctx, const struct store_reply *reply)

@@ -18,7 +18,7 @@ const tasks = new Set(),
 
 /* ---- events ------------------------------------------------------------------------------ */
 
-/** Calls f with the data of each event of this type: "status" or "workers". */
+/** Calls f with the data of each event of this type: "status", "workers" or "scaling". */
 export function on(type, f, isFrame = false) {
     const known = latest.get(type);
     listeners.add({ type, f, isFrame });

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* workers.js - the list of workers, with their slots, CPU, memory, kinds and version. */
+/* workers.js - the list of workers, with their slots, CPU, memory, kinds and version, and how many are needed. */
 import { on } from "./live.js";
 import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.js";
 import { andList, bytes, plural, withNames, number, seconds, duration, sum } from "./format.js";
@@ -78,6 +78,7 @@ const COLUMNS = [
 export function workers(main) {
     const title = h("h1"),
         summary = h("p"),
+        needs = h("div", { class: "needs" }),
         rows = h("tbody"),
         box = h("div");
     const listing = h(
@@ -85,10 +86,17 @@ export function workers(main) {
         { class: "panel list inert-rows", tabindex: 0, "aria-label": "Workers" },
         table(COLUMNS, rows),
     );
-    main.append(h("div", { class: "head" }, h("div", null, title, summary)), box);
+    main.append(h("div", { class: "head" }, h("div", null, title, summary, needs)), box);
     let kinds = [];
     on("status", ({ queues }) => {
         kinds = Object.keys(queues);
+    });
+    on("scaling", ({ kinds: demands }) => {
+        const needed = Object.values(demands).filter(({ slots }) => slots > 0);
+        setChildren(
+            needs,
+            needed.map(({ says }) => h("p", null, says)),
+        );
     });
     on("workers", ({ workers: all }) => {
         const slots = sum(all.map((w) => w.slots)),

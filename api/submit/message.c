@@ -3,6 +3,7 @@
 #include "api/submit/message.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +15,10 @@
 #include "api/queue/delayed.h"
 #include "api/queue/lane_router.h"
 #include "api/submit/result_files.h"
+#include "common/checksum.h"
 #include "common/clock.h"
+
+#define ESTIMATE_US_MAX 1e15 /* 30 years; Lua counts exactly up to 9e15 */
 
 static enum err set_kind(struct submit *s, const char *name, struct fault *why)
 {
@@ -127,19 +131,42 @@ enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct
     return e || !spec->len ? e : message_feed(s, spec->input, spec->len, why);
 }
 
+static void predict_length(struct submit *s, const struct input *in)
+{
+    struct buf likeness = {0};
+    char       hex[CHECKSUM_BYTES] = "";
+    double     us = s->kind->predict ? s->kind->predict(s->args, in, &likeness) : s->work_us;
+
+    if (likeness.len) {
+        struct checksum *sum = checksum_new();
+
+        checksum_add(sum, s->kind->name, strlen(s->kind->name) + 1);
+        checksum_add(sum, likeness.data, likeness.len);
+        checksum_hex(sum, hex);
+        checksum_free(sum);
+    }
+    s->msg->estimate_us = us > 0 ? 1 + (int64_t)(us < ESTIMATE_US_MAX ? us : ESTIMATE_US_MAX) : 0;
+    snprintf(s->msg->history, sizeof s->msg->history, "%.*s", HISTORY_BYTES - 1, hex);
+    buf_free(&likeness);
+}
+
 /* input->refs is empty or ends with a NUL. */
 static enum err check_limits(struct submit *s, const struct taken *input, struct fault *why)
 {
     struct input  in = {input->body.data, input->body.len, input->refs.len ? input->refs.data : ""};
     struct limits limits = s->gw->limits;
     int64_t       timeout = args_common(s->kind, s->args, "timeout");
+    enum err      e;
 
     if (timeout > s->gw->settings.timeout_max_s)
         return fault_set(why, ERR_PARAM, "timeout is %lld seconds; at most %lld are allowed", (long long)timeout,
                          (long long)s->gw->settings.timeout_max_s);
     s->work_us = s->kind->work_us ? s->kind->work_us(s->args, &in) : 0;
     limits.has_blobs = limits.has_blobs || s->options.values[JOB_OPTION_output_object]; /* holds a large result too */
-    return s->kind->check(s->args, &in, &limits, &s->result_bytes, why);
+    e = s->kind->check(s->args, &in, &limits, &s->result_bytes, why);
+    if (!e)
+        predict_length(s, &in);
+    return e;
 }
 
 /* The message of a job with result_of names only the blobs of its parameters. tasks.lua adds the results later. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* why.c - millrace why ID...: what jobs wait for, or how they ended, in one sentence each. */
+/* why.c - millrace why ID...: what jobs wait for, or how they ended. */
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
@@ -20,6 +20,8 @@ static enum outcome show(struct cli *cli, const char *id)
         print_json(why);
     } else {
         print_line(line.data);
+        if (json_object_get(why, "scaling"))
+            print_line(text_of(json_object_get(why, "scaling"), "says"));
         print_error_output(stdout, json_object_get(why, "error"), OUTPUT_INDENT);
     }
     buf_free(&line);
@@ -33,8 +35,8 @@ const struct verb verb_why = {
     .name = "why",
     .operands = "ID...",
     .summary = "Explain what jobs wait for, or how they ended",
-    .text = "For a queued job, shows how many jobs are ahead of it and when it should start. For a group,\n"
-            "shows the same as `millrace status`.\n",
+    .text = "For a queued job, shows how many jobs are ahead of it, when it should start, and how many workers\n"
+            "its kind needs. For a group, shows the same as `millrace status`.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

@@ -21,6 +21,7 @@
 #define IDEMPOTENCY_BYTES 256
 #define TRACEPARENT_BYTES 64
 #define CONTENT_TYPE_BYTES 128
+#define HISTORY_BYTES 17
 #define MSG_REFS_BYTES 2048 /* of refs, with its NUL */
 
 /* Filled in by its maker, and only read once it has been handed to broker_publish. */
@@ -47,6 +48,10 @@ struct msg {
     char   *refs;                           /* owned: JSON of the blobs that are input, "" without; kinds/kind.h */
     void   *body;                           /* owned: raw input, NULL when body_len is 0 */
     size_t  body_len;
+
+    /* Not sent, but written into the record for scaling (lua/lib/lengths.lua). */
+    int64_t estimate_us;            /* 0: the kind has no formula */
+    char    history[HISTORY_BYTES]; /* "": other jobs say nothing about this one's length */
 };
 
 /* A zeroed message with params "{}" and one reference. */

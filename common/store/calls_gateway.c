@@ -39,11 +39,25 @@ static void call_params(struct call *c, const char *params)
     }
 }
 
+/* Appends the fields that create.lua copies into the record, as a JSON object; nothing if there are none. */
+static void put_fields(struct buf *out, const struct msg *m)
+{
+    size_t start = out->len;
+
+    if (job_options_pack(out, m->options))
+        out->len--; /* the brace */
+    if (m->estimate_us)
+        buf_printf(out, "%s\"estimate\":\"%lld\"", out->len > start ? "," : "{", (long long)m->estimate_us);
+    if (*m->history)
+        buf_printf(out, "%s\"history\":\"%s\"", out->len > start ? "," : "{", m->history);
+    if (out->len > start)
+        buf_text(out, "}");
+}
+
 void store_create(struct store *s, const struct msg *m, const char *own, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_create, m->id, fn, ctx);
     struct buf   packed = {0}, options = {0};
-    bool         has_options = job_options_pack(&options, m->options);
     char        *shown = msg_shown_params(m);
 
     call_text(c, m->kind);
@@ -59,7 +73,8 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
         msg_pack(m, &packed);
     call_bytes(c, packed.data, packed.len);
     call_text(c, own);
-    call_bytes(c, options.data, has_options ? options.len : 0);
+    put_fields(&options, m);
+    call_bytes(c, options.data, options.len);
     if (strcmp(shown, "{}") != 0 && strlen(shown) <= PARAMS_KEPT)
         call_params(c, shown);
     free(shown);
@@ -384,6 +399,15 @@ void store_lost_end(struct store *s, const struct store_mark *marks, size_t coun
 }
 
 void store_stats(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_stats, fn, ctx)); }
+
+void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_demand, fn, ctx);
+
+    call_int(c, horizon_s);
+    call_text(c, kinds);
+    call_run(c);
+}
 
 void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_workers, fn, ctx)); }
 

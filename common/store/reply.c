@@ -471,6 +471,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_audit:
     case SCRIPT_lost:
     case SCRIPT_stats:
+    case SCRIPT_demand:
         return read_text(r, 1, reply);
     case SCRIPT_history_append:
         reply->wait_ms = integer_at(r, 1);

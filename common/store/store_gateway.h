@@ -94,6 +94,9 @@ void store_lend(struct store *s, const char *id, const char *sender, store_fn *f
 /* OK with record, data (a letter for each tile, as for store_group_states) and items (id) for tiles from..to-1. */
 void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to, store_fn *fn, void *ctx);
 
+/* OK with data: JSON, the slots that each kind needs. kinds: JSON; see demand.lua. */
+void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_fn *fn, void *ctx);
+
 /* OK with record, and data: JSON that explains the job's state (why.lua). */
 void store_why(struct store *s, const char *id, store_fn *fn, void *ctx);
 

@@ -13,10 +13,13 @@ from collections import deque
 
 
 class Job:
-    __slots__ = ("arrived", "seconds", "kind", "begun")
+    __slots__ = ("arrived", "seconds", "kind", "program", "is_in_open_group", "submitted", "begun")
 
-    def __init__(self, arrived, seconds, kind):
+    def __init__(self, arrived, seconds, kind, program="", is_in_open_group=False):
         self.arrived = arrived
+        self.submitted = arrived  # later if its client holds it back
+        self.program = program    # jobs of one program share their history
+        self.is_in_open_group = is_in_open_group
         self.seconds = seconds
         self.kind = kind
         self.begun = None  # when its first run began

@@ -17,7 +17,7 @@ examples:
   simulate --targets                                  whether the shipped settings reach what they promise
   simulate burst --set scale.max=24,48,96             a line for each value
   simulate spike --explain 590-800 --svg spike.svg    why, and the curves
-  simulate jobs.csv --overlay k8s/overlays/eks        a trace of one's own: columns arrived, seconds and, maybe, kind
+  simulate jobs.csv --overlay k8s/overlays/eks        a trace of one's own: columns arrived, seconds and, maybe, kind, program
   simulate --settings                                 every name that --set takes, and its value
 """
 
@@ -58,8 +58,7 @@ def parser():
     option("--case", action="append", default=[], metavar="'TITLE: NAME=VALUE ..'", dest="cases",
            help="changes that belong together: a line for each of these, with its title")
     option("--explain", nargs="?", const="0-", metavar="FROM-TO", help="the decisions, step by step (seconds)")
-    option("--pause", metavar="FROM-TO", help="the kinds are paused then (seconds); with the component pause their backlog "
-           "keeps no pods")
+    option("--pause", metavar="FROM-TO", help="the kinds are paused then (seconds)")
     option("--svg", metavar="FILE", help="the curves of the last run")
     option("--settings", action="store_true", help="print what the manifests came to, and end")
     option("--targets", action="store_true",
@@ -120,7 +119,7 @@ def make_trace(name, settings, args):
 def simulate(name, settings, args, is_explained=False):
     trace = make_trace(name, settings, args)
     pause = span_of("--pause", args.pause) if args.pause else None
-    return Cluster(settings, trace.kinds, args.seed, is_explained, pause).run(trace)
+    return Cluster(settings, trace.kinds, args.seed, is_explained, pause).run(trace, trace.window)
 
 
 def show_settings(settings, kind):
@@ -178,7 +177,8 @@ def targets(settings, args):
         if args.trace and target.trace not in args.trace:
             continue
         for _, changes in trials(args):
-            run = simulate(target.trace, with_changes(settings, changes), args)
+            load = argparse.Namespace(**{**vars(args), "job_seconds": target.job_seconds or args.job_seconds})
+            run = simulate(target.trace, with_changes(settings, changes), load)
             is_reached &= not any(target.misses(run))
             lines.append(report.line(target.trace, run, report.verdict(target, run)))
     print(report.table(lines))

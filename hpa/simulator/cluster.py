@@ -4,10 +4,14 @@
     jobs -> gateway -> queue -> crew of pods     KEDA, HPA -> deployment -> scheduler -> nodes <- Cluster Autoscaler
 """
 
+import itertools
+import statistics
 from array import array
+from collections import defaultdict
 
 from simulator import autoscaler, hpa, keda
 from simulator.broker import Queue
+from simulator.client import WindowClient
 from simulator.clock import Clock, Diary
 from simulator.gateway import Gateway
 from simulator.nodes import Cloud
@@ -16,14 +20,15 @@ from simulator.replicaset import Deployment
 from simulator.scheduler import Scheduler
 
 SAMPLES = 1500            # points of the curves of a run
+KNOWN_JOBS = 1000         # the mean of so many first jobs stands for an earlier run of the same load
 REST_MAX_SECONDS = 86400  # a cluster that has not come to rest so long after the last job never will
 
 
 class Tally:
     """What happened to the jobs."""
 
-    def __init__(self, clock, workloads):
-        self._clock = clock
+    def __init__(self, clock, workloads, on_done):
+        self._clock, self._on_done = clock, on_done
         self._cores = {kind: workload.cores for kind, workload in workloads.items()}
         self.submitted = 0
         self.completed = 0
@@ -37,6 +42,7 @@ class Tally:
     def done(self, job):
         self.completed += 1
         self.used += job.seconds * self._cores[job.kind]
+        self._on_done(job)
 
     def killed(self, job):
         self.kills += len(job.jobs)
@@ -59,7 +65,8 @@ class Cluster:
         self.diary = diary = Diary(clock, is_explained)
         self.settings = settings
         self.workloads = {kind: settings.workloads[kind] for kind in kinds}
-        self.tally = Tally(clock, self.workloads)
+        self.tally = Tally(clock, self.workloads, self._ended)
+        self._client = None
         self.cloud = Cloud(clock, diary, settings.world, settings.groups)
         self.scheduler = Scheduler(clock, diary, self.cloud, settings.world)
         self.cloud.on_ready = lambda node: self.scheduler.turn()
@@ -83,12 +90,24 @@ class Cluster:
         queue = self.queues[kind] = Queue(clock, settings.broker, scale.queue, scale.counts_bundles)
         crew = self.crews[kind] = Crew(clock, diary, workload, settings.world, queue, self.tally)
         crew.on_gone = self._gone
-        self.gateways[kind] = Gateway(clock, diary, settings.bundles, queue, crew)
+        self.gateways[kind] = Gateway(clock, diary, settings, queue, crew)
         deployment = self.deployments[kind] = Deployment(clock, diary, workload, settings.world, crew, self.scheduler)
         deployment.resize(scale.min)
-        metric = keda.reader(queue, scale)
-        keda.Operator(clock, diary, scale, deployment, metric)
-        hpa.Autoscaler(clock, diary, scale, deployment, metric, settings.world.hpa_sync)
+        triggers = keda.Triggers(queue, self.gateways[kind], scale)
+        keda.Operator(clock, diary, scale, deployment, triggers)
+        hpa.Autoscaler(clock, diary, scale, deployment, triggers, settings.world.hpa_sync)
+
+    def _ended(self, job):
+        self.gateways[job.kind].demand.lengths.learn(job.program, job.seconds)
+        if self._client:
+            self.clock.after(0, self._client.ended)
+
+    def _tell_lengths(self, trace):
+        lengths = defaultdict(list)
+        for job in itertools.islice(trace.jobs(), KNOWN_JOBS):
+            lengths[job.kind, job.program].append(job.seconds)
+        for (kind, program), seconds in lengths.items():
+            self.gateways[kind].expect(program, statistics.fmean(seconds))
 
     def _gone(self, pod):
         if pod.node:
@@ -133,15 +152,22 @@ class Cluster:
         return all(deployment.replicas <= self.settings.scales[kind].min
                    for kind, deployment in self.deployments.items())
 
-    def run(self, trace):
-        """trace: traces.Trace. Returns an Outcome."""
+    def run(self, trace, window=None):
+        """trace: traces.Trace. window: of its client, as a function of the fleet's slots. Returns an Outcome."""
         every = max(1.0, trace.seconds / SAMPLES)
         self.clock.every(min(1.0, every) if trace.seconds < 7200 else every, 0.0, lambda: self._look(every))
         self._last_job_at = trace.seconds
+        self._tell_lengths(trace)
+
+        def submit(job):
+            self.gateways[job.kind].submit(job)
+        if window:
+            self._client = WindowClient(self.clock, window, lambda: sum(crew.slots for crew in self.crews.values()),
+                                        submit)
 
         def arrive(job):
             self.tally.submitted += 1
-            self.gateways[job.kind].submit(job)
+            (self._client.add if window else submit)(job)
         self.clock.run(trace.jobs(), arrive, self._is_over)
         self.samples.append(self._sample())
         return Outcome(self)

@@ -1,31 +1,71 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulates how the gateway turns jobs into messages (api/queue/bundler.c and api/repair/requeue.c).
+"""Simulates how the gateway turns jobs into messages (api/queue/bundler.c and api/repair/requeue.c), and GET /scaling.
 
 A small job is published at once if no bundle waits for its confirm, and otherwise with the next bundle. Bundles are
 used only while a worker is known to read them. Otherwise each job gets its own message, and queued bundles are split.
 """
 
+import itertools
+from collections.abc import Iterator
+
 from simulator.broker import Bundle, Job, Queue
 from simulator.clock import Clock, Diary
+from simulator.demand import Demand
 from simulator.pods import Crew
-from simulator.settings import Bundles
+from simulator.settings import Settings
 
 
 class Gateway:
     """The gateway's handling of one kind."""
 
-    def __init__(self, clock: Clock, diary: Diary, rules: Bundles, queue: Queue, crew: Crew) -> None:
-        self._clock, self._diary, self._rules, self._queue, self._crew = clock, diary, rules, queue, crew
+    def __init__(self, clock: Clock, diary: Diary, settings: Settings, queue: Queue, crew: Crew) -> None:
+        self._clock, self._diary, self._queue, self._crew = clock, diary, queue, crew
+        self._rules, self._scaling = settings.bundles, settings.demand
+        self.demand = Demand(self._scaling.horizon)
+        if self._scaling.history_lost_at is not None:
+            clock.at(self._scaling.history_lost_at, self.demand.lengths.lose_history)
         self._pending: list[Job] = []
         self._work = 0.0  # seconds of work in the pending jobs
         self._unconfirmed = 0
         self._is_polling = False
+
+    def expect(self, program: str, seconds: float) -> None:
+        """Before the run: what is known about a program whose jobs take so long on average."""
+        if self._scaling.length == "history":
+            self.demand.lengths.set_history(program, seconds * self._scaling.error)
+        elif self._scaling.length == "formula":
+            self.demand.lengths.set_formula(program, seconds * self._scaling.error)
+
+    # ---- GET /scaling ----
+
+    def answers(self) -> bool:
+        scaling = self._scaling
+        return scaling.away_from is None or not scaling.away_from <= self._clock.now < scaling.away_until
+
+    def _waiting(self) -> Iterator[Job]:
+        """The jobs of a bundle are never claimed, so they count as waiting until they have ended."""
+        queue = self._queue
+        bundles = itertools.chain(queue.bundles, (each for each in self._crew.running if isinstance(each, Bundle)))
+        return iter(()) if queue.is_paused else itertools.chain(queue.ready, (job for b in bundles for job in b.jobs))
+
+    def slots_needed(self) -> int:
+        running = {job: began for job, began in self._crew.running.items() if isinstance(job, Job)}
+        return self.demand.slots(self._clock.now, running, list(self._waiting()))
+
+    def needs_slots(self) -> bool:
+        """The same as slots_needed() > 0, but fast: KEDA asks for this more often."""
+        self.demand.note_backlog(self._clock.now, self._waiting())
+        return bool(self._crew.running) or any(self._waiting())
+
+    # ---- submits ----
 
     def _has_bundle_reader(self) -> bool:
         return self._clock.now < self._crew.serves_until + self._rules.read_for
 
     def submit(self, job: Job) -> None:
         rules = self._rules
+        job.submitted = self._clock.now
+        self.demand.arrived(job)
         if (job.seconds > rules.work or job.kind not in rules.kinds or self._queue.is_paused
                 or not self._has_bundle_reader()):
             self._crew.submit(job)

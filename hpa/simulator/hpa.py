@@ -85,9 +85,9 @@ class Autoscaler:
     """The controller of one Deployment. It does nothing while the Deployment has no replicas: waking it is KEDA's. Nor
     does it recommend anything in that time, so the first look after it has only itself to agree with."""
 
-    def __init__(self, clock, diary, scale, deployment, metric, sync):
+    def __init__(self, clock, diary, scale, deployment, triggers, sync):
         self._clock, self._diary, self._scale = clock, diary, scale
-        self._deployment, self._metric = deployment, metric
+        self._deployment, self._triggers = deployment, triggers
         first = clock.dice(f"hpa {deployment.name}").random() * sync
         # Before the run began there was a fleet at rest: looks that recommended its minimum, or none at all.
         past = [(first - sync, scale.min)] if scale.min else ()
@@ -105,15 +105,19 @@ class Autoscaler:
         elif current < least:
             wanted, total = least, None
         else:
-            total = self._metric()
+            total = self._triggers.for_hpa()
+            if total is None:
+                return
             at_these_hours = pods_at_these_hours(self._clock, scale)
             asked = max(wanted_by_metric(metric, value, len(deployment.pods), scale.up.tolerance, scale.down.tolerance)
                         for metric, value in ((total, scale.value), (at_these_hours, 1)))
+            if asked < current and self._triggers.is_partial():
+                return
             stable = self._stabiliser.stabilise(now, current, asked)
             paced = self._pace.limit(now, current, stable)
             wanted = max(least, min(scale.max, paced))
             if wanted != current or asked != current:
-                self._diary.note(f"hpa {deployment.name}", "{} jobs / {:g}, {} pods at these hours: {} wanted; "
+                self._diary.note(f"hpa {deployment.name}", "{} slots / {:g}, {} pods at these hours: {} wanted; "
                                  "{} after the windows, {} after policies and bounds; {} -> {}",
                                  total, scale.value, at_these_hours, asked, stable, wanted, current, wanted)
         if wanted != current:

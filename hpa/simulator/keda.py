@@ -8,12 +8,38 @@ one and the maximum the HPA scales; it asks for the same numbers at its own time
 from simulator.hours import is_on
 
 
-def reader(queue, scale):
-    """What the HPA is told. With the component `pause` a gateway says which kinds are paused, and what runs."""
-    read = _reader(queue, scale)
-    if not scale.heeds_pauses:
-        return read
-    return lambda: queue.unacknowledged if queue.is_paused else read()
+class Triggers:
+    """The queue's length and the gateway's number, as the ScaledObject combines them.
+
+    As pkg/scaling/scale_handler.go and pkg/fallback do it in 2.20: a trigger that fails makes the whole formula fail.
+    After more failures in a row than the threshold, the trigger is nil instead, and `slots ?? jobs` is the length.
+    """
+
+    def __init__(self, queue, gateway, scale):
+        self._length, self._gateway, self._scale = _reader(queue, scale), gateway, scale
+        self._failures = 0
+
+    def for_hpa(self):
+        """None: an error, and the HPA changes nothing."""
+        return self._combined(self._gateway.slots_needed)
+
+    def for_operator(self):
+        """Only compared with the activation value, which is 0 for the gateway's number."""
+        return self._combined(lambda: int(self._gateway.needs_slots()))
+
+    def is_partial(self):
+        """Without a formula, the HPA may grow by the other trigger while one fails, but not shrink."""
+        return self._scale.source == "both" and not self._gateway.answers()
+
+    def _combined(self, slots):
+        source = self._scale.source
+        if source == "queue" or self.is_partial():
+            return self._length()
+        if self._gateway.answers():
+            self._failures = 0
+            return slots() if source == "work" else max(slots(), self._length())
+        self._failures += 1
+        return self._length() if self._failures > self._scale.failures else None
 
 
 def _reader(queue, scale):
@@ -26,30 +52,31 @@ def _reader(queue, scale):
 
 
 def pods_at_these_hours(clock, scale):
-    """What the cron scalers say: the pods of their hours. Outside of them each says one, and wakes nobody."""
+    """What the cron scalers say: the pods of their hours, and none outside of them."""
     return max((hours.pods for hours in scale.hours if is_on(hours, clock.now)), default=0)
 
 
 class Operator:
-    def __init__(self, clock, diary, scale, deployment, metric):
+    def __init__(self, clock, diary, scale, deployment, triggers):
         self._clock, self._diary, self._scale = clock, diary, scale
-        self._deployment, self._metric = deployment, metric
+        self._deployment, self._triggers = deployment, triggers
         self._last_active = None
         clock.every(scale.polling, clock.dice(f"keda {deployment.name}").random() * scale.polling, self._poll)
 
     def _poll(self):
         now, scale, deployment = self._clock.now, self._scale, self._deployment
-        jobs = self._metric()
+        jobs = self._triggers.for_operator()
+        if jobs is None:
+            return
         at_these_hours = pods_at_these_hours(self._clock, scale)
         is_active = jobs > scale.activation or at_these_hours > 0
         if is_active:
             self._last_active = now
         if is_active and deployment.replicas == 0:
-            self._move(max(1, scale.min), "{} jobs (more than {:g} wake it), {} pods at these hours", jobs,
-                       scale.activation, at_these_hours)
+            self._move(max(1, scale.min), "it has jobs, or {} pods at these hours", at_these_hours)
         elif not is_active and deployment.replicas < scale.min:
             self._move(scale.min, "the minimum")
-        elif not is_active and deployment.replicas > 0 and scale.min == 0:
+        elif not is_active and deployment.replicas > 0 and scale.min == 0 and not self._triggers.is_partial():
             if self._last_active is None or self._last_active + scale.cooldown < now:
                 self._move(0, "no job for more than {:g} s", scale.cooldown)
 

@@ -18,8 +18,8 @@ import yaml
 
 from simulator import kustomize
 from simulator.hours import hours_of
-from simulator.settings import (Broker, Bundles, DEFAULT_DOWN, DEFAULT_UP, Flags, Group, Policy, Rules, Scale,
-                                Settings, SettingsError, Workload, checked)
+from simulator.settings import (Broker, Bundles, DEFAULT_DOWN, DEFAULT_UP, Estimates, Flags, Group, Policy, Rules,
+                                Scale, Settings, SettingsError, Workload, checked)
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NODES = ROOT / "hpa" / "nodes.yaml"
@@ -96,17 +96,18 @@ def _rules(found, default):
                  float(found.get("tolerance", default.tolerance)))
 
 
-PAUSES = "paused > 0 ? running : jobs"  # hpa/components/pause
+FORMULAS = r"slots \?\? jobs|max\(slots \?\? jobs \?\? 1, hours \* [0-9]+ \)"  # hpa/scaling.yaml, and with calendar
 
 
-def _heeds_pauses(name, spec):
-    """Whether its formula is that of the component; any other is refused."""
+def _source(name, spec):
+    """What decides the number of pods. Formulas other than the shipped ones are refused."""
     formula = spec.get("advanced", {}).get("scalingModifiers", {}).get("formula")
-    names = sorted(trigger.get("name", "") for trigger in spec["triggers"])
-    known = (PAUSES, ["jobs", "paused", "running"]), ("slots", ["jobs", "slots"])
-    if formula is not None and (formula, names) not in known:
-        raise SettingsError(f"ScaledObject {name}: the simulator knows no formula but '{PAUSES}', of just these triggers")
-    return formula is not None
+    if formula is None:
+        return "both" if any(trigger.get("name") == "slots" for trigger in spec["triggers"]) else "queue"
+    if not re.fullmatch(FORMULAS, formula) or spec.get("fallback", {}).get("behavior") != "scalingModifiers":
+        raise SettingsError(f"ScaledObject {name}: the simulator knows no formula but 'slots ?? jobs', with the "
+                            "fallback scalingModifiers")
+    return "work"
 
 
 def _queue_of(metadata):
@@ -127,9 +128,8 @@ def scale_of(document):
     name, spec = document["metadata"]["name"], document["spec"]
     triggers = {kind: [trigger["metadata"] for trigger in spec["triggers"] if trigger["type"] == kind]
                 for kind in ("rabbitmq", "cron")}
-    heeds_pauses = _heeds_pauses(name, spec)
-    has_slots = any(trigger.get("name") == "slots" for trigger in spec["triggers"])  # here each job takes one
-    asked = 1 if has_slots else 2 if heeds_pauses else 0  # of the gateway
+    source = _source(name, spec)
+    asked = source != "queue"  # of the gateway
     if len(triggers["rabbitmq"]) != 1 or sum(map(len, triggers.values())) + asked != len(spec["triggers"]):
         raise SettingsError(f"ScaledObject {name}: the simulator knows one trigger of type rabbitmq, and cron beside "
                             "it")
@@ -138,12 +138,15 @@ def scale_of(document):
         raise SettingsError(f"ScaledObject {name}: the simulator knows no mode but QueueLength")
     behaviour = spec.get("advanced", {}).get("horizontalPodAutoscalerConfig", {}).get("behavior", {})
     number = metadata.get("value", metadata.get("queueLength"))
+    if source == "work":
+        number = spec["advanced"]["scalingModifiers"]["target"]
     return Scale(_queue_of(metadata), up=_rules(behaviour.get("scaleUp"), DEFAULT_UP),
-                 down=_rules(behaviour.get("scaleDown"), DEFAULT_DOWN), heeds_pauses=heeds_pauses,
+                 down=_rules(behaviour.get("scaleDown"), DEFAULT_DOWN), source=source,
                  counts_bundles=_counts_bundles(metadata),
                  **_given(value=None if number is None else float(number), min=spec.get("minReplicaCount"),
                           max=spec.get("maxReplicaCount"), polling=spec.get("pollingInterval"),
                           cooldown=spec.get("cooldownPeriod"), protocol=metadata.get("protocol"),
+                          failures=spec.get("fallback", {}).get("failureThreshold"),
                           activation=float(metadata.get("activationValue", 0)),
                           excludes_unacknowledged=metadata.get("excludeUnacknowledged") == "true",
                           hours=tuple(map(hours_of, triggers["cron"]))))
@@ -288,6 +291,14 @@ def _broker(documents):
                            queue_interval=int(tick[0]) / 1000 if tick else None))
 
 
+def _estimates(deployments, maps):
+    gateway = deployments.get("millrace-api")
+    with _reading("Deployment millrace-api"):
+        env = _environment(gateway["spec"]["template"]["spec"]["containers"][0], maps) if gateway else _defaults()
+        horizon = env["MILLRACE_SCALE_HORIZON_SECONDS"]
+        return Estimates(horizon=float(horizon) if horizon.isdigit() else seconds(horizon))
+
+
 def settings_of(documents, nodes=NODES):
     """Settings of a rendered overlay. nodes: the file with the groups of nodes."""
     maps = {document["metadata"]["name"]: document.get("data", {}) for document in documents
@@ -310,13 +321,14 @@ def settings_of(documents, nodes=NODES):
     if not scales:
         raise SettingsError("there is no ScaledObject among the manifests")
     flags = flags_of(documents)
+    rest = {"broker": _broker(documents), "bundles": _bundles(), "demand": _estimates(deployments, maps)}
     if not flags:
-        return checked(Settings(scales, workloads, (LAPTOP,), None, _broker(documents), bundles=_bundles()))
+        return checked(Settings(scales, workloads, (LAPTOP,), None, **rest))
     groups = groups_of(nodes)
     mine = tuple(group for group in groups if any(group.takes(workload) for workload in workloads.values()))
     others = sum(group.min for group in groups if group not in mine)  # they count for --max-nodes-total
     flags = dataclasses.replace(flags, nodes_max=flags.nodes_max - others)
-    return checked(Settings(scales, workloads, mine, flags, _broker(documents), bundles=_bundles()))
+    return checked(Settings(scales, workloads, mine, flags, **rest))
 
 
 # Where nobody orders nodes there is one, of a size that no manifest says.

@@ -41,10 +41,19 @@ class Crew:
         self.cores = workload.cores
         self._cost_after = math.inf if workload.cost_after is None else workload.cost_after
         self._row = deque()  # pods with a free slot; the broker serves them in turn
-        self.busy = 0        # slots with a job
+        self.running = {}    # job, or bundle of them -> when it began
         self._serving = 0    # pods that consume
         self.serves_until = -math.inf  # when the last of them was deleted; inf while there is one
         self.on_gone = None  # told of each pod that has ended
+
+    @property
+    def busy(self):
+        """Slots with a job."""
+        return len(self.running)
+
+    @property
+    def slots(self):
+        return self._serving * self._workload.slots
 
     def submit(self, job):
         self._queue.publish(job)
@@ -98,7 +107,7 @@ class Crew:
             if pod.cost_kept > len(pod.jobs) and pod.cost_falls_at <= clock.now:
                 pod.cost_kept = len(pod.jobs)
             pod.jobs[job] = clock.now
-            self.busy += 1
+            self.running[job] = clock.now
             clock.after(job.seconds, self._finish, pod, job)
             if len(pod.jobs) < self._workload.slots:
                 self._join(pod)
@@ -128,7 +137,7 @@ class Crew:
         if job not in pod.jobs:
             return  # it was cut short
         began = pod.jobs.pop(job)
-        self.busy -= 1
+        del self.running[job]
         self._queue.acknowledge(job)
         for one in job.jobs:
             self._tally.done(one)
@@ -148,7 +157,7 @@ class Crew:
         for job in reversed(pod.jobs):
             self._queue.requeue(job)
             self._tally.killed(job)
-        self.busy -= len(pod.jobs)
+            del self.running[job]
         pod.jobs.clear()
         self._leave(pod)
         self._deliver()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a run came to, for people: a table with a line for each run, the decisions step by step, the targets."""
 
+import math
 from dataclasses import dataclass
 
 COLUMNS = (("jobs", "{:d}", lambda run: run.completed),
@@ -51,6 +52,8 @@ class Target:
     ratio: float           # paid / used, at most
     wait: float = 60.0     # p95 beyond boot, less
     killed: int = 0
+    job_seconds: float = None  # None: as the command line says
+    nodes: float = math.inf
 
     def misses(self, run):
         """Sentences; none when all is reached."""
@@ -58,15 +61,19 @@ class Target:
             yield f"paid/used {run.ratio:.3f} > {self.ratio:g}"
         if run.wait_beyond_boot(0.95) >= self.wait:
             yield f"p95 wait {run.wait_beyond_boot(0.95):.0f} s beyond boot >= {self.wait:g} s"
+        if run.peaks["nodes"] > self.nodes:
+            yield f"{run.peaks['nodes']} nodes > {self.nodes}"
         if run.killed > self.killed:
             yield f"{run.killed} jobs killed"
         if run.completed < run.submitted:
             yield f"{run.submitted - run.completed} jobs never ran"
 
 
-TARGETS = (Target("burst", 1.25), Target("day", 1.15))
+TARGETS = (Target("burst", 1.20), Target("burst", 1.25, job_seconds=5), Target("burst", 1.4, job_seconds=1),
+           Target("minute", 5, wait=130, job_seconds=2, nodes=10), Target("minute", 4.6, wait=130), Target("day", 1.15))
 
 
 def verdict(target, run):
     misses = list(target.misses(run))
-    return "missed: " + "; ".join(misses) if misses else "reached"
+    said = "missed: " + "; ".join(misses) if misses else "reached"
+    return f"{said}, jobs of {target.job_seconds:g} s" if target.job_seconds else said

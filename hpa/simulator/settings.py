@@ -46,7 +46,7 @@ class Hours:
 
 @dataclass(frozen=True)
 class Scale:
-    """A ScaledObject with one RabbitMQ trigger, and maybe cron triggers, or the formula that heeds pauses."""
+    """A ScaledObject with one RabbitMQ trigger, and maybe one that asks the gateways, and cron triggers."""
     queue: str
     value: float = 20
     min: int = 0
@@ -59,7 +59,8 @@ class Scale:
     up: Rules = DEFAULT_UP
     down: Rules = DEFAULT_DOWN
     hours: tuple = ()
-    heeds_pauses: bool = False
+    source: str = "queue"  # queue: its length. work: the gateways' number, or else the length. both: the larger
+    failures: int = 3      # of the gateways' trigger in a row, before the length is used
     counts_bundles: bool = True  # its name is a pattern that their queue matches, too
 
 
@@ -159,6 +160,17 @@ class Bundles:
 
 
 @dataclass(frozen=True)
+class Estimates:
+    """What the gateways know when they compute the slots that the work needs. Only `horizon` is in the manifests."""
+    horizon: float = 240
+    length: str = "history"       # of a job, known by history or formula; unknown: its program runs for the first time
+    error: float = 1              # what is known at the start, divided by the true mean
+    history_lost_at: float = None
+    away_from: float = None       # no gateway answers KEDA from then on
+    away_until: float = math.inf
+
+
+@dataclass(frozen=True)
 class World:
     """What no manifest says."""
     boot_least: float = 60         # EC2: from the order of a node until it is ready
@@ -181,12 +193,13 @@ class Settings:
     broker: Broker = Broker()
     world: World = World()
     bundles: Bundles = Bundles()
+    demand: Estimates = Estimates()
 
 
 # ---- names, and changes for a trial ----------------------------------------
 
 SECTIONS = {"scale": "scales", "pod": "workloads", "node": "groups", "autoscaler": "flags", "broker": "broker",
-            "world": "world", "bundles": "bundles"}
+            "world": "world", "bundles": "bundles", "demand": "demand"}
 
 
 def _flat(prefix, item):
@@ -213,7 +226,7 @@ def names(settings, kind):
         if group.takes(settings.workloads[kind]):
             yield from _flat("node", group)
             break
-    for section in ("autoscaler", "broker", "world", "bundles"):
+    for section in ("autoscaler", "broker", "world", "bundles", "demand"):
         item = getattr(settings, SECTIONS[section])
         if item is not None:
             yield from _flat(section, item)
@@ -286,8 +299,9 @@ def with_changes(settings, changes):
 ABOVE_ZERO = {"scale.value", "scale.max", "scale.polling", "pod.cpu", "pod.memory", "pod.cores", "pod.slots",
               "pod.job_limit", "node.cores", "node.cpu", "node.memory", "node.zones", "node.pods_max",
               "autoscaler.scan", "broker.queue_interval", "broker.sample_interval", "world.hpa_sync",
-              "world.writes_per_second", "bundles.jobs", "bundles.look"}
-WORDS = {"protocol": ("http", "amqp"), "select": ("Max", "Min", "Disabled")}
+              "world.writes_per_second", "bundles.jobs", "bundles.look", "demand.horizon", "demand.error"}
+WORDS = {"protocol": ("http", "amqp"), "select": ("Max", "Min", "Disabled"), "source": ("queue", "work", "both"),
+         "length": ("history", "formula", "unknown")}
 ORDERS = (("scale.min", "scale.max"), ("node.min", "node.max"), ("world.boot_least", "world.boot_most"))
 
 

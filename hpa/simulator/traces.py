@@ -22,6 +22,9 @@ class Shape:
     help: str
     seconds: float
     rate: object  # (seconds, peak per minute) -> arrivals per minute; never above the peak
+    is_at_once: bool = False  # the same jobs, but all at the start
+    window: object = None     # slots of the fleet -> jobs that the client keeps in it; None: all
+    has_open_group: bool = False
 
 
 def _burst(_time, peak):
@@ -51,6 +54,11 @@ SHAPES = {
     "spike": Shape("a twentieth of the peak, and in the 11th minute the peak", 30 * MINUTE, _spike),
     "day": Shape("from a tenth of the peak at midnight to the peak at noon and back, as a sine", DAY, _day),
     "week": Shape("five such days from Monday on, and two at a tenth of the peak", 7 * DAY, _week),
+    "batch": Shape("ten minutes of the peak rate, sent at once", 10 * MINUTE, _burst, is_at_once=True),
+    "window": Shape("that batch through an Executor, which keeps two jobs for each slot in the fleet", 10 * MINUTE,
+                    _burst, is_at_once=True, window=lambda slots: max(2 * slots + 1, 4), has_open_group=True),
+    "loop": Shape("that batch from 64 clients without a group, each of which waits for its job", 10 * MINUTE, _burst,
+                  is_at_once=True, window=lambda _slots: 64),
 }
 
 
@@ -60,7 +68,8 @@ class Trace:
 
     def __init__(self, name, kinds, rate=1000.0, job_seconds=20.0, cv=0.5, limit=math.inf, seed=1):
         self.name, self.seconds, self.kinds = name, SHAPES[name].seconds, list(kinds)
-        self._rate, self._shape, self._seed = rate, SHAPES[name].rate, seed
+        self._rate, self._shape, self._seed = rate, SHAPES[name], seed
+        self.window = self._shape.window
         self._limit = limit
         self._sigma = math.sqrt(math.log(1 + cv * cv))
         self._mu = math.log(job_seconds) - self._sigma ** 2 / 2
@@ -72,13 +81,15 @@ class Trace:
             time += dice.expovariate(peak / MINUTE)
             if time >= self.seconds:
                 return
-            if dice.random() * peak < shape(time, peak):  # thinned from the peak down to the rate of this moment
-                yield Job(time, min(self._limit, dice.lognormvariate(self._mu, self._sigma)),
-                          kinds[0] if len(kinds) == 1 else dice.choice(kinds))
+            if dice.random() * peak < shape.rate(time, peak):  # thinned from the peak down to the rate of this moment
+                yield Job(0.0 if shape.is_at_once else time,
+                          min(self._limit, dice.lognormvariate(self._mu, self._sigma)),
+                          kinds[0] if len(kinds) == 1 else dice.choice(kinds), is_in_open_group=shape.has_open_group)
 
 
 class FileTrace:
-    """A CSV file with the columns `arrived` and `seconds`, and, where there are several kinds, `kind`."""
+    """A CSV file with the columns `arrived` and `seconds`, and, where there are several, `kind` and `program`."""
+    window = None
 
     def __init__(self, path, kind):
         self.name = str(path)
@@ -87,8 +98,8 @@ class FileTrace:
         self.seconds = self._rows[-1][0]
 
     def jobs(self):
-        for arrived, seconds, kind in self._rows:
-            yield Job(arrived, seconds, kind)
+        for row in self._rows:
+            yield Job(*row)
 
 
 def _rows(path, kind):
@@ -106,7 +117,7 @@ def _rows(path, kind):
                 except (TypeError, ValueError):
                     raise SettingsError(f"{path}, line {reader.line_num}: arrived and seconds are to be numbers, not "
                                         "negative, and within a year") from None
-                rows.append((arrived, seconds, row.get("kind") or kind))
+                rows.append((arrived, seconds, row.get("kind") or kind, row.get("program") or ""))
     except OSError as error:
         raise SettingsError(f"{path}: {error.strerror}") from error
     except (UnicodeDecodeError, csv.Error) as error:

@@ -23,6 +23,12 @@ static enum err check(const struct args *args, const struct input *in, const str
     return ERR_OK;
 }
 
+static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+{
+    (void)in, (void)likeness;
+    return 1 + 1e6 * args->real[0];
+}
+
 static const struct intake intakes[] = {{0}};
 
 static const struct schema spun_schema[] = {
@@ -47,4 +53,5 @@ const struct kind_spec spin_spec = {
     .is_pulled = false,
     .takes_body = false,
     .check = check,
+    .predict = predict,
 };

@@ -55,7 +55,7 @@ def make_local(tmp_path):
 
 # -- the scaler's formula ------------------------------------------------------
 
-@pytest.mark.parametrize("ready, unacknowledged, slots, bounds, wanted", [
+@pytest.mark.parametrize("hashes, spins, slots, bounds, wanted", [
     (0, 0, 1, (0, 8), 0),
     (0, 0, 1, (2, 8), 2),
     (1, 0, 4, (0, 8), 1),
@@ -64,9 +64,8 @@ def make_local(tmp_path):
     (5, 4, 4, (0, 8), 3),
     (1000, 0, 4, (0, 8), 8),
 ])
-def test_scaler__wants_backlog_by_slots_rounded_up_within_bounds(ready, unacknowledged, slots, bounds, wanted):
-    queues = {"hash": {"ready": ready, "unacknowledged": 0}, "spin": {"ready": 0, "unacknowledged": unacknowledged}}
-    assert scaler.workers_wanted(queues, slots, *bounds) == wanted
+def test_scaler__wants_the_slots_of_all_kinds_rounded_up_within_bounds(hashes, spins, slots, bounds, wanted):
+    assert scaler.workers_wanted({"hash": {"slots": hashes}, "spin": {"slots": spins}}, slots, *bounds) == wanted
 
 
 def test_scaler__grows_at_once_and_shrinks_to_the_largest_wish_of_the_window():

@@ -497,7 +497,7 @@ def fleet_calls(client):
                what="the job is in its slot")
     client("DELETE", "/jobs/{id}", 202, running)
     assert client("GET", "/audit", 200).json()["exceptions"]  # the record that group_calls() deleted
-    for path in "/stats", "/metrics", "/history", "/history/times", "/healthz", "/openapi.json":
+    for path in "/stats", "/scaling", "/metrics", "/history", "/history/times", "/healthz", "/openapi.json":
         client("GET", path, 200)
     assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
     with client("GET", "/events", 200, stream=True):

@@ -249,6 +249,7 @@ def test_running_and_workers_show_who_uses_the_fleet_and_what_it_takes(visit, bo
     version = bob("GET", "/healthz")["version"]
     expected = rf"\d\.\d of \d+ CPUs?\s+[\d.]+ MiB of [\d.]+ [MGT]iB\s.*\s{version}\s"
     eventually(lambda: re.search(expected, browser.text("tbody"), re.DOTALL))
+    browser.sees("The kind run needs 1 worker, for 1 slot. Running jobs use 1 slot.", ".needs")
 
 
 def test_percentiles_follow_the_chosen_period(fleet, visit):

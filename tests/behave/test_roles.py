@@ -83,6 +83,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/history/times"): (FLEET, None),
     ("GET", "/workers"): (WATCH, None),
     ("GET", "/stats"): (FLEET, None),
+    ("GET", "/scaling"): (FLEET, None),
     ("GET", "/metrics"): (FLEET, None),
     ("GET", "/openapi.json"): (FLEET, None),
     ("GET", "/healthz"): (EVERYBODY, None),

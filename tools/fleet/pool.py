@@ -120,9 +120,9 @@ class Pool:
         taken = {worker.program.name for worker in self.workers}
         return next(name for name in map("worker-{}".format, itertools.count(1)) if name not in taken)
 
-    def scale(self, stats, say):
-        """One step of the local scaler, on a fresh answer of GET /stats."""
-        wanted = scaler.workers_wanted(stats["queues"], self.slots, self.least, self.most)
+    def scale(self, scaling, stats, say):
+        """One step of the local scaler, on fresh answers of GET /scaling and GET /stats."""
+        wanted = scaler.workers_wanted(scaling["kinds"], self.slots, self.least, self.most)
         target = self._stabiliser.target(time.monotonic(), wanted)
         now = self.staying()
         if target != len(now):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How many workers there should be: the formula that KEDA and the HPA follow in a cluster.
+"""How many workers there should be: what KEDA and the HPA compute in a cluster.
 
-    wanted = ceil(sum over kinds of (ready + unacknowledged) / slots per worker), within bounds
+    wanted = ceil(sum over kinds of the slots that the gateway asks for / slots per worker), within bounds
 
 It grows at once and shrinks to the largest number wanted within the last
 seconds (stabilisation), so that a short lull does not cost the next burst its
@@ -11,12 +11,13 @@ workers. Pure arithmetic: the caller brings the numbers and the time.
 from collections import deque
 
 STABILISATION_SECONDS = 10.0
+HORIZON_SECONDS = 2  # for the gateway; short, because a worker starts at once and costs nothing
 
 
-def workers_wanted(queues, slots, least, most):
-    """queues: {kind: {"ready": n, "unacknowledged": n}}, as GET /stats gives them."""
-    jobs = sum(queue["ready"] + queue["unacknowledged"] for queue in queues.values())
-    return max(least, min(most, -(-jobs // slots)))
+def workers_wanted(demands, slots, least, most):
+    """demands: {kind: {"slots": n}}, as GET /scaling gives them."""
+    needed = sum(demand["slots"] for demand in demands.values())
+    return max(least, min(most, -(-needed // slots)))
 
 
 class Stabiliser:

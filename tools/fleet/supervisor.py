@@ -20,7 +20,7 @@ import ssl
 import subprocess
 import time
 
-from fleet import buckets, logs, process, program_access
+from fleet import buckets, logs, process, program_access, scaler
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
@@ -147,6 +147,7 @@ class Supervisor:
         for server in self._servers:
             env["MILLRACE_AMQP_URL" if isinstance(server, RabbitMQ) else "MILLRACE_REDIS_URL"] = server.url
         env.setdefault("MILLRACE_BLOB_DIR", self._folder.file("blobs"))
+        env.setdefault("MILLRACE_SCALE_HORIZON_SECONDS", str(scaler.HORIZON_SECONDS))
         env["MILLRACE_PORT"] = str(self._options.port)
         env["MILLRACE_SLOTS"] = str(self._options.slots)
         if self._options.tls:
@@ -201,9 +202,9 @@ class Supervisor:
                 logs.bound(self._folder.file("log"))
             if time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
-                stats = self._get("/stats")
-                if stats:  # no answer: as many as before
-                    self._pool.scale(stats, self._say)
+                scaling, stats = self._get("/scaling"), self._get("/stats")
+                if scaling and stats:  # no answer: as many as before
+                    self._pool.scale(scaling, stats, self._say)
             self._step()
             self._sleep(TICK_SECONDS)
 

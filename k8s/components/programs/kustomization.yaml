@@ -6,16 +6,15 @@
 #   components: [../../components/programs]
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-components: [../../../hpa/components/cores, copy]
+components: [copy]
 patches:
   - path: worker.yaml
   - path: gateway.yaml
   - target: {kind: ScaledObject, name: millrace-worker-run}
     patch: |-
-      - {op: add, path: /metadata/labels/millrace-counts, value: slots}
       - {op: replace, path: /spec/scaleTargetRef/name, value: millrace-worker-run}
       - {op: replace, path: /spec/triggers/0/metadata/queueName, value: '^millrace\.run(\..*)?$'}
-      - {op: replace, path: /spec/triggers/1/metadata/valueLocation, value: 'millrace_slots_wanted{kind="run"}'}
+      - {op: replace, path: /spec/triggers/1/metadata/valueLocation, value: kinds.run.slots}
   - target: {kind: NetworkPolicy, name: millrace-worker-to-api}
     patch: |-
       - op: add

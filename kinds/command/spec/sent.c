@@ -417,6 +417,22 @@ static enum err check_process(const struct args *args, struct fault *why)
     return ERR_OK;
 }
 
+/* Without their digits, the arguments are the same for all jobs of an array or a numeric sweep. */
+static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+{
+    const char *program = args_text(args, ROW_PROGRAM), *arg;
+
+    (void)in;
+    buf_printf(likeness, "program %s", program ? program : "");
+    for (size_t at = 0; (arg = args_next(args, "arg", &at));) {
+        buf_append(likeness, "", 1);
+        for (; *arg; arg++)
+            if (!strchr("0123456789.", *arg))
+                buf_append(likeness, arg, 1);
+    }
+    return 0;
+}
+
 static const struct intake intakes[] = {
     {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL, NULL},
     {0},
@@ -439,6 +455,7 @@ const struct kind_spec run_spec = {
     .is_open_ended = true,
     .runs_programs = true,
     .check = check,
+    .predict = predict,
     .check_process = check_process,
     .refer = refer,
 };

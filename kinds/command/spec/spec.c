@@ -40,6 +40,13 @@ static enum err check(const struct args *args, const struct input *in, const str
     return e ? e : check_input(c, in, limits, why);
 }
 
+static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+{
+    (void)in;
+    buf_text(likeness, args_text(args, ROW_COMMAND));
+    return 0;
+}
+
 static const struct intake intakes[] = {{0}};
 
 static const struct rendering renderings[] = {
@@ -59,4 +66,5 @@ const struct kind_spec command_spec = {
     .is_open_ended = true,
     .runs_programs = true,
     .check = check,
+    .predict = predict,
 };

@@ -33,6 +33,15 @@ static enum err check(const struct args *args, const struct input *in, const str
     return e ? e : input_check_raw(&image_spec, in, limits, why);
 }
 
+static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+{
+    const char *ops = args_text(args, ARG_OPS);
+
+    (void)in;
+    buf_printf(likeness, "ops %s", ops ? ops : "");
+    return 0;
+}
+
 static const struct intake intakes[] = {{0}};
 
 static const struct rendering renderings[] = {
@@ -52,4 +61,5 @@ const struct kind_spec image_spec = {
     .takes_body = true,
     .is_open_ended = true,
     .check = check,
+    .predict = predict,
 };

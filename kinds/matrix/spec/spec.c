@@ -133,6 +133,16 @@ static double work_us(const struct args *args, const struct input *in)
                    (double)args->integer[MATRIX_N];
 }
 
+/* Cores differ tenfold in speed, so products of a similar size correct the formula. Tiny ones are not worth it. */
+static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+{
+    double us = work_us(args, in);
+
+    if (us > 5000)
+        buf_printf(likeness, "size %d", ilogb(us) / 3);
+    return us;
+}
+
 /* Tiles are multiplied as floats, and nobody puts together what each of them found: the layout says that whole numbers
  * may have been altered. */
 static void tell_rounded(const struct operand operands[2], struct buf *layout)
@@ -194,6 +204,7 @@ const struct kind_spec matrix_spec = {
     .takes_body = true,
     .check = check,
     .work_us = work_us,
+    .predict = predict,
     .split = split,
     .grid = grid_of,
     .member_param = MATRIX_TILE,

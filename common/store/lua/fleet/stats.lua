@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: supply
 -- stats(epoch): returns ok and a consistent snapshot of the fleet as JSON.
 local now = clock()
 local states = {'accepted', 'pending', 'in-progress', 'retrying', 'completed', 'failed', 'cancelled'}
@@ -42,36 +43,22 @@ for i = 1, #reported, 2 do
     beats[reported[i]] = tonumber(reported[i + 1])
 end
 
--- Estimates the slots that the jobs between two scores need, as job_options_slots counts them. It extrapolates from the
--- first SAMPLE jobs, so that transitions need not keep a sum.
+-- Estimates the slots that the jobs between two scores take, for the metric millrace_slots_wanted. It extrapolates from
+-- the first SAMPLE jobs, so that transitions need not keep a sum.
 local SAMPLE = 128
-local function slots_of(kind, from, to, slot_bytes)
+local function slots_of(kind, from, to, worker)
     local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. kind, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
     for _, id in ipairs(ids) do
-        local r = call('HMGET', 'job:' .. id, 'cores', 'memory')
-        sum = sum + math.max(tonumber(r[1] or 1), r[2] and slot_bytes > 0 and math.ceil(r[2] / slot_bytes) or 1)
+        sum = sum + supply().slots_on(worker, unpack(call('HMGET', 'job:' .. id, 'cores', 'memory')))
     end
     return math.ceil(sum * call('ZCOUNT', 'ix:' .. kind, from, '(' .. to) / math.max(#ids, 1))
-end
-
--- Returns the slot memory of some worker of this kind, or 0.
-local function slot_bytes_of(kind)
-    for _, text in ipairs(workers) do
-        local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}
-        for _, served in ipairs(worker.kinds or {}) do
-            if served == kind then
-                return worker.slot_memory or 0
-            end
-        end
-    end
-    return 0
 end
 
 for _, kind in ipairs({'command', 'run'}) do
     local k = kinds[kind]
     if k and k.pending + k['in-progress'] > 0 then
-        local bytes = slot_bytes_of(kind)
-        k.slots = slots_of(kind, RUNNING, WAITING, bytes) + (k.paused and 0 or slots_of(kind, 0, now + SOON_MS, bytes))
+        local w = supply().worker_of(kind)
+        k.slots = slots_of(kind, RUNNING, WAITING, w) + (k.paused and 0 or slots_of(kind, 0, now + SOON_MS, w))
     end
 end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare tiles transition
+-- uses: lengths rare tiles transition
 -- finish(epoch, id, fence, claimed, born, retention, type, with_pull, result[, verified, blob, bytes[, answer]]):
 -- completes a job. verified: JSON. blob, bytes: name and size of a result that is a blob, else ''. If blob is 'object',
 -- the result is in the output object, which `result` describes. A replay passes its first answer: the result was already
@@ -17,6 +17,9 @@ local now = string.format('%d', (clock()))
 local verified, blob = ARGV[10] or '', ARGV[11] or ''
 if string.find(ARGV[5], '"ended":', 1, true) then -- cheaper than decoding it for every job
     rare().record_raised(id, ARGV[5])
+end
+if job.history then
+    lengths().learn(id, job.history, now)
 end
 if blob == 'object' then
     transition.complete(job, now, retention, nil, verified, 'type', ARGV[7], 'bytes', ARGV[12], 'written', result)

@@ -27,11 +27,6 @@ if job.state ~= 'in-progress' then
     return 'stale'
 end
 local t = tiles()
-local slots = 0
-for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
-    local is_json, worker = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
-    slots = slots + (is_json and type(worker) == 'table' and tonumber(worker.slots) or 0)
-end
 if call('HEXISTS', group, 'total') == 0 then
     local at, to = string.find(ARGV[13], '@MEMBER@', string.find(ARGV[13], ',"params":"', 1, true), true)
     call('HSET', group, 'total', total, 'round', 0, 'next', 0, 'type', ARGV[11], 'bytes', ARGV[10], 'front',
@@ -58,7 +53,7 @@ local is_same = call('HGET', key, 'layout') == ARGV[9]
 if is_same then
     call('SET', 'in:' .. id, ARGV[12])
 end
-call('HSET', group, 'window', math.max(4, 2 * slots))
+call('HSET', group, 'window', t.window())
 call('HSET', key, 'input', call('EXISTS', 'in:' .. id), 'errors', 0, 'losses', 0, 'away', 0)
 call('HDEL', key, 'owner', 'lease')
 t.release(id)

@@ -13,6 +13,7 @@
 --   job:TILE       also parent, member (its number); remade: the record was lost once, so a missing parent may return,
 --                  too; resent: when split.lua last republished the tile while it was in-progress
 --   group:PARENT   hash: total; round (retries by a client); next (the first tile not released in this round); window;
+--                  workers (their number when a tile last ended);
 --                  type and bytes of the result; verified (the merged checks) with its bound and unchecked;
 --                  front and back: the tiles' packed message, without id, created and number
 --   sealed:PARENT  hash number -> fence of the result that counts
@@ -73,14 +74,34 @@ tiles = function()
 
     -- Makes the tile pending and puts its message into the outbox.
     function t.make(parent, number)
-        local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender')
+        local p = call('HMGET', 'job:' .. parent, 'kind', 'max', 'blobs', 'sender', 'history', 'estimate', 'total')
         local id, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), (clock())
         local fields = {'max', p[2], 'parent', parent, 'member', number}
-        for name, value in pairs({blobs = p[3] or nil, sender = p[4] or nil}) do
+        local estimate = p[6] and p[7] and string.format('%.0f', math.ceil(p[6] / p[7])) or nil
+        for name, value in pairs({blobs = p[3] or nil, sender = p[4] or nil, history = p[5] or nil, estimate = estimate}) do
             fields[#fields + 1], fields[#fields + 2] = name, value
         end
         transition.create_tile(id, p[1], now, unpack(fields))
         t.send(parent, number, now)
+    end
+
+    -- Returns how many tiles of one parent may be open: two for each slot of the fleet.
+    function t.window()
+        local slots = 0
+        for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
+            local is_json, worker = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
+            slots = slots + (is_json and type(worker) == 'table' and tonumber(worker.slots) or 0)
+        end
+        return math.max(4, 2 * slots)
+    end
+
+    -- Lets new workers have tiles before the parent's next visit.
+    local function widen(parent)
+        local group, workers = 'group:' .. parent, call('ZCARD', 'workers')
+        local g = call('HMGET', group, 'workers', 'window')
+        if workers ~= tonumber(g[1]) then
+            call('HSET', group, 'workers', workers, 'window', math.max(g[2] or 0, t.window()))
+        end
     end
 
     -- Releases tiles until the window is full.
@@ -242,6 +263,7 @@ tiles = function()
             call('PEXPIRE', 'group:' .. parent, retention)
             call('PEXPIRE', 'sealed:' .. parent, retention)
         elseif is_new and not t.update_progress(parent, retention) and state == 'in-progress' then
+            widen(parent)
             t.release(parent)
             if t.needs_upload(parent) then
                 request_upload(parent)

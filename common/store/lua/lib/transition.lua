@@ -17,9 +17,9 @@
 local function define(t, name)
     if name == 'read' then
         return function(id)
-            local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties')
+            local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'history')
             return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6],
-                    ties = r[7]}
+                    ties = r[7], history = r[8]}
         end
     end
 

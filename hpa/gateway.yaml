@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Lets KEDA read from a gateway which kinds are paused. It uses the metrics port, which needs no key.
+# Lets KEDA read from a gateway how many slots each kind needs. It uses the metrics port, which needs no key.
 apiVersion: v1
 kind: Service
 metadata:
   name: millrace-api-scaling
-  namespace: millrace
   labels: {app.kubernetes.io/name: millrace-api, app.kubernetes.io/component: gateway}
 spec:
   selector: {app.kubernetes.io/name: millrace-api, app.kubernetes.io/component: gateway}
@@ -15,7 +14,6 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: millrace-gateway-scaling
-  namespace: millrace
 spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: millrace-api}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scaling.c - gives the queue depths to demand.lua, and explains its numbers.
+ *
+ * Without Redis or the broker the answer is an error and never an old number, so that KEDA falls back on the length of
+ * the queue.
+ */
+#include "api/fleet/scaling.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#include "api/fleet/stats.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/reply/errors.h"
+
+struct ask {
+    struct gateway *gw;
+    scaling_fn     *fn;
+    void           *ctx;
+};
+
+/* Of one kind, as `Demand` in api/openapi/schemas.c. */
+struct demand {
+    json_int_t slots, running, waiting, unknown, limited;
+    json_int_t workers; /* 0: no worker tells its size */
+    double     arriving, backlog_seconds, within_seconds;
+    bool       is_paused;
+};
+
+static double number(const json_t *doc, const char *name) { return json_number_value(json_object_get(doc, name)); }
+
+static struct demand demand_read(const json_t *doc)
+{
+    return (struct demand){.slots = llround(number(doc, "slots")),
+                           .running = llround(number(doc, "running")),
+                           .waiting = llround(number(doc, "waiting")),
+                           .unknown = llround(number(doc, "unknown")),
+                           .limited = llround(number(doc, "limited")),
+                           .workers = llround(number(doc, "workers")),
+                           .arriving = number(doc, "arriving"),
+                           .backlog_seconds = number(doc, "backlog_seconds"),
+                           .within_seconds = number(doc, "within_seconds"),
+                           .is_paused = json_is_true(json_object_get(doc, "paused"))};
+}
+
+/* ---- the explanation ---- */
+
+static void put_count(struct buf *out, json_int_t count, const char *noun)
+{
+    buf_printf(out, "%lld %s%s", (long long)count, noun, count == 1 ? "" : "s");
+}
+
+static void put_duration(struct buf *out, double seconds)
+{
+    if (seconds < 1)
+        buf_text(out, "less than a second");
+    else if (seconds < 120)
+        put_count(out, llround(seconds), "second");
+    else if (seconds < 7200)
+        put_count(out, llround(seconds / 60), "minute");
+    else
+        put_count(out, llround(seconds / 3600), "hour");
+}
+
+static void put_reasons(struct buf *out, const struct demand *d)
+{
+    if (d->running) {
+        buf_text(out, " Running jobs use ");
+        put_count(out, d->running, "slot");
+        buf_text(out, ".");
+    }
+    if (d->arriving >= 1)
+        buf_printf(out, " New jobs keep %.0f busy.", d->arriving);
+    if (d->backlog_seconds > 0) {
+        buf_text(out, " Waiting jobs would take one slot ");
+        put_duration(out, d->backlog_seconds);
+        buf_text(out, ", and should be done in ");
+        put_duration(out, d->within_seconds);
+        buf_text(out, ".");
+    }
+    if (d->unknown)
+        buf_printf(out, " Jobs of unknown length or in an open group count %lld.", (long long)d->unknown);
+    if (d->limited)
+        buf_printf(out, " Without the slot limits of senders it would be %lld more.", (long long)d->limited);
+    if (d->is_paused)
+        buf_text(out, " The kind is paused, so waiting jobs do not count.");
+}
+
+static json_t *explain(const char *kind, const struct demand *d)
+{
+    struct buf out = {0};
+    json_t    *text;
+
+    buf_printf(&out, "The kind %s needs ", kind);
+    if (d->workers) {
+        put_count(&out, d->workers, "worker");
+        buf_text(&out, ", for ");
+    }
+    put_count(&out, d->slots, "slot");
+    buf_text(&out, ".");
+    put_reasons(&out, d);
+    text = json_stringn(out.data, out.len);
+    buf_free(&out);
+    return text;
+}
+
+static json_t *demand_to_json(const char *kind, const struct demand *d)
+{
+    json_t *doc = json_pack("{s:I, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:b, s:o}", "slots", d->slots, "running",
+                            d->running, "waiting", d->waiting, "arriving", d->arriving, "backlog_seconds",
+                            d->backlog_seconds, "within_seconds", d->within_seconds, "unknown", d->unknown, "limited",
+                            d->limited, "paused", d->is_paused, "says", explain(kind, d));
+
+    if (d->workers)
+        json_object_set_new(doc, "workers", json_integer(d->workers));
+    return doc;
+}
+
+/* ---- asking ---- */
+
+static void on_demand(void *ctx, const struct store_reply *reply)
+{
+    struct ask *ask = ctx;
+    json_t     *found = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+    json_t     *by_kind = json_object();
+    json_t     *scaling =
+        json_pack("{s:I, s:o}", "horizon_seconds", (json_int_t)ask->gw->settings.scale_horizon_s, "kinds", by_kind);
+
+    for (int i = 0; i < KIND_COUNT; i++) {
+        struct demand d = demand_read(json_object_get(found, kinds[i]->name));
+
+        json_object_set_new(by_kind, kinds[i]->name, demand_to_json(kinds[i]->name, &d));
+    }
+    ask->fn(ask->ctx, found ? ERR_OK : ERR_STORE_DOWN, found ? scaling : NULL);
+    json_decref(scaling);
+    json_decref(found);
+    free(ask);
+}
+
+static void on_depths(void *ctx)
+{
+    struct ask *ask = ctx;
+    struct buf  list = {0};
+
+    for (int i = 0; i < KIND_COUNT; i++)
+        buf_printf(&list, "%s\"%s\":{\"ready\":%lld,\"bundles\":%s}%s", i ? "," : "{", kinds[i]->name,
+                   (long long)depths_ready(ask->gw->depths, i), kinds[i]->work_us ? "true" : "false",
+                   i == KIND_COUNT - 1 ? "}" : "");
+    store_demand(ask->gw->store, ask->gw->settings.scale_horizon_s, list.data, on_demand, ask);
+    buf_free(&list);
+}
+
+void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx)
+{
+    if (broker_publisher_is_up(gw->broker))
+        depths_then(gw->depths, on_depths, xmemdup(&(struct ask){gw, fn, ctx}, sizeof(struct ask)));
+    else
+        fn(ctx, ERR_BROKER_AWAY, NULL);
+}
+
+void scaling_put(const json_t *doc, struct buf *out)
+{
+    char *text = json_dumps(doc, JSON_COMPACT | JSON_REAL_PRECISION(6));
+
+    buf_text(out, text ? text : "{}");
+    free(text);
+}
+
+static void answer(void *ctx, enum err e, const json_t *scaling)
+{
+    struct buf body = {0};
+
+    if (e) {
+        request_fail(ctx, e, e == ERR_STORE_DOWN ? "Redis does not answer" : "RabbitMQ is not connected");
+        return;
+    }
+    scaling_put(scaling, &body);
+    buf_text(&body, "\n");
+    request_answer(ctx, 200, "application/json", &body);
+}
+
+static void scaling_end(struct request *r)
+{
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else
+        scaling_ask(request_gateway(r), answer, r);
+}
+
+const struct handler scaling_handler = {NULL, NULL, scaling_end, NULL};

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scaling.h - how many slots the work of each kind needs, and why: GET /scaling, for autoscalers and for people. */
+#ifndef MILLRACE_FLEET_SCALING_H
+#define MILLRACE_FLEET_SCALING_H
+
+#include <jansson.h>
+
+#include "common/err.h"
+
+struct buf;
+struct gateway;
+
+extern const struct handler scaling_handler;
+
+/* scaling: the document of GET /scaling, borrowed. It is NULL with ERR_STORE_DOWN and ERR_BROKER_AWAY. */
+typedef void scaling_fn(void *ctx, enum err e, const json_t *scaling);
+
+/* Calls fn once, perhaps before it returns. */
+void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx);
+
+/* Appends that document, or a part of it. */
+void scaling_put(const json_t *doc, struct buf *out);
+
+#endif

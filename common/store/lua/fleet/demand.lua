@@ -1,0 +1,258 @@
+#!lua flags=allow-oom
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: lengths supply
+-- demand(epoch, horizon, kinds): how many slots the work of each kind needs. docs/operate/scaling.md explains the rules;
+-- hpa/simulator/demand.py has the same ones, and a test compares the two.
+-- horizon: seconds in which a backlog is to be worked off. kinds: JSON, KIND -> ready (messages in its queues, or -1),
+-- bundles (whether it has any). Returns ok and JSON, KIND -> the fields of `Demand` in api/openapi/schemas.c.
+--
+-- Sums are extrapolated from samples of the records, so that no transition has to keep them.
+--
+--   work:backlog:KIND   since when every call has found work waiting; expires a minute after the last call
+local SAMPLE, RUNNING_SAMPLE = 128, 512
+local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the horizon, in so many intervals
+local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: the most (WORK_US_MAX in bundler.c), and a guess
+local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
+local horizon, now = tonumber(ARGV[2]), clock()
+local window_ms = math.floor(1000 * horizon * WINDOW_SHARE)
+local recent = now - window_ms
+
+-- ---- jobs ----
+
+-- Calls visit(id, weight) for at most SAMPLE members with scores from `from` to below `to`. They are spread evenly, but
+-- with no fixed step, which could skip one of two alternating sorts of jobs.
+local function sample(key, from, to, visit)
+    from, to = string.format('%d', from), string.format('(%d', to)
+    local first, count = call('ZCOUNT', key, '-inf', '(' .. from), call('ZCOUNT', key, from, to)
+    local taken = math.min(count, SAMPLE)
+    for i = 0, taken - 1 do
+        local rank = first + math.floor((i + i * 0.618034 % 1) * count / taken)
+        visit(call('ZRANGE', key, rank, rank)[1], count / taken)
+    end
+end
+
+-- The client of an open group may have more work than it has sent: it waits for ends before it sends more.
+local open = {}
+local function expects_more(group)
+    if open[group] == nil then
+        local s = call('HMGET', 'set:' .. group, 'created', 'closed', 'size', 'accepted')
+        open[group] = s[1] and not s[2] and (not s[3] or (tonumber(s[4]) or 0) < tonumber(s[3]))
+    end
+    return open[group]
+end
+
+-- Returns what the sums need of a job. k: its kind. `seconds` is nil if the job counts as a whole.
+local function read_job(k, id)
+    local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
+                   'owner', 'total', 'parent', 'params0', 'errors')
+    local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', slots = supply().slots_on(k.worker, r[3], r[4]),
+                 sender = r[5] or '', created = tonumber(r[7]) or 0, owner = r[8], total = tonumber(r[9]),
+                 is_tile = r[10]}
+    if k.bundles and not (r[1] or r[11] or r[10] or r[12]) then -- only a bundle makes records without all of these
+        job.seconds = k.small_seconds
+    end
+    local is_small = job.seconds and not r[2] and job.seconds <= SMALL_S -- limited by the client, not by workers
+    if r[6] and not is_small and expects_more(r[6]) then
+        job.seconds = nil
+    end
+    return job
+end
+
+-- ---- sums, in slots; each sender with a slot limit has its own ----
+
+local function sums_of(k, sender)
+    if not k.by_sender[sender] then
+        local limit = sender ~= '' and tonumber(call('HGET', 'slot-limits', sender))
+        local sums = not limit and k.all[1]
+        if not sums then
+            sums = {limit = limit, running = 0, waiting = 0, whole = 0, work = 0, new_work = 0, backlog = 0, bins = {}}
+            table.insert(k.all, sums)
+        end
+        k.by_sender[sender] = sums
+    end
+    return k.by_sender[sender]
+end
+
+-- Returns the job's length, corrected by the running jobs of its class.
+local function length_of(k, job)
+    return job.seconds * (k.factors[job.class] or 1)
+end
+
+local function has_just_arrived(job)
+    return job.created > recent and not job.is_tile and not job.total
+end
+
+local function add_arrival(k, job, weight)
+    if job.seconds and has_just_arrived(job) then
+        local bins = sums_of(k, job.sender).bins
+        local bin = math.max(1, math.min(BINS, math.ceil((job.created - recent) / window_ms * BINS)))
+        bins[bin] = (bins[bin] or 0) + weight * job.slots * math.min(length_of(k, job), horizon)
+    end
+end
+
+local function add_waiting(k, job, weight)
+    local sums, slots = sums_of(k, job.sender), weight * job.slots
+    sums.waiting, sums.largest = sums.waiting + slots, math.max(sums.largest or 0, job.slots)
+    if job.seconds then
+        sums.backlog = sums.backlog + slots * length_of(k, job)
+        sums.work = sums.work + slots * math.min(length_of(k, job), k.within)
+    else
+        sums.whole = sums.whole + slots
+    end
+end
+
+-- A job keeps its slots for the rest of its length; beyond that length, for as long again as it is overdue. The rest of
+-- a job that has just arrived is kept apart, because the arrivals include it.
+local function add_running(k, job, weight)
+    local sums, slots = sums_of(k, job.sender), weight * job.slots
+    sums.running = sums.running + slots
+    if not job.seconds then
+        sums.whole = sums.whole + slots
+        return
+    end
+    local sum = has_just_arrived(job) and 'new_work' or 'work'
+    sums[sum] = sums[sum] + slots * math.min(math.abs(length_of(k, job) - job.elapsed), k.within)
+    add_arrival(k, job, weight)
+end
+
+-- Only some tiles of a product are queued at a time.
+local function add_unreleased_tiles(k, id, parent)
+    local count = parent.total - call('HLEN', 'sealed:' .. id) - call('SCARD', 'open:' .. id)
+    if count > 0 then
+        parent.seconds = parent.seconds and parent.seconds / parent.total
+        add_waiting(k, parent, count)
+    end
+end
+
+-- ---- one kind ----
+
+-- Returns the oldest running jobs with `elapsed` and `share`, and for how many jobs each stands. The jobs of a SIMD
+-- pass share a slot, and its time.
+local function read_running(k)
+    local found = call('ZRANGEBYSCORE', k.index, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, RUNNING_SAMPLE)
+    local jobs, per_owner = {}, {}
+    for i = 1, #found, 2 do
+        local job = read_job(k, found[i])
+        job.id, job.elapsed, job.owner = found[i], (now - (found[i + 1] - RUNNING)) / 1000, job.owner or found[i]
+        per_owner[job.owner] = (per_owner[job.owner] or 0) + 1
+        table.insert(jobs, job)
+    end
+    for _, job in ipairs(jobs) do
+        job.share = 1 / per_owner[job.owner]
+    end
+    return jobs, call('ZCOUNT', k.index, RUNNING, '(' .. WAITING) / math.max(#jobs, 1)
+end
+
+-- Returns by which factor the jobs of each class outlast their estimate. It is the median, so one job that hangs does
+-- not change it.
+local function find_factors(running)
+    local ratios, factors = {}, {}
+    for _, job in ipairs(running) do
+        if job.seconds and not job.total then
+            ratios[job.class] = ratios[job.class] or {}
+            table.insert(ratios[job.class], job.elapsed * job.share / math.max(job.seconds, OVERHEAD_S))
+        end
+    end
+    for class, list in pairs(ratios) do
+        table.sort(list)
+        factors[class] = math.max(1, list[math.ceil(#list / 2)])
+    end
+    return factors
+end
+
+local function add_live_jobs(k, running, weight)
+    for _, job in ipairs(running) do
+        if not job.total then
+            add_running(k, job, weight * job.share)
+        elseif not k.is_paused then
+            add_unreleased_tiles(k, job.id, job)
+        end
+    end
+    local function visit(id, count)
+        local job = read_job(k, id)
+        add_waiting(k, job, count)
+        add_arrival(k, job, count)
+    end
+    if not k.is_paused then
+        sample(k.index, 0, recent, visit)
+        sample(k.index, recent, now + SOON_MS, visit)
+    end
+end
+
+-- Adds messages without a pending record: those of lost workers, of other producers, and all after Redis has lost its
+-- data. A few are always ahead of their records, and are ignored.
+local function add_unrecorded(k, pending)
+    if k.ready > 2 * pending and not k.is_paused then
+        add_waiting(k, {seconds = k.pace, class = '', slots = 1, sender = ''}, k.ready - pending)
+    end
+end
+
+-- Returns the slots that keep up with the arrivals. A single batch is a backlog and not a rate, so the largest bin
+-- counts only as much as the second.
+local function arriving(bins)
+    local sum, first, second = 0, 0, 0
+    for _, work in pairs(bins) do
+        sum, first, second = sum + work, math.max(first, work), math.max(second, math.min(first, work))
+    end
+    return (sum - first + second) / (window_ms / 1000)
+end
+
+local function add_up(k)
+    local d = {slots = 0, running = 0, waiting = 0, arriving = 0, backlog_seconds = 0, unknown = 0, limited = 0}
+    local has_backlog = false
+    for _, s in ipairs(k.all) do
+        local by_work = s.whole + math.max(arriving(s.bins), s.new_work / k.within) + s.work / k.within
+        local slots = math.min(s.running + s.waiting, by_work)
+        local allowed = s.limit and math.min(slots, math.max(s.limit, s.largest or 0)) or slots
+        has_backlog = has_backlog or s.backlog > 0 and allowed == slots
+        for name, value in pairs({slots = math.max(allowed, s.running, s.largest or 0), running = s.running,
+                                  waiting = s.waiting, arriving = arriving(s.bins), backlog_seconds = s.backlog,
+                                  unknown = s.whole, limited = slots - allowed}) do
+            d[name] = d[name] + value
+        end
+    end
+    d.slots = math.ceil(d.slots - 1e-6)
+    return d, has_backlog
+end
+
+-- Returns the seconds in which the backlog is to be worked off. One that outlasts two horizons was underestimated, or
+-- is refilled by clients that wait for their jobs. Then the time halves every third of a horizon.
+local function time_for_backlog(since)
+    local late = since and math.max(0, (now - since) / 1000 - 2 * horizon) or 0
+    return horizon * math.max(2 ^ (-3 * late / horizon), 1 / 256)
+end
+
+local function demand_of(kind, k)
+    local backlog_key, pace = 'work:backlog:' .. kind, call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
+    local since = call('GET', backlog_key)
+    k.index, k.is_paused, k.within = 'ix:' .. kind, call('HEXISTS', 'paused', kind) == 1, time_for_backlog(since)
+    k.all, k.by_sender, k.worker = {}, {}, {}
+    k.pace = tonumber(pace[1] or 0) > 0 and tonumber(pace[2] or 0) > 0 and pace[2] / pace[1] or nil
+    k.small_seconds = k.pace and k.pace <= SMALL_S and k.pace or SMALL_USUAL_S
+    sums_of(k, '')
+    if k.ready > 0 or call('EXISTS', k.index) == 1 then
+        k.worker = supply().worker_of(kind)
+        local running, weight = read_running(k)
+        k.factors = find_factors(running)
+        add_live_jobs(k, running, weight)
+        add_unrecorded(k, call('ZCOUNT', k.index, 0, now + SOON_MS))
+        sample('listed:' .. kind, LISTED.completed + recent, LISTED.failed, function(id, count)
+            add_arrival(k, read_job(k, id), count)
+        end)
+    end
+    local d, has_backlog = add_up(k)
+    if has_backlog then
+        call('SET', backlog_key, since or string.format('%d', now), 'PX', '60000')
+    elseif since then
+        call('DEL', backlog_key)
+    end
+    d.within_seconds, d.paused = k.within, k.is_paused
+    d.workers = tonumber(k.worker.slots) and math.ceil(d.slots / math.max(k.worker.slots, 1))
+    return d
+end
+
+local all = {}
+for kind, k in pairs(cjson.decode(ARGV[3])) do
+    all[kind] = demand_of(kind, k)
+end
+return {'ok', cjson.encode(all)}

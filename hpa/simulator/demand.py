@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The slots that the gateways ask for: the rules of common/store/lua/fleet/demand.lua and lib/lengths.lua.
+
+It sees what the script sees: when jobs arrived and started, and the lengths of those that have ended. It leaves out
+what traces do not have, such as cores, tiles and slot limits. tests/behave/test_demand_simulated.py compares the two.
+"""
+
+import math
+import statistics
+from collections import defaultdict, deque
+from collections.abc import Iterable, Mapping, Sequence
+
+from simulator.broker import Job
+
+WINDOW_SHARE, BINS = 0.4, 9  # of the arrivals
+OVERHEAD_SECONDS = 0.1
+DECAY, RUNS_MIN = 0.99, 2.5
+RUNS_KEPT = 100  # the weight of a long history
+
+Running = Mapping[Job, float]  # when each job began
+
+
+class Lengths:
+    """How long the jobs of each program are expected to take."""
+
+    def __init__(self) -> None:
+        self._formulas: dict[str, float] = {}
+        self._sums: dict[str, tuple[float, float]] = {}  # runs, seconds
+
+    def set_formula(self, program: str, seconds: float) -> None:
+        self._formulas[program] = seconds
+
+    def set_history(self, program: str, seconds: float) -> None:
+        self._sums[program] = RUNS_KEPT, RUNS_KEPT * seconds
+
+    def lose_history(self) -> None:
+        self._sums.clear()
+
+    def learn(self, program: str, seconds: float) -> None:
+        runs, total = self._sums.get(program, (0.0, 0.0))
+        self._sums[program] = runs * DECAY + 1, total * DECAY + seconds
+
+    def expected(self) -> dict[str, float]:
+        """By program, for those with a formula or enough runs."""
+        means = {program: total / runs for program, (runs, total) in self._sums.items() if runs >= RUNS_MIN}
+        return means | self._formulas
+
+
+class Demand:
+    """Of one kind."""
+
+    def __init__(self, horizon: float) -> None:
+        self.lengths = Lengths()
+        self._horizon, self._window = horizon, WINDOW_SHARE * horizon
+        self._recent: deque[Job] = deque()
+        self._backlog_since: float | None = None
+
+    def arrived(self, job: Job) -> None:
+        self._recent.append(job)
+        while self._recent[0].submitted <= job.submitted - self._window:
+            self._recent.popleft()
+
+    def note_backlog(self, now: float, waiting: Iterable[Job]) -> None:
+        """The side effect of a call of the script."""
+        known = self.lengths.expected()
+        if not any(job.program in known and not job.is_in_open_group for job in waiting):
+            self._backlog_since = None
+        elif self._backlog_since is None:
+            self._backlog_since = now
+
+    def slots(self, now: float, running: Running, waiting: Sequence[Job]) -> int:
+        within, lengths = self._time_for_backlog(now), self._corrected_lengths(now, running)
+        unknown, work, new_work = 0, 0.0, 0.0
+        for job in waiting:
+            if job.is_in_open_group or job.program not in lengths:
+                unknown += 1
+            else:
+                work += min(lengths[job.program], within)
+        for job, began in running.items():
+            if job.is_in_open_group or job.program not in lengths:
+                unknown += 1
+            elif job.submitted > now - self._window:
+                new_work += min(abs(lengths[job.program] - (now - began)), within)
+            else:
+                work += min(abs(lengths[job.program] - (now - began)), within)
+        self.note_backlog(now, waiting)
+        by_work = unknown + max(self._arriving(now, lengths), new_work / within) + work / within
+        return math.ceil(max(min(len(running) + len(waiting), by_work), len(running), bool(waiting)) - 1e-6)
+
+    def _time_for_backlog(self, now: float) -> float:
+        late = 0 if self._backlog_since is None else max(0, now - self._backlog_since - 2 * self._horizon)
+        return self._horizon * max(math.pow(2, -3 * late / self._horizon), 1 / 256)
+
+    def _corrected_lengths(self, now: float, running: Running) -> dict[str, float]:
+        lengths = self.lengths.expected()
+        ages = defaultdict(list)
+        for job, began in running.items():
+            if job.program in lengths and not job.is_in_open_group:
+                ages[job.program].append(now - began)
+        for program, seconds in ages.items():
+            lengths[program] *= max(1, statistics.median_low(seconds) / max(lengths[program], OVERHEAD_SECONDS))
+        return lengths
+
+    def _arriving(self, now: float, lengths: Mapping[str, float]) -> float:
+        bins, start = [0.0] * BINS, now - self._window
+        for job in self._recent:
+            if job.submitted > start and job.program in lengths and not job.is_in_open_group:
+                number = min(BINS, math.ceil((job.submitted - start) / self._window * BINS))
+                bins[number - 1] += min(lengths[job.program], self._horizon)
+        bins.sort()
+        return (sum(bins[:-1]) + bins[-2]) / self._window

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Records of jobs in any state and of any age, and what demand.lua makes of them at a fixed time."""
+
+import itertools
+import json
+
+from store_scripts import KIND, script_text
+
+NOW = 1_800_000_000_000
+RUNNING, COMPLETED = 10 ** 13, 10 ** 13
+HORIZON = 240
+OLD = 200  # seconds: before the arrivals that count
+
+
+class Records:
+    """Writes only what the script reads. Times are seconds before the script's time."""
+
+    def __init__(self, client):
+        self.r, self.now = client, NOW
+        self._numbers = itertools.count()
+        client.set("epoch", "1")
+
+    def _add(self, count, age, seconds, fields, index):
+        if seconds is not None:
+            fields["estimate"] = round(seconds * 1e6)
+        ids = [f"j{next(self._numbers)}" for _ in range(count)]
+        with self.r.pipeline(transaction=False) as pipe:
+            for job in ids:
+                own = {name: value.format(job) if isinstance(value, str) else value for name, value in fields.items()}
+                pipe.hset(f"job:{job}", mapping={"created": self.ms(age), **own})
+                pipe.zadd(index[0], {job: index[1]})
+            pipe.execute()
+        return ids
+
+    def ms(self, age):
+        return self.now - round(1000 * age)
+
+    def waiting(self, count, seconds=None, age=OLD, **fields):
+        """seconds: the estimate by a formula."""
+        return self._add(count, age, seconds, {"params0": "x", **fields}, (f"ix:{KIND}", self.ms(age)))
+
+    def bundled(self, count, age=OLD):
+        return self._add(count, age, None, {}, (f"ix:{KIND}", self.ms(age)))
+
+    def running(self, count, seconds=None, elapsed=0, age=OLD, **fields):
+        fields = {"owner": "slot-{}", "fence": 1, **fields}
+        return self._add(count, age, seconds, fields, (f"ix:{KIND}", RUNNING + self.ms(elapsed)))
+
+    def completed(self, count, seconds=None, age=OLD, **fields):
+        return self._add(count, age, seconds, {"params0": "x", **fields}, (f"listed:{KIND}", COMPLETED + self.ms(age)))
+
+    def history(self, name, seconds, runs=100):
+        self.r.set(f"work:length:{name}", f"{runs} {runs} {runs * seconds}")
+
+    def worker(self, **beat):
+        self.r.zadd("workers", {"w": self.now})
+        self.r.set("worker:w", json.dumps({"kinds": [KIND], "slots": 4, **beat}))
+
+    def demand(self, ready=-1, horizon=HORIZON):
+        text = script_text("demand")
+        assert text.count("call('TIME')") == 1
+        text = text.replace("call('TIME')", f"{{{self.now // 1000}, {self.now % 1000 * 1000}}}")
+        word, answer = self.r.eval(text, 0, "1", horizon, json.dumps({KIND: {"ready": ready, "bundles": True}}))
+        assert word == b"ok"
+        return json.loads(answer)[KIND]
+
+    def slots(self, **more):
+        return self.demand(**more)["slots"]
