@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import network  # noqa: E402
 import rootfs  # noqa: E402
+from api_server import running  # noqa: E402
 from manifests import ROOT, rendered  # noqa: E402
 
 
@@ -32,6 +33,13 @@ def loopback_only(tmp_path_factory):
     with network.inside(machine):
         yield
     machine.holder.kill()
+
+
+@pytest.fixture(scope="module")
+def api_server(loopback_only, tmp_path_factory):
+    """A real Kubernetes API server that the tests of a file share; see api_server.py."""
+    with running(tmp_path_factory.mktemp("kubernetes")) as server:
+        yield server
 
 
 @pytest.fixture(scope="session")

@@ -5,16 +5,13 @@ The schemas are not part of the project: MILLRACE_SCHEMAS names their folder.
 """
 import functools
 import json
-import os
-import pathlib
 
 import pytest
 import yaml
 
-from manifests import ROOT, each_rendering
+from manifests import ROOT, SCHEMAS, each_rendering
 
 jsonschema = pytest.importorskip("jsonschema", reason="python3-jsonschema is not installed")
-SCHEMAS = pathlib.Path(os.environ.get("MILLRACE_SCHEMAS", ROOT.parent / "shared" / "schemas"))
 
 
 @functools.lru_cache(None)

@@ -12,7 +12,8 @@ from suite.download import Unavailable, call
 HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
 # Programs that tests need and Debian 12 lacks or has in too old a version, and their packages.
 PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv",
-            "garage": "garage", "weed": "seaweedfs", "rclone": "rclone"}
+            "garage": "garage", "weed": "seaweedfs", "rclone": "rclone", "helm": "kubernetes-helm", "etcd": "etcd",
+            "kube-apiserver": "kubernetes-server"}
 
 
 def is_available() -> bool:

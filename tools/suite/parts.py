@@ -32,20 +32,23 @@ BROKER_AND_STORE = EACH_KIND + behave(
     "store_replace", "group_names",
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
+KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager
 S3_SERVERS = ("garage", "weed")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
 BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"),
-                  programs=(*CLOUD_TOOLS, *S3_SERVERS, "uv"))]
+                  programs=(*CLOUD_TOOLS, *KUBERNETES, *S3_SERVERS, "uv"))]
 PARTS = {
     "product": [Run(has_c_tests=True, programs=(*S3_SERVERS, "uv"))],
-    "packages": [Run(marks=("packages",), packages=("lint", "packages"), programs=(*CLOUD_TOOLS, "garage", "uv")),
+    "packages": [Run(marks=("packages",), packages=("lint", "packages"),
+                     programs=(*CLOUD_TOOLS, *KUBERNETES, "garage", "uv")),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
     # The other folders break servers, or start no Millrace program.
     "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan", programs=(*S3_SERVERS, "uv")),
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
-    "systems": [Run(marks=("systems",), packages=("systems",), programs=(*CLOUD_TOOLS, "moto_server", "uv"))],
+    "systems": [Run(marks=("systems",), packages=("systems",),
+                    programs=(*CLOUD_TOOLS, *KUBERNETES, "moto_server", "uv"))],
     "long": [Run(marks=("long",), packages=("bench",), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }
