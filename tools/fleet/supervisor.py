@@ -243,7 +243,7 @@ class Supervisor:
             body = answer.read()
             if answer.status != 200:
                 return None
-            return json.loads(body) if path == "/stats" else body
+            return json.loads(body) if path in ("/stats", "/scaling") else body
         except (OSError, http.client.HTTPException, ValueError):
             return None
         finally:
