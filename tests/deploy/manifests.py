@@ -38,8 +38,8 @@ RENDERINGS = {
     "eks-cpu-hpa": ("eks", ("cpu-hpa",)),
     "eks-scaledjob": ("eks", ("scaledjob",)),
     "eks-calendar": ("eks", ("calendar", "tolerance")),
-    "eks-pause": ("eks", ("pause",)),
-    "local-pause": ("local", ("pause",)),
+    "eks-no-formula": ("eks", ("calendar", "no-formula")),
+    "local-monitoring": ("local", (ROOT / "k8s/components/monitoring",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
     "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }
@@ -51,13 +51,18 @@ def kubectl(*arguments):
     return subprocess.run(["kubectl", *arguments], capture_output=True, text=True, check=False, timeout=120)
 
 
-def build(overlay, components):
+def write_overlay(folder, overlay, components, **fields):
+    """Writes a kustomization into folder: an overlay with components of hpa/ and further fields."""
+    lines = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization",
+             "resources": [os.path.relpath(ROOT / "k8s" / "overlays" / overlay, folder)],
+             "components": [os.path.relpath(ROOT / "hpa" / "components" / name, folder) for name in components]}
+    (pathlib.Path(folder) / "kustomization.yaml").write_text(yaml.safe_dump(lines | fields))
+
+
+def build(overlay, components, **fields):
     """What kubectl kustomize makes of an overlay with components of hpa/: its CompletedProcess."""
     with tempfile.TemporaryDirectory() as folder:
-        lines = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization",
-                 "resources": [os.path.relpath(ROOT / "k8s" / "overlays" / overlay, folder)],
-                 "components": [os.path.relpath(ROOT / "hpa" / "components" / name, folder) for name in components]}
-        (pathlib.Path(folder) / "kustomization.yaml").write_text(yaml.safe_dump(lines))
+        write_overlay(folder, overlay, components, **fields)
         return kubectl("kustomize", folder)
 
 

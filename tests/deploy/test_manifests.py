@@ -52,7 +52,7 @@ def test_every_selector_of_a_budget_policy_or_monitor_selects_pods(cluster):
     for kind, field in (("PodDisruptionBudget", "selector"), ("NetworkPolicy", "podSelector"), ("PodMonitor", "selector")):
         for one in cluster.all(kind):
             spaces = one["spec"].get("namespaceSelector", {}).get("matchNames", [one["metadata"]["namespace"]])
-            if spaces == ["keda"]:
+            if spaces == ["keda"] or (spaces == ["kube-system"] and cluster.name.startswith("local")):
                 continue  # comes from elsewhere
             pods = [pod for space in spaces for pod in cluster.selected(one["spec"][field], space)]
             assert pods, f"{kind} {one['metadata']['name']}"

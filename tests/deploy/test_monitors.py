@@ -91,3 +91,7 @@ def test_compose_asks_for_single_queues_as_a_cluster_does():
                  for one in monitor["spec"].get("podMetricsEndpoints", ()) if "params" in one]
     assert {(one["metrics_path"], *one["params"]["family"]) for one in compose["scrape_configs"] if "params" in one} == \
         {(detailed["path"], *detailed["params"]["family"])}
+
+
+def test_no_query_names_a_namespace():
+    assert not [str(one) for one in of_dashboards("1m") + of_alarms() if re.search(r"namespace *[=!]", one.text)]

@@ -32,12 +32,13 @@ ANYBODY, CLUSTER_API, METADATA = End(), End(address="172.20.0.1"), End(address="
 ALLOWED = [
     (ANYBODY, API, 8080), (OTHER, API, 8080),
     (API, BROKER, 5672), (API, STORE, 6379), (WORKER, BROKER, 5672), (WORKER, STORE, 6379),
-    (KEDA, BROKER, 15672), (WORKER, CLUSTER_API, 443),
+    (KEDA, BROKER, 15672), (KEDA, API, 9090), (WORKER, CLUSTER_API, 443),
     (MONITORING, API, 9090), (MONITORING, WORKER, 9090), (MONITORING, BROKER, 15692),
     *((one, DNS, 53) for one in (API, WORKER, BROKER, STORE)),
 ]
 DENIED = [
     (ANYBODY, WORKER, 9090), (ANYBODY, BROKER, 5672), (ANYBODY, STORE, 6379), (ANYBODY, API, 9090),
+    (OTHER, API, 9090), (KEDA, WORKER, 9090), (WORKER, API, 9090),
     (OTHER, BROKER, 15672), (OTHER, STORE, 6379), (KEDA, STORE, 6379), (KEDA, BROKER, 5672), (MONITORING, STORE, 6379),
     (WORKER, API, 8080), (WORKER, BROKER, 15672), (WORKER, WORKER, 9090), (API, WORKER, 9090), (STORE, BROKER, 5672),
     (BROKER, STORE, 6379), (WORKER, ANYBODY, 443), (WORKER, METADATA, 80), (API, ANYBODY, 443), (API, CLUSTER_API, 443),
@@ -122,8 +123,9 @@ def test_the_operator_may_ask_the_brokers_how_they_are_and_nothing_else(cluster)
         assert not allows(cluster, operator, target, port)
 
 
-@each_rendering("eks")
+@each_rendering("eks", "local-monitoring")
 def test_the_store_is_asked_for_its_numbers_by_one_pod(cluster):
+    assert allows(cluster, EXPORTER, DNS, 53)
     assert allows(cluster, EXPORTER, STORE, 6379) and allows(cluster, MONITORING, EXPORTER, 9121)
     for source, target, port in ((EXPORTER, BROKER, 5672), (EXPORTER, ANYBODY, 443), (OTHER, EXPORTER, 9121),
                                  (WORKER, EXPORTER, 9121), (STORE, EXPORTER, 9121)):

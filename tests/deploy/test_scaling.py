@@ -1,12 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """What scales, by what, how far, onto which nodes, and what a pod that is scaled in is granted."""
+import functools
 import math
+import operator
 import re
+import urllib.parse
 
 import pytest
+import requests
 
-from manifests import KINDS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, quantity, rendered
+from harness import free_port
+from manifests import (KINDS, RENDERINGS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, quantity,
+                       rendered)
 
+PROGRAMS = ROOT / "k8s/components/programs"
 MIB = 1 << 20
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]  # of kinds that have small jobs
 
@@ -62,80 +69,79 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
     assert queues == {queue_of(kind) for kind, _ in KINDS}
 
 
-@each_rendering("local", "eks", "ec2")
-def test_plain_scalers_name_no_namespace_so_that_an_overlay_may_move_them(cluster):
-    assert {trigger["type"] for one in cluster.all("ScaledObject") for trigger in one["spec"]["triggers"]} == {"rabbitmq"}
+def triggers_of(scaler):
+    return {trigger["name"]: trigger["metadata"] for trigger in scaler["spec"]["triggers"]}
 
 
-@pytest.mark.parametrize("before", [[], ["scaledjob"], [ROOT / "k8s/components/programs"]],
-                         ids=["plain", "jobs", "run"])
-def test_pause_takes_the_overlays_namespace_and_size_of_a_pod(before):
-    built = build("local", [*before, "pause"])
-    assert not built.returncode, built.stderr
-    cluster = Cluster("local", built.stdout)
-    assert {one["metadata"].get("namespace", "default") for one in cluster.objects} == {"default"}
+def check_scaling_by_work(cluster):
+    """Each ScaledObject asks this fleet's gateways about its own kind, and divides by the slots of its pods."""
+    service = cluster.get("Service", "millrace-api-scaling")
+    port, = service["spec"]["ports"]
+    gateway = cluster.pod("millrace-api")
+    assert service["metadata"]["namespace"] == cluster.namespace
+    assert gateway.port(port["targetPort"]) == int(gateway.env(cluster)["MILLRACE_METRICS_PORT"])
+    assert cluster.all("ScaledObject")
     for one in cluster.all("ScaledObject"):
-        assert one["spec"]["advanced"]["scalingModifiers"]["target"] == "1"
-        for trigger in one["spec"]["triggers"][1:]:
-            service, = re.fullmatch(r"http://([\w-]+)\.default\.svc:9090/metrics", trigger["metadata"]["url"]).groups()
-            cluster.get("Service", service)
+        pod, triggers = cluster.pod(target(one)), triggers_of(one)
+        slots = pod.env(cluster)["MILLRACE_SLOTS"]
+        assert triggers["slots"] == {"url": f"http://millrace-api-scaling.{cluster.namespace}.svc:{port['port']}/scaling",
+                                     "valueLocation": f"kinds.{pod.kind}.slots", "targetValue": slots}
+        assert triggers["jobs"]["value"] == slots and re.search(triggers["jobs"]["queueName"], queue_of(pod.kind))
+        formula = f"max(slots ?? jobs ?? 1, hours * {slots} )" if "hours" in triggers else "slots ?? jobs"
+        assert one["spec"]["advanced"]["scalingModifiers"] == {"formula": formula, "target": slots}
+        assert one["spec"]["fallback"]["behavior"] == "scalingModifiers", "a failing trigger would stop all scaling"
 
 
-def test_paused_programs_count_their_slots():
-    cluster = Cluster("eks", build("eks", [ROOT / "k8s/components/programs", "pause"]).stdout)
-    for kind in "command", "run":
-        spec = cluster.get("ScaledObject", f"millrace-worker-{kind}")["spec"]
-        assert [trigger["name"] for trigger in spec["triggers"]] == ["jobs", "slots"]
-        assert spec["advanced"]["scalingModifiers"]["formula"] == "slots"
+@each_rendering(*(name for name in RENDERINGS if not name.endswith(("cpu-hpa", "no-formula"))))
+def test_every_kind_scales_by_the_gateways_number(cluster):
+    check_scaling_by_work(cluster)
 
 
-@each_rendering("local-programs", "eks-programs")
-def test_programs_scale_by_their_slots(cluster):
-    port, = cluster.get("Service", "millrace-api-slots")["spec"]["ports"]
-    for kind in "command", "run":
-        name = f"millrace-worker-{kind}"
-        queue, slots = cluster.get("ScaledObject", name)["spec"]["triggers"]
-        assert re.search(queue["metadata"]["queueName"], queue_of(kind))
-        assert slots["metadata"] == {
-            "url": f"http://millrace-api-slots.{cluster.namespace}.svc:{port['port']}/metrics", "format": "prometheus",
-            "valueLocation": f'millrace_slots_wanted{{kind="{kind}"}}',
-            "targetValue": cluster.pod(name).env(cluster)["MILLRACE_SLOTS"]}
+@pytest.mark.parametrize("overlay, components", [
+    ("local", ("calendar", "pause", "cores", PROGRAMS, "tolerance")),
+    ("local", (PROGRAMS, "scaledjob", "pause", "calendar")),
+    ("eks", ("cores", PROGRAMS, "pause", "calendar", ROOT / "k8s/components/https")),
+    ("ec2", (PROGRAMS, "calendar", ROOT / "k8s/components/monitoring", ROOT / "k8s/components/https-blobs")),
+])
+def test_components_can_be_combined(overlay, components):
+    built = build(overlay, components)
+    assert not built.returncode, built.stderr
+    cluster = Cluster(overlay, built.stdout)
+    check_scaling_by_work(cluster)
+    assert "hours" in triggers_of(cluster.get("ScaledObject", "millrace-worker-matrix"))
+    assert {one["metadata"].get("namespace") for one in cluster.objects} <= {cluster.namespace, "kube-system", None}
+
+
+def test_pause_and_cores_change_nothing():
+    assert Cluster("local", build("local", ["cores", "pause"]).stdout).objects == rendered("local").objects
+
+
+def test_the_trigger_finds_its_number_in_a_real_gateways_answer(servers, make_fleet):
+    fleet, port = make_fleet(servers), free_port()
+    fleet.start_gateway(MILLRACE_METRICS_PORT=port)
+    for _ in range(3):
+        fleet.submit("spin", seconds=600)
+    slots = {}
+    for one in rendered("eks-programs").all("ScaledObject"):
+        trigger = triggers_of(one)["slots"]
+        answer = requests.get(f"http://127.0.0.1:{port}{urllib.parse.urlsplit(trigger['url']).path}", timeout=60)
+        assert answer.status_code == 200
+        slots[target(one)] = functools.reduce(operator.getitem, trigger["valueLocation"].split("."), answer.json())
+    assert slots == dict.fromkeys(slots, 0) | {"millrace-worker-spin": 3}
 
 
 def test_working_hours_stand_beside_the_queue_and_within_its_maximum():
-    plain, cluster = rendered("eks"), rendered("eks-calendar")
-    kept = {}
-    for one in cluster.all("ScaledObject"):
-        before = plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
-        hours = one["spec"]["triggers"][len(before):]
-        assert one["spec"]["triggers"] == before + hours
-        for trigger in hours:
-            assert trigger["type"] == "cron" and "authenticationRef" not in trigger
-            kept[target(one)] = int(trigger["metadata"]["desiredReplicas"])
-            assert 0 < kept[target(one)] <= maximum(one) and one["spec"]["minReplicaCount"] == 0
-    assert kept
+    one = rendered("eks-calendar").get("ScaledObject", "millrace-worker-matrix")
+    jobs, hours, slots = one["spec"]["triggers"]  # overlays patch the hours by their index
+    assert [jobs, slots] == rendered("eks").get("ScaledObject", target(one))["spec"]["triggers"]
+    assert hours["type"] == "cron" and "authenticationRef" not in hours
+    assert 0 < int(hours["metadata"]["desiredReplicas"]) <= maximum(one) and one["spec"]["minReplicaCount"] == 0
 
 
-def test_a_pause_is_heeded_by_what_a_gateway_says():
-    plain, cluster = rendered("eks"), rendered("eks-pause")
-    metrics = (ROOT / "common/metrics.def").read_text()
-    service, = [one for one in cluster.all("Service") if one["metadata"]["name"] == "millrace-api-scaling"]
-    for one in cluster.all("ScaledObject"):
-        queue, *asked = one["spec"]["triggers"]
-        before, *_ = plain.get("ScaledObject", one["metadata"]["name"])["spec"]["triggers"]
-        assert queue == {**before, "name": "jobs"}
-        modifiers = one["spec"]["advanced"]["scalingModifiers"]
-        assert modifiers["target"] == queue["metadata"]["value"]
-        assert set(re.findall(r"[a-z]+", modifiers["formula"])) == {"jobs", *(trigger["name"] for trigger in asked)}
-        for trigger in asked:
-            name, kind = re.match(r'([a-z_]+)\{kind="([a-z]+)"', trigger["metadata"]["valueLocation"]).groups()
-            assert f'"{name}"' in metrics and kind == cluster.pod(target(one)).kind
-            assert trigger["metadata"]["url"].startswith(f"http://{service['metadata']['name']}.")
-
-
-@each_rendering("local", "eks", "ec2", "local-tolerance", "eks-scaledjob")
-def test_a_broker_that_is_away_moves_nothing(cluster):
-    assert not any("fallback" in one["spec"] for one in cluster.all("ScaledObject"))
+def test_no_formula_keeps_all_triggers_and_nothing_that_an_older_keda_refuses():
+    for one in rendered("eks-no-formula").all("ScaledObject"):
+        assert one["spec"]["triggers"] == rendered("eks-calendar").get("ScaledObject", target(one))["spec"]["triggers"]
+        assert "scalingModifiers" not in str(one)
 
 
 @each_rendering("local", "eks", "ec2", "local-tolerance", "eks-scaledjob")
@@ -154,7 +160,9 @@ def test_scaling_is_said_in_full(cluster):
 @each_rendering("local-cpu-hpa", "eks-cpu-hpa")
 def test_without_keda_nothing_of_it_is_left(cluster):
     assert not [one for one in cluster.objects if one["apiVersion"].startswith("keda.sh")]
-    by_backlog = {target(one): maximum(one) for one in rendered("eks").all("ScaledObject")}
+    assert not [one for one in cluster.objects if one["metadata"]["name"].endswith("-scaling")]
+    overlay, _ = RENDERINGS[cluster.name]
+    by_backlog = {target(one): maximum(one) for one in rendered(overlay).all("ScaledObject")}
     assert {target(one): maximum(one) for one in cluster.all("HorizontalPodAutoscaler")} == by_backlog
     for one in cluster.all("HorizontalPodAutoscaler"):
         cluster.pod(target(one)).request("cpu")  # utilization is of the request

@@ -9,7 +9,7 @@ patches:
   - target: {kind: ScaledObject, name: millrace-worker-matrix}
     patch: |-
       - op: add
-        path: /spec/triggers/-
+        path: /spec/triggers/1 # overlays set the zone and the hours by this index
         value:
           type: cron
           name: hours

@@ -4,7 +4,8 @@
 # which removes one of them too, the build fails, as it should.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources: [hpa.yaml]
+components:
+  - autoscalers # copies from the ScaledObjects before they are deleted
 patches:
   - patch: |-
       apiVersion: keda.sh/v1alpha1
@@ -36,8 +37,13 @@ patches:
       kind: ScaledObject
       metadata: {name: millrace-worker-command, namespace: millrace}
       $patch: delete
-replacements: # where an overlay has moved the fleet to
-  - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
-    targets:
-      - select: {kind: HorizontalPodAutoscaler}
-        fieldPaths: [metadata.namespace]
+  - patch: |-
+      apiVersion: v1
+      kind: Service
+      metadata: {name: millrace-api-scaling, namespace: millrace}
+      $patch: delete
+  - patch: |-
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: millrace-gateway-scaling, namespace: millrace}
+      $patch: delete

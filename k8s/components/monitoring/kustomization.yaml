@@ -16,3 +16,13 @@ configMapGenerator:
     options:
       disableNameSuffixHash: true # under a new name the old ones would stay beside it
       labels: {grafana_dashboard: "1"} # Grafana's sidecar looks for it
+replacements: # the overlay's namespace
+  - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
+    targets:
+      - {select: {kind: ConfigMap, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: Deployment, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: NetworkPolicy, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: PodMonitor, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: PrometheusRule, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: Service, namespace: millrace}, fieldPaths: [metadata.namespace]}
+      - {select: {kind: ServiceMonitor, namespace: millrace}, fieldPaths: [metadata.namespace]}

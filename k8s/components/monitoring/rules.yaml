@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alarms: what somebody has to look at. Each names what to do (docs/operate/monitoring.md has a heading for each). A restart of
-# a pod, a lost worker or a retry is none: the fleet is made for them.
+# a pod, a lost worker or a retry is none: the fleet is made for them. Queries select Kubernetes objects by name, so they
+# work in any namespace.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -85,20 +86,32 @@ spec:
             runbook: docs/operate/monitoring.md#millracenoconsumers
     - name: millrace-scaling
       rules:
-        - alert: MillraceScalerErrors
+        - alert: MillraceScalerErrors # a failing trigger slots alone is the next alert
           expr: |-
-            sum by (scaledObject) (increase(keda_scaler_detail_errors_total{namespace="millrace"}[5m])) > 0
+            sum by (scaledObject) (increase(keda_scaler_detail_errors_total{scaledObject=~"millrace-.*", scaler!="slots"}[5m])) > 0
             or
-            sum by (scaledObject) (increase(keda_scaled_object_errors_total{namespace="millrace"}[5m])) > 0
+            sum by (scaledObject) (increase(keda_scaled_object_errors_total{scaledObject=~"millrace-.*"}[5m])) > 0
+            unless
+            sum by (scaledObject) (increase(keda_scaler_detail_errors_total{scaledObject=~"millrace-.*", scaler="slots"}[5m])) > 0
           for: 5m
           labels: {severity: critical}
           annotations:
             summary: 'KEDA cannot scale {{ $labels.scaledObject }}: its pods stay as many as they are'
             runbook: docs/operate/monitoring.md#millracescalererrors
+        - alert: MillraceScalingByQueue # KEDA reports -1 for a trigger that its fallback has replaced by nil
+          expr: |-
+            sum by (scaledObject) (increase(keda_scaler_detail_errors_total{scaledObject=~"millrace-.*", scaler="slots"}[2m])) > 0
+            or
+            min by (scaledObject) (keda_scaler_metrics_value{scaledObject=~"millrace-.*", scaler="slots"}) < 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: 'KEDA gets no number from the gateways, and scales {{ $labels.scaledObject }} by the length of its queue'
+            runbook: docs/operate/monitoring.md#millracescalingbyqueue
         - alert: MillraceWorkersAtMaximum
           expr: |-
-            kube_horizontalpodautoscaler_status_desired_replicas{namespace="millrace"}
-            >= kube_horizontalpodautoscaler_spec_max_replicas{namespace="millrace"}
+            kube_horizontalpodautoscaler_status_desired_replicas{horizontalpodautoscaler=~"(keda-hpa-)?millrace-.*"}
+            >= kube_horizontalpodautoscaler_spec_max_replicas{horizontalpodautoscaler=~"(keda-hpa-)?millrace-.*"}
           for: 5m
           labels: {severity: warning}
           annotations:
@@ -114,7 +127,7 @@ spec:
             summary: the cluster has had as many nodes as it may have for five minutes
             runbook: docs/operate/monitoring.md#millracenodesatmaximum
         - alert: MillracePodsPending
-          expr: sum(kube_pod_status_phase{namespace="millrace", phase="Pending"}) > 0
+          expr: sum(kube_pod_status_phase{pod=~"millrace-.*", phase="Pending"}) > 0
           for: 10m
           labels: {severity: warning}
           annotations:

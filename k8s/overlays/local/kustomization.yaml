@@ -26,6 +26,9 @@ patches:
     target: {kind: Deployment, labelSelector: app.kubernetes.io/name=millrace-worker}
   - path: scaledobject.yaml
     target: {kind: ScaledObject}
+  - target: {kind: HorizontalPodAutoscaler} # if cpu-hpa is listed in this file
+    patch: |-
+      - {op: replace, path: /spec/maxReplicas, value: 4}
   - path: network.yaml
     target: {kind: NetworkPolicy, name: millrace-(nobody|names)}
 transformers:

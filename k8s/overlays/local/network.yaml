@@ -6,4 +6,4 @@
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
-        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis]
+        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis, millrace-redis-exporter]

@@ -9,7 +9,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: millrace-worker-matrix}
   minReplicas: 1
-  maxReplicas: 96
+  maxReplicas: 1 # replaced by kustomization.yaml
   metrics:
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 80}}
@@ -35,7 +35,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: millrace-worker-hash}
   minReplicas: 1
-  maxReplicas: 16
+  maxReplicas: 1 # replaced by kustomization.yaml
   metrics:
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 80}}
@@ -61,7 +61,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: millrace-worker-spin}
   minReplicas: 1
-  maxReplicas: 8
+  maxReplicas: 1 # replaced by kustomization.yaml
   metrics:
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 80}}
@@ -87,7 +87,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: millrace-worker-image}
   minReplicas: 1
-  maxReplicas: 16
+  maxReplicas: 1 # replaced by kustomization.yaml
   metrics:
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 80}}
@@ -113,7 +113,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: millrace-worker-command}
   minReplicas: 1
-  maxReplicas: 8
+  maxReplicas: 1 # replaced by kustomization.yaml
   metrics:
     - type: Resource
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 80}}
