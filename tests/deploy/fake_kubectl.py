@@ -6,6 +6,7 @@ Its state is in the folder FAKE_KUBECTL_STATE:
     objects       all objects as JSON, KIND/NAME -> object
     calls         one line for each invocation
     no-keda       if this file exists, KEDA's resource kinds are unknown
+    old-keda      if this file exists, KEDA is 2.19
     broker-away   if this file exists, `kubectl exec` fails
 """
 import json
@@ -61,7 +62,8 @@ def delete(objects, kind, names, options):
 
 def get(objects, words, options):
     if words[0] == "crd":
-        return "not found" if (STATE / "no-keda").exists() else None
+        behaviors = ["static"] if (STATE / "old-keda").exists() else ["static", "scalingModifiers"]
+        return "not found" if (STATE / "no-keda").exists() else print(json.dumps({"behavior": {"enum": behaviors}}))
     kinds = words[0].split(",")
     found = {key: one for key, one in objects.items() if key.split("/")[0] in kinds}
     if "app.kubernetes.io/name=millrace-api" in options:

@@ -77,7 +77,8 @@ def kubectl(arguments):
     if line.startswith("config view --minify"):
         return print(said("namespace-of-context"), end="")
     known = re.match(r"wait --for=condition=(Available deployment --all|Ready scaledobject -l \S+)|rollout status \S+|"
-                     r"get (pod|deployment) -l|get configmap -o name|get crd|delete (horizontalpodautoscaler|scaled|trigger)", line)
+                     r"get (pod|deployment) -l|get configmap -o name|get crd|"
+                     r"delete (horizontalpodautoscaler|scaled|trigger|(service|networkpolicy) millrace-api-slots)", line)
     return None if known else f"the scripts' kubectl {line} is not foreseen"
 
 

@@ -6,13 +6,22 @@ import os
 import pathlib
 import shutil
 import subprocess
+import sys
 
 import pytest
 import yaml
 
+import manifests
 from manifests import KINDS, ROOT, build
+from test_scaling import check_scaling_by_work
+
+sys.path.insert(0, str(ROOT / "tests" / "compat"))
+
+import versions  # noqa: E402
 
 WORKERS = {f"millrace-worker-{kind}" for kind, _ in KINDS}
+BEFORE_THE_FORMULA = "b798d224"  # the last commit whose ScaledObjects had only the queue's trigger
+MATRIX = "millrace-worker-matrix"
 SCALERS = ("horizontalpodautoscaler", "scaledobject", "scaledjob")
 
 
@@ -55,6 +64,17 @@ class Cluster:
         ended = self.run("--server-side", self.folder / "made.yaml")
         assert not ended.returncode, ended.stdout + ended.stderr
         return (self.state / "calls").read_text().splitlines()
+
+    def apply_overlay(self, overlay, *components, **fields):
+        """Runs deploy/apply on an operator's overlay. Returns its CompletedProcess."""
+        manifests.write_overlay(self.folder, overlay, components, **fields)
+        return self.run(self.folder)
+
+    def applied(self, namespace="millrace"):
+        """The objects as a manifests.Cluster."""
+        result = manifests.Cluster("applied", yaml.safe_dump_all(one for one in self.objects.values() if "kind" in one))
+        result.namespace = namespace
+        return result
 
     def named(self, kind):
         return {key.split("/")[1] for key in self.objects if key.startswith(f"{kind}/")}
@@ -178,3 +198,108 @@ def test_a_folder_is_rendered_and_manifests_without_a_gateway_are_rejected(clust
     assert refused.returncode == 1 and "no gateway" in refused.stderr
     for arguments in ((), ("nowhere",), ("--dry-run=server", ROOT / "k8s" / "overlays" / "eks")):
         assert cluster.run(*arguments).returncode == 2
+
+
+# ---- overlays that were written before the formula ------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def earlier(tmp_path_factory):
+    """A folder with the earlier components, for use as an operator's copies."""
+    folder = tmp_path_factory.mktemp("earlier")
+    archive = versions.git("archive", BEFORE_THE_FORMULA, "hpa/components", "k8s/components/programs")
+    assert not archive.returncode, archive.stderr
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    return folder
+
+
+def patch(*operations, name=MATRIX):
+    """A JSON patch of a ScaledObject. An operation is (op, path below spec, value)."""
+    return {"target": {"kind": "ScaledObject", "name": name}, "patch": json.dumps(
+        [{"op": op, "path": f"/spec/{path}", "value": value} for op, path, value in operations])}
+
+
+def repairs(ended):
+    assert not ended.returncode, ended.stderr
+    return ended.stderr.splitlines()
+
+
+def test_shipped_manifests_need_no_repair(cluster):
+    assert not repairs(cluster.apply_overlay("local", ROOT / "k8s/components/programs", "calendar", "scaledjob"))
+    assert not repairs(cluster.apply_overlay("eks", "calendar", "no-formula"))
+
+
+def test_an_older_keda_gets_what_no_formula_makes(cluster):
+    (cluster.state / "old-keda").touch()
+    line, = repairs(cluster.apply_overlay("eks", "calendar"))
+    assert "older than 2.20" in line and "no-formula" in line and all(worker in line for worker in WORKERS)
+    applied, expected = cluster.applied(), manifests.rendered("eks-no-formula")
+    for kind in "ScaledObject", "ConfigMap", "PrometheusRule":
+        assert applied.all(kind) == expected.all(kind)
+    assert not repairs(cluster.apply_overlay("eks", "no-formula"))
+
+
+def test_another_namespace_and_other_slots_reach_the_new_trigger_and_the_formula(cluster):
+    slots = {"target": {"kind": "Deployment", "name": MATRIX}, "patch": yaml.safe_dump({
+        "kind": "Deployment", "metadata": {"name": MATRIX},
+        "spec": {"template": {"spec": {"containers": [
+            {"name": "worker", "env": [{"name": "MILLRACE_SLOTS", "value": "16"}]}]}}}})}
+    changes = patch(("replace", "triggers/0/metadata/value", "16"),
+                    ("replace", "triggers/1/metadata/timezone", "Asia/Tokyo"))
+    lines = repairs(cluster.apply_overlay("local", "calendar", namespace="team", patches=[slots, changes]))
+    assert len(lines) == 2
+    check_scaling_by_work(cluster.applied("team"))
+    hours = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]["triggers"][1]
+    assert (hours["type"], hours["metadata"]["timezone"]) == ("cron", "Asia/Tokyo")
+
+
+@pytest.mark.parametrize("operation", [
+    ("replace", "triggers/0/metadata/value", "8"),  # the pod still has 4 slots
+    ("add", "triggers/-", {"type": "cpu", "metricType": "Utilization", "metadata": {"value": "80"}}),
+    ("replace", "advanced/scalingModifiers", {"formula": " + ".join(["(slots ?? jobs)"] * 9), "target": "36"}),
+], ids=["value", "cpu", "formula"])
+def test_changes_that_fit_the_formula_are_applied_as_they_are(cluster, operation):
+    assert not repairs(cluster.apply_overlay("eks", patches=[patch(operation)]))
+
+
+QUEUE = {"type": "rabbitmq", "metadata": {"mode": "QueueLength", "value": "4", "queueName": "millrace.matrix"}}
+OWN_FALLBACK = {"failureThreshold": 3, "replicas": 8}
+
+
+@pytest.mark.parametrize("operation, cause, fallback", [
+    (("replace", "triggers", [QUEUE]), "replaces the triggers", None),
+    (("replace", "triggers/0/metadata/mode", "MessageRate"), "does not count the queue's length", None),
+    (("add", "fallback", OWN_FALLBACK), "needs the fallback", OWN_FALLBACK),
+    (("replace", "advanced", {"restoreToOriginalReplicaCount": True}), "needs a formula", None),
+], ids=["triggers", "mode", "fallback", "advanced"])
+def test_a_scaler_that_does_not_fit_the_formula_loses_it(cluster, operation, cause, fallback):
+    line, = repairs(cluster.apply_overlay("eks", patches=[patch(operation)]))
+    assert line.startswith(f"deploy/apply: {MATRIX}: ") and cause in line
+    spec = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]
+    assert "scalingModifiers" not in spec["advanced"] and spec.get("fallback") == fallback
+    assert "scalingModifiers" in cluster.objects["scaledobject/millrace-worker-hash"]["spec"]["advanced"]
+
+
+def test_a_copy_of_the_earlier_calendar_keeps_its_hours(cluster, earlier):
+    line, = repairs(cluster.apply_overlay("eks", earlier / "hpa/components/calendar"))
+    assert "would ignore your trigger" in line
+    spec = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]
+    assert [one["type"] for one in spec["triggers"]] == ["rabbitmq", "metrics-api", "cron"]
+    assert "scalingModifiers" not in str(spec)
+
+
+def test_copies_of_the_earlier_programs_and_cores_scale_by_work(cluster, earlier):
+    lines = repairs(cluster.apply_overlay("local", earlier / "k8s/components/programs"))
+    assert len(lines) == 2 and "former component cores" in lines[0] and "valueLocation" in lines[1]
+    check_scaling_by_work(cluster.applied("default"))
+    assert "millrace-api-slots" in cluster.named("service") & cluster.named("networkpolicy")
+    assert not repairs(cluster.apply_overlay("local", ROOT / "k8s/components/programs"))
+    assert "millrace-api-slots" not in cluster.named("service") | cluster.named("networkpolicy")
+
+
+def test_what_cannot_be_repaired_is_refused_before_any_change(cluster, earlier):
+    refused = cluster.apply_overlay("eks", earlier / "hpa/components/pause")
+    assert refused.returncode == 1 and "Remove your copy of the component pause" in refused.stderr
+    refused = cluster.apply_overlay("eks", patches=[patch(("add", "triggers/-", QUEUE | {"name": "jobs"}))])
+    assert refused.returncode == 1 and "two triggers are named jobs" in refused.stderr
+    assert not cluster.objects
