@@ -4,14 +4,15 @@ import functools
 import math
 import operator
 import re
+import shutil
 import urllib.parse
 
 import pytest
 import requests
 
 from harness import free_port
-from manifests import (KINDS, RENDERINGS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, quantity,
-                       rendered)
+from manifests import (KINDS, RENDERINGS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, kubectl,
+                       quantity, rendered)
 
 PROGRAMS = ROOT / "k8s/components/programs"
 MIB = 1 << 20
@@ -99,7 +100,7 @@ def test_every_kind_scales_by_the_gateways_number(cluster):
 
 @pytest.mark.parametrize("overlay, components", [
     ("local", ("calendar", "pause", "cores", PROGRAMS, "tolerance")),
-    ("local", (PROGRAMS, "scaledjob", "pause", "calendar")),
+    ("local", (PROGRAMS, "scaledjob", "pause", "calendar", ROOT / "k8s/components/https")),
     ("eks", ("cores", PROGRAMS, "pause", "calendar", ROOT / "k8s/components/https")),
     ("ec2", (PROGRAMS, "calendar", ROOT / "k8s/components/monitoring", ROOT / "k8s/components/https-blobs")),
 ])
@@ -166,6 +167,16 @@ def test_without_keda_nothing_of_it_is_left(cluster):
     assert {target(one): maximum(one) for one in cluster.all("HorizontalPodAutoscaler")} == by_backlog
     for one in cluster.all("HorizontalPodAutoscaler"):
         cluster.pod(target(one)).request("cpu")  # utilization is of the request
+
+
+def test_cpu_hpa_has_the_laptops_maximum_if_that_overlay_lists_it(tmp_path):
+    for name in "k8s", "hpa":
+        shutil.copytree(ROOT / name, tmp_path / name)
+    path = tmp_path / "k8s/overlays/local/kustomization.yaml"
+    path.write_text(path.read_text().replace("components:\n", "components:\n  - ../../../hpa/components/cpu-hpa\n"))
+    built = kubectl("kustomize", path.parent)
+    assert not built.returncode, built.stderr
+    assert scalers(Cluster("local", built.stdout)) == scalers(rendered("local-cpu-hpa"))
 
 
 def test_a_job_for_each_message_runs_one_and_ends():

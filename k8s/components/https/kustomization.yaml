@@ -9,3 +9,7 @@ patches:
   - path: gateway.yaml
   - path: worker.yaml
     target: {kind: Deployment, labelSelector: app.kubernetes.io/name=millrace-worker}
+replacements: # the overlay's namespace
+  - source: {kind: Deployment, name: millrace-api, fieldPath: metadata.namespace}
+    targets:
+      - {select: {group: cert-manager.io, namespace: millrace}, fieldPaths: [metadata.namespace]}
