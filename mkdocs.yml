@@ -54,6 +54,7 @@ nav:
           - operate/ec2.md
           - operate/cicd.md
           - operate/capacity.md
+          - operate/load-test.md
           - operate/builder.md
       - Secure:
           - operate/keys.md

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""./run bench load [--url URL] [--shape NAME]: clients against a fleet, every result checked.
+"""./run bench load [--url URL] [--shape NAME] [--spin SECONDS]: clients against a fleet, every result checked.
 
 Starts a fleet of its own unless a URL is named, Locust without its web pages
 (locustfile.py), and a look at /stats twice a second until the workers are as
@@ -69,6 +69,8 @@ def _parser():
                         help="when requests come (default burst: 1,000 in a minute)")
     parser.add_argument("--seconds", type=_positive, help="stretches the shape to so long")
     parser.add_argument("--rate", type=_positive, help="requests per minute where the shape is highest")
+    parser.add_argument("--spin", type=_positive, metavar="SECONDS", help="every job keeps a core busy for so long, "
+                        "which builds a backlog (default: matrices and hashes that take milliseconds)")
     parser.add_argument("--patience", type=_positive, default=300, metavar="SECONDS",
                         help="for the last job to complete (default 300)")
     parser.add_argument("--settle", type=float, default=60, metavar="SECONDS",
@@ -116,7 +118,7 @@ def _run_clients(url, options):
     words = [PYTHON, "-m", "locust", "--locustfile", os.path.join(FOLDER, "locustfile.py"), "--headless",
              "--only-summary", "--host", url, "--html", _file(options, "report.html"),
              "--ledger", _file(options, "jobs.jsonl"), "--shape", options.shape, "--patience", str(options.patience)]
-    for name in ("seconds", "rate"):
+    for name in ("seconds", "rate", "spin"):
         if getattr(options, name):
             words += [f"--{name}", str(getattr(options, name))]
     env = {name: value for name, value in os.environ.items() if not name.startswith(("LOCUST_", "OPENBLAS_"))}

@@ -27,7 +27,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from crowd import shapes, target  # noqa: E402
 from crowd.ledger import Ledger  # noqa: E402
-from crowd.mix import Mix, Wrong  # noqa: E402
+from crowd.mix import Mix, Spins, Wrong  # noqa: E402
 
 POLL_SECONDS = 20  # one long poll; far below what clients and proxies in between take for silence
 AGAIN_SECONDS = 0.1  # between polls: a gateway that stops answers them early
@@ -44,7 +44,7 @@ class Crowd:
         plan = shapes.stages(options.shape, options.seconds or None, options.rate or None)
         self.ledger = Ledger(shapes.arrivals(plan, random.Random(options.seed)))
         self.users = max(LEAST_USERS, math.ceil(USERS_PER_RATE * shapes.peak_per_second(plan)))
-        self.mix = Mix(options.seed)
+        self.mix = Spins(options.spin) if options.spin else Mix(options.seed)
         self.patience = options.patience
         self.key = target.key()
         self.start = None
@@ -74,6 +74,7 @@ def add_options(parser):
     parser.add_argument("--shape", choices=sorted(shapes.SHAPES), default="burst")
     parser.add_argument("--seconds", type=float, default=0, help="stretches the shape to so long (0: as it is)")
     parser.add_argument("--rate", type=float, default=0, help="requests per minute at its highest (0: as it is)")
+    parser.add_argument("--spin", type=float, default=0, help="every job spins for so many seconds (0: the mix)")
     parser.add_argument("--patience", type=float, default=300, help="seconds for the last job to complete")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--ledger", default="", help="file to leave: a JSON line per arrival")

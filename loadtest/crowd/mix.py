@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the clients send, and how each result is checked.
 
-Every job has operands of its own, so that a result that belongs to another job
+Every job of the mix has operands of its own, so that a result that belongs to another job
 is wrong. The exception are the long hashes: what SHA-512 costs the fleet it
 would cost the checking client too, so theirs are taken from a few whose digest
 is computed before the first request.
@@ -106,6 +106,22 @@ class Mix:
     def _heavy_hash(self):
         content, digest = self._dice.choice(self._prepared)
         return _hash_job("hash, heavy", content, HEAVY_ITERATIONS, lambda: digest)
+
+
+class Spins:
+    """Draws jobs that each keep a core busy for the same time. Unlike the mix, they can be made to build a backlog."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = round(seconds, 6)  # as the query has it
+
+    def draw(self) -> Job:
+        return Job(f"spin, {self._seconds:g} s", "POST", f"/jobs/spin?seconds={self._seconds:f}", BYTES, b"", JSON,
+                   self._check)
+
+    def _check(self, text: bytes) -> None:
+        seconds = json.loads(text)["seconds"]
+        if seconds != self._seconds:
+            raise Wrong(f"a spin of {self._seconds:g} s returned the result of one of {seconds} s")
 
 
 def _hash_job(name, content, iterations, expected):

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """./run bench load: a burst is served whole and right by a fleet that grows and shrinks, and what is wrong is found."""
 
+import concurrent.futures
 import contextlib
 import http.server
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -47,7 +49,7 @@ def summary_of(report):
 
 @pytest.fixture
 def elastic(tmp_path):
-    local = Local(tmp_path / "data", "--workers", "0..4", "--stabilise", "2").up()
+    local = Local(tmp_path / "data", "--workers", "0..8", "--stabilise", "2").up()
     yield local
     local.end()
 
@@ -65,11 +67,43 @@ def test_load__a_burst_is_served_whole_by_workers_that_come_and_go(elastic, tmp_
     assert [summary[field] for field in ("requests", "accepted", "right", "http_failures")] == [expected] * 3 + [0]
     assert summary["seconds"] > length * 0.9
     assert max(entry.due for entry in ledger.read(report / "jobs.jsonl")[0]) < length
-    assert summary["workers"]["first"] == 0 and 2 <= summary["workers"]["most"] <= 4, summary
+    assert summary["workers"]["first"] == 0 and summary["workers"]["most"] >= 1, summary
     assert summary["workers"]["last"] == 0, summary
     jobs = requests.get(f"{elastic.url}/stats", timeout=60).json()["jobs"]
     assert jobs["accepted"] == jobs["completed"] == expected
     assert_pages(report)
+
+
+BACKLOG = 32
+
+
+def work_off_backlog(fleet, report, spin):
+    """Sends BACKLOG jobs of `spin` seconds. The kind is paused until all have arrived, so that the backlog does not
+    depend on the machine's speed. Returns the most workers that the scaler asked for, and the summary."""
+    def accepted():
+        return requests.get(f"{fleet.url}/stats", timeout=60).json()["jobs"]["accepted"]
+
+    before = accepted()
+    requests.post(f"{fleet.url}/kinds/spin/pause", timeout=60).raise_for_status()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients = pool.submit(load, fleet.url, report, "--spin", spin, "--seconds", 1, "--rate", 60 * BACKLOG,
+                              "--settle", 60 * patience(), seconds=400)
+        try:
+            eventually(lambda: clients.done() or accepted() == before + BACKLOG, deadline=60, what="the backlog")
+        finally:
+            requests.post(f"{fleet.url}/kinds/spin/resume", timeout=60).raise_for_status()
+    ended = clients.result()
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+    summary = summary_of(report)
+    assert summary["right"] == BACKLOG and summary["workers"]["first"] == summary["workers"]["last"] == 0, summary
+    return max(map(int, re.findall(r"workers: \d+ -> (\d+)", fleet.output()))), summary
+
+
+def test_load__the_fleet_grows_for_the_work_in_a_backlog_and_not_for_its_length(elastic, tmp_path):
+    most_asked, _ = work_off_backlog(elastic, tmp_path / "tiny", "0.00001")
+    assert most_asked <= 2  # one; two if a job was still on its way into the store
+    most_asked, summary = work_off_backlog(elastic, tmp_path / "long", "1")
+    assert most_asked == 8 and summary["workers"]["most"] > 2, summary
 
 
 def assert_pages(report):
@@ -296,6 +330,13 @@ def test_mix__draws_every_sort_of_job(monkeypatch):
     for job in drawn:
         if job.name.startswith("hash"):
             assert 16 << 10 <= len(job.body) <= 256 << 10
+
+
+def test_spins__the_result_of_another_spin_is_wrong():
+    job = mix.Spins(0.25).draw()
+    job.check(b'{"seconds": 0.25, "iterations": 2048}')
+    with pytest.raises(mix.Wrong, match="one of 2 s"):
+        job.check(b'{"seconds": 2, "iterations": 2048}')
 
 
 def test_plot__stays_whole_with_a_single_sample_of_zeros():

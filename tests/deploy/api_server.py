@@ -6,7 +6,7 @@ controller and no node: a Deployment gets no pods, nothing becomes ready, and a 
 in the state Terminating. So give each test a namespace of its own, or call `reset`.
 
 The custom resources of KEDA and the operators are checked against the CRDs in MILLRACE_SCHEMAS (see test_schemas.py).
-Without that folder they are accepted with any fields.
+Those whose CRD is not there, such as cert-manager's, are accepted with any fields.
 """
 import contextlib
 import json
@@ -29,6 +29,7 @@ CUSTOM_KINDS = {
     "keda.sh/v1alpha1": ("ScaledObject", "ScaledJob", "TriggerAuthentication"),
     "rabbitmq.com/v1beta1": ("RabbitmqCluster",),
     "monitoring.coreos.com/v1": ("PodMonitor", "ServiceMonitor", "PrometheusRule", "Probe"),
+    "cert-manager.io/v1": ("Certificate", "Issuer"),
 }
 POD_SECURITY = {
     "apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration",
@@ -100,11 +101,13 @@ class ApiServer:
         listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
         self.kubectl("apply", "--server-side", "-f", "-", stdin=listed)
 
-    def request(self, method, path, **options):
+    def request(self, method, path, token=None, content_type="application/json", **options):
+        """Calls the API as the administrator, or as the holder of `token`."""
+        headers = {"Authorization": f"Bearer {token or self.token}", "Content-Type": content_type}
         with requests.Session() as session:
             session.trust_env = False
-            return session.request(method, self.url + path, headers={"Authorization": f"Bearer {self.token}"},
-                                   verify=str(self.certificate), timeout=120, **options)
+            return session.request(method, self.url + path, headers=headers, verify=str(self.certificate), timeout=120,
+                                   **options)
 
     def admit_pods(self, namespace):
         """Creates a pod from each pod template of the namespace as a dry run, since Pod Security refuses only pods.
@@ -175,10 +178,9 @@ class ApiServer:
         eventually(is_ready, deadline=120, every=0.2, what="kube-apiserver is ready")
 
     def _install_crds(self):
-        if CRDS.is_dir():
-            self.kubectl("create", "-f", CRDS)
-        else:
-            self.apply(*(crd_without_schema(api, kind) for api, kinds in CUSTOM_KINDS.items() for kind in kinds))
+        created = self.kubectl("create", "-f", CRDS, "-o", "name").stdout if CRDS.is_dir() else ""
+        others = (crd_without_schema(api, kind) for api, kinds in CUSTOM_KINDS.items() for kind in kinds)
+        self.apply(*(crd for crd in others if crd["metadata"]["name"] not in created))
         eventually(self._serves_custom_kinds, deadline=60, every=0.2, what="the CRDs are served")
 
     def _serves_custom_kinds(self):
