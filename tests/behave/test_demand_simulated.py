@@ -58,7 +58,7 @@ def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, 
     monkeypatch.setattr("simulator.cluster.REST_MAX_SECONDS", 900)  # the minimum keeps a node for ever
     trace = traces.Trace(shape, [KIND], rate, seconds)
     Cluster(dataclasses.replace(settings, scales={KIND: scale}), [KIND]).run(trace, trace.window)
-    assert [script for script, _ in pairs] == [simulator for _, simulator in pairs]
+    assert [(number, *pair) for number, pair in enumerate(pairs) if pair[0] != pair[1]] == []
     assert len({script for script, _ in pairs}) >= 4
 
 

@@ -48,7 +48,7 @@ local function read_job(k, id)
     local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', slots = supply().slots_on(k.worker, r[3], r[4]),
                  sender = r[5] or '', created = tonumber(r[7]) or 0, owner = r[8], total = tonumber(r[9]),
                  is_tile = r[10]}
-    if k.bundles and not (r[1] or r[11] or r[10] or r[12]) then -- only a bundle makes records without all of these
+    if k.bundles and not (r[1] or r[2] or r[10] or r[11] or r[12]) then -- only bundled jobs have none of these
         job.seconds = k.small_seconds
     end
     local is_small = job.seconds and not r[2] and job.seconds <= SMALL_S -- limited by the client, not by workers
