@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the number of pods in hpa/simulate with the number of real workers.
 
-Locust sends a burst to a fleet of `./run up --workers 0..4`, whose scaler follows the formula of the HPA. The jobs,
-with the durations that they had, then go through the simulator.
+Locust sends a burst to a fleet of `./run up --workers 0..4`, whose scaler follows the gateway's number as the HPA
+does. The jobs, with the durations that they had, then go through the simulator.
 """
 
 from __future__ import annotations

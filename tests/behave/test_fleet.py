@@ -19,7 +19,7 @@ import redis
 import requests
 
 from fleet import folder, logs, scaler
-from harness import eventually, free_port, start_time_of
+from harness import BUILD, REPOSITORY, eventually, free_port, start_time_of
 from local import FLEET, Local, environment, run
 
 
@@ -361,6 +361,41 @@ def test_scaling__from_zero_to_the_maximum_and_back(make_local, servers):
     eventually(lambda: local.workers() == [], deadline=20, what="no worker")
     assert [local.job(job)["attempt"] for job in jobs] == [1] * 4
     assert "ended" not in local.output()
+
+
+NAPS = """
+import sys, time
+from millrace import Executor
+with Executor(sys.argv[1]) as fleet:
+    list(fleet.map(time.sleep, [0.2] * 5000))
+"""
+
+
+@pytest.mark.parametrize("client", ["executor", "map"])
+def test_scaling__a_client_with_a_window_grows_the_fleet_and_the_same_work_at_once_does_not(make_local, servers, tmp_path,
+                                                                                            client):
+    """With this horizon, one slot is enough for all the work that the fleet can see."""
+    local = make_local("--workers", "0..4", "--slots", "1", "--stabilise", "1", MILLRACE_SCALE_HORIZON_SECONDS="24h",
+                       **servers_of(servers)).up()
+    env = {"PATH": f"{BUILD}:/usr/bin:/bin", "XDG_CONFIG_HOME": f"{local.data}.config", "MILLRACE_URL": local.url,
+           "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python"), "XDG_STATE_HOME": str(tmp_path)}
+    for job in [local.submit(0.05) for _ in range(20)]:
+        local.completes(job)
+    assert set(re.findall(r"workers: \d -> (\d)", local.output())) <= {"0", "1"}
+    for _ in range(3):  # so the program of the map has a history
+        subprocess.run(["millrace", "run", "--", "sleep", "0.2"], env=env, stdin=subprocess.DEVNULL, check=True)
+    (tmp_path / "in").mkdir()
+    for number in range(3000 if client == "map" else 0):
+        (tmp_path / "in" / str(number)).touch()
+    command = {"executor": ["python3", "-c", NAPS, local.url],
+               "map": ["millrace", "map", "in", "out", "--", "sleep", "0.2"]}[client]
+    with subprocess.Popen(command, env=env, cwd=tmp_path) as process:
+        try:
+            eventually(lambda: local.workers() and local.workers()[0]["busy"], deadline=30, what="a busy worker")
+            eventually(lambda: sum(worker["busy"] for worker in local.workers()) == 4, deadline=60, what="four of them")
+            assert requests.get(f"{local.url}/scaling", timeout=60).json()["kinds"]["run"]["backlog_seconds"] == 0
+        finally:
+            process.kill()
 
 
 def test_scaling__goes_on_when_the_gateway_asks_for_keys(make_local, tmp_path, servers):

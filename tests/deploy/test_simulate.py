@@ -45,17 +45,16 @@ def rows(output):
 
 def test_the_shipped_settings_reach_the_targets_and_a_day_takes_seconds():
     before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime
-    burst, day = rows(simulate("--targets"))
-    assert resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before < 60
-    assert (burst["trace"], day["trace"]) == ("burst", "day")
-    assert float(burst["paid/used"]) <= 1.25 and float(day["paid/used"]) <= 1.15
-    for row in (burst, day):
-        assert float(row["beyond boot"]) < 60 and row["killed"] == "0"
-    assert int(burst["jobs"]) == pytest.approx(30_000, rel=0.02)
+    table = rows(simulate("--targets"))
+    assert resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before < 90
+    assert [row["trace"] for row in table] == ["burst"] * 3 + ["minute"] * 2 + ["day"]
+    for row, ratio, wait in zip(table, (1.20, 1.25, 1.4, 5, 4.6, 1.15), (60, 60, 60, 130, 130, 60)):
+        assert float(row["paid/used"]) <= ratio and float(row["beyond boot"]) < wait and row["killed"] == "0"
+    assert int(table[0]["jobs"]) == pytest.approx(30_000, rel=0.02) and int(table[3]["nodes"]) <= 10
 
 
 def test_they_do_with_other_dice_too():
-    simulate("--targets", "--seed", 2)
+    simulate("burst", "minute", "--targets", "--seed", 2)
 
 
 def test_settings_that_miss_are_told_apart():
@@ -73,11 +72,37 @@ def test_pods_that_share_nodes_cost_more_than_a_pod_that_is_a_node():
     assert float(shared["paid/used"]) > float(whole["paid/used"]) + 0.1
 
 
-def test_the_backlog_of_a_paused_kind_keeps_no_pods_with_the_component():
-    plain, = rows(simulate("burst", "--pause", "600-4200"))
-    heeded, = rows(simulate("burst", "--pause", "600-4200", "--component", "pause"))
-    assert plain["jobs"] == heeded["jobs"] and heeded["killed"] == "0"
-    assert float(heeded["paid/used"]) < 1.5 < float(plain["paid/used"])
+def test_the_backlog_of_a_paused_kind_keeps_no_pods():
+    work, queue = rows(simulate("burst", "--pause", "600-4200", "--set", "scale.source=work,queue"))
+    assert work["jobs"] == queue["jobs"] and work["killed"] == "0"
+    assert float(work["paid/used"]) < 1.5 < float(queue["paid/used"])
+
+
+@pytest.mark.parametrize("seconds", [1, 20])
+def test_a_client_with_a_window_grows_the_fleet_as_fast_as_the_queue_length_did(seconds):
+    now, before = rows(simulate("window", "--job-seconds", seconds, "--case", "now:", "--case",
+                                "before: scale.source=queue scale.up.window=20 scale.down.window=60"))
+    assert int(now["p95"]) <= int(before["p95"]) and int(now["pods"]) > 16
+
+
+def test_clients_that_wait_for_each_job_get_a_slot_each_in_the_end():
+    row, = rows(simulate("loop"))
+    assert int(row["pods"]) >= 15
+
+
+@pytest.mark.parametrize("change", [
+    "demand.length=formula demand.error=0.1", "demand.length=formula demand.error=10", "demand.error=0.1",
+    "demand.history_lost_at=100", "demand.away_from=0", "demand.away_from=50 demand.away_until=900",
+    "demand.away_from=0 demand.away_until=2000 scale.source=both"])
+def test_no_job_starves_when_the_number_is_wrong_or_missing(change):
+    row, = rows(simulate("burst", "--rate", 300, "--job-seconds", 5, "--case", f"wrong: {change}"))
+    assert int(row["jobs"]) == pytest.approx(9000, rel=0.05) and row["killed"] == "0"
+    assert int(row["beyond boot"]) < 240, "the horizon"
+
+
+def test_without_the_fallback_no_job_would_start_while_no_gateway_answers():
+    row, = rows(simulate("minute", "--case", "none: scale.failures=1000000 demand.away_from=0 demand.away_until=3000"))
+    assert int(row["wait p50"]) > 3000
 
 
 # ---- what it reads ---------------------------------------------------------------------------------------------
@@ -123,15 +148,17 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
     ("hpa/scaling.yaml", "cooldownPeriod: 60", "cooldownPeriod: 61", "scale.cooldown = 61"),
     ("hpa/scaling.yaml", "pollingInterval: 5", "pollingInterval: 7", "scale.polling = 7"),
     ("hpa/scaling.yaml", "minReplicaCount: 0", "minReplicaCount: 2", "scale.min = 2"),
-    ("hpa/scaling.yaml", "stabilizationWindowSeconds: 20", "stabilizationWindowSeconds: 21", "scale.up.window = 21"),
-    ("hpa/scaling.yaml", "stabilizationWindowSeconds: 60", "tolerance: \"0.05\"", "scale.down.tolerance = 0.05"),
+    ("hpa/scaling.yaml", "stabilizationWindowSeconds: 0", "stabilizationWindowSeconds: 21", "scale.up.window = 21"),
+    ("hpa/scaling.yaml", "stabilizationWindowSeconds: 30", "tolerance: \"0.05\"", "scale.down.tolerance = 0.05"),
     ("hpa/scaling.yaml", "value: 128, periodSeconds: 15", "value: 99, periodSeconds: 30",
      "scale.up.policies = Pods:99/30"),
     ("hpa/scaling.yaml", "{type: Percent, value: 100,", "{type: Percent, value: 50,",
      "scale.down.policies = Percent:50/15"),
     ("hpa/scaledobjects.yaml", "maxReplicaCount: 96", "maxReplicaCount: 95", "scale.max = 95"),
     ("hpa/scaledobjects.yaml", "protocol: http", "protocol: amqp", "scale.protocol = amqp"),
-    ("hpa/scaledobjects.yaml", 'value: "4"', 'value: "3"', "scale.value = 3.0"),
+    ("hpa/scaling.yaml", 'target: "4"', 'target: "3"', "scale.value = 3.0"),
+    ("hpa/scaling.yaml", "failureThreshold: 3", "failureThreshold: 5", "scale.failures = 5"),
+    ("common/settings.def", '86400, "240", "seconds"', '86400, "250", "seconds"', "demand.horizon = 250.0"),
     ("hpa/nodes.yaml", "cpu: 3920m", "cpu: 3910m", "node.cpu = 3910"),
     ("hpa/nodes.yaml", "max: 144", "max: 143", "node.max = 143"),
     ("hpa/nodes.yaml", "cores: 4", "cores: 5", "node.cores = 5"),
@@ -237,8 +264,8 @@ def test_amounts_of_memory_are_read_as_kubernetes_has_them(text, value):
 
 
 def test_each_value_has_a_line_and_they_differ():
-    table = rows(simulate("minute", "--set", "scale.max=8,96"))
-    assert [row["nodes"] for row in table] == ["8", "96"]
+    table = rows(simulate("minute", "--set", "scale.max=8,64"))
+    assert [row["nodes"] for row in table] == ["8", "64"]
     assert int(table[0]["p95"]) > int(table[1]["p95"])
 
 
@@ -252,7 +279,7 @@ def test_a_file_of_jobs_is_replayed_and_explained_and_drawn(tmp_path):
     decisions = [line for line in output.splitlines() if re.match(r" +[0-9.]+ s  ", line)]
     times = [float(line.split()[0]) for line in decisions]
     assert times == sorted(times) and 100 < times[0] < 115
-    for words in ("keda millrace-worker-hash: 2", "hpa millrace-worker-matrix: ", "more nodes of millrace-worker",
+    for words in ("keda millrace-worker-hash: it has jobs", "hpa millrace-worker-matrix: ", "more nodes of millrace-worker",
                   "is ready after", "ends millrace-worker-", "no job for more than 60 s: 1 -> 0"):
         assert any(words in line for line in decisions), words
     svg = ET.parse(tmp_path / "curves.svg").getroot()
@@ -284,7 +311,7 @@ def test_the_same_command_says_the_same():
     (["--cv", "nan"], "is needed, not nan"),
     (["--component", "nothing"], "there is no component 'nothing'"),
     (["--component", "calendar", "--component", "cpu-hpa"], "there is no ScaledObject"),
-    (["--targets", "minute"], "there is no target for minute"),
+    (["--targets", "spike"], "there is no target for spike"),
     (["--kind", "nonsense", "--settings"], "is for kind 'nonsense'"),
     (["--nodes", __file__], "test_simulate.py: "),
     (["minute", "--explain", "9-3"], "--explain takes FROM-TO"),
@@ -310,18 +337,18 @@ def test_a_file_that_is_no_trace_is_refused_with_its_line(tmp_path, text, words)
 
 
 def test_one_machine_has_one_node_that_nobody_orders():
-    row, = rows(simulate("minute", "--overlay", "local", "--rate", 60, "--job-seconds", 5))
+    row, = rows(simulate("minute", "--overlay", "local", "--rate", 60, "--job-seconds", 20))
     assert row["nodes"] == "1" and row["pods"] == "4"
 
 
 def test_a_target_names_each_miss():
     class Bad:
-        ratio, killed, completed, submitted = 9.0, 3, 1, 2
+        ratio, killed, completed, submitted, peaks = 9.0, 3, 1, 2, {"nodes": 11}
 
         @staticmethod
         def wait_beyond_boot(_share):
-            return 61.0
-    assert len(list(report.TARGETS[0].misses(Bad))) == 4
+            return 131.0
+    assert len(list(report.TARGETS[3].misses(Bad))) == 5
 
 
 def test_axes_have_round_steps():
