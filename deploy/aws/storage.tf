@@ -3,7 +3,7 @@
 # of the brokers and the store (k8s/overlays/eks/storage.yaml).
 
 resource "aws_ecr_repository" "this" {
-  for_each = toset(["millrace-api", "millrace-worker", "millrace-worker-image"])
+  for_each = toset(["millrace-api", "millrace-worker", "millrace-worker-image", "millrace-worker-python"])
 
   name                 = "${var.name}/${each.key}"
   image_tag_mutability = "IMMUTABLE"

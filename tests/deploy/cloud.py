@@ -12,7 +12,7 @@ import yaml
 from manifests import ROOT
 
 PROGRAMS = ("aws", "terraform", "kubectl", "helm", "docker", "curl")
-READ = ("deploy", "k8s", "hpa", "docker", "api", "cli", "common", "kinds", "worker")
+READ = ("deploy", "k8s", "hpa", "docker", "api", "cli", "clients", "common", "kinds", "worker")
 
 
 class Cloud:

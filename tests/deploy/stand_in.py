@@ -4,7 +4,8 @@ scripts ask, remembers what it was told to make, and writes down every call.
 
 STAND_IN_STATE is its folder: `calls` has a line for each call, `secrets/NAMESPACE/NAME/KEY` what was made; `cluster` says what kind of
 cluster it is, `version` its minor version, `keda` whether KEDA is there, in part or whole, and `unreachable` that its nodes
-are not; what contains `broken` fails.
+are not; what contains `broken` fails. `node` and `port` are the gateway's address, `python` is what a program prints, and
+`own-programs` says that an overlay has added workers for programs.
 """
 import base64
 import json
@@ -37,9 +38,10 @@ def kubectl(arguments):
         return "that does not work today"
     if arguments[:2] == ["create", "secret"]:
         return create_secret(STATE / "secrets" / namespace / arguments[3], options(arguments)["from-file"])
-    if arguments[:2] == ["get", "secret"] and "jsonpath={.data." in line:
-        key = STATE / "secrets" / namespace / arguments[2] / re.search(r"\.data\.(\w+)", line)[1]
-        return print(base64.b64encode(key.read_bytes() if key.exists() else b"").decode(), end="")
+    if arguments[:2] == ["get", "secret"] and "jsonpath=" in line:
+        return print(secret_fields(STATE / "secrets" / namespace / arguments[2], line.partition("jsonpath=")[2]), end="")
+    if line.startswith("get deployment millrace-worker-run"):
+        return print(run_workers(), end="")
     if arguments[:2] == ["patch", "secret"]:
         for key, value in json.loads(pathlib.Path(options(arguments)["patch-file"]).read_text())["data"].items():
             (STATE / "secrets" / namespace / arguments[2] / key).write_bytes(base64.b64decode(value))
@@ -63,11 +65,11 @@ def kubectl(arguments):
         return print('{"tolerance": {}}' if not (STATE / "old-keda").exists() else "{}")
     if arguments[:2] == ["get", "nodes"]:
         minikube, provider = NODES[said("cluster", "minikube")]
-        return print("192.0.2.9 2001:db8::9" if "InternalIP" in line else minikube if "minikube" in line else provider, end="")
+        return print(said("node", "192.0.2.9 2001:db8::9") if "InternalIP" in line else minikube if "minikube" in line else provider, end="")
     if arguments[0] == "kustomize":
         return print("kind: Deployment\nmetadata:\n  name: millrace-api\n  namespace: default")
     if arguments[:2] == ["get", "service"]:
-        return print("30123", end="")
+        return print(said("port", "30123"), end="")
     if arguments[:2] == ["apply", "-k"]:
         return shutil.copy(pathlib.Path(arguments[2]) / "kustomization.yaml", STATE / "applied.yaml") and None
     if arguments[0] == "port-forward":
@@ -77,9 +79,23 @@ def kubectl(arguments):
     if line.startswith("config view --minify"):
         return print(said("namespace-of-context"), end="")
     known = re.match(r"wait --for=condition=(Available deployment --all|Ready scaledobject -l \S+)|rollout status \S+|"
-                     r"get (pod|deployment) -l|get configmap -o name|get crd|"
+                     r"get (pod|deployment) -l|get configmap -o name|get crd|annotate pod|"
                      r"delete (horizontalpodautoscaler|scaled|trigger|(service|networkpolicy) millrace-api-slots)", line)
     return None if known else f"the scripts' kubectl {line} is not foreseen"
+
+
+def secret_fields(place, template):
+    def encoded(match):
+        return base64.b64encode((place / match[1]).read_bytes()).decode() if (place / match[1]).exists() else ""
+
+    return re.sub(r"\{\.data\.(\w+)\}", encoded, template.replace("{.metadata.resourceVersion}", "1"))
+
+
+def run_workers():
+    """Their Deployment's name and its label millrace/python, after deploy/local or deploy/up."""
+    if "components/python" in said("applied.yaml") or "millrace/python" in said("applied-millrace.yaml"):
+        return "millrace-worker-run:true"
+    return "millrace-worker-run:" if (STATE / "own-programs").exists() else ""
 
 
 def tunnel():
@@ -105,7 +121,9 @@ def curl(arguments):
     url = arguments[-1] if arguments[-1].startswith("http") else next(one for one in arguments if one.startswith("http"))
     if "192.0.2.9" in url and (STATE / "unreachable").exists():
         return 7
-    answer = '{"id":"019"}' if "matrix_multiplication" in url else said("product", '{"C":[[19,22],[43,50]]}')
+    answers = {"matrix_multiplication": '{"id":"019"}', "/programs?": '{"id":"6c1b"}', "/jobs/run?": '{"id":"01a"}',
+               "/jobs/01a/": said("python", "3.11\n")}
+    answer = next((text for part, text in answers.items() if part in url), said("product", '{"C":[[19,22],[43,50]]}'))
     pathlib.Path(arguments[arguments.index("-o") + 1]).write_text("ready" if "readyz" in url else answer)
     return 0
 

@@ -123,7 +123,7 @@ def kubectl(arguments):
         return print("statefulset/millrace-redis")
     if line == "-n millrace get deployment -o name":
         return print("deployment/millrace-api")
-    if "jsonpath={.data.client}" in line:
+    if "jsonpath={.data.client}" in arguments:
         return print(base64.b64encode(b"the key").decode(), end="")
     if "ingress[0].hostname" in line:
         return print("mill.elb.test", end="")
@@ -134,6 +134,8 @@ def kubectl(arguments):
         return print("millrace millrace-api")
     if line.startswith("get persistentvolume"):
         return print(said("volumes"), end="")
+    if "millrace-worker-run" in arguments or "annotate" in arguments:
+        return stand_in.kubectl(arguments)
     if "secret" in arguments or "namespace" in arguments and "delete" not in arguments or "create" in arguments:
         return stand_in.kubectl(arguments)
     known = ("delete", "wait", "rollout", "get crd", "get statefulset", "apply --server-side", "get pod -l", "get deployment -l",
@@ -148,7 +150,7 @@ def helm(arguments):
 
 
 def curl(arguments):
-    if "readyz" not in arguments[-1] and sys.stdin.read() != 'header = "Authorization: Bearer the key"\n':
+    if not arguments[-1].endswith(("/readyz", "/environments")) and sys.stdin.read() != 'header = "Authorization: Bearer the key"\n':
         return 22
     return stand_in.curl(arguments)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The steps of deploy/up and deploy/down: their order, what a second run leaves alone, what a broken one goes on with. Account
 and cluster are stood in for (stand_in_aws.py); test_aws_account.py has Terraform itself make and unmake an account."""
+import hashlib
 import shutil
 import subprocess
 
@@ -47,8 +48,8 @@ def test_what_is_no_argument_is_explained(cloud, script, arguments):
 
 
 def test_up_makes_everything_in_this_order(made):
-    in_order(made.called, ("terraform", " init "), ("terraform", " plan "), ("terraform", " apply "), "docker push",
-             "kubectl kustomize", "aws eks update-kubeconfig", ("kubectl apply", "classes.yaml"),
+    in_order(made.called, ("terraform", " init "), ("terraform", " plan "), ("terraform", " apply "), "aws eks update-kubeconfig",
+             "docker push", "kubectl kustomize", ("kubectl apply", "classes.yaml"),
              "helm upgrade --install kube-prometheus-stack", "helm upgrade --install keda",
              "helm upgrade --install loki", ("kubectl apply", "cluster-operator.yml"), "kubectl -n millrace create secret",
              ("kubectl apply", "millrace.yaml"), "rollout status deployment/millrace-api", "Ready scaledobject",
@@ -188,19 +189,23 @@ def test_a_chart_that_a_killed_run_was_at_is_gone_on_with(made):
     assert not (made.state / "unfinished-loki").exists()
 
 
+def roll_out(cloud, facts, images):
+    folder = cloud.tree / "rollout"
+    folder.mkdir(exist_ok=True)
+    (folder / "facts").write_text(facts)
+    (folder / "images").write_text(images)
+    cloud.calls()
+    return subprocess.run([cloud.tree / "deploy" / "ci" / "rollout", folder], capture_output=True, text=True, check=False,
+                          env=cloud.env, stdin=subprocess.DEVNULL, timeout=120)
+
+
 def test_a_rollout_reaches_the_gateway_from_where_the_balancer_lets_nobody_in(made):
     """A build machine is in no network of --allow; the API of the cluster knows it."""
-    folder = made.tree / "rollout"
-    folder.mkdir()
-    for name in ("facts", "images"):
-        shutil.copy(made.own / name, folder)
-    made.calls()
-    ended = subprocess.run([made.tree / "deploy" / "ci" / "rollout", folder], capture_output=True, text=True, check=False,
-                           env=made.env, stdin=subprocess.DEVNULL, timeout=120)
+    ended = roll_out(made, (made.own / "facts").read_text(), (made.own / "images").read_text())
     assert not ended.returncode, ended.stdout + ended.stderr
     assert '{"C":[[19,22],[43,50]]}' in ended.stdout
     calls = made.calls()
-    in_order(calls, "kubectl kustomize", "aws eks update-kubeconfig", ("kubectl apply", "millrace.yaml"),
+    in_order(calls, "aws eks update-kubeconfig", "kubectl kustomize", ("kubectl apply", "millrace.yaml"),
              "rollout status deployment/millrace-api", "port-forward service/millrace-api", ("curl", "matrix_multiplication"))
     assert all("http://127.0.0.1:45678/" in call for call in calls if call.startswith("curl"))
     assert "the key" not in "\n".join(calls) + ended.stdout
@@ -233,6 +238,66 @@ def test_workers_on_spot_hand_their_jobs_back_within_the_notice(cloud):
         assert int(env["MILLRACE_GRACE_SECONDS"]) + 30 <= pod["terminationGracePeriodSeconds"] < 120
         assert int(env["MILLRACE_LOSSES_MAX"]) > 5
     assert "tolerance" not in text  # 1.34 does not know it
+
+
+# ---- Python -----------------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def with_python(tmp_path_factory):
+    cloud = Cloud(tmp_path_factory.mktemp("python"))
+    cloud.ended = cloud.up(*ALLOW, "--python")
+    cloud.called = cloud.calls()
+    assert not cloud.ended.returncode, cloud.ended.stdout + cloud.ended.stderr
+    return cloud
+
+
+def python_image(objects):
+    workers, = (one for one in objects if (one["kind"], one["metadata"]["name"]) == ("Deployment", "millrace-worker-run"))
+    return workers["spec"]["template"]["spec"]["containers"][0]["image"]
+
+
+def test_python_brings_an_image_workers_and_the_lines_for_a_colleague(with_python):
+    assert ".amazonaws.com/mill/millrace-worker-python@sha256:" in python_image(with_python.applied())
+    assert '"millrace-worker-python"' in (ROOT / "deploy/aws/storage.tf").read_text()
+    in_order(with_python.called, "--target worker-python", ("kubectl apply", "millrace.yaml"), "/jobs/run?", "annotate pod")
+    install, export = with_python.ended.stdout.splitlines()[-2:]
+    address, _, key = export.partition(" MILLRACE_API_KEY=")
+    assert install.startswith("python3.11 ") and address == "export MILLRACE_URL=http://mill.elb.test:8080"
+    lines = (with_python.state / "secrets/millrace/millrace-api-keys/keys").read_text().splitlines()
+    assert lines[2] == f"colleague:{hashlib.sha256(key.encode()).hexdigest()}:submit"
+    assert key not in "".join(with_python.called)
+
+
+def test_a_run_without_the_option_keeps_python_even_from_another_machine(with_python):
+    keys = with_python.state / "secrets/millrace/millrace-api-keys/keys"
+    before = keys.read_text()
+    for name in ("facts", "images"):
+        (with_python.own / name).unlink()
+    ended = with_python.up()
+    assert not ended.returncode, ended.stderr
+    assert python_image(with_python.applied()) and keys.read_text() == before
+
+
+def test_a_rollout_with_outdated_facts_keeps_python(with_python):
+    facts = (with_python.own / "facts").read_text().replace("PYTHON=true\n", "")
+    images = (with_python.own / "images").read_text().replace("@sha256:0", "@sha256:f")
+    ended = roll_out(with_python, facts, images)
+    assert not ended.returncode, ended.stderr
+    assert "@sha256:f" in python_image(with_python.applied()) and "the workers run Python 3.11" in ended.stdout
+
+
+def test_a_rollout_without_the_python_image_changes_nothing(with_python):
+    images = (with_python.own / "images").read_text().partition("millrace-worker-python ")[0]
+    refused = roll_out(with_python, (with_python.own / "facts").read_text(), images)
+    assert refused.returncode == 1 and "lacks millrace-worker-python" in refused.stderr
+    assert not any("apply" in call for call in with_python.calls())
+
+
+def test_a_dry_run_shows_the_python_workers(cloud):
+    ended = cloud.up(*ALLOW, "--dry-run", "--python", "--spot")
+    assert not ended.returncode, ended.stderr
+    assert "/millrace-worker-python@sha256:000" in python_image(yaml.safe_load_all((cloud.own / "dry/millrace.yaml").read_text()))
 
 
 # ---- down -------------------------------------------------------------------------------------------------------------

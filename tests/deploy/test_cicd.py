@@ -95,7 +95,8 @@ def test_a_workflow_is_given_no_more_than_it_needs(workflow):
 
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
 def test_the_scripts_are_clean():
-    checked = subprocess.run(["shellcheck", "--shell=sh", *SCRIPTS], capture_output=True, text=True, check=False)
+    checked = subprocess.run(["shellcheck", "--shell=sh", "-x", *SCRIPTS], cwd=ROOT, capture_output=True, text=True,
+                             check=False)
     assert not checked.returncode, checked.stdout
 
 
@@ -142,6 +143,7 @@ def test_images_are_built_once_and_known_by_their_digests(tmp_path):
     program = tmp_path / "bin" / "docker"
     program.parent.mkdir()
     program.write_text("""#!/bin/sh
+[ "$1" != login ] || exit 0
 if [ "$2" = imagetools ]; then
     for tag; do :; done
     grep -sx "$tag .*" "$CALLS.pushed" | sed 's/.* //' | grep .
@@ -155,8 +157,8 @@ printf '{"containerimage.digest": "%s"}' "$digest" >"$file"
 """)
     program.chmod(0o755)
     out, calls = tmp_path / "out", tmp_path / "calls"
-    def make():
-        ended = run("ci/images", "registry.example/mill", str(out), PATH=f"{program.parent}:{os.environ['PATH']}",
+    def make(registry="registry.example/mill"):
+        ended = run("ci/images", registry, str(out), PATH=f"{program.parent}:{os.environ['PATH']}",
                     CALLS=str(calls))
         assert ended.returncode == 0, ended.stderr
         return (out / "images").read_text()
@@ -164,10 +166,18 @@ printf '{"containerimage.digest": "%s"}' "$digest" >"$file"
     first = make()
     assert make() == first
     lines = (out / "images").read_text().splitlines()
-    assert [line.split()[0] for line in lines] == ["millrace-api", "millrace-worker", "millrace-worker-image"]
+    assert [line.split()[0] for line in lines] == ["millrace-api", "millrace-worker", "millrace-worker-image",
+                                                   "millrace-worker-python"]
     for line in lines:
         name, place = line.split()
         assert re.fullmatch(rf"registry\.example/mill/{name}@sha256:[0-9a-f]{{64}}", place)
     told = calls.read_text().splitlines()
-    assert len(told) == 3
+    assert len(told) == 4
     assert all("--sbom=true" in one and "--provenance=mode=max" in one and "--push" in one for one in told)
+
+    # The ECR of a cluster from release 0.3 has no repository for the Python image.
+    aws = program.with_name("aws")
+    for status, count in ((254, 3), (0, 4)):
+        aws.write_text(f'#!/bin/sh\ncase $* in *"--repository-name mill/millrace-worker-python "*) exit {status} ;; esac\n')
+        aws.chmod(0o755)
+        assert len(make("111122223333.dkr.ecr.eu-central-1.amazonaws.com/mill").splitlines()) == count

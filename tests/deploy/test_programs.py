@@ -2,9 +2,11 @@
 """What the manifests hand to programs, handed to the programs: RabbitMQ and Redis with the configuration, users and
 passwords that they would have in a cluster, and gateways and workers with the settings of their pods. Ports and folders
 are this machine's, nothing else is changed."""
+import hashlib
 import io
 import json
 import os
+import pathlib
 import re
 import resource
 import shutil
@@ -12,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+from urllib.parse import urlsplit
 
 import pika
 import pytest
@@ -19,7 +22,7 @@ import redis
 import requests
 
 from harness import IS_SANITIZED, Broker, Fleet, Running, Server, eventually, free_port
-from manifests import KINDS, ROOT, rendered
+from manifests import KINDS, ROOT, Cluster, build, rendered
 
 sys.path.insert(0, str(ROOT / "tools"))
 
@@ -113,19 +116,20 @@ def gateway_of(servers_of_cluster, make_fleet, made_secrets, tmp_path):
     """Starts a gateway, or a worker of a kind, as its pod in that overlay would; (fleet, what was started, its pod)."""
     fleet = make_fleet(servers_of_cluster)
 
-    def start(overlay, pod_name="millrace-api"):
-        cluster = rendered(overlay)
+    def start(overlay, pod_name="millrace-api", key_file=None):
+        cluster = rendered(overlay) if isinstance(overlay, str) else overlay
         pod = cluster.pod(pod_name)
         env = {name: value for name, value in pod.env(cluster).items() if value is not None}
         env["MILLRACE_LISTEN"] = "127.0.0.1"
         env["MILLRACE_BLOB_DIR"] = fleet.blob_dir
-        if "MILLRACE_COMMANDS_FILE" in env:
-            data, = [one["data"] for one in cluster.all("ConfigMap") if "commands.json" in one["data"]]
-            env["MILLRACE_COMMANDS_FILE"] = tmp_path / "commands.json"
-            env["MILLRACE_COMMANDS_FILE"].write_text(data["commands.json"])
+        for setting, name in (("MILLRACE_COMMANDS_FILE", "commands.json"), ("MILLRACE_ENVIRONMENTS_FILE", "environments.json")):
+            if setting in env:
+                data, = [one["data"] for one in cluster.all("ConfigMap") if name in one["data"]]
+                env[setting] = tmp_path / name
+                env[setting].write_text(data[name])
         if "MILLRACE_API_KEY_FILE" in env:
-            env["MILLRACE_API_KEY_FILE"] = tmp_path / "keys"
-            env["MILLRACE_API_KEY_FILE"].write_text(made_secrets["millrace-api-keys"]["keys"])
+            (tmp_path / "keys").write_text(made_secrets["millrace-api-keys"]["keys"])
+            env["MILLRACE_API_KEY_FILE"] = key_file or tmp_path / "keys"
         if pod.app == "millrace-api":
             env["MILLRACE_METRICS_PORT"] = free_port()
             return fleet, fleet.start_gateway(**env), pod
@@ -162,7 +166,7 @@ def test_the_scalers_user_reads_queue_lengths_and_can_nothing_else(servers_of_cl
     gateway_of("local")  # declares the queues
     secret = made_secrets["millrace-broker"]
     login = secret["keda-username"], secret["keda-password"]
-    trigger, = rendered("local").get("ScaledObject", "millrace-worker-spin")["spec"]["triggers"]
+    trigger, _ = rendered("local").get("ScaledObject", "millrace-worker-spin")["spec"]["triggers"]
     queue, pattern = "millrace.spin", trigger["metadata"]["queueName"]
     connection = pika.BlockingConnection(pika.URLParameters(servers_of_cluster.amqp_url))
     connection.channel().basic_publish("", queue, b"no job", pika.BasicProperties(delivery_mode=2))
@@ -239,6 +243,17 @@ def test_a_gateway_starts_with_the_settings_of_its_pod_and_answers_its_probes(ga
     assert "millrace_jobs_accepted_total" in requests.get(metrics_url(gateway) + "/metrics", timeout=60).text
 
 
+@pytest.mark.parametrize("overlay", ["local-programs", "eks-programs"])
+def test_each_scaler_finds_its_number_without_a_key(gateway_of, overlay):
+    _, gateway, _ = gateway_of(overlay.removesuffix("-programs"))
+    for scaler in rendered(overlay).all("ScaledObject"):
+        _, trigger = scaler["spec"]["triggers"]
+        kind = scaler["metadata"]["labels"]["app.kubernetes.io/component"]
+        assert trigger["metadata"]["valueLocation"] == f"kinds.{kind}.slots"
+        answer = requests.get(metrics_url(gateway) + urlsplit(trigger["metadata"]["url"]).path, timeout=60)
+        assert answer.json()["kinds"][kind]["slots"] >= 0
+
+
 def picture():
     image = pytest.importorskip("PIL.Image", reason="python3-pil is not installed")
     file = io.BytesIO()
@@ -300,3 +315,99 @@ def test_a_worker_for_one_job_ends_behind_it(gateway_of):
     job = fleet.submit("command", b"b\na\n", command="sort")
     assert worker.wait(60) == 0
     assert fleet.call("GET", f"/jobs/{job}").json()["state"] == "completed"
+
+
+# ---- deploy/local --python ----------------------------------------------------------------------------------------
+
+FUNCTION = """
+import millrace, sys
+assert millrace.__file__.startswith(sys.prefix)
+with millrace.Executor() as fleet:
+    print(sum(fleet.map(lambda number: number ** 2, range(10))))
+"""
+
+
+@pytest.fixture
+def python_fleet(gateway_of, stand_ins, tmp_path):
+    """A real gateway and workers behind the stand-in cluster. The gateway reads the stand-in's secret, and curl is real.
+    Returns the gateway, and a function that runs a script of deploy/ in the copy tmp_path/tree."""
+    tree, state, programs = tmp_path / "tree", tmp_path / "state", tmp_path / "bin"
+    for name in ("deploy", "k8s", "hpa", "clients"):
+        shutil.copytree(ROOT / name, tree / name)
+    shutil.copy(ROOT / "CMakeLists.txt", tree)
+    shutil.copytree(stand_ins, programs, ignore=shutil.ignore_patterns("curl"))
+    state.mkdir()
+
+    def deploy(name, *arguments):
+        return subprocess.run([tree / "deploy" / name, *arguments], capture_output=True, text=True, check=False, timeout=300,
+                              env={"PATH": f"{programs}:{os.environ['PATH']}", "STAND_IN_STATE": str(state)})
+
+    deploy("secrets", "--keys", "default")
+    cluster = Cluster("local-programs", build("local", [ROOT / "k8s/components/python"]).stdout)
+    _, gateway, _ = gateway_of(cluster, key_file=state / "secrets/default/millrace-api-keys/keys")
+    gateway_of(cluster, "millrace-worker-matrix")
+    gateway_of(cluster, "millrace-worker-run")
+    (state / "node").write_text("127.0.0.1")
+    (state / "port").write_text(str(urlsplit(gateway.url).port))
+    return gateway, deploy
+
+
+def test_the_two_printed_lines_run_a_function_until_the_key_is_revoked(python_fleet, tmp_path):
+    cloudpickle = pytest.importorskip("cloudpickle", reason="python3-cloudpickle is not installed")
+    gateway, deploy = python_fleet
+    ended = deploy("local", "--python")
+    assert not ended.returncode, ended.stdout + ended.stderr
+    install, export = ended.stdout.splitlines()[-2:]
+    home = tmp_path / "colleague"
+    (home / "packages").mkdir(parents=True)
+    shutil.copy(re.search(r"the file (\S+)", ended.stdout)[1], home)
+    for path in pathlib.Path(cloudpickle.__file__).parents[1].glob("cloudpickle*"):  # in place of PyPI
+        (home / "packages" / path.name).symlink_to(path)
+    env = {"PATH": "/usr/bin:/bin", "HOME": str(home), "PIP_NO_INDEX": "1", "PYTHONPATH": str(home / "packages")}
+
+    def call_function(first_line):
+        return subprocess.run(["sh", "-ec", f'{first_line}\n{export}\npython -c "$0"', FUNCTION], cwd=home, env=env,
+                              capture_output=True, text=True, check=False, timeout=300)
+
+    called = call_function(install)
+    assert called.stdout.endswith("\n285\n"), called.stdout + called.stderr
+
+    key = {"Authorization": f"Bearer {export.rpartition('=')[2]}"}
+    page = requests.Session()
+    assert page.get(gateway.url + "/jobs", timeout=60).status_code == 401
+    assert page.post(gateway.url + "/session", headers=key, timeout=60).json()["role"] == "submit"
+    assert page.get(gateway.url + "/jobs", timeout=60).ok
+
+    assert not deploy("keys", "revoke", "colleague").returncode
+    eventually(lambda: requests.get(gateway.url + "/jobs", headers=key, timeout=60).status_code == 401, deadline=60)
+    refused = call_function(". fleet/bin/activate")
+    assert refused.returncode and "no-key" in refused.stderr
+
+
+def test_the_gateway_reads_each_key_as_deploy_keys_lists_it(python_fleet, tmp_path):
+    gateway, deploy = python_fleet
+    forms = ["a:{}", "b:{}  -", "c:{}  c.key", "d:{}  -:submit", "{}  e:read", "f:{} submit rate=5/s # a comment", "{}",
+             "{}  file", "  g: {}:read\r", "{} *h submit"]
+    keys = [f"key-{number}" for number in range(len(forms))]
+    with open(tmp_path / "state/secrets/default/millrace-api-keys/keys", "a", encoding="utf-8") as file:
+        file.writelines(form.format(hashlib.sha256(key.encode()).hexdigest()) + "\n" for form, key in zip(forms, keys))
+    keys.append(deploy("keys", "add", "i@example.org", "--role", "read", "--expires", "2996-02-29").stdout.strip())
+    keys[3] = deploy("keys", "replace", "d").stdout.strip()
+    keys.append(keys.pop(3))
+
+    def sign_in(key):
+        return requests.post(gateway.url + "/session", headers={"Authorization": f"Bearer {key}"}, timeout=60)
+
+    eventually(lambda: sign_in(keys[-1]).ok, deadline=60)
+    assert sign_in("key-3").status_code == 401
+    for key, row in zip(keys, deploy("keys", "list").stdout.splitlines()[2:], strict=True):
+        known = sign_in(key).json()
+        assert row.split()[:2] == [known["name"] or hashlib.sha256(key.encode()).hexdigest()[:12], known["role"]]
+
+
+def test_a_program_that_fails_ends_the_check_with_its_error(python_fleet, tmp_path):
+    _, deploy = python_fleet
+    check = tmp_path / "tree/deploy/first-job"
+    check.write_text(check.read_text().replace("numpy", "not_installed"))
+    failed = deploy("local", "--python")
+    assert failed.returncode == 1 and "No module named 'not_installed'" in failed.stderr

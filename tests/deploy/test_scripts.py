@@ -22,7 +22,7 @@ def script(stand_ins, tmp_path):
     """Runs a script of deploy/ in a copy of the folders that it reads; .state is what the cluster remembers."""
     tree, state = tmp_path / "tree", tmp_path / "state"
     state.mkdir()
-    for name in ("deploy", "k8s", "hpa"):
+    for name in ("deploy", "k8s", "hpa", "clients"):
         shutil.copytree(ROOT / name, tree / name)
     shutil.copy(ROOT / "CMakeLists.txt", tree)
 
@@ -249,6 +249,63 @@ def test_a_wrong_product_is_no_success(script):
     (script.state / "product").write_text('{"C":[[19,22],[43,51]]}')
     failed = script("local")
     assert failed.returncode == 1 and "not the product" in failed.stderr
+
+
+# ---- with Python; test_programs.py has a real gateway and worker -------------------------------------------------------
+
+
+def key_file(script):
+    return (script.state / "secrets/default/millrace-api-keys/keys").read_text()
+
+
+def test_python_is_added_to_a_fleet_and_stays_without_the_option(script):
+    (script.state / "version").write_text("35")
+    assert not script("local").returncode
+    ended = script("local", "--python")
+    assert not ended.returncode, ended.stderr
+    key = ended.stdout.split("MILLRACE_API_KEY=")[1].strip()
+    assert f"\ncolleague:{hashlib.sha256(key.encode()).hexdigest()}:submit\n" in key_file(script)
+    assert key not in "".join(calls(script)) + ended.stderr + "".join(secrets(script).values())
+    first, before = secrets(script), applied(script)
+    assert before["components"] == ["../../k8s/components/python", "../../hpa/components/tolerance"]
+    assert f"minikube -p mill image load millrace-worker-python:{before['images'][3]['newTag']}" in calls(script)
+    shutil.rmtree(script.tree / "build")
+    for options in ((), ("--python",)):
+        again = script("local", *options)
+        assert again.stdout.endswith("MILLRACE_API_KEY=KEY\n"), again.stderr
+        assert secrets(script) == first and applied(script) == before
+
+
+def test_a_plain_run_does_not_bring_back_a_revoked_key(script):
+    script("local", "--python")
+    assert not script("keys", "revoke", "colleague").returncode
+    assert not script("local").returncode
+    assert "colleague" not in key_file(script)
+
+
+def test_no_key_is_made_until_a_program_has_run(script):
+    (script.state / "python").write_text("Traceback")
+    failed = script("local", "--python")
+    assert failed.returncode == 1 and "no program ran" in failed.stderr and "colleague" not in key_file(script)
+    (script.state / "python").write_text("3.13\n")
+    (script.state / "unreachable").touch()
+    install, export = script("local", "--python").stdout.splitlines()[-2:]
+    assert install.startswith("python3.13 ") and export.startswith("export MILLRACE_URL=http://127.0.0.1:8080 ")
+    assert "colleague" in key_file(script)
+
+
+def test_a_cluster_that_cannot_be_asked_for_python_is_not_changed(script):
+    (script.state / "broken").write_text("millrace-worker-run")
+    assert script("local").returncode == 1
+    assert not (script.state / "applied.yaml").exists()
+
+
+def test_workers_of_an_own_overlay_are_reported_and_left_to_it(script):
+    """That overlay lists build/local and the component programs, which cannot be added twice."""
+    (script.state / "own-programs").touch()
+    ended = script("local")
+    assert not ended.returncode and "your own overlay" in ended.stderr
+    assert "components" not in applied(script)
 
 
 def test_the_example_list_of_commands_is_one_that_workers_have():
