@@ -14,7 +14,7 @@ patches:
     patch: |-
       - {op: replace, path: /spec/scaleTargetRef/name, value: millrace-worker-run}
       - {op: replace, path: /spec/triggers/0/metadata/queueName, value: '^millrace\.run(\..*)?$'}
-      - {op: replace, path: /spec/triggers/1/metadata/valueLocation, value: kinds.run.slots}
+      - {op: replace, path: /spec/triggers/-1/metadata/valueLocation, value: kinds.run.slots}
   - target: {kind: NetworkPolicy, name: millrace-worker-to-api}
     patch: |-
       - op: add
