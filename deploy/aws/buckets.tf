@@ -68,18 +68,25 @@ resource "aws_s3_bucket_lifecycle_configuration" "blobs" {
   }
 }
 
+# The policy of each bucket refuses requests without TLS.
+locals {
+  tls_only = {
+    for name, arn in { blobs = aws_s3_bucket.blobs.arn, logs = aws_s3_bucket.logs.arn } : name => jsonencode({
+      Version = "2012-10-17"
+      Statement = [{
+        Sid       = "EncryptedConnectionsOnly"
+        Effect    = "Deny"
+        Action    = "s3:*"
+        Principal = "*"
+        Resource  = [arn, "${arn}/*"]
+        Condition = { Bool = { "aws:SecureTransport" = "false" } }
+      }]
+    })
+  }
+}
+
 resource "aws_s3_bucket_policy" "blobs" {
-  bucket = aws_s3_bucket.blobs.id
-  policy = jsonencode({
-    Version = "2012-10-17"
-    Statement = [{
-      Sid       = "EncryptedConnectionsOnly"
-      Effect    = "Deny"
-      Action    = "s3:*"
-      Principal = "*"
-      Resource  = [aws_s3_bucket.blobs.arn, "${aws_s3_bucket.blobs.arn}/*"]
-      Condition = { Bool = { "aws:SecureTransport" = "false" } }
-    }]
-  })
+  bucket     = aws_s3_bucket.blobs.id
+  policy     = local.tls_only["blobs"]
   depends_on = [aws_s3_bucket_public_access_block.blobs]
 }
